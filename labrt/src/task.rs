@@ -247,7 +247,7 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
         Ok(()) if !unwound => Ok(()),
         Err(payload) if !unwound || !payload.is::<Unwinding>() => panic::resume_unwind(payload),
         _ => {
-            debug_assert!(depth > 0, "the home of a task is not a visit");
+            assert!(depth > 0, "the home of a task is not a visit");
             yield_now(); // the task that killed the node continues first
             Err(Killed)
         }

@@ -9,7 +9,8 @@ use std::sync::LazyLock;
 
 use grade::cargo::Build;
 use grade::suite::TestBinary;
-use labtester::{Cluster, Lab};
+use labrunner::Lab;
+use labtester::Cluster;
 
 pub(crate) const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::Output;
 
+use labrunner::Record;
 use labsystem::lab;
-use labtester::Record;
 use timeline::Run;
 use timeline::model::{Fate, Role, What};
 use timeline::why::Story;

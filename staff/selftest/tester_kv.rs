@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use kvraft::Clerk;
 use labrt::node::Node;
+use labrunner::Lab;
 use labsystem::lab;
-use labtester::{KvCluster, Lab};
+use labtester::KvCluster;
 use linearize::{Budget, Verdict, check, format};
 use raftapi::{ServerId, SnapshotWrite};
 

@@ -5,8 +5,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use labtester::search::{self, Choice, ForcedChoice, Frontier, Limits, Pace, Point, What};
-use labtester::{Failure, Replay};
+use labrunner::Replay;
+use labrunner::search::{Frontier, Limits};
+use labstress::search::{self, Pace};
+use labtester::Failure;
+use labtester::forced::{Choice, ForcedChoice, Point, What};
 use raftapi::{EntryId, ServerId};
 
 use crate::child::{WORKSPACE, fails};
@@ -112,14 +115,18 @@ fn in_an_equal_state_a_choice_is_tried_once() {
 fn a_search_that_fails_prints_its_shortest_list_and_keeps_it() {
     let fail = |variables: &[(&str, &str)]| {
         let limits = Limits { runs: 200, deviations: 2 };
-        fails(labsystem::search("no second election", limits), variables, |cluster| {
-            search::commands(cluster, 1, Pace::OneByOne);
-            let term = cluster.newest_term();
-            if term.0 > 1 {
-                let observed = format!("somebody is in {term}");
-                Failure::liveness("a second election").observed(observed).raise();
-            }
-        })
+        fails(
+            labsystem::lab("search", "no second election").searched(limits),
+            variables,
+            |cluster| {
+                search::commands(cluster, 1, Pace::OneByOne);
+                let term = cluster.newest_term();
+                if term.0 > 1 {
+                    let observed = format!("somebody is in {term}");
+                    Failure::liveness("a second election").observed(observed).raise();
+                }
+            },
+        )
     };
     let output = fail(&[]);
     let printed = String::from_utf8_lossy(&output.stdout);

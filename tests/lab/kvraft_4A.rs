@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use labrt::time::Instant;
+use labrunner::Lab;
 use labsystem::lab;
-use labtester::Lab;
 use labtester::kv::Campaign;
 use raftapi::ServerId;
 

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use labrunner::Lab;
 use labsystem::lab;
+use labtester::KvCluster;
 use labtester::kv::Campaign;
-use labtester::{KvCluster, Lab};
 use raftapi::ServerId;
 
 /// The limit on the saved Raft state, in bytes, as in the Go tests.

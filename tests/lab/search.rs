@@ -1,12 +1,13 @@
 //! Systematic exploration: small clusters, few commands, and combinations of up to three faults.
 
-use labtester::search::{self, Limits, Pace};
+use labrunner::search::Limits;
+use labstress::search::{self, Pace};
 
 /// Raft's properties hold for two commands given one at a time, no matter which messages are lost or late, or when a
 /// server crashes (Raft 5, Figure 3).
 #[test]
 fn two_commands() {
-    labsystem::search("search: two commands, one by one", LIMITS).run(|cluster| {
+    labsystem::lab("search", "search: two commands, one by one").searched(LIMITS).run(|cluster| {
         search::commands(cluster, 2, Pace::OneByOne);
     });
 }
@@ -14,7 +15,7 @@ fn two_commands() {
 /// Raft's properties also hold if the second command is given before the first is committed (Raft 5.3).
 #[test]
 fn two_commands_together() {
-    labsystem::search("search: two commands, together", LIMITS).run(|cluster| {
+    labsystem::lab("search", "search: two commands, together").searched(LIMITS).run(|cluster| {
         search::commands(cluster, 2, Pace::Together);
     });
 }

@@ -1,12 +1,13 @@
 //! Stress tests, in which the seed also chooses the environment. They are worth no points by default.
 
-use labtester::torture;
+use labstress::torture;
+use labsystem::lab;
 
 /// Raft's properties hold under all faults of servers and links, and a majority makes progress once its faults
 /// have ended (Raft 5, Figure 3).
 #[test]
 fn raft() {
-    labsystem::torture_raft().run(|cluster| {
+    torture::raft_setup(lab("torture", "torture of Raft")).run(|cluster| {
         torture::raft(cluster);
     });
 }
@@ -15,7 +16,7 @@ fn raft() {
 /// faults have ended (Raft 8).
 #[test]
 fn kv() {
-    labsystem::torture_kv().run_kv(|kv| {
+    torture::kv_setup(lab("torture", "torture of the service")).run_kv(|kv| {
         torture::kv(kv);
     });
 }

@@ -11,8 +11,9 @@
 use std::time::Duration;
 
 use labrpc::Conditions;
+use labrunner::Lab;
 use labsystem::lab;
-use labtester::{Cluster, Failure, Lab, titles};
+use labtester::{Cluster, Failure, titles};
 use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;

@@ -1,6 +1,7 @@
 //! A scenario, and functions to inspect its recorded run.
 
-use labtester::{Cluster, Lab};
+use labrunner::Lab;
+use labtester::Cluster;
 use timeline::Run;
 use timeline::model::{Call, Micros, Role, What};
 use timeline::replay::{Replay, Server};

@@ -10,7 +10,7 @@ use crate::submission::has_extension;
 use crate::workspace::{self, Files};
 
 /// Files and folders that are handed out. A new file must be added here if students need it.
-const HANDED_OUT: [&str; 30] = [
+const HANDED_OUT: [&str; 32] = [
     ".config/",
     ".gitignore",
     ".vscode/",
@@ -34,6 +34,8 @@ const HANDED_OUT: [&str; 30] = [
     "rustfmt.toml",
     "tests/Cargo.toml",
     "harness/record/",
+    "harness/runner/",
+    "harness/stress/",
     "harness/system/",
     "harness/tester/",
     "tests/filters.rs",

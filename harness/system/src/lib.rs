@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use kvraft::{Clerk, KvServer};
 use labrpc::Service;
-use labtester::Lab;
-use labtester::search::Limits;
+use labrunner::Lab;
 use labtester::system::{self, RaftServer, System};
 use raft::Raft;
 use raftapi::{EntryId, LogIndex, NotLeader, RaftView, Term};
@@ -25,24 +24,6 @@ pub const SYSTEM: System = System {
 #[track_caller]
 pub const fn lab(part: &'static str, title: &'static str) -> Lab {
     Lab::new(SYSTEM, part, title)
-}
-
-/// Creates the stress test of Raft, in which the seed chooses the environment.
-#[track_caller]
-pub const fn torture_raft() -> Lab {
-    Lab::torture_raft(SYSTEM)
-}
-
-/// Creates the stress test of the service, in which the seed chooses the environment.
-#[track_caller]
-pub const fn torture_kv() -> Lab {
-    Lab::torture_kv(SYSTEM)
-}
-
-/// Creates a systematic exploration with this title, within these limits unless the environment sets others.
-#[track_caller]
-pub const fn search(title: &'static str, limits: Limits) -> Lab {
-    Lab::search(SYSTEM, title, limits)
 }
 
 struct OurRaft(Raft);

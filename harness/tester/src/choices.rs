@@ -19,7 +19,7 @@ use serde::de::IntoDeserializer as _;
 use serde::de::value::{self, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
-use crate::search::{Choice, Forced, Point};
+use crate::forced::{Choice, Forced, Point};
 
 /// The `n`-th time, counted from 1, that a story does something: `crash 17`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -109,7 +109,7 @@ pub struct Subset {
     pub commands: Option<BTreeSet<Step>>,
     /// Messages that random faults may affect.
     pub messages: Option<BTreeSet<MessageId>>,
-    /// The choices that are forced, in a run of [`crate::search`].
+    /// The choices that are forced, in systematic exploration.
     pub forced: Forced,
 }
 
@@ -131,12 +131,12 @@ pub struct Happened {
     pub commands: Events<Step>,
     /// Messages that were lost, duplicated, late or held back.
     pub messages: Events<MessageId>,
-    /// Points at which choices were available, in a run of [`crate::search`]. These are always recorded.
+    /// Points at which choices were available, in systematic exploration. These are always recorded.
     pub points: Vec<Point>,
 }
 
 /// Decides what happens in a run, and remembers what did happen if the run is recorded.
-pub(crate) struct Choices {
+pub struct Choices {
     pub(crate) kept: Subset,
     /// `true` if what happens is recorded. Then [`message`](Self::message) must be called for every event of the
     /// network.
@@ -152,16 +152,18 @@ struct Progress {
 }
 
 impl Choices {
-    pub(crate) fn new(kept: Subset, record: bool) -> Choices {
+    /// Creates the choices of a run of which this part is kept.
+    pub fn new(kept: Subset, record: bool) -> Choices {
         Choices { kept, record, progress: Mutex::default() }
     }
 
     /// Forgets what has happened, for a second run.
-    pub(crate) fn reset(&self) {
+    pub fn reset(&self) {
         *self.progress.lock() = Progress::default();
     }
 
-    pub(crate) fn fault(&self, verb: Verb, about: impl FnOnce() -> String) -> bool {
+    /// Counts a fault, and returns `false` if it is left out. `about` describes it for a replay file.
+    pub fn fault(&self, verb: Verb, about: impl FnOnce() -> String) -> bool {
         let mut progress = self.progress.lock();
         let step = progress.next(verb);
         let happens = self.kept.faults.as_ref().is_none_or(|kept| kept.contains(&step));
@@ -209,16 +211,18 @@ impl Choices {
         self.progress.lock().happened.messages.push((id, event.at, what.to_owned()));
     }
 
-    pub(crate) fn forced(&self, point: u32) -> Option<Choice> {
+    /// Returns the choice that is forced at this point, if any.
+    pub fn forced(&self, point: u32) -> Option<Choice> {
         self.kept.forced.get(&point).copied()
     }
 
-    pub(crate) fn met(&self, point: Point) {
+    /// Records a point at which choices were available.
+    pub fn met(&self, point: Point) {
         self.progress.lock().happened.points.push(point);
     }
 
     /// Returns what has happened, if the run was recorded.
-    pub(crate) fn happened(&self) -> Happened {
+    pub fn happened(&self) -> Happened {
         std::mem::take(&mut self.progress.lock().happened)
     }
 }

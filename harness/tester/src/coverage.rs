@@ -15,9 +15,10 @@ use crate::cluster::{Cluster, ServiceKind};
 /// numbers a stress test draws for a situation.
 macro_rules! situations {
     ($($(#[$doc:meta])* $situation:ident = $name:literal,)*) => {
+        /// Something that can occur in a run, and is counted.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        pub(crate) enum Situation {
-            $($(#[$doc])* $situation,)*
+        pub enum Situation {
+            $(#[doc = concat!("In records: `", $name, "`.")] $(#[$doc])* $situation,)*
         }
 
         impl Situation {
@@ -115,26 +116,30 @@ const IN_ANY_TEST: [Situation; 6] = [
 pub struct Coverage(Mutex<BTreeMap<Situation, u64>>);
 
 impl Coverage {
-    pub(crate) fn of(situations: &[Situation]) -> Coverage {
+    /// Counts these situations.
+    pub fn of(situations: &[Situation]) -> Coverage {
         Coverage(Mutex::new(situations.iter().map(|what| (*what, 0)).collect()))
     }
 
-    pub(crate) fn of_all_but(situations: &[Situation]) -> Coverage {
+    /// Counts all situations except these.
+    pub fn of_all_but(situations: &[Situation]) -> Coverage {
         let coverage = Coverage::of(Situation::ALL);
         coverage.cannot_count(situations);
         coverage
     }
 
     /// Stops counting these situations, because they cannot be observed.
-    pub(crate) fn cannot_count(&self, situations: &[Situation]) {
+    pub fn cannot_count(&self, situations: &[Situation]) {
         self.0.lock().retain(|what, _| !situations.contains(what));
     }
 
-    pub(crate) fn met(&self, what: Situation) {
+    /// Counts one occurrence.
+    pub fn met(&self, what: Situation) {
         self.record(what, 1);
     }
 
-    pub(crate) fn record(&self, what: Situation, times: u64) {
+    /// Counts several occurrences.
+    pub fn record(&self, what: Situation, times: u64) {
         let mut counts = self.0.lock();
         if let Some(count) = counts.get_mut(&what) {
             *count += times;
@@ -142,11 +147,12 @@ impl Coverage {
     }
 
     /// Returns how often the situation has occurred; 0 if it is not counted.
-    pub(crate) fn count(&self, what: Situation) -> u64 {
+    pub fn count(&self, what: Situation) -> u64 {
         self.0.lock().get(&what).copied().unwrap_or(0)
     }
 
-    pub(crate) fn count_history(&self, cluster: &Cluster) {
+    /// Counts the situations that the cluster's history shows.
+    pub fn count_history(&self, cluster: &Cluster) {
         let (leaders, newest) = cluster.checker().ask(|history| {
             let leaders = history.elections.leaders().len() as u64;
             (leaders, history.elections.newest_term().0)
@@ -181,7 +187,7 @@ impl Coverage {
     }
 
     /// Returns all counts by name, zeros included, for the record of the run.
-    pub(crate) fn by_name(&self) -> BTreeMap<String, u64> {
+    pub fn by_name(&self) -> BTreeMap<String, u64> {
         self.0.lock().iter().map(|(what, count)| (what.name().to_owned(), *count)).collect()
     }
 }

@@ -21,7 +21,8 @@ use crate::views;
 /// One server's disk: its Raft state and its snapshot.
 pub(crate) type Disk = (Vec<u8>, Vec<u8>);
 
-pub(crate) fn copy(disk: &Persister) -> Disk {
+/// Returns what a disk holds now.
+pub fn copy(disk: &Persister) -> Disk {
     (disk.read_raft_state(), disk.read_snapshot())
 }
 
@@ -46,7 +47,7 @@ pub(crate) fn start(
 
 /// Calls a function in a separate run, which has no effect on the current one. Returns `None` if that run
 /// fails: the same failure will then occur in the current run, and is reported there.
-pub(crate) fn aside<T: Send + 'static>(
+pub fn aside<T: Send + 'static>(
     seed: u64,
     run: impl FnOnce() -> Option<T> + Send + 'static,
 ) -> Option<T> {
@@ -58,12 +59,7 @@ pub(crate) fn aside<T: Send + 'static>(
 
 /// Returns the view of a server that starts from a copy of a disk, in the current run. Returns `None` if it has no
 /// view, or does not start.
-pub(crate) fn view_of(
-    system: System,
-    me: ServerId,
-    servers: usize,
-    disk: Disk,
-) -> Option<RaftView> {
+pub fn view_of(system: System, me: ServerId, servers: usize, disk: Disk) -> Option<RaftView> {
     let (node, raft, _applies) = start(system, &Network::new(), me, servers, disk)?;
     // Some servers read their disk in a separate task.
     time::sleep(Duration::from_micros(10));
@@ -82,7 +78,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// `probe`. Returns everything that one of them has applied by then; `None` if they do not agree in time.
 ///
 /// Must run in a separate simulation.
-pub(crate) fn agree(
+pub fn agree(
     system: System,
     disks: Vec<(ServerId, Disk)>,
     servers: usize,

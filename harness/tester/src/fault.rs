@@ -1,5 +1,5 @@
 //! The list of all faults that the tester can inject. A fault that stopped working would go unnoticed,
-//! since all tests would still pass. So each fault has a test, in `fault/tests.rs`, that fails if the fault
+//! since all tests would still pass. So each fault has a test, in `labstress`, that fails if the fault
 //! does nothing. `make dead-faults` checks these tests in turn: in a build with the feature `dead-faults`,
 //! the fault that `LAB_DEAD_FAULT` names does nothing. Other builds do not have this switch.
 
@@ -11,8 +11,10 @@ use labrt::thread::{Builder, JoinHandle};
 use labrt::time::{self, Duration, Instant};
 use parking_lot::Mutex;
 
+/// A fault that the tester can inject.
+#[expect(missing_docs, reason = "the test of the same name shows what each does")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub enum Fault {
     RequestLoss,
     ReplyLoss,
     ExtraRequestDelay,
@@ -53,13 +55,13 @@ impl Fault {
     /// Returns `false`: without the feature, every fault works.
     #[cfg(not(feature = "dead-faults"))]
     #[expect(clippy::unused_self, reason = "as with the feature")]
-    pub(crate) const fn is_dead(self) -> bool {
+    pub const fn is_dead(self) -> bool {
         false
     }
 }
 
 /// Removes the faults that are dead from the conditions.
-pub(crate) fn that_work(conditions: Conditions) -> Conditions {
+pub fn that_work(conditions: Conditions) -> Conditions {
     let without = Conditions::reliable();
     let source = |fault: Fault| if fault.is_dead() { &without } else { &conditions };
     Conditions {
@@ -77,24 +79,25 @@ pub(crate) fn that_work(conditions: Conditions) -> Conditions {
 
 /// A phase of a story in which tasks inject faults. Clones are handles to the same phase.
 #[derive(Clone, Default)]
-pub(crate) struct Phase {
+pub struct Phase {
     over: Arc<AtomicBool>,
     tasks: Arc<Mutex<Vec<JoinHandle<()>>>>,
 }
 
 impl Phase {
     /// Starts a task of the tester, which must end when the phase is over.
-    pub(crate) fn start(&self, name: &str, task: impl FnOnce() + Send + 'static) {
+    pub fn start(&self, name: &str, task: impl FnOnce() + Send + 'static) {
         let started = Builder::new().name(format!("tester: {name}")).spawn(task);
         self.tasks.lock().push(started.expect("a simulation can start a task"));
     }
 
-    pub(crate) fn is_over(&self) -> bool {
+    /// Returns `true` once [`end`](Self::end) has been called.
+    pub fn is_over(&self) -> bool {
         self.over.load(Ordering::Relaxed)
     }
 
     /// Sleeps for `length`, or until the phase is over. Returns whether the phase continues.
-    pub(crate) fn sleep(&self, length: Duration) -> bool {
+    pub fn sleep(&self, length: Duration) -> bool {
         let deadline = Instant::now() + length;
         while !self.is_over() && Instant::now() < deadline {
             time::sleep(Duration::from_millis(20).min(deadline - Instant::now()));
@@ -102,7 +105,8 @@ impl Phase {
         !self.is_over()
     }
 
-    pub(crate) fn end(&self) {
+    /// Ends the phase, and waits for its tasks.
+    pub fn end(&self) {
         self.over.store(true, Ordering::Relaxed);
         let tasks = std::mem::take(&mut *self.tasks.lock());
         for task in tasks {
@@ -110,6 +114,3 @@ impl Phase {
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

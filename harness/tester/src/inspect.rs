@@ -21,10 +21,13 @@ use crate::views::{self, Seen, Views};
 use crate::votes::Votes;
 
 /// What can be observed of a server at one instant.
-pub(crate) struct Observation {
-    pub(crate) incarnation: u32,
-    pub(crate) state: (Term, bool),
-    pub(crate) view: Option<RaftView>,
+pub struct Observation {
+    /// The number of the server's incarnation.
+    pub incarnation: u32,
+    /// What `get_state` returned.
+    pub state: (Term, bool),
+    /// What `view` returned.
+    pub view: Option<RaftView>,
 }
 
 /// Events to skip after an observation, in addition to one for each entry of the observed log, because the cost of an
@@ -177,7 +180,7 @@ impl Observation {
 impl Cluster {
     /// Returns what can be observed of a server at this instant, without side effects on the run; `None` if
     /// it is down or its lock is held.
-    pub(crate) fn observe(&self, server: ServerId) -> Option<Observation> {
+    pub fn observe(&self, server: ServerId) -> Option<Observation> {
         sim::observe(|| {
             let running = self.running(server)?;
             let (state, view) = (running.raft.get_state(), views::of(&*running.raft));
@@ -187,7 +190,7 @@ impl Cluster {
 
     /// Like [`observe`](Self::observe), but returns only the server's term and whether it leads. This is
     /// fast, however long the log is.
-    pub(crate) fn observe_state(&self, server: ServerId) -> Option<(Term, bool)> {
+    pub fn observe_state(&self, server: ServerId) -> Option<(Term, bool)> {
         sim::observe(|| Some(self.running(server)?.raft.get_state()))?
     }
 }

@@ -1,5 +1,4 @@
-//! The tester: the vocabulary in which the graded tests are written, and the code that runs, checks and
-//! reports them.
+//! The tester: the vocabulary in which the graded tests are written, and the rules that hold in every run.
 //!
 //! ```text
 //!   a story (tests/lab/raft_3A.rs)         one seed
@@ -10,9 +9,8 @@
 //!   └─────────┘                          └─────────┘                    │ what they apply
 //!        │                                 ▲ get_state after messages   ▼
 //!        │ expectations                    └───────── watcher ─────▶ Checker ─▶ Failure
-//!        └─────────────────────────────────────────────────────────▶    │
-//!                                                                       ▼
-//!                                  terminal, LAB_RECORDS ◀─ Record ◀─ Report
+//!        │                                                             ▲
+//!        └─────────────────────────────────────────────────────────────┘
 //! ```
 //!
 //! ```ignore
@@ -29,58 +27,42 @@
 //! }
 //! ```
 //!
-//! - [`Lab`] is a graded test: part, title, points, and a story to run on many seeds.
 //! - [`Cluster`] has the verbs (methods that act on servers, in [`cluster`]) and the expectations ([`expect`]);
 //!   [`leadership`] checks how leaders are elected and step down; [`nemesis`] crashes servers at the worst moment.
 //! - [`kv`] adds what the tests of Lab 4 need: clients, campaigns, and the check of what clients saw.
 //! - [`Checker`] keeps the history of the run. [`Elections`] has rules that are checked after each message, and
 //!   [`Applied`] those that are checked at each apply in the tests of Lab 3; [`Views`] has those for Rafts that
 //!   implement `view`.
-//! - [`Failure`] and [`Report`] have the five lines of a report; [`Record`] describes one run; [`Settings`]
-//!   holds the `LAB_` variables; [`log`] prints a run in columns; [`unwritten`] lists what students still
-//!   have to write.
-//! - Out of scope: the contents of messages, and the internals of any Raft.
+//! - [`Failure`] is what a check found. A [`Recorder`] receives the events of a run.
+//! - Out of scope: the internals of any Raft, and everything that happens before or after a run (`labrunner`).
 
 #![expect(clippy::missing_errors_doc, reason = "a check returns the violation that it found")]
+#![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 
 pub mod applied;
-mod artefacts;
 pub mod checker;
 pub mod choices;
 pub mod cluster;
 pub mod coverage;
-mod disk;
-mod effort;
+pub mod disk;
 pub mod elections;
 pub mod expect;
-mod failures;
-mod fault;
+pub mod fault;
 pub mod following;
-mod inspect;
+pub mod forced;
+pub mod inspect;
 pub mod kv;
-mod lab;
 pub mod leadership;
-mod lines;
-pub mod log;
 mod log_matching;
 pub mod nemesis;
 mod recorder;
-pub mod replay;
 pub mod report;
-mod run;
-pub mod search;
-mod seeds;
-mod service;
-pub mod settings;
-pub mod shrink;
+pub mod service;
 mod stall;
-mod supervisor;
 pub mod system;
-mod task;
+pub mod task;
 pub mod text;
-pub mod topics;
-pub mod torture;
-pub mod unwritten;
+pub mod topic;
 pub mod views;
 pub mod votes;
 mod watch;
@@ -92,13 +74,9 @@ pub use coverage::Coverage;
 pub use elections::Elections;
 pub use following::Following;
 pub use kv::KvCluster;
-pub use lab::Lab;
-pub use labrecord::{Record, Seed, Shrunk, pass_line};
-pub use replay::Replay;
+pub use recorder::Recorder;
 pub use report::{Attachment, Failure, Report, Verdict};
 pub use service::takes_snapshot_at;
-pub use settings::{LogSettings, Seeds, Settings, Timelines};
 pub use timeline::titles;
-pub use topics::Topics;
 pub use views::Views;
 pub use votes::Votes;

@@ -108,7 +108,7 @@ impl Cluster {
 
     /// Crashes a server at this instant, from code that must not wait. Calls `then` immediately afterwards,
     /// with `false` if another fault has already crashed the server.
-    pub(crate) fn crash_now(&self, server: ServerId, then: impl FnOnce(bool) + Send + 'static) {
+    pub fn crash_now(&self, server: ServerId, then: impl FnOnce(bool) + Send + 'static) {
         let Some(Some(Incarnation { node, .. })) = sim::observe(|| self.running(server)) else {
             return;
         };
@@ -126,7 +126,7 @@ impl Cluster {
 
 /// Crashes the server to which the running task belongs, at this line. Calls `then` immediately afterwards,
 /// with `true` if the server did crash.
-pub(crate) fn crash_here(then: impl FnOnce(bool) + Send + 'static) {
+pub fn crash_here(then: impl FnOnce(bool) + Send + 'static) {
     let node = Node::current();
     let crashed = node.clone();
     event::after(Duration::ZERO, move || then(!crashed.is_alive()));
@@ -135,6 +135,7 @@ pub(crate) fn crash_here(then: impl FnOnce(bool) + Send + 'static) {
     }
 }
 
-pub(crate) fn server(name: &str) -> Option<ServerId> {
+/// Returns the server with this name, such as `S3`.
+pub fn server(name: &str) -> Option<ServerId> {
     name.strip_prefix('S')?.parse().ok().map(ServerId)
 }

@@ -124,7 +124,7 @@ impl Failure {
     }
 
     /// Returns `true` if it makes sense to repeat the run, to draw or to shrink it.
-    pub(crate) fn repeats(&self) -> bool {
+    pub fn repeats(&self) -> bool {
         !matches!(self.verdict, Verdict::Stuck | Verdict::Nondeterministic)
     }
 

@@ -31,7 +31,8 @@ pub fn takes_snapshot_at(server: ServerId, index: LogIndex) -> bool {
 pub(crate) const SNAPSHOT_SAVED_WITHIN: Duration = Duration::from_millis(100);
 
 /// Functions of a test that are called when servers start and when their services receive messages.
-pub(crate) trait Hooks: Send + Sync {
+pub trait Hooks: Send + Sync {
+    /// Called when a server starts on a new node.
     fn on_start(&self, _server: ServerId, _node: &Node) {}
 
     /// Called when the service has received a message but not handled it yet. Runs on the server's node,
@@ -42,6 +43,7 @@ pub(crate) trait Hooks: Send + Sync {
     /// on the server's node, and may kill it.
     fn on_apply(&self, _server: ServerId, _id: EntryId, _command: &Bytes) {}
 
+    /// Returns `true` if the service takes a snapshot after this index.
     fn takes_snapshot_at(&self, server: ServerId, index: LogIndex) -> bool {
         takes_snapshot_at(server, index)
     }
@@ -79,7 +81,7 @@ pub(crate) struct Service {
     pub(crate) raft: Arc<dyn RaftServer>,
     pub(crate) persister: Arc<Persister>,
     pub(crate) checker: Arc<Checker>,
-    pub(crate) recorder: Recorder,
+    pub(crate) recorder: Arc<dyn Recorder>,
     pub(crate) stalls: Arc<Stalls>,
     pub(crate) takes_snapshots: bool,
     pub(crate) hooks: SharedHooks,

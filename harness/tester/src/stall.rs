@@ -41,7 +41,7 @@ pub struct Stall {
 
 impl Stall {
     /// Returns whether a message has arrived for the service since the stall began.
-    pub(crate) fn kept_it_waiting(&self) -> bool {
+    pub fn kept_it_waiting(&self) -> bool {
         self.stalls.servers.lock().get(&self.server) == Some(&true)
     }
 }

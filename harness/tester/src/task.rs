@@ -4,13 +4,13 @@ use labrt::sim::TaskInfo;
 use labrt::thread::Builder;
 
 /// Starts a task of the tester, on the caller's node.
-pub(crate) fn start(name: &str, task: impl FnOnce() + Send + 'static) {
+pub fn start(name: &str, task: impl FnOnce() + Send + 'static) {
     let started = Builder::new().name(format!("tester: {name}")).spawn(task);
     drop(started.expect("a simulation can start a task"));
 }
 
 /// Returns `true` if this task was started by [`start`]. The name proves nothing: a student's task may have the same.
-pub(crate) fn is_testers(task: &TaskInfo) -> bool {
+pub fn is_testers(task: &TaskInfo) -> bool {
     task.spawned_at.file() == file!()
 }
 

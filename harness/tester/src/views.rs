@@ -15,18 +15,29 @@ use raftapi::{EntryId, LogIndex, RaftView, RoleView, ServerId, Term};
 use crate::applied::Applied;
 use crate::log_matching::Logs;
 use crate::report::Failure;
-use crate::settings::{Settings, ViewUse};
 use crate::system::RaftServer;
 use crate::text::{at, seconds};
 
 /// How long `view()` and `get_state()` may differ, since a server may update one before the other.
 const VIEW_LAG: Duration = Duration::from_millis(50);
 
+/// How much of `Raft::view` the tester uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ViewUse {
+    /// All of it.
+    All,
+    /// Everything but the log, as with the skeleton in the hand-out.
+    WithoutLog,
+    /// Nothing, as if it returned `None`.
+    Nothing,
+}
+
+/// The setting for all runs of this process; [`ViewUse::All`] unless it is set.
+pub static USED: OnceLock<ViewUse> = OnceLock::new();
+
 /// Returns a server's view, or the part of it that `LAB_VIEW` selects, to show how the tester works without the rest.
-pub(crate) fn of(raft: &dyn RaftServer) -> Option<RaftView> {
-    static USED: OnceLock<ViewUse> = OnceLock::new();
-    let used =
-        USED.get_or_init(|| Settings::from_env().unwrap_or_else(|error| panic!("{error}")).view);
+pub fn of(raft: &dyn RaftServer) -> Option<RaftView> {
+    let used = USED.get().unwrap_or(&ViewUse::All);
     let RaftView { current_term, role, voted_for, commit_index, last_applied, .. } = match used {
         ViewUse::All => return raft.view(),
         ViewUse::WithoutLog => raft.view()?,

@@ -54,7 +54,7 @@ mod unix {
                     libc::sigemptyset(&raw mut action.sa_mask);
                     let mut previous: libc::sigaction = MaybeUninit::zeroed().assume_init();
                     let failed = libc::sigaction(signal, &raw const action, &raw mut previous);
-                    debug_assert_eq!(failed, 0, "{signal} is a signal that can be handled");
+                    assert_eq!(failed, 0, "{signal} is a signal that can be handled");
                     previous
                 }
             })

@@ -26,7 +26,7 @@ const SKIPPED: [&str; 7] = ["target", ".git", ".ci", "browser", "wrong", "right"
 const ASIDE: [&str; 7] = [
     "book/",
     "grade/",
-    "harness/tester/src/search/",
+    "harness/stress/src/search/",
     "harness/timeline/",
     "staff/",
     "tests/filters",

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use labrunner::unwritten::todos;
 use labsystem::lab;
-use labtester::unwritten::todos;
 use rand::RngExt as _;
 
 use crate::child::{GRADED, INSIDE, command, fails, report, run};
@@ -41,7 +41,7 @@ fn other() {
     assert_eq!(todos(source), [(2, "3A", "vote"), (6, "3B", "more, and longer")]);
 }
 
-/// A lock held across a call fails a test with [`no_locked_calls`](labtester::Lab::no_locked_calls), and both lines of
+/// A lock held across a call fails a test with [`no_locked_calls`](labrunner::Lab::no_locked_calls), and both lines of
 /// code are named.
 #[test]
 fn a_lock_held_across_a_call_is_reported() {

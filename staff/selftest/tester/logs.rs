@@ -3,8 +3,8 @@
 use std::process::Command;
 use std::time::Duration;
 
+use labrunner::log::{Columns, old_style, paint};
 use labsystem::lab;
-use labtester::log::{Columns, old_style, paint};
 use raftapi::ServerId;
 
 #[test]

@@ -3,8 +3,9 @@
 use std::process::Output;
 use std::time::Duration;
 
+use labrunner::Replay;
 use labsystem::lab;
-use labtester::{Cluster, Replay};
+use labtester::Cluster;
 use raftapi::ServerId;
 use rand::RngExt as _;
 

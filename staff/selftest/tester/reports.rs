@@ -1,6 +1,7 @@
 //! Tests of the output: reports of failures, lines for passes, records.
 
-use labtester::{Failure, Record, Seed, Verdict, pass_line};
+use labrunner::{Record, Seed, pass_line};
+use labtester::{Failure, Verdict};
 use serde_json::{Value, json};
 
 /// Further lines of a part are aligned below its first line.

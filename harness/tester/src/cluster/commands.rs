@@ -9,9 +9,9 @@ use raftapi::{EntryId, ServerId, Term};
 use super::Cluster;
 use super::lives::Incarnation;
 use crate::choices::Verb;
-use crate::log;
 use crate::report::Failure;
 use crate::text::{at, command as show, span};
+use crate::topic;
 
 /// `start()` and `get_state()` must return within this time, whatever the network does.
 pub const PROMPT: Duration = Duration::from_millis(500);
@@ -58,7 +58,7 @@ impl Cluster {
                 .raise();
         }
         if let Ok(id) = answer {
-            tracing::info!(target: log::START, "{server} accepts {} as {id}", show(command));
+            tracing::info!(target: topic::START, "{server} accepts {} as {id}", show(command));
             self.shared.recorder.command(server, id, command);
             let shown = self.shown_to_lead(server, id.term);
             self.checker().tell(|history, now| {

@@ -8,8 +8,8 @@ use raftapi::ServerId;
 use super::Cluster;
 use crate::choices::Verb;
 use crate::fault::Fault;
-use crate::log;
 use crate::stall::{Stall, Stalls};
+use crate::topic;
 
 /// Conditions of some links between servers, which end when this is dropped.
 #[must_use = "dropping this restores the links"]
@@ -22,7 +22,7 @@ pub struct LinkConditions {
 
 impl Drop for LinkConditions {
     fn drop(&mut self) {
-        tracing::info!(target: log::FAULT, "ended: {}", self.what);
+        tracing::info!(target: topic::FAULT, "ended: {}", self.what);
         self.set(None);
     }
 }
@@ -40,7 +40,7 @@ impl LinkConditions {
 impl Cluster {
     /// Changes the conditions of the network. In Lab 3, long delays on dead links are added.
     pub fn set_conditions(&self, conditions: Conditions) {
-        tracing::info!(target: log::FAULT, "the network changes");
+        tracing::info!(target: topic::FAULT, "the network changes");
         self.set_conditions_unseen(conditions);
     }
 
@@ -110,7 +110,7 @@ impl Cluster {
         let happens = self.choices().fault(verb, || what.to_owned());
         let what = format!("{verb} {what}");
         if happens {
-            tracing::info!(target: log::FAULT, "{what}");
+            tracing::info!(target: topic::FAULT, "{what}");
         }
         let disturbed = LinkConditions { cluster: self.clone(), links, what };
         disturbed.set(Some(conditions).filter(|_| happens && !fault.is_dead()));
@@ -130,7 +130,7 @@ impl Cluster {
     pub fn stall_service(&self, server: ServerId) -> Stall {
         let happens = self.choices().fault(Verb::Stall, || format!("the service of {server}"));
         if happens {
-            tracing::info!(target: log::FAULT, "the service of {server} stalls");
+            tracing::info!(target: topic::FAULT, "the service of {server} stalls");
         }
         Stalls::begin(&self.shared.stalls, server, happens && !Fault::Stall.is_dead())
     }

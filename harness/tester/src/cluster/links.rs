@@ -5,12 +5,12 @@ use raftapi::ServerId;
 use super::Cluster;
 use crate::choices::Verb;
 use crate::fault::Fault;
-use crate::log;
+use crate::topic;
 
 impl Cluster {
     /// Links a server with every connected one on its side of the network, both ways.
     pub fn connect(&self, server: ServerId) {
-        tracing::info!(target: log::FAULT, "connect {server}");
+        tracing::info!(target: topic::FAULT, "connect {server}");
         {
             let mut servers = self.shared.servers.lock();
             servers[server.0].connected = true;
@@ -42,7 +42,7 @@ impl Cluster {
         if parts && !self.choices().fault(Verb::Partition, || format!("{sides:?}")) {
             sides.fill(0);
         }
-        tracing::info!(target: log::FAULT, "partition {sides:?}");
+        tracing::info!(target: topic::FAULT, "partition {sides:?}");
         for (entry, side) in self.shared.servers.lock().iter_mut().zip(sides) {
             entry.side = side;
         }
@@ -67,7 +67,7 @@ impl Cluster {
             }
             servers[server.0].connected = false;
         }
-        tracing::info!(target: log::FAULT, "disconnect {server}");
+        tracing::info!(target: topic::FAULT, "disconnect {server}");
         if Fault::Disconnect.is_dead() {
             return;
         }

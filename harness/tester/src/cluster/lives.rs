@@ -14,10 +14,10 @@ use super::standing::{ServerSet, Told};
 use super::{Cluster, ServiceKind, Shared};
 use crate::choices::Verb;
 use crate::fault::Fault;
-use crate::log;
 use crate::service::Service;
 use crate::system::{KvServer, RaftServer};
 use crate::task;
+use crate::topic;
 
 /// How often a task checks whether it is its turn.
 const TURN: Duration = Duration::from_micros(100);
@@ -67,8 +67,9 @@ impl Drop for Change<'_> {
 
 /// One life of a server, from a start to the next crash.
 #[derive(Clone)]
-pub(crate) struct Incarnation {
-    pub(crate) node: Node,
+pub struct Incarnation {
+    /// The node on which it runs.
+    pub node: Node,
     pub(crate) raft: Arc<dyn RaftServer>,
     /// In Lab 4, the service on its Raft.
     kv: Option<Arc<dyn KvServer>>,
@@ -122,7 +123,7 @@ impl Cluster {
         };
         let Some(dying) = dying else { return };
         shared.running.set(server, false);
-        tracing::info!(target: log::FAULT, "crash {server}");
+        tracing::info!(target: topic::FAULT, "crash {server}");
         shared.checker.tell(|history, now| {
             history.applied.crashed(server);
             history.elections.crashed(server, now);
@@ -135,9 +136,9 @@ impl Cluster {
     }
 
     /// Only calls the API's `kill`, so the server has to end its own tasks.
-    pub(crate) fn kill_by_its_api(&self, server: ServerId) {
+    pub fn kill_by_its_api(&self, server: ServerId) {
         if let Some(running) = self.running(server) {
-            tracing::info!(target: log::TEST, "{server} is killed");
+            tracing::info!(target: topic::TEST, "{server} is killed");
             let _ = running.node.run(|| running.kill());
         }
     }
@@ -168,19 +169,19 @@ impl Cluster {
     }
 
     /// Restarts a server without recording a fault, because it has crashed already.
-    pub(crate) fn revive(&self, server: ServerId) {
+    pub fn revive(&self, server: ServerId) {
         self.revive_if(server, || true);
     }
 
     /// Restarts a server if `holds` returns `true` once no other task is crashing or starting it, and
     /// returns whether it did. Every life but the first begins here.
-    pub(crate) fn revive_if(&self, server: ServerId, holds: impl FnOnce() -> bool) -> bool {
+    pub fn revive_if(&self, server: ServerId, holds: impl FnOnce() -> bool) -> bool {
         let turn = self.shared.lives.change(server);
         if !holds() {
             return false;
         }
         self.end(server);
-        tracing::info!(target: log::FAULT, "restart {server}");
+        tracing::info!(target: topic::FAULT, "restart {server}");
         let runs = self.boot(server);
         drop(turn);
         if runs {
@@ -276,7 +277,8 @@ impl Cluster {
         raft
     }
 
-    pub(crate) fn running(&self, server: ServerId) -> Option<Incarnation> {
+    /// Returns the current incarnation of a server, or `None` if it is down.
+    pub fn running(&self, server: ServerId) -> Option<Incarnation> {
         self.shared.servers.lock()[server.0].running.clone()
     }
 
@@ -286,7 +288,7 @@ impl Cluster {
     }
 
     /// Returns the node of this server, which must be up.
-    pub(crate) fn node(&self, server: ServerId) -> Node {
+    pub fn node(&self, server: ServerId) -> Node {
         self.running(server).expect("the test relies on its being up").node
     }
 }

@@ -6,7 +6,7 @@ use raftapi::{ServerId, Term};
 use super::Cluster;
 use super::lives::Incarnation;
 use crate::inspect::Observation;
-use crate::log;
+use crate::topic;
 
 impl Cluster {
     /// Asks a server for its term and whether it leads, and checks the answer against the history. Returns
@@ -17,7 +17,7 @@ impl Cluster {
         let _looking = self.shared.looking[server.0].lock();
         let state = node.run(|| raft.get_state()).ok()?;
         if self.checker().saw(server, node.incarnation(), state) {
-            tracing::info!(target: log::TEST, "{server} leads {}", state.0);
+            tracing::info!(target: topic::TEST, "{server} leads {}", state.0);
             // This adds no step to the run. It is possible only while the server's lock is free.
             if let Some(observed) = self.observe(server) {
                 self.checker().observed_view(server, observed);

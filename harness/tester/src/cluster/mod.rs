@@ -22,7 +22,7 @@ pub(crate) use self::commands::LEFT_OUT;
 pub use self::commands::PROMPT;
 pub use self::conditions::LinkConditions;
 use self::counts::Request;
-pub(crate) use self::lives::Incarnation;
+pub use self::lives::Incarnation;
 use self::lives::Lives;
 use self::standing::{ServerSet, Told};
 use crate::checker::{Checker, Measures};
@@ -30,7 +30,6 @@ use crate::choices::Choices;
 use crate::coverage::Coverage;
 use crate::fault;
 use crate::inspect;
-use crate::log;
 use crate::recorder::Recorder;
 use crate::service::{self, Hooks, SharedHooks};
 use crate::stall::Stalls;
@@ -97,11 +96,13 @@ pub struct Cluster {
     shared: Arc<Shared>,
 }
 
+/// A handle that does not keep its cluster alive, for hooks that the cluster owns.
 #[derive(Clone)]
-pub(crate) struct WeakCluster(Weak<Shared>);
+pub struct WeakCluster(Weak<Shared>);
 
 impl WeakCluster {
-    pub(crate) fn upgrade(&self) -> Option<Cluster> {
+    /// Returns the cluster, unless it has been dropped.
+    pub fn upgrade(&self) -> Option<Cluster> {
         self.0.upgrade().map(|shared| Cluster { shared })
     }
 }
@@ -122,7 +123,7 @@ struct Shared {
     tester: Node,
     servers: Mutex<Vec<Server>>,
     commands: AtomicU64,
-    recorder: Recorder,
+    recorder: Arc<dyn Recorder>,
     choices: Arc<Choices>,
     /// The servers that are actually running.
     running: ServerSet,
@@ -145,17 +146,14 @@ struct Server {
 }
 
 impl Cluster {
-    pub(crate) fn start_up(
+    /// Starts and connects all servers.
+    pub fn start_up(
         setup: &Setup,
         measures: Arc<Measures>,
         choices: Arc<Choices>,
-        recorder: &Recorder,
+        recorder: Arc<dyn Recorder>,
     ) -> Cluster {
         let network = Network::new();
-        // A repetition that is recorded is not part of the log.
-        if !recorder.is_on() {
-            log::watch(&network);
-        }
         if let Some(messages) = &choices.kept.messages {
             network.keep_faults(messages.iter().cloned());
         }
@@ -183,7 +181,7 @@ impl Cluster {
                 tester: Node::current(),
                 servers: Mutex::new((0..setup.servers).map(|_| empty()).collect()),
                 commands: AtomicU64::new(0),
-                recorder: recorder.clone(),
+                recorder,
                 choices,
                 running: ServerSet::default(),
                 new: ServerSet::default(),
@@ -195,9 +193,9 @@ impl Cluster {
         if let ServiceKind::Kv { .. } = setup.service {
             service::observe_student_service(&cluster.shared.hooks);
         }
-        recorder.watch_network(&cluster.shared.network);
+        cluster.recorder().watch_network(&cluster.shared.network);
         for server in cluster.servers() {
-            recorder.watch_saves(server, &cluster.persister(server));
+            cluster.recorder().watch_saves(server, &cluster.persister(server));
         }
         cluster.set_conditions_unseen(setup.conditions);
         let Shared { network, measures, requests, .. } = &*cluster.shared;
@@ -250,28 +248,32 @@ impl Cluster {
         &self.shared.network
     }
 
-    pub(crate) fn choices(&self) -> &Arc<Choices> {
+    /// Returns what decides which faults and commands happen.
+    pub fn choices(&self) -> &Arc<Choices> {
         &self.shared.choices
     }
 
     /// Adds hooks to the servers and their services. Must be called at most once.
-    pub(crate) fn set_hooks(&self, hooks: Box<dyn Hooks>) {
+    pub fn set_hooks(&self, hooks: Box<dyn Hooks>) {
         assert!(self.shared.hooks.set(hooks).is_ok(), "hooks can only be set once");
     }
 
-    pub(crate) fn measures(&self) -> &Arc<Measures> {
+    /// Returns the counters of the run.
+    pub fn measures(&self) -> &Arc<Measures> {
         &self.shared.measures
     }
 
-    pub(crate) fn recorder(&self) -> &Recorder {
-        &self.shared.recorder
+    pub(crate) fn recorder(&self) -> &dyn Recorder {
+        &*self.shared.recorder
     }
 
-    pub(crate) fn setup(&self) -> &Setup {
+    /// Returns how the cluster was set up.
+    pub fn setup(&self) -> &Setup {
         &self.shared.setup
     }
 
-    pub(crate) fn downgrade(&self) -> WeakCluster {
+    /// Returns a handle that does not keep the cluster alive.
+    pub fn downgrade(&self) -> WeakCluster {
         WeakCluster(Arc::downgrade(&self.shared))
     }
 
@@ -296,7 +298,7 @@ impl Cluster {
     }
 
     /// Ends the story: checks all logs, and counts what happened.
-    pub(crate) fn finish(&self) {
+    pub fn finish(&self) {
         // Drops the servers' handlers, which own client ends of this network.
         for server in self.servers() {
             self.shared.network.remove(&server.to_string());

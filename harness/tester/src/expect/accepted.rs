@@ -16,7 +16,7 @@ const REFUSALS: usize = 10;
 impl Cluster {
     /// Gives a server a new command, which it must accept.
     pub fn expect_accepted(&self, server: ServerId) -> EntryId {
-        let _checking = self.recorder().check(format!("{server} accepts a command"));
+        let _checking = self.recorder().check(&format!("{server} accepts a command"));
         self.give(server, &self.command()).unwrap_or_else(|| {
             let state = self.look(server);
             Failure::liveness(titles::COMMAND_REFUSED)

@@ -9,9 +9,9 @@ use rand::seq::SliceRandom as _;
 use super::describe;
 use crate::choices::Verb;
 use crate::cluster::{Cluster, LEFT_OUT};
-use crate::log;
 use crate::report::Failure;
 use crate::text::{command as show, list, seconds, span};
+use crate::topic;
 
 /// How long agreement on one command may take, elections and retries included.
 pub const AGREEMENT: Duration = Duration::from_secs(10);
@@ -43,7 +43,7 @@ impl Cluster {
         servers: usize,
         deadline: Duration,
     ) -> LogIndex {
-        let _checking = self.recorder().check(format!("agreement on {}", show(command)));
+        let _checking = self.recorder().check(&format!("agreement on {}", show(command)));
         self.agree(command, servers, true, deadline)
     }
 
@@ -55,7 +55,7 @@ impl Cluster {
 
     /// Like [`expect_prompt_agreement_of`](Self::expect_prompt_agreement_of), with this command.
     pub fn expect_prompt_agreement_on(&self, command: &Bytes, servers: usize) -> LogIndex {
-        let _checking = self.recorder().check(format!("prompt agreement on {}", show(command)));
+        let _checking = self.recorder().check(&format!("prompt agreement on {}", show(command)));
         self.agree(command, servers, false, AGREEMENT)
     }
 
@@ -94,7 +94,7 @@ impl Cluster {
                 (history.applied.count(id.index), history.applied.at(id.index).cloned())
             });
             if count >= servers && found.as_ref() == Some(command) {
-                tracing::info!(target: log::TEST, "{} is applied at {}", show(command), id.index);
+                tracing::info!(target: topic::TEST, "{} is applied at {}", show(command), id.index);
                 return id.index;
             }
             if !retry {
@@ -123,7 +123,7 @@ impl Cluster {
         let mut servers: Vec<ServerId> = self.servers().collect();
         servers.shuffle(&mut self.dice(name));
         let majority = &servers[..=self.len() / 2];
-        tracing::info!(target: log::TEST, "{} must make progress", list(majority));
+        tracing::info!(target: topic::TEST, "{} must make progress", list(majority));
         for server in majority {
             self.restart_if_down(*server);
             self.connect(*server);

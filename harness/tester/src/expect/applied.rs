@@ -15,7 +15,7 @@ const APPLY: Duration = Duration::from_secs(31);
 impl Cluster {
     /// Waits until `servers` servers that are up have applied this index, at most 31 s.
     pub fn expect_applied(&self, index: LogIndex, servers: usize) {
-        let _checking = self.recorder().check(format!("{index} on {servers} servers"));
+        let _checking = self.recorder().check(&format!("{index} on {servers} servers"));
         if !self.applied_within(index, servers, APPLY) {
             let progress: Vec<String> = self
                 .servers()
@@ -43,7 +43,7 @@ impl Cluster {
     /// Like [`expect_applied`](Self::expect_applied), but returns `None` if any server is in a newer term
     /// than `term`, since the entry may be gone then.
     pub fn expect_applied_in(&self, term: Term, index: LogIndex, servers: usize) -> Option<Bytes> {
-        let _checking = self.recorder().check(format!("{index} of {term} on {servers} servers"));
+        let _checking = self.recorder().check(&format!("{index} of {term} on {servers} servers"));
         let deadline = Instant::now() + APPLY;
         while !self.applied_within(index, servers, Duration::from_millis(20)) {
             if self.newest_term() > term {
@@ -58,7 +58,7 @@ impl Cluster {
 
     /// Checks that no server ever applied this index.
     pub fn expect_nothing_at(&self, index: LogIndex) {
-        let _checking = self.recorder().check(format!("nothing at {index}"));
+        let _checking = self.recorder().check(&format!("nothing at {index}"));
         if !self.all_faults_applied() {
             return;
         }

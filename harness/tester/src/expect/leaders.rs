@@ -9,9 +9,9 @@ use timeline::titles;
 
 use super::describe;
 use crate::cluster::Cluster;
-use crate::log;
 use crate::report::Failure;
 use crate::text::{at, list, span};
+use crate::topic;
 
 /// How many times a test looks for a leader, about half a second apart, before it fails.
 const LEADER_ROUNDS: u32 = 10;
@@ -29,7 +29,7 @@ impl Cluster {
             let half_a_second = stream("test/leader").at(now).random_range(450..550);
             time::sleep(Duration::from_millis(half_a_second));
             if let Some((term, leader)) = self.leader_now() {
-                tracing::info!(target: log::TEST, "{leader} is the leader, in {term}");
+                tracing::info!(target: topic::TEST, "{leader} is the leader, in {term}");
                 return leader;
             }
         }
@@ -63,7 +63,7 @@ impl Cluster {
     /// Connects only these three servers. The first has entries that the others lack, so it must win the
     /// election. Returns as soon as it leads, before it can send them any entry.
     pub fn expect_the_first_to_win(&self, [first, second, third]: [ServerId; 3]) {
-        let _checking = self.recorder().check(format!("{first} is elected"));
+        let _checking = self.recorder().check(&format!("{first} is elected"));
         let parts = [first, second, third];
         self.disconnect_each(&self.all_but(&parts));
         self.connect_each(&parts);
@@ -126,7 +126,7 @@ impl Cluster {
 
     /// Checks that the leader and the term do not change for `length`.
     pub fn expect_stable(&self, leader: ServerId, length: Duration) {
-        let _checking = self.recorder().check(format!("{leader} leads for {}", span(length)));
+        let _checking = self.recorder().check(&format!("{leader} leads for {}", span(length)));
         let before = self.expect_same_term();
         let newest = |cluster: &Cluster| cluster.checker().ask(|h| h.elections.newest_term());
         let deadline = Instant::now() + length;

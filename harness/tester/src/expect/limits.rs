@@ -15,7 +15,7 @@ impl Cluster {
     /// Waits for a settled leader, and gives no commands for `length`: the leader must stay, and send each
     /// follower at most 30 requests a second.
     pub fn expect_idle(&self, length: Duration) {
-        let _checking = self.recorder().check(format!("heartbeats only, for {}", span(length)));
+        let _checking = self.recorder().check(&format!("heartbeats only, for {}", span(length)));
         let leader = self.expect_settled_leader();
         let before = self.requests_served();
         self.expect_stable(leader, length);
@@ -36,7 +36,7 @@ impl Cluster {
     /// follower that has all entries must not be sent any again.
     pub fn expect_silence(&self, length: Duration, hint: &str) {
         const HEARTBEAT_BYTES: u64 = 200;
-        let _checking = self.recorder().check(format!("silence, for {}", span(length)));
+        let _checking = self.recorder().check(&format!("silence, for {}", span(length)));
         let before = self.stats().bytes;
         time::sleep(length);
         let followers = self.len() as u64 - 1;

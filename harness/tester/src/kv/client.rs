@@ -18,10 +18,10 @@ use super::KvCluster;
 use super::deadlines::UnderWay;
 use crate::choices::Verb;
 use crate::cluster::LEFT_OUT;
-use crate::log;
 use crate::report::Failure;
 use crate::system::Clerk;
 use crate::text::{at, span};
+use crate::topic;
 
 /// A client of the service: a clerk, on a node of its own, whose operations are recorded.
 pub struct Client {
@@ -140,7 +140,7 @@ impl Client {
             return T::default();
         };
         self.kv.choices().given(step, || format!("{what} by {}", self.name));
-        tracing::debug!(target: log::CLIENT, "{} calls {what}", self.name);
+        tracing::debug!(target: topic::CLIENT, "{} calls {what}", self.name);
         self.kv.measures().commands.fetch_add(1, Ordering::Relaxed);
         let began = Instant::now();
         let id = shared.history.call(Arc::clone(&self.name), sim::elapsed(), op);
@@ -154,7 +154,7 @@ impl Client {
         shared.history.returned(id, sim::elapsed(), output);
         let overdue = shared.patience.lock().ends(id);
         let took = began.elapsed();
-        tracing::debug!(target: log::CLIENT, "{} gets a reply after {took:?}", self.name);
+        tracing::debug!(target: topic::CLIENT, "{} gets a reply after {took:?}", self.name);
         if let Some(failure) = overdue {
             self.kv.fail(failure);
         }
@@ -265,7 +265,8 @@ impl<T> Begun<T> {
     }
 }
 
-pub(crate) fn is_client(name: &str) -> bool {
+/// Returns `true` if this is the name of a client, such as `C3`.
+pub fn is_client(name: &str) -> bool {
     name.strip_prefix('C').is_some_and(|n| n.bytes().all(|byte| byte.is_ascii_digit()))
 }
 

@@ -35,7 +35,7 @@ use crate::report::Failure;
 use crate::text::at;
 
 pub use campaign::Campaign;
-pub(crate) use client::is_client;
+pub use client::is_client;
 pub use client::{Begun, Client};
 use deadlines::Patience;
 use sizes::Sizes;
@@ -60,7 +60,8 @@ struct Shared {
 }
 
 impl KvCluster {
-    pub(crate) fn of(cluster: &Cluster) -> KvCluster {
+    /// Begins to check the service of a cluster. Panics if it has none.
+    pub fn of(cluster: &Cluster) -> KvCluster {
         let is_kv = matches!(cluster.setup().service, ServiceKind::Kv { .. });
         assert!(is_kv, "`run_kv` needs a test declared with `Lab::kv`");
         let requests = Arc::new(AtomicU64::new(0));
@@ -87,7 +88,8 @@ impl KvCluster {
         kv
     }
 
-    pub(crate) fn finish(&self) {
+    /// Ends the story: checks the sizes of saved state, and the history.
+    pub fn finish(&self) {
         self.expect_sizes();
         self.expect_linearizable();
     }

@@ -1,0 +1,68 @@
+//! The CPU time of a run, compared with what the reference would need.
+//!
+//! Virtual time does not pass while a server computes, so a server that copies its log for every message is
+//! as fast as any other. This does not fail a test, but it is reported.
+//!
+//! - The CPU time of a run is measured from outside, which has no effect on the run.
+//! - Machines and builds differ, so a fixed piece of work is measured once in each process: echo RPCs, over
+//!   the same simulated network. What the reference needs is estimated in such calls ([`of_the_reference`]).
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use labrpc::{Network, Rpc, Service};
+use labrt::node::Node;
+use labrt::sim::{self, Config};
+use labrt::time::Duration;
+use labtester::checker::Measures;
+use serde::{Deserialize, Serialize};
+
+/// Number of echo RPCs that are measured together.
+const ECHOES: u32 = 1000;
+
+/// Number of measurements; the fastest counts, since the others were disturbed.
+const MEASUREMENTS: usize = 5;
+
+/// A request whose reply has the same bytes.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Echo(pub Vec<u8>);
+
+impl Rpc for Echo {
+    type Reply = Vec<u8>;
+    const METHOD: &'static str = "echo";
+}
+
+/// Returns the CPU time that the reference would need for a run of this length with this load, on this machine.
+/// Returns `None` if the system does not measure CPU time.
+///
+/// The factors are fitted to the graded tests, and the result is within a factor of two for each of them.
+pub(crate) fn of_the_reference(
+    servers: usize,
+    length: Duration,
+    measures: &Measures,
+) -> Option<Duration> {
+    static ECHO: OnceLock<Option<Duration>> = OnceLock::new();
+    let all = (*ECHO.get_or_init(|| (0..MEASUREMENTS).map(|_| echoes()).min().flatten()))?;
+    #[expect(clippy::cast_precision_loss, reason = "it is an estimate")]
+    let count = |count: &AtomicU64| count.load(Ordering::Relaxed) as f64;
+    let for_each_server = 8.3 * length.as_secs_f64() + 3.0 * count(&measures.commands);
+    let estimate = 5.0 * count(&measures.rpcs)
+        + 0.00125 * count(&measures.bytes)
+        + 50.0 * count(&measures.lives)
+        + for_each_server * f64::from(u32::try_from(servers).ok()?);
+    Some(all.mul_f64(estimate / f64::from(ECHOES)))
+}
+
+fn echoes() -> Option<Duration> {
+    let body = || {
+        let network = Network::new();
+        let [server, client] = ["server", "client"].map(Node::new);
+        network.serve(&server, Service::new().on(|Echo(bytes)| bytes));
+        let end = network.client_end(&client, "server");
+        let work = move || (0..ECHOES).filter(|_| end.call(&Echo(vec![7; 100])).is_ok()).count();
+        client.spawn(work).join().expect("nobody kills the client")
+    };
+    let outcome =
+        sim::run(Config { name: "echoes".to_owned(), quiet: true, ..Config::with_seed(1) }, body);
+    outcome.result.is_ok().then_some(outcome.cpu).flatten()
+}

@@ -1,0 +1,40 @@
+//! Runs a test on many seeds, and explains its failures.
+//!
+//! ```text
+//!  Lab + story ──▶ a run for each seed ──▶ Record ──▶ terminal, LAB_RECORDS, grade
+//!                     │ if it fails          ▲
+//!                     ├─▶ again, recorded ───┤ the timeline, the first violation
+//!                     └─▶ with fewer faults ─┘ a file for LAB_REPLAY
+//! ```
+//!
+//! - [`Lab`] declares a test: part, title, points, and a story. [`labtester`] has an example.
+//! - [`Settings`] holds the `LAB_` variables, and [`log`] prints a run in columns.
+//! - [`Replay`] describes a run that was shrunk, or found by [`search`].
+//! - [`unwritten`] lists what students still have to write.
+//! - Out of scope: whatever happens at every step of a run (`labtester`). So this crate is compiled without
+//!   optimization.
+
+#![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
+
+mod artefacts;
+pub mod effort;
+mod failures;
+mod lab;
+mod lines;
+pub mod log;
+mod recorder;
+pub mod replay;
+mod run;
+pub mod search;
+mod seeds;
+mod settings;
+mod shrink;
+mod supervisor;
+mod topics;
+pub mod unwritten;
+
+pub use lab::Lab;
+pub use labrecord::{Record, Seed, pass_line};
+pub use replay::Replay;
+pub use settings::{LogSettings, Seeds, Settings, Timelines};
+pub use topics::Topics;

@@ -1,0 +1,197 @@
+//! Records a run for the timeline: the messages on the network, the state of the servers, what they saved,
+//! applied and logged, and what the test did to them.
+//!
+//! A run that fails is repeated with a recorder, by [`draw`]; nothing is recorded in the runs before.
+//! A recorded run has the same trace as one that is not recorded.
+
+mod disks;
+mod draw;
+mod history;
+mod lines;
+mod messages;
+mod views;
+
+use std::any::Any;
+use std::panic::Location;
+use std::sync::Arc;
+
+use labgob::Bytes;
+use labrpc::Network;
+use labrt::node::{LiveTask, Node};
+use labrt::sim;
+use labtester::Recorder;
+use labtester::system::RaftServer;
+use labtester::task::is_testers;
+use labtester::text::command as show;
+use parking_lot::Mutex;
+use raftapi::harness::Disk as _;
+use raftapi::{EntryId, LogIndex, Persister, RaftView, ServerId};
+use timeline::Run;
+use timeline::model::{Check, Event, Waiting, What, micros};
+
+use disks::Saves;
+pub(crate) use draw::{Drawing, Failed, Subject, draw};
+use messages::Calls;
+use views::Views;
+
+/// Records a run on a tape.
+struct TapeRecorder(Arc<Tape>);
+
+struct Tape {
+    run: Mutex<Run>,
+    calls: Mutex<Calls>,
+    views: Mutex<Views>,
+    /// The latest incarnation of each server.
+    nodes: Mutex<Vec<Option<Node>>>,
+    saves: Mutex<Saves>,
+    history: Mutex<Option<linearize::Recorder>>,
+}
+
+impl Recorder for TapeRecorder {
+    fn watch_network(&self, network: &Network) {
+        network.show_contents();
+        let tape = Arc::clone(&self.0);
+        network.observe(move |event| tape.message(event));
+    }
+
+    fn watch_saves(&self, server: ServerId, persister: &Persister) {
+        let tape = Arc::clone(&self.0);
+        persister.on_save(move |persister| tape.saved(server, persister));
+    }
+
+    fn watch_clients(&self, history: &linearize::Recorder) {
+        *self.0.history.lock() = Some(history.clone());
+    }
+
+    fn started(&self, server: ServerId) {
+        self.0.views.lock().seen[server.0] = RaftView::default();
+        self.0.add(server, What::Started);
+    }
+
+    fn runs(&self, server: ServerId, node: &Node, raft: Arc<dyn RaftServer>) {
+        self.0.nodes.lock()[server.0] = Some(node.clone());
+        self.0.views.lock().rafts[server.0] = Some(raft);
+        self.look(server);
+    }
+
+    fn crashes(&self, server: ServerId) {
+        self.look(server);
+        let raft = self.0.views.lock().rafts[server.0].take();
+        drop(raft);
+        self.0.add(server, What::Crashed);
+    }
+
+    fn look(&self, server: ServerId) {
+        self.0.look(server);
+    }
+
+    fn link(&self, from: ServerId, to: ServerId, up: bool) {
+        self.0.add(from, What::Link { to: to.0, up });
+    }
+
+    fn applied(&self, server: ServerId, id: EntryId, command: &Bytes) {
+        self.look(server);
+        let (index, term) = (id.index.0, id.term.0);
+        self.0.add(server, What::Applied { index, term, command: show(command) });
+    }
+
+    fn installed(&self, server: ServerId, id: EntryId) {
+        self.look(server);
+        self.0.add(server, What::Installed { index: id.index.0, term: id.term.0 });
+    }
+
+    fn snapshot(&self, server: ServerId, index: LogIndex) {
+        self.0.add(server, What::Snapshot { index: index.0 });
+    }
+
+    fn command(&self, server: ServerId, id: EntryId, command: &Bytes) {
+        self.look(server);
+        let (index, term) = (id.index.0, id.term.0);
+        self.0.add(server, What::Command { index, term, command: show(command) });
+    }
+
+    fn check(&self, what: &str) -> Box<dyn Any> {
+        let checks = &mut self.0.run.lock().checks;
+        let from = micros(sim::elapsed());
+        checks.push(Check { from, to: u64::MAX, what: what.to_owned(), ok: true });
+        Box::new(Checking { tape: Arc::clone(&self.0), index: checks.len() - 1 })
+    }
+}
+
+/// Ends a check when it is dropped.
+struct Checking {
+    tape: Arc<Tape>,
+    index: usize,
+}
+
+impl Drop for Checking {
+    fn drop(&mut self) {
+        let check = &mut self.tape.run.lock().checks[self.index];
+        check.to = micros(sim::elapsed());
+        // A check that fails raises its failure.
+        check.ok = !std::thread::panicking();
+    }
+}
+
+impl Tape {
+    fn new(servers: usize) -> Tape {
+        let peers = (0..servers).map(|server| ServerId(server).to_string()).collect();
+        Tape {
+            run: Mutex::new(Run { version: Run::VERSION, servers, peers, ..Run::default() }),
+            calls: Mutex::default(),
+            views: Mutex::new(Views::new(servers)),
+            nodes: Mutex::new(vec![None; servers]),
+            saves: Mutex::default(),
+            history: Mutex::default(),
+        }
+    }
+
+    fn add(&self, server: ServerId, what: What) {
+        self.add_of_task(Some(server), None, what);
+    }
+
+    fn add_of_task(&self, server: Option<ServerId>, task: Option<String>, what: What) {
+        let (at, server) = (micros(sim::elapsed()), server.map(|server| server.0));
+        self.run.lock().events.push(Event { at, server, task, what });
+    }
+
+    /// Records which tasks of the servers wait for others.
+    fn look_at_tasks(&self) {
+        for (server, node) in self.nodes.lock().iter().enumerate() {
+            let tasks = node.as_ref().map(Node::tasks).unwrap_or_default();
+            let is_students = |task: &LiveTask| !task.will_run && !is_testers(&task.info);
+            let waiting = tasks.into_iter().filter(is_students).filter_map(|task| {
+                let place = |at: &Location<'_>| format!("{}:{}", at.file(), at.line());
+                let started = || format!("from {}", place(task.info.spawned_at));
+                Some(Waiting {
+                    server,
+                    task: task.info.name.clone().unwrap_or_else(started),
+                    what: task.waits_for?.to_owned(),
+                    at: place(task.at?),
+                })
+            });
+            self.run.lock().waiting.extend(waiting);
+        }
+    }
+
+    fn look(&self, server: ServerId) {
+        // The lock must not be held during the observation: a student's `view` may log.
+        let Some(raft) = self.views.lock().rafts[server.0].clone() else { return };
+        let Some(view) = sim::observe(|| labtester::views::of(&*raft)) else {
+            return self.views.lock().is_closed(server, micros(sim::elapsed()));
+        };
+        drop(raft);
+        let mut views = self.views.lock();
+        views.is_open(server, micros(sim::elapsed()));
+        let applied = self.history.lock().is_some().then(|| views.applied(server, view.as_ref()));
+        let change = views.saw(server, view);
+        drop(views);
+        if let Some(change) = change {
+            self.add(server, What::State(change));
+        }
+        // In Lab 4 the service is the student's, so what it receives is inferred from the server's view.
+        for what in applied.into_iter().flatten() {
+            self.add(server, what);
+        }
+    }
+}

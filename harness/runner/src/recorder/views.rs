@@ -1,0 +1,134 @@
+//! The last observed state of each server, and what has changed since.
+
+use std::sync::Arc;
+
+use labtester::system::RaftServer;
+use raftapi::{FollowerView, LogIndex, RaftView, RoleView, ServerId};
+use timeline::model::{Change, Micros, Role, What};
+
+pub(super) struct Views {
+    /// These must be dropped while no lock is held, and before the run is over: their destructors may call labrt.
+    pub(super) rafts: Vec<Option<Arc<dyn RaftServer>>>,
+    pub(super) seen: Vec<RaftView>,
+    /// `true` if a server has returned no view.
+    pub(super) hidden: bool,
+    /// Since when each server could not be observed.
+    closed: Vec<Option<Micros>>,
+    blocked: Vec<(ServerId, Micros, Micros)>,
+}
+
+/// If a lock is held for longer than this, its holder is waiting for something.
+const LONG: Micros = 1_000_000;
+
+impl Views {
+    pub(super) fn new(servers: usize) -> Views {
+        Views {
+            rafts: (0..servers).map(|_| None).collect(),
+            seen: vec![RaftView::default(); servers],
+            hidden: false,
+            closed: vec![None; servers],
+            blocked: Vec::new(),
+        }
+    }
+
+    /// Records that a server could not be observed, because its lock is held.
+    pub(super) fn is_closed(&mut self, server: ServerId, now: Micros) {
+        self.closed[server.0].get_or_insert(now);
+    }
+
+    /// Records that a server can be observed, or is gone.
+    pub(super) fn is_open(&mut self, server: ServerId, now: Micros) {
+        if let Some(since) = self.closed[server.0].take_if(|since| *since + LONG < now) {
+            self.blocked.push((server, since, now));
+        }
+        self.closed[server.0] = None;
+    }
+
+    /// Returns the servers that could not be observed for a long time, from when to when, in a run that ended `now`.
+    pub(super) fn blocked(&mut self, now: Micros) -> Vec<(ServerId, Micros, Micros)> {
+        for server in 0..self.closed.len() {
+            self.is_open(ServerId(server), now);
+        }
+        std::mem::take(&mut self.blocked)
+    }
+
+    /// Returns what a server has passed to its service since its last view.
+    pub(super) fn applied(&self, server: ServerId, view: Option<&RaftView>) -> Vec<What> {
+        let (Some(view), seen) = (view, &self.seen[server.0]) else { return Vec::new() };
+        let (base, mut from) = (view.last_included, seen.last_applied);
+        let mut given = Vec::new();
+        if base.index > from {
+            from = base.index.min(view.last_applied);
+            // A server that has just started has its snapshot from the disk.
+            if *seen != RaftView::default() && from == base.index {
+                given.push(What::Installed { index: base.index.0, term: base.term.0 });
+            }
+        }
+        for index in from.0 + 1..=view.last_applied.0 {
+            let Some(term) = view.term_at(LogIndex(index)) else { continue };
+            given.push(What::Applied { index, term: term.0, command: String::new() });
+        }
+        given
+    }
+
+    /// Records the view of a server, if it has one. Returns what has changed, if anything.
+    pub(super) fn saw(&mut self, server: ServerId, view: Option<RaftView>) -> Option<Change> {
+        let Some(view) = view else {
+            self.hidden = true;
+            return None;
+        };
+        let before = std::mem::replace(&mut self.seen[server.0], view);
+        difference(&before, &self.seen[server.0])
+    }
+}
+
+/// Returns the changes that turn `old` into `new`; `None` if they are equal.
+pub(super) fn difference(old: &RaftView, new: &RaftView) -> Option<Change> {
+    if old == new {
+        return None;
+    }
+    let (old_role, old_leader) = role(old);
+    let (new_role, new_leader) = role(new);
+    let signed = |server: Option<ServerId>| {
+        server.map_or(-1, |server| i64::try_from(server.0).unwrap_or(i64::MAX))
+    };
+    let base = |view: &RaftView| (view.last_included.index.0, view.last_included.term.0);
+    let follower = |f: &FollowerView| (f.server.0, f.next_index.0, f.match_index.0);
+    Some(Change {
+        term: (old.current_term != new.current_term).then_some(new.current_term.0),
+        role: (old_role != new_role).then_some(new_role),
+        leader: (old_leader != new_leader).then(|| signed(new_leader)),
+        vote: (old.voted_for != new.voted_for).then(|| signed(new.voted_for)),
+        base: (old.last_included != new.last_included).then(|| base(new)),
+        log: log_difference(old, new),
+        commit: (old.commit_index != new.commit_index).then_some(new.commit_index.0),
+        applied: (old.last_applied != new.last_applied).then_some(new.last_applied.0),
+        followers: (old.followers != new.followers)
+            .then(|| new.followers.iter().map(follower).collect()),
+    })
+}
+
+fn role(view: &RaftView) -> (Role, Option<ServerId>) {
+    match view.role {
+        RoleView::Follower { leader } => (Role::Follower, leader),
+        RoleView::Candidate => (Role::Candidate, None),
+        RoleView::Leader => (Role::Leader, None),
+    }
+}
+
+/// Returns the index up to which the log is unchanged, and the terms after that; `None` if nothing has changed.
+fn log_difference(old: &RaftView, new: &RaftView) -> Option<(u64, Vec<u64>)> {
+    let from = new.last_included.index;
+    let kept = if old.last_included.index > from || old.last().index < from {
+        from // nothing in common
+    } else {
+        let skipped = usize::try_from(from.0 - old.last_included.index.0).unwrap_or(usize::MAX);
+        let common = old.entries[skipped..].iter().zip(&new.entries).take_while(|(a, b)| a == b);
+        LogIndex(from.0 + common.count() as u64)
+    };
+    if kept == new.last().index && old.last().index <= kept {
+        return None;
+    }
+    let stays = usize::try_from(kept.0 - from.0).unwrap_or(usize::MAX);
+    Some((kept.0, new.entries[stays..].iter().map(|term| term.0).collect()))
+}

@@ -1,0 +1,195 @@
+//! One run of a test on a seed, and its outcome.
+
+use std::any::Any;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+use labrecord::Seed;
+use labrt::sim::{self, Config, Outcome};
+use labrt::time::Duration;
+use labtester::Recorder;
+use labtester::checker::Measures;
+use labtester::choices::{Choices, Happened, Subset};
+use labtester::cluster::{Cluster, ServiceKind};
+use labtester::report::{Failure, Report, Verdict};
+
+use crate::lab::Lab;
+use crate::recorder::{self, Drawing, Failed, Subject};
+use crate::settings::Settings;
+use crate::{failures, log};
+
+pub(crate) type Story = Arc<dyn Fn(&Cluster, &Arc<Measures>) + Send + Sync>;
+
+#[derive(Clone)]
+pub(crate) struct Test {
+    /// Its path, such as `raft_3A::re_election`.
+    pub(crate) name: String,
+    pub(crate) lab: Lab,
+    pub(crate) story: Story,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct How {
+    pub(crate) settings: Settings,
+    /// The part of the run that is kept.
+    pub(crate) kept: Subset,
+    /// `true` if faults, commands and messages are recorded.
+    pub(crate) record: bool,
+    /// `true` if panics print nothing.
+    pub(crate) quiet: bool,
+    /// A limit on virtual time that is lower than the test's own, if any.
+    pub(crate) time_limit: Option<Duration>,
+}
+
+impl How {
+    /// Returns how to run a test as the environment requests.
+    pub(crate) fn usual(settings: &Settings) -> How {
+        How {
+            settings: settings.clone(),
+            kept: Subset::EVERYTHING,
+            record: false,
+            quiet: false,
+            time_limit: None,
+        }
+    }
+}
+
+pub(crate) struct Run {
+    pub(crate) failure: Option<Failure>,
+    /// The kind of the failure, by which failures are counted.
+    pub(crate) signature: Option<String>,
+    /// The virtual time of the failure, unless it was found after the end of the run.
+    pub(crate) ended: Option<Duration>,
+    pub(crate) report: sim::Report,
+    pub(crate) measures: Arc<Measures>,
+    pub(crate) happened: Happened,
+    pub(crate) wall: std::time::Duration,
+    pub(crate) cpu: Option<Duration>,
+}
+
+impl Test {
+    /// Runs the test to its end, on a thread of its own.
+    pub(crate) fn run(&self, seed: Seed, how: &How) -> Run {
+        let measures = Arc::new(Measures::default());
+        let choices = Arc::new(Choices::new(how.kept.clone(), how.record));
+        let (config, body) = (self.config(seed, how), self.body(&measures, &choices));
+        let body = move || body(Arc::new(log::Messages));
+        #[expect(clippy::disallowed_methods, reason = "wall time, outside the run")]
+        let began = Instant::now();
+        let outcome = if how.settings.check_determinism {
+            sim::check_determinism(&config, body)
+        } else {
+            Ok(sim::run(config, body))
+        };
+        let wall = began.elapsed();
+
+        let cpu = outcome.as_ref().ok().and_then(|outcome| outcome.cpu);
+        let ended = match &outcome {
+            Ok(Outcome { result: Err(end), .. }) => Some(end.at),
+            _ => None,
+        };
+        let (failure, signature, report) = match outcome {
+            Ok(Outcome { result: Ok(()), report, .. }) => {
+                let failure = self.in_retrospect(&report, &measures);
+                let signature = failure.as_ref().map(|failure| failure.title.clone());
+                (failure, signature, report)
+            }
+            Ok(Outcome { result: Err(end), report, .. }) => {
+                let (failure, signature) = self.explain(end);
+                (Some(failure), Some(signature), report)
+            }
+            Err(difference) => {
+                let failure = failures::nondeterministic(&difference.to_string());
+                let signature = failure.title.clone();
+                (Some(failure), Some(signature), sim::Report::default())
+            }
+        };
+        Run { failure, signature, ended, report, measures, happened: choices.happened(), wall, cpu }
+    }
+
+    /// Repeats the run with a recorder, and draws its timeline. `failed` is the report of the run, if it failed.
+    pub(crate) fn draw(&self, seed: Seed, how: &How, run: &Run, failed: Option<Report>) -> Drawing {
+        let failed = run.failure.as_ref().zip(failed).map(|(failure, report)| Failed {
+            verdict: failure.verdict,
+            report,
+            at: run.ended.unwrap_or(run.report.virtual_time),
+            subject: (*failure.subject).clone(),
+        });
+        let subject = Subject {
+            test: &self.name,
+            title: self.lab.title,
+            seed: seed.to_string(),
+            system: self.lab.setup.system,
+            servers: self.lab.setup.servers,
+            trace: run.report.trace_hash,
+            failed,
+        };
+        let choices = Arc::new(Choices::new(how.kept.clone(), false));
+        let body = self.body(&Arc::default(), &choices);
+        let config = Config { quiet: true, ..self.config(seed, how) }; // printed by the first run
+        recorder::draw(&config, &subject, body)
+    }
+
+    fn config(&self, seed: Seed, how: &How) -> Config {
+        let own_limit = self.lab.time_limit;
+        let time_limit = how.time_limit.map_or(own_limit, |limit| limit.min(own_limit));
+        Config {
+            name: self.name.clone(),
+            time_limit: Some(time_limit),
+            engine: how.settings.engine,
+            backend: how.settings.backend,
+            quiet: how.quiet,
+            ..Config::with_seed(seed.0)
+        }
+    }
+
+    /// Returns the function that the main task runs.
+    fn body(
+        &self,
+        measures: &Arc<Measures>,
+        choices: &Arc<Choices>,
+    ) -> impl Fn(Arc<dyn Recorder>) + Clone + Send + Sync + 'static {
+        let (measures, choices) = (Arc::clone(measures), Arc::clone(choices));
+        let (story, setup) = (Arc::clone(&self.story), self.lab.setup);
+        move |recorder: Arc<dyn Recorder>| {
+            measures.reset();
+            choices.reset();
+            let (measures, choices) = (Arc::clone(&measures), Arc::clone(&choices));
+            let cluster = Cluster::start_up(&setup, Arc::clone(&measures), choices, recorder);
+            story(&cluster, &measures);
+            cluster.finish();
+        }
+    }
+
+    /// Returns the failure of a run that reached its end, if there is one.
+    fn in_retrospect(&self, report: &sim::Report, measures: &Measures) -> Option<Failure> {
+        let operations = match self.lab.setup.service {
+            ServiceKind::Kv { .. } => measures.commands.load(Ordering::Relaxed),
+            ServiceKind::Tester { .. } => 0,
+        };
+        failures::too_busy(report, operations)
+            .or_else(|| self.lab.no_locked_calls.then(|| failures::locked_call(report)).flatten())
+    }
+
+    /// Returns the failure that ended the run early, and its signature.
+    fn explain(&self, end: sim::Failure) -> (Failure, String) {
+        let sim::Failure { kind, at, task, message, payload } = end;
+        let failure = match payload.map(<Box<dyn Any + Send>>::downcast::<Failure>) {
+            Some(Ok(failure)) => *failure,
+            _ => failures::unforeseen(kind, at, task.as_ref(), &message, self.lab.time_limit),
+        };
+        // A panic is identified by its location, at the end of the first line of its message.
+        let place = match failure.verdict {
+            Verdict::Panic | Verdict::Tester => {
+                message.lines().next().and_then(|line| line.rsplit_once(", at "))
+            }
+            _ => None,
+        };
+        let signature = match place {
+            Some((_, place)) => format!("{} at {place}", failure.title),
+            None => failure.title.clone(),
+        };
+        (failure, signature)
+    }
+}

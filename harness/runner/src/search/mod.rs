@@ -1,0 +1,7 @@
+//! The order in which systematic exploration tries forced choices. `labstress::search` describes the choices.
+
+mod found;
+mod frontier;
+
+pub(crate) use found::{list, search};
+pub use frontier::{Frontier, Level, Limits};

@@ -1,0 +1,308 @@
+//! Runs a graded test on the seeds that the environment requests, and reports and records the results.
+
+use std::fmt::Display;
+use std::panic;
+use std::path::Path;
+use std::sync::atomic::Ordering;
+
+use labrecord::{About, Message, Record, Seed, effort_line, fail_line, pass_line};
+use labrt::sim::Engine;
+use labrt::time::Duration;
+use labtester::cluster::ServiceKind;
+use labtester::report::{Attachment, Failure, Verdict};
+use parking_lot::Mutex;
+
+use crate::failures::LOCKED_CALL;
+use crate::replay::Replay;
+use crate::run::{How, Run, Test};
+use crate::search::{self, Limits};
+use crate::settings::{Settings, Timelines};
+use crate::shrink::shrink;
+use crate::supervisor::Supervisor;
+use crate::{artefacts, effort, log, unwritten};
+
+impl Test {
+    /// Runs the test as the environment requests, and panics if it fails.
+    pub(crate) fn run_on_all_seeds(&self) {
+        let mut settings = Settings::from_env().unwrap_or_else(|error| give_up(&error));
+        labtester::views::USED.get_or_init(|| settings.view);
+        if self.lab.virtual_time_only && settings.engine == Engine::Real {
+            return log::print(&format!("{}: skipped, since it needs virtual time\n", self.name));
+        }
+        if let Some(file) = &settings.replay {
+            return self.replay(file, &settings);
+        }
+        let supervisor = settings.supervised.then(Supervisor::of_this_process);
+        let supervisor = supervisor.transpose().unwrap_or_else(|error| give_up(&error));
+        if let Some(supervisor) = supervisor {
+            settings.check_determinism |= supervisor.order.check_determinism;
+            let lab = match self.lab.setup.service {
+                ServiceKind::Tester { .. } => "raft",
+                ServiceKind::Kv { .. } => "kvraft",
+            };
+            let about = About {
+                test: self.name.clone(),
+                lab: lab.to_owned(),
+                part: self.lab.part.to_owned(),
+                title: self.lab.title.to_owned(),
+                points: self.lab.points,
+            };
+            supervisor.send(&Message::About(about)).unwrap_or_else(|error| give_up(&error));
+        }
+        let seeds: Vec<Seed> = match supervisor {
+            Some(supervisor) => supervisor.order.seeds.clone(),
+            None if self.lab.limits.is_some() => settings.seeds_of(&self.name).take(1).collect(),
+            None => settings.seeds_of(&self.name).collect(),
+        };
+        let keep_going = supervisor.is_some_and(|supervisor| supervisor.order.keep_going);
+
+        let mut records = Vec::new();
+        for seed in seeds {
+            let record = self.run_on(seed, &settings);
+            keep(&record, &settings);
+            if let Some(supervisor) = supervisor {
+                let message = Message::Record(Box::new(record.clone()));
+                supervisor.send(&message).unwrap_or_else(|error| give_up(&error));
+            }
+            self.print(&record);
+            // A stuck task still occupies a core, which would distort the following runs.
+            let ends_it = !keep_going || record.verdict == Verdict::Stuck;
+            if record.verdict != Verdict::Pass && ends_it {
+                fail()
+            }
+            records.push(record);
+        }
+        if records.iter().any(|record| record.verdict != Verdict::Pass) {
+            fail()
+        }
+        log::print(&pass_line(&records));
+        if let Some(line) = effort_line(records.iter().filter_map(|record| record.cpu)) {
+            log::print(&format!("  {line}\n"));
+        }
+    }
+
+    /// Returns this test with the setup for this seed.
+    fn set_up_for(&self, seed: Seed) -> Test {
+        let mut test = self.clone();
+        if let Some(setup_of) = self.lab.setup_of {
+            test.lab.setup = setup_of(self.lab.setup.system, seed);
+        }
+        test
+    }
+
+    fn run_on(&self, seed: Seed, settings: &Settings) -> Record {
+        let test = self.set_up_for(seed);
+        if let Some(limits) = self.lab.limits {
+            return test.explore(seed, settings, limits);
+        }
+        let how = How::usual(settings);
+        let run = test.run_alone(seed, &how);
+        let mut record = test.record(seed, &how, &run, &format!("LAB_SEED={seed}"));
+        // A supervisor runs many seeds, so shrinking would take too long.
+        let worth = |failure: &Failure| !unwritten::is(failure) && failure.repeats();
+        let failed = run.failure.as_ref().is_some_and(worth);
+        if failed && !settings.supervised {
+            if settings.shrink.is_some() {
+                log::print(&fail_line(&record));
+            }
+            record.shrunk = shrink(&test, seed, &run, settings);
+        }
+        record
+    }
+
+    /// Explores the choices of a seed. The record is that of the run that failed, or of the one without forced
+    /// choices.
+    fn explore(&self, seed: Seed, settings: &Settings, usual: Limits) -> Record {
+        let limits = Limits {
+            runs: settings.search_runs.unwrap_or(usual.runs),
+            deviations: settings.deviations.unwrap_or(usual.deviations),
+        };
+        let found = search::search(self, seed, settings, limits);
+        let coverage = found.coverage();
+        let how = How { kept: found.kept(), ..How::usual(settings) };
+        let run = self.run_alone(seed, &how);
+        let which = if run.failure.is_some() {
+            format!("LAB_REPLAY={}", found.keep(self, seed, &run))
+        } else {
+            log::print(&format!("{}: {coverage}\n", self.name));
+            format!("LAB_SEED={seed}")
+        };
+        run.measures.notes.lock().push(coverage);
+        self.record(seed, &how, &run, &which)
+    }
+
+    fn replay(&self, file: &Path, settings: &Settings) {
+        let which = format!("LAB_REPLAY={}", file.display());
+        let replay: Replay = std::fs::read_to_string(artefacts::place(file))
+            .map_err(|error| error.to_string())
+            .and_then(|text| text.parse())
+            .unwrap_or_else(|error| give_up(&format!("{which}: {error}")));
+        if replay.test != self.name {
+            let test = &replay.test;
+            give_up(&format!("{which} is a run of {test}: cargo test {test} -- --exact"));
+        }
+        let how = How { kept: replay.kept, ..How::usual(settings) };
+        let test = self.set_up_for(replay.seed);
+        let run = test.run_alone(replay.seed, &how);
+        let record = test.record(replay.seed, &how, &run, &which);
+        keep(&record, settings);
+        self.print(&record);
+        if run.failure.is_some() {
+            fail()
+        }
+        log::print(&pass_line(&[record]));
+    }
+
+    /// Runs the test once. On the wall clock, and while runs are logged, no other test runs at the same time.
+    fn run_alone(&self, seed: Seed, how: &How) -> Run {
+        static REAL_TIME: Mutex<()> = Mutex::new(());
+        // Side by side, tests on the wall clock would slow each other down.
+        let _alone = (how.settings.engine == Engine::Real).then(|| REAL_TIME.lock());
+        let heading = format!("{}, seed {seed}", self.name);
+        let _turn = how.settings.log.as_ref().map(|log| {
+            log::begin(log, &heading, self.lab.setup.servers).unwrap_or_else(|error| {
+                let file = log.file.as_deref().unwrap_or(Path::new("")).display();
+                give_up(&format!("LAB_LOG_FILE={file}: {error}"))
+            })
+        });
+        self.run(seed, how)
+    }
+
+    /// Describes a run, and draws its timeline if that was requested. `which` is the variable that repeats it.
+    fn record(&self, seed: Seed, how: &How, run: &Run, which: &str) -> Record {
+        let Run { failure, signature, report, measures, .. } = run;
+        let settings = &how.settings;
+        let verdict = failure.as_ref().map_or(Verdict::Pass, |failure| failure.verdict);
+        let rerun = self.rerun(which, settings.engine);
+        let mut five_lines = failure.as_ref().map(|failure| failure.report(rerun));
+        // Repeating such a run would take seconds again, or end differently.
+        let repeats = failure.as_ref().is_none_or(Failure::repeats);
+        let is_drawn = match settings.timelines {
+            _ if !repeats => false,
+            Timelines::Failures => failure.is_some(),
+            Timelines::Always => true,
+            Timelines::Never => false,
+        };
+        let timeline = (is_drawn && settings.engine == Engine::Simulated)
+            .then(|| self.draw(seed, how, run, five_lines.clone()));
+        let (mut page, mut earlier) = (None, None);
+        if let Some(timeline) = timeline {
+            if let (Some(report), Some(diagnosis)) = (&mut five_lines, timeline.diagnosis) {
+                diagnosis.add_to(&mut report.observed, &mut report.hint);
+            }
+            earlier = timeline.earlier;
+            // The page of a replay is stored beside that of the whole run, so it needs another name.
+            let ending =
+                if settings.replay.is_some() { "replay.html" } else { timeline.page.ending };
+            page = Some(Attachment { ending, ..timeline.page });
+        }
+        let mut warnings = report.warnings.clone();
+        if let Some(report) = five_lines.as_mut().filter(|_| verdict == Verdict::Liveness)
+            && let Some(cause) = warnings.iter().position(|warning| warning.contains(LOCKED_CALL))
+        {
+            report.hint = format!("{}: drop the guard before the call", warnings.remove(cause));
+        }
+        let attachment = failure.as_ref().and_then(|failure| failure.attachment.as_deref());
+        let coverage = measures.coverage.lock().as_ref().map(|coverage| coverage.by_name());
+        Record {
+            test: self.name.clone(),
+            part: self.lab.part.to_owned(),
+            title: self.lab.title.to_owned(),
+            points: self.lab.points,
+            seed,
+            verdict,
+            signature: signature.clone(),
+            report: five_lines,
+            virtual_seconds: report.virtual_time.as_secs_f64(),
+            wall_seconds: run.wall.as_secs_f64(),
+            servers: self.lab.setup.servers,
+            rpcs: measures.rpcs.load(Ordering::Relaxed),
+            bytes: measures.bytes.load(Ordering::Relaxed),
+            commands: measures.commands.load(Ordering::Relaxed),
+            switches: report.switches,
+            trace: format!("{:016x}", report.trace_hash),
+            warnings: [
+                warnings.as_slice(),
+                &measures.remarks.lock(),
+                &measures.notes.lock(),
+                search::list(&run.happened.points).as_slice(),
+            ]
+            .concat(),
+            artefacts: artefacts::write(&self.name, seed, attachment.into_iter().chain(&page)),
+            earlier,
+            environment: measures.environment.lock().clone(),
+            coverage: coverage.unwrap_or_default(),
+            shrunk: None,
+            budgets: measures.budgets.lock().clone(),
+            cpu: self.cpu(run),
+        }
+    }
+
+    /// Returns the CPU time of a run, and an estimate of what the reference would need for it.
+    fn cpu(&self, run: &Run) -> Option<(u64, u64)> {
+        let length = run.report.virtual_time;
+        let estimate = effort::of_the_reference(self.lab.setup.servers, length, &run.measures)?;
+        let micros = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+        Some((micros(run.cpu?), micros(estimate)))
+    }
+
+    /// Prints everything that is known about a failed run.
+    fn print(&self, record: &Record) {
+        let line = |what: &str, text: &str| eprintln!("  {what:<10} {text}");
+        if let Some(report) = &record.report {
+            eprintln!("{report}");
+        }
+        if let Some(violation) = &record.earlier {
+            line("earlier", &violation.to_string());
+        }
+        for (what, path) in &record.artefacts {
+            line(what, path);
+        }
+        let Some(report) = &record.report else { return };
+        // The CPU time of a run that ended like this says nothing about the servers.
+        let ended_early =
+            matches!(record.verdict, Verdict::Panic | Verdict::Deadlock | Verdict::Stuck);
+        let effort = effort_line(record.cpu).filter(|_| !ended_early);
+        for warning in record.warnings.iter().chain(&record.environment).chain(&effort) {
+            line("warning", warning);
+        }
+        if let Some(shrunk) = &record.shrunk {
+            line("shrunk", &shrunk.to_string());
+            let which = format!("LAB_REPLAY={}", shrunk.replay);
+            line("replay", &self.rerun(&which, Engine::Simulated));
+        }
+        // On one line, so that editors can turn it into a link.
+        let (file, number) = (self.lab.place.file(), self.lab.place.line());
+        line("test", &format!("{file}:{number}: {}", report.title));
+    }
+
+    /// Returns the command that repeats a run. It has `--exact`, because one test's name may be a prefix of
+    /// another's.
+    ///
+    /// On the wall clock the seed determines only part of a run, so the repeated run may pass.
+    fn rerun(&self, which: &str, engine: Engine) -> String {
+        let ignored = if self.lab.ignored { " --ignored" } else { "" };
+        let clock = if engine == Engine::Real { "LAB_CLOCK=real " } else { "" };
+        format!("{clock}{which} cargo test {} -- --exact{ignored}", self.name)
+    }
+}
+
+/// Appends the record to the file of records, if there is one.
+fn keep(record: &Record, settings: &Settings) {
+    if let Some(file) = &settings.records
+        && let Err(error) = record.append_to(file)
+    {
+        give_up(&format!("LAB_RECORDS={}: {error}", file.display()))
+    }
+}
+
+/// Fails the test because it cannot be run as the environment requests.
+fn give_up(error: &dyn Display) -> ! {
+    eprintln!("{error}");
+    fail()
+}
+
+/// Fails the test without a second message: the report has been printed.
+fn fail() -> ! {
+    panic::resume_unwind(Box::new("the report is above"))
+}

@@ -1,0 +1,344 @@
+//! A test for each fault, with the name of the fault. It fails if the fault has no visible effect.
+
+#![expect(non_snake_case, reason = "a test has the name of its fault, for `make dead-faults`")]
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use labrpc::{Conditions, DelayRange, NetEventKind, Stats};
+use labrt::node::Node;
+use labrt::sim::{self, Config};
+use labrt::time::{self, Duration};
+use labrunner::effort::Echo;
+use labtester::choices::{Choices, Subset};
+use labtester::cluster::{Cluster, ServiceKind, Setup};
+use labtester::coverage::{Coverage, Situation};
+use labtester::nemesis::Nemesis;
+use parking_lot::Mutex;
+use raftapi::harness::Disk as _;
+use raftapi::{LogIndex, ServerId};
+
+use crate::torture::effects::Effects;
+use crate::torture::environment::{Environment, Every};
+use crate::torture::injector::FaultInjector;
+
+const S0: ServerId = ServerId(0);
+const SEEDS: u64 = 3;
+const SECOND: Duration = Duration::from_secs(1);
+const OFTEN: Every =
+    Every { interval: Duration::from_millis(300), length: Duration::from_millis(500) };
+
+fn play(conditions: Conditions, story: impl Fn(&Cluster) + Clone + Send + 'static) {
+    for seed in 0..SEEDS {
+        let story = story.clone();
+        let setup = Setup {
+            system: labsystem::SYSTEM,
+            servers: 3,
+            conditions,
+            service: ServiceKind::Tester { snapshots: false },
+        };
+        let outcome = sim::run(Config::with_seed(seed), move || {
+            let choices = Arc::new(Choices::new(Subset::EVERYTHING, false));
+            let cluster = Cluster::start_up(&setup, Arc::default(), choices, Arc::new(()));
+            story(&cluster);
+            cluster.finish();
+        });
+        if let Err(failure) = outcome.result {
+            panic!("seed {seed}: {failure}");
+        }
+    }
+}
+
+/// Measures the longest time between these two events of a call, on any link, from now on.
+fn watch_travel(cluster: &Cluster, from: NetEventKind, to: NetEventKind) -> Arc<Mutex<Duration>> {
+    let longest = Arc::new(Mutex::new(Duration::ZERO));
+    let (begun, travel) = (Mutex::new(BTreeMap::new()), Arc::clone(&longest));
+    cluster.network().observe(move |event| {
+        let mut begun = begun.lock();
+        if event.kind == from {
+            begun.insert(event.call, event.at);
+        } else if event.kind == to
+            && let Some(since) = begun.remove(&event.call)
+        {
+            let mut longest = longest.lock();
+            *longest = (*longest).max(event.at.saturating_sub(since));
+        }
+    });
+    travel
+}
+
+fn two(cluster: &Cluster) -> (ServerId, ServerId) {
+    let leader = cluster.expect_settled_leader();
+    (leader, cluster.after(leader, 1))
+}
+
+fn work(cluster: &Cluster, length: Duration) {
+    for _ in 0..length.as_millis() / 50 {
+        cluster.propose_to_all();
+        cluster.sleep(Duration::from_millis(50));
+    }
+}
+
+/// Gives this leader a command, and returns whether all three servers apply it.
+fn all_apply(cluster: &Cluster, leader: ServerId) -> bool {
+    let index = cluster.propose(leader).map_or(LogIndex(1), |id| id.index);
+    cluster.applied_within(index, 3, SECOND)
+}
+
+fn lives(cluster: &Cluster) -> u32 {
+    let running = cluster.servers().filter_map(|server| cluster.running(server));
+    running.map(|running| running.node.incarnation()).sum()
+}
+
+/// Starts a task on each server that wakes every millisecond. Measures the longest time between two wake-ups.
+fn watch_gaps(cluster: &Cluster) -> Arc<Mutex<Duration>> {
+    let longest = Arc::new(Mutex::new(Duration::ZERO));
+    for server in cluster.servers() {
+        let gaps = Arc::clone(&longest);
+        drop(cluster.node(server).spawn(move || {
+            loop {
+                let since = sim::elapsed();
+                time::sleep(Duration::from_millis(1));
+                let mut gaps = gaps.lock();
+                *gaps = (*gaps).max(sim::elapsed().saturating_sub(since));
+            }
+        }));
+    }
+    longest
+}
+
+/// Measures the longest time that a save of S0 takes from now on.
+fn watch_saves(cluster: &Cluster) -> Arc<Mutex<Duration>> {
+    let longest = Arc::new(Mutex::new(Duration::ZERO));
+    let began = Arc::new(Mutex::new(Duration::ZERO));
+    let (begins, takes, disk) = (Arc::clone(&began), Arc::clone(&longest), cluster.persister(S0));
+    disk.before_save(move |_| *begins.lock() = sim::elapsed());
+    disk.on_save(move |_| {
+        let mut takes = takes.lock();
+        *takes = (*takes).max(sim::elapsed().saturating_sub(*began.lock()));
+    });
+    longest
+}
+
+fn calm() -> Environment {
+    Environment { servers: 3, clocks: vec![1.0; 3], ..Environment::default() }
+}
+
+/// Runs `tell` on a cluster with these faults, and checks that the servers agree on a command afterwards.
+fn with_faults(
+    environment: Environment,
+    tell: impl Fn(&Cluster, &FaultInjector) + Clone + Send + 'static,
+) {
+    play(RELIABLE, move |cluster| {
+        let injector = FaultInjector::new(cluster, environment.clone());
+        tell(cluster, &injector);
+        injector.end();
+        cluster.expect_agreement_of(3);
+    });
+}
+
+fn expect_some(conditions: Conditions, count: fn(Stats) -> u64) {
+    play(conditions, move |cluster| {
+        work(cluster, 8 * SECOND);
+        assert!(count(cluster.stats()) > 0, "no message has this fault");
+    });
+}
+
+/// Checks that a message takes at least this long while the fault lasts. `inject` gets the leader and a follower.
+fn expect_delay<T: 'static>(
+    [from, to]: [NetEventKind; 2],
+    least: Duration,
+    conditions: Conditions,
+    inject: fn(&Cluster, ServerId, ServerId) -> T,
+) {
+    play(conditions, move |cluster| {
+        let (leader, other) = two(cluster);
+        let travel = watch_travel(cluster, from, to);
+        let _fault = inject(cluster, leader, other);
+        cluster.sleep(4 * SECOND);
+        assert!(*travel.lock() >= least, "no message takes longer");
+    });
+}
+
+fn expect_out_of_reach<T: 'static>(inject: fn(&Cluster, ServerId) -> T) {
+    play(RELIABLE, move |cluster| {
+        let (leader, other) = two(cluster);
+        let _fault = inject(cluster, other);
+        assert!(!all_apply(cluster, leader), "{other} applies a command in spite of the fault");
+    });
+}
+
+fn expect_strikes(begin: fn(&Cluster) -> Nemesis) {
+    play(RELIABLE, move |cluster| {
+        let nemesis = begin(cluster);
+        work(cluster, 2 * SECOND);
+        drop(nemesis);
+        cluster.sleep(SECOND);
+        assert!(lives(cluster) > 0, "nobody crashes");
+    });
+}
+
+/// Checks that servers crash in this situation of a stress test, and that this is counted.
+fn expect_crashes(what: Situation, chance: f64) {
+    let environment = Environment { chances: [(what, chance)].into(), ..calm() };
+    with_faults(environment, move |cluster, injector| {
+        injector.begin();
+        work(cluster, 3 * SECOND);
+        assert!(lives(cluster) > 0, "nobody crashes");
+        assert!(injector.shared.coverage.count(what) > 0, "it is not counted");
+    });
+}
+
+/// Checks that this fault, injected at every save, causes a delay that `watch` measures.
+fn expect_slow(what: Situation, watch: fn(&Cluster) -> Arc<Mutex<Duration>>) {
+    let environment = Environment { chances: [(what, 1.0)].into(), ..calm() };
+    with_faults(environment, move |cluster, injector| {
+        let longest = watch(cluster);
+        injector.begin();
+        work(cluster, 3 * SECOND);
+        assert!(*longest.lock() > Duration::from_millis(5), "{what:?} delays nothing");
+    });
+}
+
+/// Checks that these recurring faults of a stress test are counted, and so have had an effect.
+fn expect_effects(faults: &'static [Situation]) {
+    let recurring = faults.iter().map(|what| (*what, OFTEN)).collect();
+    with_faults(Environment { recurring, ..calm() }, move |cluster, injector| {
+        injector.begin();
+        work(cluster, 4 * SECOND);
+        for what in faults {
+            assert!(injector.shared.coverage.count(*what) > 0, "{what:?}");
+        }
+    });
+}
+
+/// Declares tests that need one line each.
+macro_rules! tests {
+    ($($fault:ident: $test:expr;)*) => {
+        $(#[test]
+        fn $fault() {
+            $test;
+        })*
+    };
+}
+
+const REQUESTS: [NetEventKind; 2] = [NetEventKind::RequestSent, NetEventKind::RequestDelivered];
+const REPLIES: [NetEventKind; 2] = [NetEventKind::ReplySent, NetEventKind::ReplyDelivered];
+const MILLISECOND: Duration = Duration::from_millis(1);
+const RELIABLE: Conditions = Conditions::reliable();
+
+tests! {
+    RequestLoss: expect_some(Conditions { request_loss: 0.3, ..RELIABLE }, |stats| stats.requests_lost);
+    ReplyLoss: expect_some(Conditions { reply_loss: 0.3, ..RELIABLE }, |stats| stats.replies_lost);
+    Duplicates: expect_some(RELIABLE.with_duplicates(0.3), |stats| stats.duplicates);
+    LateRequests: expect_some(RELIABLE.with_late_requests(0.1), |stats| stats.late_requests);
+    LateReplies: expect_some(Conditions { late_reply: 0.1, ..RELIABLE }, |stats| stats.late_replies);
+    ExtraRequestDelay: expect_delay(
+        REQUESTS,
+        20 * MILLISECOND,
+        Conditions { extra_request_delay: DelayRange::millis(20, 26), ..RELIABLE },
+        |_, _, _| (),
+    );
+    SlowLinks: expect_delay(
+        REQUESTS,
+        50 * MILLISECOND,
+        RELIABLE.with_slow_links(5 * MILLISECOND),
+        |cluster, leader, _| cluster.start(leader, &cluster.command_of(10_000)),
+    );
+    HoldBackReplies: expect_delay(REPLIES, 200 * MILLISECOND, RELIABLE, |cluster, leader, other| {
+        cluster.hold_back_replies(other, leader)
+    });
+    DelayRequests: expect_delay(REQUESTS, 50 * MILLISECOND, RELIABLE, |cluster, leader, other| {
+        cluster.delay_requests(leader, other, DelayRange::millis(50, 60))
+    });
+    Deafen: expect_out_of_reach(Cluster::lose_requests_to);
+    Crash: expect_out_of_reach(Cluster::crash);
+    Disconnect: expect_out_of_reach(Cluster::disconnect);
+    Partition: expect_out_of_reach(|cluster, other| {
+        cluster.partition(|server| usize::from(server == other));
+    });
+    Stall: expect_out_of_reach(Cluster::stall_service);
+    CrashAfterReplies: expect_strikes(|cluster| {
+        cluster.crash_after_replies("Raft.AppendEntries", 0.1)
+    });
+    CrashAtSaves: expect_strikes(|cluster| cluster.crash_at_saves(0.1));
+    CrashNow: expect_crashes(Situation::CrashesAtSend, 0.05);
+    CrashHere: expect_crashes(Situation::CrashesAtApply, 0.1);
+    SlowDisk: expect_slow(Situation::SlowDisk, watch_saves);
+    SlowSaves: expect_slow(Situation::SlowSaves, watch_gaps);
+    Pause: expect_effects(&[Situation::Pauses]);
+    OneWay: expect_effects(&[Situation::OneWay]);
+    stress_tests_count_what_links_and_services_meet:
+        expect_effects(&[Situation::Partitions, Situation::Flaps, Situation::Stalls]);
+}
+
+#[test]
+fn LongNoPath() {
+    play(RELIABLE, |cluster| {
+        let end = cluster.network().client_end(&Node::new("somebody"), "nobody");
+        let since = sim::elapsed();
+        for _ in 0..10 {
+            let _ = end.call(&Echo(Vec::new()));
+        }
+        assert!(
+            sim::elapsed().saturating_sub(since) > 2 * SECOND,
+            "calls over a dead link fail immediately"
+        );
+    });
+}
+
+#[test]
+fn LoseReplies() {
+    play(RELIABLE, |cluster| {
+        let (leader, other) = two(cluster);
+        let _fault = cluster.lose_replies(other, leader);
+        cluster.sleep(SECOND);
+        assert!(cluster.stats().replies_lost > 0, "no reply is lost");
+    });
+}
+
+#[test]
+fn Drift() {
+    with_faults(Environment { clocks: vec![1.5, 1.0, 1.0], ..calm() }, |cluster, injector| {
+        let takes = || {
+            let since = sim::elapsed();
+            cluster.node(S0).run(|| time::sleep(SECOND)).expect("nobody crashes");
+            sim::elapsed().saturating_sub(since)
+        };
+        let accurate = takes();
+        let is_fast = || takes() + Duration::from_millis(200) < accurate;
+        injector.begin();
+        assert!(is_fast(), "the clock of {S0} is accurate");
+        cluster.restart(S0);
+        cluster.connect(S0);
+        assert!(is_fast(), "the clock of {S0} is accurate after a restart");
+    });
+}
+
+#[test]
+fn SlowApplies() {
+    with_faults(Environment { slow_applies: true, ..calm() }, |cluster, injector| {
+        let (leader, _) = two(cluster);
+        injector.begin();
+        let last = (0..100).filter_map(|_| cluster.propose(leader)).max();
+        let last = last.expect("it leads").index;
+        let soon = Duration::from_millis(50);
+        assert!(!cluster.applied_within(last, 3, soon), "services apply commands immediately");
+    });
+}
+
+#[test]
+fn a_fault_without_effect_is_not_counted() {
+    play(RELIABLE, |cluster| {
+        let (leader, other) = two(cluster);
+        let counted = [Situation::Partitions, Situation::Pauses, Situation::Stalls];
+        let coverage = Arc::new(Coverage::of(&counted));
+        let effects = Effects::watch(cluster, Arc::clone(&coverage));
+        coverage.cannot_count(&[Situation::Stalls]);
+        coverage.met(Situation::Stalls);
+        assert!(all_apply(cluster, leader), "a healthy cluster does not agree");
+        effects.count_cut(Situation::Partitions, 0, |from, to| from == other || to == other);
+        effects.count_pause(Situation::Pauses, 0, other);
+        assert_eq!(coverage.to_string(), "met partitions=0 pauses=0");
+    });
+}

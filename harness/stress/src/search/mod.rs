@@ -1,0 +1,46 @@
+//! Bounded systematic exploration: runs the same story repeatedly, each time with other choices forced.
+//!
+//! ```text
+//!             a list of forced choices                        what there was to choose
+//!  Frontier ──────────────────────────────▶ one run of the seed ──────────────────────────▶ Frontier
+//!   │  none; then each one alone;        │ Explorer offers a choice at each point:
+//!   │  then each two; ...                │   a new message leaves      lose it, delay it, deafen its receiver
+//!   │                                    │   a disk has changed        ┐
+//!   ▼                                    │   a reply has arrived       ├ crash for long, crash and restart
+//!  Found: the first list that fails,     │   an entry is applied       ┘
+//!  or how much was covered               ▼ every rule of the checker, as in any run
+//! ```
+//!
+//! The run of a seed is deterministic. So a run is fully described by its *deviations*, the choices in it that
+//! differ from the default: for example, that the message at the 17th point is lost. Each run starts from the
+//! beginning, with the student's code unchanged. `Explorer` offers the choices and carries them out. The page
+//! "Systematic exploration" of the book describes the choices, and what has been found with them.
+//!
+//! # Points
+//!
+//! - A message is a point if it is *new*: its bytes differ from those of the last message of its kind on
+//!   its link, or it is the reply to a new request. Heartbeats that repeat the previous one, and
+//!   retransmissions, are not points.
+//! - *Deafen* stands for an election timer that fires first: the receiver of the request gets no more
+//!   requests until it asks for votes, for at most 3 s. In an asynchronous system the adversary controls
+//!   time, but the tester cannot set a student's timer.
+//!
+//! # Limitations
+//!
+//! The schedule of tasks, message delays below a second, and election timeouts are those of the seed. So
+//! the exploration does not choose which server is elected first, which matters little, since the servers
+//! are alike. Messages are not duplicated (except that the caller of a late message may send it again).
+//! Servers are not paused, clocks are accurate, and two servers are never down together for more than an
+//! instant. There are no snapshots.
+//!
+//! A choice is tried only once in each *state*. The state consists of the terms, roles, votes, logs and
+//! indexes that servers show, their disks, what they have applied, the new messages in flight, which servers
+//! are down or deaf, how many commands were given, and the event at which the choice is offered. If two states
+//! are equal, what follows has already been explored, after at most as many deviations, unless timers or hidden
+//! state of a server make a difference. Without [`RaftServer::view`](labtester::system::RaftServer::view), more of
+//! the state is hidden.
+
+mod explorer;
+mod story;
+
+pub use story::{Pace, commands};

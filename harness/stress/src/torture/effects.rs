@@ -1,0 +1,82 @@
+//! Counts faults that have had an effect: a partition that has kept a message from arriving, a pause in
+//! which a server has left a request unanswered. A fault without an effect has tested nothing.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use labrpc::{NetEvent, NetEventKind};
+use labtester::cluster::Cluster;
+use labtester::coverage::{Coverage, Situation};
+use labtester::nemesis::server;
+use parking_lot::Mutex;
+use raftapi::ServerId;
+
+/// The last events of messages, which show whether a fault has had an effect.
+pub(crate) struct Effects {
+    coverage: Arc<Coverage>,
+    last: Mutex<Last>,
+}
+
+/// The numbers of the last events of each kind.
+#[derive(Default)]
+struct Last {
+    event: u64,
+    lost: BTreeMap<(ServerId, ServerId), u64>,
+    asked: BTreeMap<ServerId, u64>,
+    sent: BTreeMap<ServerId, u64>,
+}
+
+impl Effects {
+    pub(crate) fn watch(cluster: &Cluster, coverage: Arc<Coverage>) -> Arc<Effects> {
+        let effects = Arc::new(Effects { coverage, last: Mutex::default() });
+        let seen = Arc::clone(&effects);
+        cluster.network().observe(move |event| seen.last.lock().see(event));
+        effects
+    }
+
+    /// Returns the number of the last event. A fault that begins now is counted if it affects a later one.
+    pub(crate) fn last_event(&self) -> u64 {
+        self.last.lock().event
+    }
+
+    /// Counts a fault that has cut links since this event, if a message was lost on one of them. `cuts` returns
+    /// `true` for the sender and the receiver of each cut link.
+    pub(crate) fn count_cut(
+        &self,
+        met: Situation,
+        since: u64,
+        cuts: impl Fn(ServerId, ServerId) -> bool,
+    ) {
+        let last = self.last.lock();
+        let had_effect = last.lost.iter().any(|(&(from, to), at)| *at > since && cuts(from, to));
+        self.coverage.record(met, u64::from(had_effect));
+    }
+
+    /// Counts a pause of a server since this event, if it has received a request, and neither called nor answered.
+    pub(crate) fn count_pause(&self, met: Situation, since: u64, victim: ServerId) {
+        let last = self.last.lock();
+        let later = |events: &BTreeMap<_, u64>| events.get(&victim).is_some_and(|at| *at > since);
+        self.coverage.record(met, u64::from(later(&last.asked) && !later(&last.sent)));
+    }
+}
+
+impl Last {
+    fn see(&mut self, event: &NetEvent<'_>) {
+        self.event += 1;
+        let ends = [event.from, event.to].map(server);
+        match (event.kind, ends) {
+            (NetEventKind::RequestSent, [Some(caller), _]) => self.sent.insert(caller, self.event),
+            (NetEventKind::RequestDelivered, [_, Some(callee)]) => {
+                self.asked.insert(callee, self.event)
+            }
+            (NetEventKind::ReplySent, [_, Some(callee)]) => self.sent.insert(callee, self.event),
+            (NetEventKind::RequestLost | NetEventKind::NoPath, [Some(caller), Some(callee)]) => {
+                self.lost.insert((caller, callee), self.event)
+            }
+            (NetEventKind::ReplyLost | NetEventKind::CutOff, [Some(caller), Some(callee)]) => {
+                self.lost.insert((callee, caller), self.event)
+            }
+            _ => None,
+        };
+    }
+}

@@ -1,0 +1,329 @@
+//! The environment of a stress test, chosen by the seed: the size of the cluster, the conditions of its
+//! network, the faults of its servers, the load.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Range;
+
+use labrpc::{Conditions, DelayRange};
+use labrt::rand::{Rng, Stream};
+use labrt::time::Duration;
+use labtester::cluster::{ServiceKind, Setup};
+use labtester::coverage::Situation;
+use labtester::system::System;
+use rand::RngExt as _;
+
+/// The names of the stress tests.
+pub(super) const RAFT: &str = "raft";
+pub(super) const KV: &str = "kv";
+
+/// The longest time that a save takes.
+pub(super) const SLOW_SAVE: Duration = Duration::from_millis(30);
+
+/// The time that a slow service needs for an entry. A few hundred entries take longer than requests wait.
+pub(super) const SLOW_APPLY: Duration = Duration::from_millis(1);
+
+/// The longest isolation of a server that was the first to apply something.
+pub(super) const CUT_OFF: Duration = Duration::from_secs(1);
+
+/// Everything that is fixed for a run, and differs from seed to seed.
+///
+/// Each fault is absent in about half of all environments, because one fault can hide the effect of
+/// another.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Environment {
+    pub(crate) servers: usize,
+    pub(crate) conditions: Conditions,
+    /// Faults that recur, whatever happens.
+    pub(crate) recurring: BTreeMap<Situation, Every>,
+    /// The probabilities of faults that occur at certain events.
+    pub(crate) chances: BTreeMap<Situation, f64>,
+    /// Probability that a crash at a random moment hits the leader.
+    pub(crate) crash_leader: f64,
+    /// Probability that the leader is in the smaller part of a partition, or alone.
+    pub(crate) isolate_leader: f64,
+    pub(crate) slow_applies: bool,
+    /// The rate of each server's clock; 1.0 is accurate.
+    pub(crate) clocks: Vec<f64>,
+    /// After how many entries each server takes a snapshot, if at all.
+    pub(crate) snapshots: Option<Vec<u64>>,
+    /// For Lab 4, the limit of the saved Raft state.
+    pub(crate) max_raft_state: Option<usize>,
+    /// Bytes of a command, or of a value.
+    pub(crate) command_bytes: usize,
+    /// How many commands all clients give together; fewer if they are large.
+    pub(crate) commands: u64,
+    pub(crate) burst: u64,
+    /// The mean time between two bursts of one client.
+    pub(crate) between_bursts: Duration,
+    pub(crate) clients: u64,
+    /// `true` if commands go to every server that believes it is the leader, rather than only to the newest leader.
+    pub(crate) all_leaders: bool,
+    /// How long faults are injected.
+    pub(crate) length: Duration,
+}
+
+/// How often something happens, and how long it lasts.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Every {
+    pub(crate) interval: Duration,
+    pub(crate) length: Duration,
+}
+
+impl Environment {
+    pub(crate) fn draw(seed: u64, campaign: &str) -> Environment {
+        let dice = &mut Stream::new(seed, &format!("torture/{campaign}/environment")).rng();
+        let mut drawn = Environment {
+            servers: [3, 3, 5, 5, 7][dice.random_range(0..5)],
+            conditions: network(dice),
+            ..Environment::default()
+        };
+        drawn.recurs(dice, Situation::CrashesAnyTime, 0.6, 200..2000, 1..1500);
+        drawn.crash_leader = dice.random_range(0.0..0.8);
+        drawn.occurs(dice, Situation::CrashesAtSave, 0.5, 0.01..0.1);
+        drawn.occurs(dice, Situation::CrashesAtSend, 0.5, 0.002..0.02);
+        drawn.occurs(dice, Situation::CrashesAtReply, 0.5, 0.002..0.03);
+        drawn.occurs(dice, Situation::CrashesAtApply, 0.5, 0.005..0.05);
+        drawn.occurs(dice, Situation::CrashesAtInstall, 0.5, 0.05..0.5);
+        drawn.occurs(dice, Situation::CrashesAtFirstApply, 0.5, 0.02..0.2);
+        drawn.recurs(dice, Situation::Partitions, 0.5, 300..2000, 100..2500);
+        drawn.isolate_leader = dice.random_range(0.0..0.8);
+        drawn.recurs(dice, Situation::OneWay, 0.35, 300..2000, 100..1500);
+        drawn.recurs(dice, Situation::Flaps, 0.3, 20..400, 10..300);
+        drawn.recurs(dice, Situation::Pauses, 0.35, 300..2000, 5..1200);
+        drawn.recurs(dice, Situation::Stalls, 0.25, 300..2000, 10..1000);
+        if dice.random_bool(0.25) {
+            drawn.chances.insert(Situation::SlowSaves, dice.random_range(0.02..0.3));
+        }
+        let drifts = dice.random_bool(0.35);
+        let mut clock = |_| if drifts { dice.random_range(0.6..1.5) } else { 1.0 };
+        drawn.clocks = (0..drawn.servers).map(&mut clock).collect();
+        drawn.snapshots = dice.random_bool(0.7).then(|| {
+            let mut interval = || match dice.random_range(0..4) {
+                0 => 1,
+                1 => dice.random_range(2..6),
+                2 => dice.random_range(6..30),
+                _ => 10,
+            };
+            (0..drawn.servers).map(|_| interval()).collect()
+        });
+        drawn.max_raft_state = [None, Some(1000), Some(1000), Some(4000)][dice.random_range(0..4)];
+        drawn.command_bytes = [0, 0, 40, 400, 4000][dice.random_range(0..5)];
+        let is_kv = campaign == KV;
+        if is_kv {
+            // The service decides what is in a command and when to take a snapshot, and the tester cannot stall it.
+            drawn.snapshots = None;
+            drawn.command_bytes = 0;
+            drawn.recurring.remove(&Situation::Stalls);
+        } else {
+            drawn.max_raft_state = None;
+        }
+        drawn.commands = if drawn.command_bytes > 1000 { 100 } else { 400 };
+        drawn.burst = [1, 1, 3, 10, 30][dice.random_range(0..5)];
+        drawn.between_bursts = Duration::from_millis(dice.random_range(5..400));
+        drawn.clients = dice.random_range(1..5);
+        drawn.all_leaders = dice.random_bool(0.7);
+        drawn.length = Duration::from_millis(dice.random_range(3000..9000));
+        // New choices are drawn last, so that a seed's other choices do not change.
+        drawn.occurs(dice, Situation::SlowDisk, 0.25, 0.02..0.3);
+        drawn.occurs(dice, Situation::CrashesInSave, 0.5, 0.05..0.3);
+        drawn.occurs(dice, Situation::LeadersCrashAtInstall, 0.5, 0.05..0.5);
+        drawn.occurs(dice, Situation::LeadersCutOffAtApply, 0.35, 0.01..0.1);
+        drawn.occurs(dice, Situation::CallsBack, 0.3, 0.05..0.5);
+        drawn.occurs(dice, Situation::CrashesAtVote, 0.4, 0.05..0.5);
+        let slow_links = [0, 10, 50, 100][dice.random_range(0..4)];
+        if dice.random_bool(0.4) {
+            drawn.conditions.per_kilobyte = Duration::from_micros(slow_links);
+        }
+        if !drawn.chances.contains_key(&Situation::SlowDisk) {
+            drawn.chances.remove(&Situation::CrashesInSave);
+        }
+        if is_kv {
+            drawn.suit_clients(dice);
+        }
+        // In the stress test of Raft, services stall instead, which causes longer delays.
+        let applies = &mut Stream::new(seed, &format!("torture/{campaign}/applies")).rng();
+        drawn.slow_applies = is_kv && applies.random_bool(0.3);
+        drawn
+    }
+
+    /// Draws, with this probability, how often a fault recurs and how long it lasts, in milliseconds.
+    fn recurs(
+        &mut self,
+        dice: &mut Rng,
+        what: Situation,
+        probability: f64,
+        interval: Range<u64>,
+        length: Range<u64>,
+    ) {
+        let interval = Duration::from_millis(dice.random_range(interval));
+        let length = Duration::from_millis(dice.random_range(length));
+        if dice.random_bool(probability) {
+            self.recurring.insert(what, Every { interval, length });
+        }
+    }
+
+    fn occurs(&mut self, dice: &mut Rng, what: Situation, probability: f64, range: Range<f64>) {
+        let chance = sometimes(dice, probability, range);
+        if chance > 0.0 {
+            self.chances.insert(what, chance);
+        }
+    }
+
+    pub(super) fn chance(&self, what: Situation) -> f64 {
+        self.chances.get(&what).copied().unwrap_or(0.0)
+    }
+
+    /// Makes the environment easier for clients. A clerk makes one call after the other, and waits for each
+    /// as long as it takes, so with the faults of the other stress test few operations would ever end.
+    fn suit_clients(&mut self, dice: &mut Rng) {
+        self.chances.remove(&Situation::CallsBack);
+        self.conditions.late_reply /= 10.0;
+        self.conditions.late_reply_delay = DelayRange::millis(100, dice.random_range(300..2000));
+        if dice.random_bool(0.6) {
+            self.recurring.retain(|_, every| {
+                every.interval *= 3;
+                dice.random_bool(0.4)
+            });
+        }
+        // With so many clients, an isolated leader has ten or more entries that no other server has.
+        if dice.random_bool(0.25) {
+            self.clients = dice.random_range(12..20);
+        }
+        let bytes = [0, 0, 40, if self.max_raft_state == Some(1000) { 80 } else { 400 }];
+        self.command_bytes = bytes[dice.random_range(0..bytes.len())];
+    }
+
+    pub(super) fn clocks_are_right(&self) -> bool {
+        self.clocks.iter().all(|rate| (rate - 1.0).abs() < f64::EPSILON)
+    }
+}
+
+pub(crate) fn setup(system: System, seed: u64, campaign: &str) -> Setup {
+    let Environment { servers, snapshots, max_raft_state, .. } = Environment::draw(seed, campaign);
+    let service = match campaign {
+        KV => ServiceKind::Kv { max_raft_state },
+        _ => ServiceKind::Tester { snapshots: snapshots.is_some() },
+    };
+    Setup { system, servers, conditions: Conditions::reliable(), service }
+}
+
+fn network(dice: &mut Rng) -> Conditions {
+    let delay = match dice.random_range(0..5) {
+        0 | 1 => DelayRange::micros(100, 500),
+        // The delays are so similar that candidates that start together split the vote.
+        2 => {
+            let least = dice.random_range(5..60);
+            DelayRange::millis(least, least + 2)
+        }
+        3 => DelayRange::millis(1, dice.random_range(5..50)),
+        _ => DelayRange::millis(0, dice.random_range(50..200)),
+    };
+    let loss = |dice: &mut Rng| sometimes(dice, 0.5, 0.02..0.3);
+    let far = |dice: &mut Rng, from| DelayRange::millis(from, from + dice.random_range(300..6000));
+    Conditions {
+        delay,
+        extra_request_delay: DelayRange::millis(0, [0, 0, 26, 100][dice.random_range(0..4)]),
+        request_loss: loss(dice),
+        duplicate: sometimes(dice, 0.5, 0.02..0.3),
+        duplicate_delay: far(dice, 0),
+        late_request: sometimes(dice, 0.5, 0.02..0.2),
+        late_request_delay: far(dice, 100),
+        reply_loss: loss(dice),
+        late_reply: sometimes(dice, 0.5, 0.05..0.6),
+        late_reply_delay: far(dice, 100),
+        ..Conditions::reliable()
+    }
+}
+
+fn sometimes(dice: &mut Rng, probability: f64, range: Range<f64>) -> f64 {
+    let value = dice.random_range(range);
+    if dice.random_bool(probability) { value } else { 0.0 }
+}
+
+impl fmt::Display for Every {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Every { interval, length } = self;
+        write!(f, "every {} ms for up to {} ms", interval.as_millis(), length.as_millis())
+    }
+}
+
+impl fmt::Display for Environment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let c = &self.conditions;
+        let millis = |range: DelayRange| format!("{:?} to {:?}", range.min, range.max);
+        let share = |share: f64, text: &str| {
+            (share > 0.0).then(|| format!("{text} {:.1} %", 100.0 * share))
+        };
+        let chance = |what, text| share(self.chance(what), text);
+        let often = |what, text| self.recurring.get(&what).map(|every| format!("{text} {every}"));
+        let leader = |what, text, share: f64| {
+            self.recurring.get(&what).map(|_| format!("{text} {:.0} %", 100.0 * share))
+        };
+        let network = [
+            Some(format!("messages take {}", millis(c.delay))),
+            (c.extra_request_delay.max > Duration::ZERO)
+                .then(|| format!("requests {} more", millis(c.extra_request_delay))),
+            (c.per_kilobyte > Duration::ZERO)
+                .then(|| format!("each 1,000 bytes {:?}", c.per_kilobyte)),
+            share(c.request_loss, "requests lost"),
+            share(c.reply_loss, "replies lost"),
+            share(c.duplicate, &format!("requests again after {}:", millis(c.duplicate_delay))),
+            share(c.late_request, &format!("requests late by {}:", millis(c.late_request_delay))),
+            share(c.late_reply, &format!("replies held for {}:", millis(c.late_reply_delay))),
+        ];
+        let crashes = [
+            often(Situation::CrashesAnyTime, "any time"),
+            leader(Situation::CrashesAnyTime, "the leader", self.crash_leader),
+            chance(Situation::CrashesAtSave, "after a save"),
+            chance(Situation::CrashesAtSend, "after a send"),
+            chance(Situation::CrashesAtReply, "when a reply arrives"),
+            chance(Situation::CrashesAtVote, "when the first reply in a term arrives"),
+            chance(Situation::CrashesAtApply, "before a command is applied"),
+            chance(Situation::CrashesAtInstall, "before a snapshot is installed"),
+            chance(Situation::CrashesAtFirstApply, "after a first apply"),
+            chance(Situation::CrashesInSave, "in a slow save"),
+            chance(Situation::LeadersCrashAtInstall, "the leader at a follower's install"),
+        ];
+        let links = [
+            often(Situation::Partitions, "two parts"),
+            leader(Situation::Partitions, "the leader in the smaller", self.isolate_leader),
+            often(Situation::OneWay, "one way only"),
+            often(Situation::Flaps, "flapping"),
+            chance(Situation::LeadersCutOffAtApply, "cut off after a first apply"),
+        ];
+        let clocks = self.clocks.iter().map(|rate| format!("{rate:.2}")).collect::<Vec<_>>();
+        let servers = [
+            often(Situation::Pauses, "are paused"),
+            often(Situation::Stalls, "services stall"),
+            chance(Situation::SlowSaves, "slow saves"),
+            chance(Situation::SlowDisk, "saves wait for the disk"),
+            chance(Situation::CallsBack, "services call back"),
+            self.slow_applies.then(|| format!("services need {SLOW_APPLY:?} for an entry")),
+            (!self.clocks_are_right()).then(|| format!("clocks run at {}", clocks.join(" "))),
+            self.max_raft_state.map(|limit| format!("Raft state within {limit} bytes")),
+            self.snapshots.as_ref().map(|every| format!("snapshots after {every:?} entries")),
+        ];
+        let load = [
+            Some(format!("{} clients, bursts of {}", self.clients, self.burst)),
+            Some(format!("every {} ms", self.between_bursts.as_millis())),
+            (self.command_bytes > 0).then(|| format!("{} bytes each", self.command_bytes)),
+            Some(format!("to {} leader", if self.all_leaders { "every" } else { "the newest" })),
+        ];
+        write!(f, "{} servers, faults for {} ms", self.servers, self.length.as_millis())?;
+        let lines: [(&str, &[Option<String>]); 5] = [
+            ("network", &network),
+            ("crashes", &crashes),
+            ("links", &links),
+            ("servers", &servers),
+            ("load", &load),
+        ];
+        for (name, parts) in lines {
+            let parts: Vec<&str> = parts.iter().flatten().map(String::as_str).collect();
+            if !parts.is_empty() {
+                write!(f, "\n             {name:<10} {}", parts.join(", "))?;
+            }
+        }
+        Ok(())
+    }
+}

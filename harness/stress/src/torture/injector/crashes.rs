@@ -1,0 +1,169 @@
+//! Slow saves, and crashes at an exact instant: during or after a save, or when a message is sent or arrives.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use labrpc::NetEventKind;
+use labrt::event;
+use labrt::node::Node;
+use labrt::rand::stream;
+use labrt::time::{self, Duration};
+use labtester::choices::Verb;
+use labtester::cluster::Cluster;
+use labtester::coverage::Situation;
+use labtester::fault::Fault;
+use labtester::nemesis::{self, server};
+use labtester::topic;
+use raftapi::harness::Disk as _;
+use raftapi::{ServerId, Term};
+use rand::RngExt as _;
+
+use super::{FaultInjector, Shared};
+use crate::torture::environment::SLOW_SAVE;
+
+/// What a task of the tester does after a fault, because the code that injects the fault must not wait.
+pub(super) enum Order {
+    Restart(ServerId),
+    CutOff(ServerId, Duration),
+}
+
+impl Shared {
+    /// Crashes the server that the running task belongs to, at this line, and restarts it immediately.
+    pub(super) fn crash_here(&self, server: ServerId, met: Situation) {
+        tracing::info!(target: topic::FAULT, "crash {server}: {met:?}");
+        nemesis::crash_here(self.restart(server, met));
+    }
+
+    /// Crashes any server at this instant, and restarts it immediately.
+    pub(super) fn crash_now(&self, cluster: &Cluster, server: ServerId, met: Situation) {
+        tracing::info!(target: topic::FAULT, "crash {server}: {met:?}");
+        cluster.crash_now(server, self.restart(server, met));
+    }
+
+    /// Returns a function that is called after a crash. It counts the crash, and restarts the server.
+    fn restart(&self, server: ServerId, met: Situation) -> impl FnOnce(bool) + Send + 'static {
+        let (orders, coverage) = (self.orders.clone(), Arc::clone(&self.coverage));
+        move |crashed| {
+            coverage.record(met, u64::from(crashed));
+            let _ = orders.send(Order::Restart(server));
+        }
+    }
+}
+
+impl FaultInjector {
+    /// Makes a server wait for its disk before a save, and perhaps crash before anything is saved.
+    pub(super) fn slow_the_disk(&self, server: ServerId) {
+        let slow_disk = self.shared.environment.chance(Situation::SlowDisk);
+        let in_save = self.shared.environment.chance(Situation::CrashesInSave);
+        if slow_disk == 0.0 {
+            return;
+        }
+        let (shared, choices) = (Arc::clone(&self.shared), Arc::clone(self.cluster.choices()));
+        let fate = stream(&format!("torture/the disk of {server}"));
+        let saves = AtomicU64::new(0);
+        self.cluster.persister(server).before_save(move |_| {
+            let mut dice = fate.at(saves.fetch_add(1, Ordering::Relaxed));
+            if !shared.is_over()
+                && !Fault::SlowDisk.is_dead()
+                && dice.random_bool(slow_disk)
+                && choices.fault(Verb::Pause, || format!("a task of {server}, at a save"))
+            {
+                time::sleep(SLOW_SAVE.mul_f64(dice.random()));
+                shared.coverage.met(Situation::SlowDisk);
+                if !shared.is_over()
+                    && dice.random_bool(in_save)
+                    && choices.fault(Verb::Strike, || format!("{server}, in a save"))
+                {
+                    shared.crash_here(server, Situation::CrashesInSave);
+                }
+            }
+        });
+    }
+
+    pub(super) fn crash_at_saves(&self, server: ServerId) {
+        let crash = self.shared.environment.chance(Situation::CrashesAtSave);
+        let slow = self.shared.environment.chance(Situation::SlowSaves);
+        if crash == 0.0 && slow == 0.0 {
+            return;
+        }
+        let (shared, choices) = (Arc::clone(&self.shared), Arc::clone(self.cluster.choices()));
+        let fate = stream(&format!("torture/saves of {server}"));
+        self.cluster.persister(server).on_save(move |disk| {
+            if shared.is_over() {
+                return;
+            }
+            let mut dice = fate.at(disk.saves());
+            let (crashes, is_slow) = (dice.random_bool(crash), dice.random_bool(slow));
+            if crashes && choices.fault(Verb::Strike, || format!("{server}, at a save")) {
+                shared.crash_here(server, Situation::CrashesAtSave);
+            } else if is_slow && choices.fault(Verb::Pause, || format!("{server}, at a save")) {
+                let node = Node::current();
+                if !Fault::SlowSaves.is_dead() {
+                    shared.coverage.met(Situation::SlowSaves);
+                    node.pause();
+                }
+                event::after(SLOW_SAVE.mul_f64(dice.random()), move || node.resume());
+            }
+        });
+    }
+
+    pub(super) fn crash_at_messages(&self) {
+        let (cluster, shared) = (self.cluster.downgrade(), Arc::clone(&self.shared));
+        let (sends, replies) =
+            (stream("torture/crash at sends"), stream("torture/crash at replies"));
+        // The term in which each server last replied.
+        let terms = parking_lot::Mutex::new(vec![Term(0); self.cluster.len()]);
+        self.cluster.network().observe(move |event| {
+            if shared.is_over() {
+                return;
+            }
+            let (name, fate, mut met) = match event.kind {
+                NetEventKind::RequestSent => (event.from, sends, Situation::CrashesAtSend),
+                NetEventKind::ReplyDelivered => (event.to, replies, Situation::CrashesAtReply),
+                _ => return,
+            };
+            let Some(victim) = server(name) else { return };
+            let Some(cluster) = cluster.upgrade() else { return };
+            let mut probability = shared.environment.chance(met);
+            let at_vote = shared.environment.chance(Situation::CrashesAtVote);
+            if met == Situation::CrashesAtReply
+                && at_vote > 0.0
+                && let Some((term, _)) = cluster.observe_state(victim)
+                && std::mem::replace(&mut terms.lock()[victim.0], term) < term
+            {
+                (probability, met) = (probability.max(at_vote), Situation::CrashesAtVote);
+            }
+            if fate.at(event.call).random_bool(probability)
+                && cluster.choices().fault(Verb::Strike, || format!("{victim}, {met:?}"))
+            {
+                shared.crash_now(&cluster, victim, met);
+            }
+        });
+    }
+
+    /// Crashes this server when its `n`-th reply from now on is delivered, and restarts it immediately.
+    pub(crate) fn crash_at_answer(&self, victim: ServerId, n: u64) {
+        let (cluster, shared) = (self.cluster.downgrade(), Arc::clone(&self.shared));
+        let answers = AtomicU64::new(0);
+        self.cluster.network().observe(move |event| {
+            if event.kind == NetEventKind::ReplyDelivered
+                && server(event.to) == Some(victim)
+                && answers.fetch_add(1, Ordering::Relaxed) + 1 == n
+                && let Some(cluster) = cluster.upgrade()
+                && cluster.choices().fault(Verb::Strike, || format!("{victim}, at an answer"))
+            {
+                shared.crash_now(&cluster, victim, Situation::CrashesComingBack);
+            }
+        });
+    }
+
+    pub(super) fn bring_back(&self, victim: ServerId) {
+        let _hands = self.shared.hands.lock();
+        let connected = self.cluster.is_connected(victim);
+        let is_dead =
+            || self.cluster.running(victim).is_some_and(|running| !running.node.is_alive());
+        if self.cluster.revive_if(victim, is_dead) && connected {
+            self.cluster.connect(victim);
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Faults while a command is applied: crashes, isolation, calls back into Raft, slow services.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use labgob::Bytes;
+use labrt::node::Node;
+use labrt::rand::{Rng, stream};
+use labrt::time::{self, Duration};
+use labrt::{event, sim};
+use labtester::choices::Verb;
+use labtester::cluster::{Cluster, WeakCluster};
+use labtester::coverage::Situation;
+use labtester::fault::Fault;
+use labtester::report::Failure;
+use labtester::service::Hooks;
+use labtester::text::at;
+use raftapi::{ApplyMsg, EntryId, LogIndex, ServerId};
+use rand::RngExt as _;
+
+use super::crashes::Order;
+use super::{Shared, newest_leader};
+use crate::torture::durability::try_disks;
+use crate::torture::environment::{CUT_OFF, Environment, SLOW_APPLY};
+
+/// How long a service's call to its own Raft may take, including pauses and slow disks.
+const RETURNS: Duration = Duration::from_secs(20);
+
+/// Maximum number of calls back into Raft: each leads to another entry to apply.
+const CALLS_BACK: u64 = 200;
+
+/// Probability that an entry applied for the first time is looked for on the disks.
+const TRIED: f64 = 0.12;
+
+pub(super) struct ApplyFaults {
+    pub(super) cluster: WeakCluster,
+    pub(super) shared: Arc<Shared>,
+    pub(super) highest: AtomicU64,
+}
+
+impl Hooks for ApplyFaults {
+    fn on_start(&self, server: ServerId, node: &Node) {
+        let rate = self.shared.environment.clocks[server.0];
+        let drifts = (rate - 1.0).abs() > f64::EPSILON && !Fault::Drift.is_dead();
+        if !self.shared.is_over() && drifts {
+            node.set_clock_rate(rate);
+        }
+    }
+
+    fn on_message(&self, server: ServerId, message: &ApplyMsg) {
+        match message {
+            ApplyMsg::Command { index, .. } => {
+                self.maybe_crash(server, *index, Situation::CrashesAtApply);
+                self.maybe_slow_down();
+            }
+            ApplyMsg::Snapshot { index, .. } => {
+                self.shared.coverage.met(Situation::SnapshotsInstalled);
+                self.maybe_crash_leader(server, *index);
+                self.maybe_crash(server, *index, Situation::CrashesAtInstall);
+            }
+        }
+    }
+
+    fn on_apply(&self, server: ServerId, id: EntryId, command: &Bytes) {
+        self.shared.coverage.met(Situation::Applied);
+        let Some(cluster) = self.cluster.upgrade() else { return };
+        if self.highest.fetch_max(id.index.0, Ordering::Relaxed) < id.index.0 {
+            let dice = stream("torture/disks");
+            if dice.at(id.index.0).random_bool(TRIED) {
+                try_disks(&cluster, &self.shared.coverage, server, id, command, dice);
+            }
+            self.maybe_isolate(server, id.index);
+            self.maybe_crash(server, id.index, Situation::CrashesAtFirstApply);
+        }
+        self.maybe_call_back(&cluster, server, id.index);
+    }
+
+    fn takes_snapshot_at(&self, server: ServerId, index: LogIndex) -> bool {
+        let intervals = self.shared.environment.snapshots.as_ref();
+        let takes = intervals.is_some_and(|interval| index.0.is_multiple_of(interval[server.0]));
+        self.shared.coverage.record(Situation::SnapshotsTaken, u64::from(takes));
+        takes
+    }
+
+    fn relaxes_deadlines(&self) -> bool {
+        let Environment { recurring, chances, .. } = &self.shared.environment;
+        recurring.contains_key(&Situation::Pauses)
+            || chances.contains_key(&Situation::SlowSaves)
+            || chances.contains_key(&Situation::SlowDisk)
+            || !self.shared.environment.clocks_are_right()
+    }
+}
+
+impl ApplyFaults {
+    fn maybe_slow_down(&self) {
+        let slow = self.shared.environment.slow_applies && !self.shared.is_over();
+        if slow && !Fault::SlowApplies.is_dead() {
+            let since = sim::elapsed();
+            time::sleep(SLOW_APPLY);
+            let took = sim::elapsed().saturating_sub(since);
+            self.shared.coverage.record(Situation::SlowApplies, u64::from(!took.is_zero()));
+        }
+    }
+
+    /// Decides whether this fault occurs while this server applies this index. If so, returns the random numbers
+    /// for its parameters.
+    fn draws(&self, server: ServerId, index: LogIndex, what: Situation) -> Option<Rng> {
+        let choices = stream("torture/what else follows an apply");
+        let mut dice = choices.at((index.0 * 8 + server.0 as u64) * 64 + what as u64);
+        dice.random_bool(self.shared.environment.chance(what)).then_some(dice)
+    }
+
+    fn maybe_crash_leader(&self, server: ServerId, index: LogIndex) {
+        if !self.shared.is_over()
+            && self.draws(server, index, Situation::LeadersCrashAtInstall).is_some()
+            && let Some(cluster) = self.cluster.upgrade()
+            && let Some(leader) = newest_leader(&cluster)
+            && leader != server
+            && cluster.choices().fault(Verb::Strike, || format!("{leader}, at an install"))
+        {
+            self.shared.crash_now(&cluster, leader, Situation::LeadersCrashAtInstall);
+        }
+    }
+
+    /// Sometimes isolates a server that was the first to apply something, before it can tell others.
+    fn maybe_isolate(&self, server: ServerId, index: LogIndex) {
+        if !self.shared.is_over()
+            && let Some(mut dice) = self.draws(server, index, Situation::LeadersCutOffAtApply)
+        {
+            let length = CUT_OFF.mul_f64(dice.random());
+            let _ = self.shared.orders.send(Order::CutOff(server, length));
+        }
+    }
+
+    /// Sometimes calls Raft from the service, before it receives anything more.
+    fn maybe_call_back(&self, cluster: &Cluster, server: ServerId, index: LogIndex) {
+        if !self.shared.is_over()
+            && self.draws(server, index, Situation::CallsBack).is_some()
+            && self.shared.coverage.count(Situation::CallsBack) < CALLS_BACK
+            && let Some(_inside) = self.shared.enter(server)
+        {
+            self.shared.coverage.met(Situation::CallsBack);
+            // Fails early if a call does not return, because the run would never end. (If the server dies,
+            // `waiting` is dropped as well.)
+            let (waiting, called) = (Arc::new(()), sim::elapsed());
+            let still_waits = Arc::downgrade(&waiting);
+            event::after(RETURNS, move || {
+                if still_waits.strong_count() > 0 {
+                    never_returned(server, called).raise();
+                }
+            });
+            cluster.look(server);
+            let taken = cluster.start(server, &cluster.command());
+            drop(waiting);
+            self.shared.coverage.record(Situation::CommandsTaken, u64::from(taken.is_some()));
+        }
+    }
+
+    fn maybe_crash(&self, server: ServerId, index: LogIndex, met: Situation) {
+        if self.shared.is_over() {
+            return;
+        }
+        let crashes = stream("torture/crash at applies");
+        let mut fate = crashes.at(index.0 * 64 + server.0 as u64 * 4 + (met as u64 % 4));
+        let Some(cluster) = self.cluster.upgrade() else { return };
+        if fate.random_bool(self.shared.environment.chance(met))
+            // Otherwise it would crash at the same command after every restart.
+            && self.shared.coverage.count(met) < 20
+            && cluster.choices().fault(Verb::Strike, || format!("{server}, {met:?}"))
+        {
+            drop(cluster);
+            self.shared.crash_here(server, met);
+        }
+    }
+}
+
+fn never_returned(server: ServerId, called: Duration) -> Failure {
+    Failure::liveness("a call from the apply loop does not return")
+        .expected(
+            "a service may call start() and get_state() before it receives the next message from the \
+             apply channel, so these never wait for the service (Raft API)",
+        )
+        .observed(format!(
+            "the service of {server} called {}; {} it still waited",
+            at(called),
+            at(sim::elapsed())
+        ))
+        .hint("which lock is held while something is sent on the apply channel")
+        .always()
+}

@@ -1,0 +1,120 @@
+//! Faults of links: partitions, one-way links, flapping links, and servers that are isolated for a moment.
+
+use labrpc::Conditions;
+use labrt::rand::Rng;
+use labrt::time::Duration;
+use labtester::choices::Verb;
+use labtester::coverage::Situation;
+use labtester::fault::{self, Fault};
+use labtester::topic;
+use raftapi::ServerId;
+use rand::RngExt as _;
+
+use super::{FaultInjector, around, newest_leader, up_to};
+use crate::torture::environment::Every;
+
+fn involves(server: ServerId) -> impl Fn(ServerId, ServerId) -> bool {
+    move |from, to| from == server || to == server
+}
+
+impl FaultInjector {
+    pub(super) fn part(&self, every: Every, dice: &mut Rng) {
+        let (all, effects) = (self.cluster.len(), &self.shared.effects);
+        while self.sleep(around(every.interval, dice)) {
+            let mut sides: Vec<usize> = (0..all).map(|_| dice.random_range(0..2)).collect();
+            let mut cut_off = None;
+            if dice.random_bool(self.shared.environment.isolate_leader)
+                && let Some(leader) = newest_leader(&self.cluster)
+            {
+                sides.fill(0);
+                let companions = dice.random_range(0..all.div_ceil(2));
+                let first = dice.random_range(0..all);
+                for n in 0..companions {
+                    sides[(first + n) % all] = 1;
+                }
+                sides[leader.0] = 1;
+                cut_off = Some((leader, effects.last_event()));
+            }
+            self.cluster.partition(|server| sides[server.0]);
+            let since = effects.last_event();
+            self.sleep(up_to(every.length, dice));
+            effects
+                .count_cut(Situation::Partitions, since, |from, to| sides[from.0] != sides[to.0]);
+            if let Some((leader, since)) = cut_off {
+                effects.count_cut(Situation::LeadersCutOff, since, involves(leader));
+            }
+            self.cluster.heal();
+        }
+    }
+
+    pub(super) fn one_way(&self, every: Every, dice: &mut Rng) {
+        while self.sleep(around(every.interval, dice)) {
+            let victim = self.victim(self.shared.environment.isolate_leader, dice);
+            let other = self.cluster.after(victim, dice.random_range(1..self.cluster.len()));
+            let others = self.cluster.servers().filter(|other| *other != victim);
+            let (what, links): (_, Vec<_>) = match dice.random_range(0..3) {
+                0 => ("receives nothing", others.map(|other| (other, victim)).collect()),
+                1 => ("cannot send", others.map(|other| (victim, other)).collect()),
+                _ => ("cannot send to one server", vec![(victim, other)]),
+            };
+            if !self.cluster.choices().fault(Verb::OneWay, || format!("{victim} {what}")) {
+                continue;
+            }
+            tracing::info!(target: topic::FAULT, "{victim} {what}");
+            let dead = Conditions {
+                request_loss: 1.0,
+                reply_loss: 1.0,
+                ..self.shared.environment.conditions
+            };
+            self.set_links(&links, Some(dead).filter(|_| !Fault::OneWay.is_dead()));
+            let since = self.shared.effects.last_event();
+            self.sleep(up_to(every.length, dice));
+            let is_cut = |from, to| links.contains(&(from, to));
+            self.shared.effects.count_cut(Situation::OneWay, since, is_cut);
+            tracing::info!(target: topic::FAULT, "the links of {victim} work again");
+            self.set_links(&links, None);
+        }
+    }
+
+    fn set_links(&self, links: &[(ServerId, ServerId)], conditions: Option<Conditions>) {
+        let conditions = conditions.map(fault::that_work);
+        for (from, to) in links {
+            let (from, to) = (from.to_string(), to.to_string());
+            self.cluster.network().set_link_conditions(&from, &to, conditions);
+        }
+    }
+
+    pub(super) fn flap(&self, every: Every, dice: &mut Rng) {
+        let mut victim = self.victim(0.5, dice);
+        while self.sleep(around(every.interval, dice)) {
+            if dice.random_bool(0.1) {
+                victim = self.victim(0.5, dice);
+            }
+            if self.cluster.is_up(victim) {
+                let since = self.shared.effects.last_event();
+                self.cluster.disconnect(victim);
+                self.sleep(up_to(every.length, dice));
+                self.shared.effects.count_cut(Situation::Flaps, since, involves(victim));
+                if self.cluster.is_up(victim) {
+                    self.cluster.connect(victim);
+                }
+            }
+        }
+    }
+
+    pub(super) fn cut_off(&self, server: ServerId, length: Duration) {
+        if self.shared.is_over() || !self.cluster.is_connected(server) {
+            return;
+        }
+        let since = self.shared.effects.last_event();
+        self.cluster.disconnect(server);
+        self.start(&format!("{server} is back"), move |injector, _| {
+            injector.sleep(length);
+            let effects = &injector.shared.effects;
+            effects.count_cut(Situation::LeadersCutOffAtApply, since, involves(server));
+            if injector.cluster.is_up(server) {
+                injector.cluster.connect(server);
+            }
+        });
+    }
+}

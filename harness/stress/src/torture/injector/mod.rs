@@ -1,0 +1,214 @@
+//! Injects faults into servers and links until the first phase of a stress test is over, and then
+//! repairs everything.
+
+mod conflicts;
+mod crashes;
+mod hooks;
+mod links;
+mod servers;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+
+use labrpc::Conditions;
+use labrt::channel::{self, Sender};
+use labrt::rand::Rng;
+use labrt::sync::Mutex;
+use labrt::time::Duration;
+use labtester::cluster::{Cluster, Incarnation, ServiceKind};
+use labtester::coverage::{Coverage, Situation};
+use labtester::fault::Phase;
+use labtester::task;
+use raftapi::{ServerId, Term};
+use rand::RngExt as _;
+
+use self::crashes::Order;
+use self::hooks::ApplyFaults;
+use super::effects::Effects;
+use super::environment::{Environment, Every};
+
+/// Situations that cannot be counted in the stress test of Raft, which has no clients.
+const NOT_OVER_RAFT: [Situation; 3] =
+    [Situation::Operations, Situation::Retries, Situation::SlowApplies];
+
+/// Situations that cannot be counted in the stress test of the service, because the service is the
+/// student's, and clients give the commands.
+const NOT_OVER_THE_SERVICE: [Situation; 5] = [
+    Situation::Stalls,
+    Situation::CallsBack,
+    Situation::CommandsTaken,
+    Situation::CommandsLost,
+    Situation::CrashesComingBack,
+];
+
+/// Injects the faults of an [`Environment`] into a cluster. Clones share its state.
+#[derive(Clone)]
+pub(crate) struct FaultInjector {
+    pub(crate) cluster: Cluster,
+    pub(crate) shared: Arc<Shared>,
+}
+
+/// Keeps the tester from calling a server that is paused, because `start()` has to return immediately.
+#[derive(Default)]
+struct Gate {
+    is_closed: bool,
+    /// Each call in progress has a clone.
+    calls: Arc<()>,
+}
+
+/// The state that all faults share. It does not keep the cluster alive.
+pub(crate) struct Shared {
+    pub(crate) environment: Environment,
+    pub(crate) coverage: Arc<Coverage>,
+    effects: Arc<Effects>,
+    /// `true` if a server has shown its log. Otherwise the entries that logs lose cannot be counted.
+    pub(crate) logs_are_shown: AtomicBool,
+    phase: Phase,
+    /// Held while a server is crashed, started or paused: one at a time.
+    hands: Mutex<()>,
+    gates: parking_lot::Mutex<Vec<Gate>>,
+    orders: Sender<Order>,
+}
+
+impl Shared {
+    pub(crate) fn is_over(&self) -> bool {
+        self.phase.is_over()
+    }
+
+    /// Begins a call to a server, which ends when the result is dropped. Returns `None` if the server is paused.
+    pub(crate) fn enter(&self, server: ServerId) -> Option<Arc<()>> {
+        let gate = &self.gates.lock()[server.0];
+        (!gate.is_closed).then(|| Arc::clone(&gate.calls))
+    }
+}
+
+impl FaultInjector {
+    /// Creates an injector that is idle until [`begin`](Self::begin); services already behave as the
+    /// environment says.
+    pub(crate) fn new(cluster: &Cluster, environment: Environment) -> FaultInjector {
+        let coverage = Arc::new(match cluster.setup().service {
+            ServiceKind::Tester { .. } => Coverage::of_all_but(&NOT_OVER_RAFT),
+            ServiceKind::Kv { .. } => Coverage::of_all_but(&NOT_OVER_THE_SERVICE),
+        });
+        *cluster.measures().coverage.lock() = Some(Arc::clone(&coverage));
+        let (orders, next_order) = channel::unbounded();
+        let shared = Arc::new(Shared {
+            gates: parking_lot::Mutex::new(cluster.servers().map(|_| Gate::default()).collect()),
+            environment,
+            effects: Effects::watch(cluster, Arc::clone(&coverage)),
+            coverage,
+            logs_are_shown: AtomicBool::new(false),
+            phase: Phase::default(),
+            hands: Mutex::new(()),
+            orders,
+        });
+        let injector = FaultInjector { cluster: cluster.clone(), shared };
+        let restarting = injector.clone();
+        task::start("torture: restarts", move || {
+            for order in next_order {
+                match order {
+                    Order::Restart(server) => restarting.bring_back(server),
+                    Order::CutOff(server, length) => restarting.cut_off(server, length),
+                }
+            }
+        });
+        injector.watch();
+        cluster.set_hooks(Box::new(ApplyFaults {
+            cluster: cluster.downgrade(),
+            shared: Arc::clone(&injector.shared),
+            highest: AtomicU64::new(0),
+        }));
+        injector
+    }
+
+    pub(crate) fn begin(&self) {
+        type Inject = fn(&FaultInjector, Every, &mut Rng);
+        let Environment { recurring, conditions, .. } = &self.shared.environment;
+        self.cluster.set_conditions(*conditions);
+        for server in self.cluster.servers() {
+            self.drift(server);
+            self.slow_the_disk(server);
+            self.crash_at_saves(server);
+        }
+        self.crash_at_messages();
+        let start = |name: &str, what: Situation, inject: Inject| {
+            if let Some(every) = recurring.get(&what).copied() {
+                self.start(name, move |injector, dice| inject(injector, every, dice));
+            }
+        };
+        for n in 0..self.cluster.len() / 2 {
+            start(&format!("crashes {n}"), Situation::CrashesAnyTime, FaultInjector::crash);
+        }
+        start("partitions", Situation::Partitions, FaultInjector::part);
+        start("one-way links", Situation::OneWay, FaultInjector::one_way);
+        start("flapping links", Situation::Flaps, FaultInjector::flap);
+        start("pauses", Situation::Pauses, FaultInjector::pause);
+        start("stalls", Situation::Stalls, FaultInjector::stall);
+    }
+
+    /// Starts a task that injects faults until the phase is over.
+    pub(crate) fn start(
+        &self,
+        name: &str,
+        run: impl FnOnce(&FaultInjector, &mut Rng) + Send + 'static,
+    ) {
+        let (injector, mut dice) = (self.clone(), self.cluster.dice(&format!("torture/{name}")));
+        let task = move || run(&injector, &mut dice);
+        self.shared.phase.start(&format!("torture: {name}"), task);
+    }
+
+    /// Ends the phase: links work, clocks are accurate, all servers are up and connected. Messages that
+    /// are already delayed still arrive late.
+    pub(crate) fn end(&self) {
+        self.shared.phase.end();
+        let _hands = self.shared.hands.lock();
+        let cluster = &self.cluster;
+        cluster.heal();
+        cluster.set_conditions(Conditions::reliable());
+        for server in cluster.servers() {
+            self.shared.gates.lock()[server.0].is_closed = false;
+            match cluster.running(server) {
+                Some(Incarnation { node, .. }) if node.is_alive() => {
+                    node.set_clock_rate(1.0);
+                    node.resume();
+                }
+                _ => cluster.revive(server),
+            }
+            cluster.restart_if_down(server);
+            cluster.connect(server);
+        }
+    }
+
+    /// Sleeps for `length`, or until the phase is over. Returns whether the phase continues.
+    pub(crate) fn sleep(&self, length: Duration) -> bool {
+        self.shared.phase.sleep(length)
+    }
+
+    /// Returns the leader with probability `leader`, and otherwise a random server.
+    fn victim(&self, leader: f64, dice: &mut Rng) -> ServerId {
+        let anybody = ServerId(dice.random_range(0..self.cluster.len()));
+        let wanted = dice.random_bool(leader);
+        newest_leader(&self.cluster).filter(|_| wanted).unwrap_or(anybody)
+    }
+}
+
+/// Returns all servers that believe they are the leader, and their terms, observed without side effects.
+pub(crate) fn leaders(cluster: &Cluster) -> Vec<(Term, ServerId)> {
+    let leads = |server| {
+        let (term, leads) = cluster.observe_state(server)?;
+        leads.then_some((term, server))
+    };
+    cluster.servers().filter_map(leads).collect()
+}
+
+fn newest_leader(cluster: &Cluster) -> Option<ServerId> {
+    leaders(cluster).into_iter().max().map(|(_, leader)| leader)
+}
+
+fn around(length: Duration, dice: &mut Rng) -> Duration {
+    length.mul_f64(dice.random_range(0.3..1.7))
+}
+
+fn up_to(length: Duration, dice: &mut Rng) -> Duration {
+    length.mul_f64(dice.random())
+}

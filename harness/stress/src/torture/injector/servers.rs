@@ -1,0 +1,95 @@
+//! Faults of servers: crashes, pauses, stalled services, and inaccurate clocks.
+
+use std::sync::Arc;
+
+use labrt::node::Node;
+use labrt::rand::Rng;
+use labrt::time::{self, Duration};
+use labtester::choices::Verb;
+use labtester::coverage::Situation;
+use labtester::fault::Fault;
+use labtester::topic;
+use raftapi::ServerId;
+
+use super::{FaultInjector, around, up_to};
+use crate::torture::environment::Every;
+
+impl FaultInjector {
+    pub(super) fn drift(&self, server: ServerId) {
+        let rate = self.shared.environment.clocks[server.0];
+        if (rate - 1.0).abs() > f64::EPSILON
+            && let Some(running) = self.cluster.running(server)
+            && !Fault::Drift.is_dead()
+            && self.cluster.choices().fault(Verb::Drift, || format!("{server} at {rate:.2}"))
+        {
+            running.node.set_clock_rate(rate);
+        }
+    }
+
+    pub(super) fn crash(&self, every: Every, dice: &mut Rng) {
+        while self.sleep(around(every.interval, dice)) {
+            let victim = self.victim(self.shared.environment.crash_leader, dice);
+            {
+                let _hands = self.shared.hands.lock();
+                if !self.cluster.is_up(victim) {
+                    continue;
+                }
+                if let Some(running) = self.cluster.running(victim) {
+                    running.node.resume(); // so that it observes the kill
+                }
+                self.shared.coverage.met(Situation::CrashesAnyTime);
+                self.cluster.crash(victim);
+            }
+            self.sleep(up_to(every.length, dice));
+            let _hands = self.shared.hands.lock();
+            self.cluster.restart_if_down(victim);
+            self.cluster.connect(victim);
+        }
+    }
+
+    pub(super) fn pause(&self, every: Every, dice: &mut Rng) {
+        while self.sleep(around(every.interval, dice)) {
+            let victim = self.victim(0.5, dice);
+            if !self.cluster.choices().fault(Verb::Pause, || victim.to_string()) {
+                continue;
+            }
+            // No call of the tester may be in progress, because start() has to return immediately.
+            while !self.close(victim) {
+                time::sleep(Duration::from_micros(500));
+            }
+            let node = {
+                let _hands = self.shared.hands.lock();
+                self.cluster.running(victim).map(|running| running.node).filter(Node::is_alive)
+            };
+            if let Some(node) = node {
+                tracing::info!(target: topic::FAULT, "{victim} is paused");
+                if !Fault::Pause.is_dead() {
+                    node.pause();
+                }
+                let since = self.shared.effects.last_event();
+                self.sleep(up_to(every.length, dice));
+                self.shared.effects.count_pause(Situation::Pauses, since, victim);
+                tracing::info!(target: topic::FAULT, "{victim} resumes");
+                node.resume();
+            }
+            self.shared.gates.lock()[victim.0].is_closed = false;
+        }
+    }
+
+    /// Keeps the tester from calling a server, unless a call is in progress. Returns whether it does.
+    fn close(&self, server: ServerId) -> bool {
+        let gate = &mut self.shared.gates.lock()[server.0];
+        gate.is_closed = Arc::strong_count(&gate.calls) == 1;
+        gate.is_closed
+    }
+
+    pub(super) fn stall(&self, every: Every, dice: &mut Rng) {
+        while self.sleep(around(every.interval, dice)) {
+            let victim = self.victim(0.3, dice);
+            let stall = self.cluster.stall_service(victim);
+            self.sleep(up_to(every.length, dice));
+            self.shared.coverage.record(Situation::Stalls, u64::from(stall.kept_it_waiting()));
+            drop(stall);
+        }
+    }
+}

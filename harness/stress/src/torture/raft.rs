@@ -1,0 +1,195 @@
+//! The stress test of Raft.
+
+use std::sync::atomic::Ordering;
+
+use labrpc::Conditions;
+use labrt::rand::{Rng, seed, stream};
+use labrt::sim;
+use labrt::time::{self, Duration};
+use labtester::cluster::{Cluster, UNRELIABLE};
+use labtester::coverage::{Coverage, Situation};
+use labtester::expect::PROGRESS;
+use labtester::report::Failure;
+use labtester::text::at;
+use labtester::topic;
+use raftapi::ServerId;
+use rand::RngExt as _;
+
+use super::durability::try_disks;
+use super::environment::{Environment, RAFT};
+use super::injector::{FaultInjector, leaders};
+use super::task_leaks;
+
+/// After this time, all messages that were delayed by the faults have arrived.
+pub(super) const OLD_MESSAGES: Duration = Duration::from_secs(9);
+
+/// A server that comes back has missed fewer commands than this, which often include one or more snapshots.
+const MISSED: u64 = 40;
+
+/// How long the idle cluster is observed.
+const SILENCE: Duration = Duration::from_secs(3);
+
+/// Runs the stress test of Raft.
+pub fn raft(cluster: &Cluster) {
+    let environment = Environment::draw(seed(), RAFT);
+    announce(cluster, &environment);
+    let injector = FaultInjector::new(cluster, environment.clone());
+    if cluster.time_is_free() {
+        injector.begin();
+        for n in 0..environment.clients {
+            injector.start(&format!("client {n}"), client);
+        }
+        cluster.sleep(environment.length);
+    }
+    injector.end();
+    a_majority_makes_progress(cluster);
+    a_server_comes_back(cluster, &injector);
+    all_servers_make_progress(cluster, &environment);
+    conclude(cluster, &injector);
+    task_leaks::expect_an_end(cluster);
+}
+
+pub(super) fn announce(cluster: &Cluster, environment: &Environment) {
+    tracing::info!(target: topic::TEST, "{environment}");
+    *cluster.measures().environment.lock() = Some(environment.to_string());
+}
+
+/// Gives commands, in bursts, to the servers that believe they lead.
+fn client(injector: &FaultInjector, dice: &mut Rng) {
+    let FaultInjector { cluster, shared, .. } = injector;
+    let Environment {
+        commands, burst, between_bursts, command_bytes, all_leaders, clients, ..
+    } = shared.environment;
+    let mut left = commands / clients;
+    while left > 0 && injector.sleep(between_bursts.mul_f64(dice.random_range(0.0..2.0))) {
+        for _ in 0..burst.min(left) {
+            left -= 1;
+            let command = if command_bytes == 0 {
+                cluster.command()
+            } else {
+                cluster.command_of(dice.random_range(1..=command_bytes))
+            };
+            let mut takers = leaders(cluster);
+            if takers.is_empty() {
+                let anybody = ServerId(dice.random_range(0..cluster.len()));
+                takers.push((raftapi::Term(0), anybody));
+            } else if !all_leaders {
+                takers = takers.into_iter().max().into_iter().collect();
+            }
+            for (_, server) in takers {
+                if let Some(_inside) = shared.enter(server) {
+                    let taken = u64::from(cluster.start(server, &command).is_some());
+                    shared.coverage.record(Situation::CommandsTaken, taken);
+                }
+            }
+        }
+    }
+}
+
+fn a_majority_makes_progress(cluster: &Cluster) {
+    let mut dice = cluster.dice("torture/the others");
+    cluster.set_conditions(if dice.random_bool(0.5) { UNRELIABLE } else { Conditions::reliable() });
+    for server in cluster.servers() {
+        match dice.random_range(0..3) {
+            0 => cluster.crash(server),
+            1 => cluster.disconnect(server),
+            _ => {}
+        }
+    }
+    cluster.expect_progress_of_a_majority("torture/majority");
+}
+
+fn end_faults(cluster: &Cluster) {
+    cluster.set_conditions(Conditions::reliable());
+    for server in cluster.servers() {
+        cluster.restart_if_down(server);
+        cluster.connect(server);
+    }
+}
+
+/// Disconnects one server of a healthy cluster, reconnects it after the others have made progress, and
+/// crashes it at one of its first replies. The server must still have whatever it had just acknowledged,
+/// entries or a snapshot, or get it again from the same leader.
+fn a_server_comes_back(cluster: &Cluster, injector: &FaultInjector) {
+    let mut dice = cluster.dice("torture/who comes back");
+    end_faults(cluster);
+    let leader = cluster.expect_settled_leader();
+    let victim = cluster.after(leader, dice.random_range(1..cluster.len()));
+    cluster.disconnect(victim);
+    for _ in 0..dice.random_range(1..MISSED) {
+        cluster.expect_agreement_of(cluster.len() - 1);
+    }
+    injector.crash_at_answer(victim, dice.random_range(1..6));
+    cluster.connect(victim);
+    cluster.expect_agreement_of(cluster.len());
+}
+
+fn all_servers_make_progress(cluster: &Cluster, environment: &Environment) {
+    end_faults(cluster);
+    let last = cluster.expect_agreement_on(&cluster.command(), cluster.len(), PROGRESS);
+    cluster.expect_applied(last, cluster.len());
+    time::sleep(OLD_MESSAGES);
+    if cluster.time_is_free() {
+        cluster.expect_idle(SILENCE);
+    }
+    expect_short_logs(cluster, environment);
+    let last = cluster.checker().ask(|history| {
+        let index = history.applied.highest();
+        let first = history.applied.first(index)?;
+        let id = raftapi::EntryId { term: history.applied.term_at(index)?, index };
+        Some((first.0, id, history.applied.at(index)?.clone()))
+    });
+    if let Some((server, id, command)) = last {
+        let dice = stream("torture/disks at the end");
+        try_disks(cluster, &Coverage::of(&[]), server, id, &command, dice);
+    }
+}
+
+/// Checks that each server keeps only the entries after its last snapshot, and perhaps a few before it.
+fn expect_short_logs(cluster: &Cluster, environment: &Environment) {
+    const ENTRY: usize = 100;
+    const HEADER: usize = 1000;
+    const SPARE: u64 = 20;
+    let Some(intervals) = &environment.snapshots else { return };
+    for (server, interval) in cluster.servers().zip(intervals) {
+        let entries = usize::try_from(2 * interval + SPARE).unwrap_or(usize::MAX);
+        let most = HEADER + entries * (ENTRY + environment.command_bytes);
+        let found = cluster.persister(server).raft_state_size();
+        if found > most && cluster.all_faults_applied() {
+            Failure::budget("snapshots do not shorten the log")
+                .expected(format!(
+                    "once everything is applied, a server that takes a snapshot every {interval} entries \
+                     has at most {most} bytes of saved Raft state (Raft 7)"
+                ))
+                .observed(format!("{server} has saved {found} bytes, {}", at(sim::elapsed())))
+                .hint("which entries snapshot() and InstallSnapshot keep")
+                .raise();
+        }
+    }
+}
+
+/// Completes the coverage for the run's record.
+pub(super) fn conclude(cluster: &Cluster, injector: &FaultInjector) {
+    let coverage = &injector.shared.coverage;
+    coverage.count_history(cluster);
+    let applied = cluster.checker().ask(|history| history.applied.highest().0);
+    let taken = coverage.count(Situation::CommandsTaken);
+    coverage.record(Situation::CommandsLost, taken.saturating_sub(applied));
+    let note = |text: &str| cluster.measures().notes.lock().push(text.to_owned());
+    if !injector.shared.logs_are_shown.load(Ordering::Relaxed) {
+        coverage.cannot_count(&[
+            Situation::ConflictsOfOne,
+            Situation::ConflictsOfFew,
+            Situation::ConflictsOfMany,
+        ]);
+        note("log conflicts could not be counted: no server showed a log");
+    }
+    if coverage.count(Situation::DiskTrials) == 0 {
+        coverage.cannot_count(&[Situation::DiskTrials, Situation::DiskTrialsUndecided]);
+        note(NOT_TRIED);
+    }
+    tracing::info!(target: topic::TEST, "{coverage}");
+}
+
+const NOT_TRIED: &str = "durability was not checked: the seed selected no applied entry for the check, \
+    or time is not virtual";

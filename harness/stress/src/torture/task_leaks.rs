@@ -1,0 +1,94 @@
+//! Finds leaked tasks: a server at rest has few, and after `kill()` none continues to run.
+//!
+//! `kill()` must end what a server does on its own. Calls in flight, sleeps and deliveries may finish
+//! first, so the check waits for them. A task that waits permanently costs only memory, so a few of these
+//! may remain, as many as a server has by design: one for each peer, say, and some more. (Servers of the Go
+//! labs leave such threads as well.) A loop that continues is a bug: it sends, saves, or wakes up forever.
+
+use labrt::node::LiveTask;
+use labrt::sim;
+use labrt::time::{self, Duration};
+use labtester::cluster::Cluster;
+use labtester::report::Failure;
+use labtester::task;
+use labtester::text::{at, span};
+use raftapi::ServerId;
+
+/// Maximum number of tasks of a server at rest: far more than a few for each peer, and far fewer than one
+/// for each command.
+const AT_REST: usize = 200;
+
+/// How long after `kill()` anything in flight has finished.
+const WINDING_UP: Duration = Duration::from_secs(5);
+
+/// How many tasks may wait permanently after that, plus two for each server.
+const LEFT_WAITING: usize = 8;
+
+/// Checks that each server is at rest, and stops when it is killed. All are down afterwards.
+pub(super) fn expect_an_end(cluster: &Cluster) {
+    if !sim::active() {
+        return; // on the wall clock tasks cannot be observed
+    }
+    for server in cluster.servers() {
+        let tasks = tasks_of(cluster, server);
+        if tasks.len() > AT_REST {
+            let (now, shown) = (at(sim::elapsed()), some(&tasks));
+            Failure::budget("tasks that never end")
+                .expected(format!("a server with nothing to do has at most {AT_REST} tasks"))
+                .observed(format!("{server} has {}, {now}: {shown}", tasks.len()))
+                .hint("what each task waits for, and what ends it")
+                .raise();
+        }
+    }
+    let killed = sim::elapsed();
+    cluster.servers().for_each(|server| cluster.kill_by_its_api(server));
+    time::sleep(WINDING_UP);
+    let most = LEFT_WAITING + 2 * cluster.len();
+    for server in cluster.servers() {
+        let (going_on, waiting): (Vec<_>, Vec<_>) =
+            tasks_of(cluster, server).into_iter().partition(|task| task.will_run);
+        let observed = |tasks: &[LiveTask], what: &str| {
+            let (killed, now, count) = (at(killed), at(sim::elapsed()), tasks.len());
+            let shown = some(tasks);
+            format!("{server} was killed {killed}; {now} {count} of its tasks are {what}: {shown}")
+        };
+        if !going_on.is_empty() {
+            Failure::budget("a task keeps running after kill()")
+                .expected(format!(
+                    "kill() ends a server's tasks: {} later, none is running or sleeping",
+                    span(WINDING_UP)
+                ))
+                .observed(observed(&going_on, "still running"))
+                .hint("that every loop tests whether the server was killed")
+                .raise();
+        }
+        if waiting.len() > most {
+            Failure::budget("kill() leaves too many blocked tasks")
+                .expected(format!(
+                    "kill() ends a server's tasks; at most {most} may stay blocked forever"
+                ))
+                .observed(observed(&waiting, "blocked"))
+                .hint("that kill() wakes blocked tasks")
+                .raise();
+        }
+    }
+    cluster.servers().for_each(|server| cluster.crash(server));
+}
+
+fn tasks_of(cluster: &Cluster, server: ServerId) -> Vec<LiveTask> {
+    let Some(running) = cluster.running(server) else { return Vec::new() };
+    let is_its_own = |task: &LiveTask| !task::is_testers(&task.info);
+    running.node.tasks().into_iter().filter(is_its_own).collect()
+}
+
+fn some(tasks: &[LiveTask]) -> String {
+    let one = |task: &LiveTask| match (task.waits_for, task.at) {
+        (Some(what), Some(at)) => {
+            format!("{} waits for {what} at {}:{}", task.info, at.file(), at.line())
+        }
+        (Some(what), None) => format!("{} waits for {what}", task.info),
+        (None, _) => format!("{} can run", task.info),
+    };
+    let more = if tasks.len() > 3 { ", ..." } else { "" };
+    tasks.iter().take(3).map(one).collect::<Vec<_>>().join(", ") + more
+}

@@ -1,0 +1,51 @@
+//! How the tester reports the events of a run, for its timeline or its log.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use labgob::Bytes;
+use labrpc::Network;
+use labrt::node::Node;
+use raftapi::{EntryId, LogIndex, Persister, ServerId};
+
+use crate::system::RaftServer;
+
+/// Receives the events of a run. By default, each method does nothing.
+///
+/// A recorder must not affect the run: it sets no timer, starts no task, and acquires locks of labrt only within
+/// [`labrt::sim::observe`].
+#[expect(unused_variables, reason = "the names are documentation")]
+pub trait Recorder: Send + Sync {
+    /// Records the messages on this network.
+    fn watch_network(&self, network: &Network) {}
+    /// Records everything that this server saves, in all its lives.
+    fn watch_saves(&self, server: ServerId, persister: &Persister) {}
+    /// Records the operations of clients.
+    fn watch_clients(&self, history: &linearize::Recorder) {}
+    /// Records that a server is about to start.
+    fn started(&self, server: ServerId) {}
+    /// Records that a server is running on this node, with this Raft.
+    fn runs(&self, server: ServerId, node: &Node, raft: Arc<dyn RaftServer>) {}
+    /// Records that a server is about to crash.
+    fn crashes(&self, server: ServerId) {}
+    /// Records what has changed in a server, if anything.
+    fn look(&self, server: ServerId) {}
+    /// Records that a link went up or down.
+    fn link(&self, from: ServerId, to: ServerId, up: bool) {}
+    /// Records that a server passed a command to its service.
+    fn applied(&self, server: ServerId, id: EntryId, command: &Bytes) {}
+    /// Records that a server passed a snapshot to its service.
+    fn installed(&self, server: ServerId, id: EntryId) {}
+    /// Records that a service passed a snapshot to its server.
+    fn snapshot(&self, server: ServerId, index: LogIndex) {}
+    /// Records that a server accepted a command.
+    fn command(&self, server: ServerId, id: EntryId, command: &Bytes) {}
+    /// Records that the test expects something, until the result is dropped.
+    #[must_use = "a check ends when this is dropped"]
+    fn check(&self, what: &str) -> Box<dyn Any> {
+        Box::new(())
+    }
+}
+
+/// Records nothing.
+impl Recorder for () {}
