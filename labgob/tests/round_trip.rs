@@ -9,7 +9,7 @@ use std::{
 
 use labgob::{Bytes, DecodeError, Decoder, Encoder};
 use proptest::{
-    collection::{btree_map, hash_map, vec},
+    collection::{btree_map, vec},
     prelude::*,
     test_runner::RngSeed,
 };
@@ -44,6 +44,10 @@ type Kinds = (
 #[derive(Serialize, Deserialize, Clone, PartialEq, Debug)]
 struct Wrapped(Option<Box<Wrapped>>, Option<String>);
 
+fn strings() -> impl Strategy<Value = String> {
+    vec(any::<char>(), 0..32).prop_map(String::from_iter)
+}
+
 fn entries() -> impl Strategy<Value = Entry> {
     (any::<u64>(), vec(any::<u8>(), 0..40), vec(any::<u8>(), 0..40))
         .prop_map(|(term, command, note)| Entry { term, command: command.into(), note })
@@ -53,7 +57,7 @@ fn messages() -> impl Strategy<Value = Message> {
     let leaf = prop_oneof![
         Just(Message::Nothing),
         any::<i64>().prop_map(Message::Number),
-        any::<(u8, String)>().prop_map(|(n, text)| Message::Pair(n, text)),
+        (any::<u8>(), strings()).prop_map(|(n, text)| Message::Pair(n, text)),
     ];
     leaf.prop_recursive(8, 32, 4, |inner| {
         (vec(entries(), 0..4), proptest::option::of(inner.prop_map(Box::new)))
@@ -62,13 +66,15 @@ fn messages() -> impl Strategy<Value = Message> {
 }
 
 fn kinds() -> impl Strategy<Value = Kinds> {
+    let durations = (any::<u64>(), 0..1_000_000_000_u32).prop_map(|(s, ns)| Duration::new(s, ns));
     (
         any::<(u8, u16, u32, u64, u128, i8, i16, i32, i64, i128)>(),
-        any::<((usize, bool), (f32, f64), char, [u16; 3], Duration)>(),
-        hash_map(any::<String>(), any::<Option<u32>>(), 0..5),
+        (any::<(usize, bool)>(), any::<(f32, f64)>(), any::<char>(), any::<[u16; 3]>(), durations),
+        vec((strings(), any::<Option<u32>>()), 0..5).prop_map(HashMap::from_iter),
         btree_map(any::<i16>(), vec(proptest::option::of(messages()), 0..3), 0..3),
         vec(Just(()), 0..100),
-        any::<[Option<String>; 2]>()
+        [(); 2]
+            .map(|()| proptest::option::of(strings()))
             .prop_map(|[a, b]| Wrapped(Some(Box::new(Wrapped(None, a))), b)),
     )
 }

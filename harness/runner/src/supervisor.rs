@@ -47,7 +47,7 @@ impl Supervisor {
 fn take_stdin() -> io::Result<(String, UnixStream)> {
     // The copy is closed in any program that this process starts.
     let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-    rustix::stdio::dup2_stdin(File::open("/dev/null")?)?;
+    nix::unistd::dup2_stdin(File::open("/dev/null")?)?;
     let mut line = String::new();
     BufReader::new(&socket).read_line(&mut line)?;
     Ok((line, socket))

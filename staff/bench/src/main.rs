@@ -27,7 +27,7 @@ use std::{fs, thread};
 
 use anyhow::{Context as _, Result};
 use clap::{Parser, Subcommand};
-use rustix::time::{ClockId, clock_gettime};
+use nix::time::{ClockId, clock_gettime};
 
 #[derive(Debug, Parser)]
 #[command(about = "Measures the costs of the harness, and repeats the experiments of the book.")]
@@ -85,11 +85,8 @@ fn write(out: &Path, files: Vec<File>) -> Result<()> {
 /// Returns the CPU time of this thread that `work` uses. A busy machine affects it little. All tasks of a simulation
 /// run on one thread.
 fn cpu_time(work: impl FnOnce()) -> Duration {
-    let now = || {
-        let time = clock_gettime(ClockId::ThreadCPUTime);
-        let number = |n: i64| u64::try_from(n).expect("no time is negative");
-        Duration::from_secs(number(time.tv_sec)) + Duration::from_nanos(number(time.tv_nsec))
-    };
+    let now =
+        || Duration::from(clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).expect("a known clock"));
     let start = now();
     work();
     now().saturating_sub(start)

@@ -15,31 +15,40 @@ fn any_key() -> impl Strategy<Value = &'static str> {
     prop_oneof![3 => Just("x"), 1 => Just("y")]
 }
 
+/// Generates a text of `count` pieces, each one of these alternatives.
+fn text(
+    pieces: &'static str,
+    count: std::ops::RangeInclusive<usize>,
+) -> impl Strategy<Value = String> {
+    let piece = proptest::sample::select(pieces.split('|').collect::<Vec<_>>());
+    proptest::collection::vec(piece, count).prop_map(|pieces| pieces.concat())
+}
+
 /// Generates operations on few keys with few values, so that they interact.
 pub(crate) fn two_keys() -> Kind {
     let ops = prop_oneof![
         4 => any_key().prop_map(KvOp::get),
-        1 => (any_key(), "[ab]{0,2}").prop_map(|(key, value)| KvOp::put(key, value)),
-        3 => (any_key(), "[ab]{0,2}").prop_map(|(key, value)| KvOp::append(key, value)),
+        1 => (any_key(), text("a|b", 0..=2)).prop_map(|(key, value)| KvOp::put(key, value)),
+        3 => (any_key(), text("a|b", 0..=2)).prop_map(|(key, value)| KvOp::append(key, value)),
     ];
     let answers = prop_oneof![
-        9 => "[ab]{0,3}".prop_map(KvOutput::value),
+        9 => text("a|b", 0..=3).prop_map(KvOutput::value),
         1 => Just(KvOutput::Done),
     ];
     (ops.boxed(), answers.boxed())
 }
 
-/// Generates gets and writes to one key, with texts and wrong answers that match these regular expressions.
+/// Generates gets and writes to one key, with one of these values each, and these wrong answers.
 fn one_key(
     gets: u32,
     puts: (u32, &'static str),
     appends: (u32, &'static str),
-    answers: &'static str,
+    answers: impl Strategy<Value = String> + 'static,
 ) -> Kind {
     let ops = prop_oneof![
         gets => Just(KvOp::get("x")),
-        puts.0 => puts.1.prop_map(|value| KvOp::put("x", value)),
-        appends.0 => appends.1.prop_map(|value| KvOp::append("x", value)),
+        puts.0 => text(puts.1, 1..=1).prop_map(|value| KvOp::put("x", value)),
+        appends.0 => text(appends.1, 1..=1).prop_map(|value| KvOp::append("x", value)),
     ];
     (ops.boxed(), answers.prop_map(KvOutput::value).boxed())
 }
@@ -50,15 +59,29 @@ pub(crate) fn of_all_kinds(turns: usize, wrong: u32) -> impl Strategy<Value = Hi
     prop_oneof![
         histories(turns, wrong, two_keys()),
         // Each value is rarely put twice.
-        histories(turns, wrong, one_key(3, (2, "[a-h]"), (1, "[pq]"), "[a-h][pq]?")),
+        histories(
+            turns,
+            wrong,
+            one_key(
+                3,
+                (2, "a|b|c|d|e|f|g|h"),
+                (1, "p|q"),
+                (text("a|b|c|d|e|f|g|h", 1..=1), text("p|q", 0..=1))
+                    .prop_map(|(put, appended)| put + &appended)
+            )
+        ),
         // Many puts, some of them of empty or repeated values.
         histories(
             turns,
             wrong,
-            one_key(1, (1, "(|a|ab|b|c|d)"), (1, "(|a|b|bc|d)"), "[abcd]{0,3}")
+            one_key(1, (1, "|a|ab|b|c|d"), (1, "|a|b|bc|d"), text("a|b|c|d", 0..=3))
         ),
         // Appends of several lengths that consist almost entirely of one letter.
-        histories(turns, wrong, one_key(2, (0, ""), (3, "(aa|aaa|ab|aaaaa)"), "(aa|aaa|ab){0,3}")),
+        histories(
+            turns,
+            wrong,
+            one_key(2, (0, ""), (3, "aa|aaa|ab|aaaaa"), text("aa|aaa|ab", 0..=3))
+        ),
     ]
 }
 
