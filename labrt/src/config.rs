@@ -7,6 +7,8 @@ use crate::backend;
 pub struct Config {
     /// The seed from which all random choices of the run are derived.
     pub seed: u64,
+    /// The point from which the run makes other choices than those of its seed, if any.
+    pub fork: Option<Fork>,
     /// Virtual time after which the run fails; `None` for no limit.
     pub time_limit: Option<Duration>,
     /// The name of the run, such as the name of the test. It is printed if a stack overflow ends the process.
@@ -38,6 +40,7 @@ impl Config {
     pub fn with_seed(seed: u64) -> Self {
         Config {
             seed,
+            fork: None,
             time_limit: None,
             name: String::new(),
             max_tasks: 10_000,
@@ -56,6 +59,15 @@ impl Default for Config {
     fn default() -> Self {
         Config::with_seed(0)
     }
+}
+
+/// An alternative continuation of a run: the same up to an instant, and with other random numbers from then on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Fork {
+    /// The virtual time of the fork.
+    pub at: Duration,
+    /// The number of the continuation. Each gives different random numbers.
+    pub branch: u64,
 }
 
 /// How often a task is preempted at a lock or channel operation.

@@ -4,6 +4,7 @@
 //! [`stream`]`("link/S1->S3").at(n)` decides the fate of the n-th message on that link, whatever happens
 //! elsewhere. So one fault can be removed from a failing run without changing the others.
 
+use std::cell::Cell;
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -18,8 +19,50 @@ use crate::real;
 /// A random number generator with a fixed algorithm, which returns the same numbers in every release. It is
 /// not cryptographically secure.
 ///
-/// Implements the traits of `rand`. Import [`rand::RngExt`] for `random_range` and other methods.
-pub type Rng = Xoshiro256PlusPlus;
+/// Implements the traits of `rand`. Import [`rand::RngExt`] for `random_range` and other methods. After a
+/// [`Fork`](crate::sim::Fork), every generator of this type returns other numbers, even one that was seeded before.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rng(Xoshiro256PlusPlus);
+
+thread_local! {
+    /// The branch that the simulation on this thread has taken at its fork.
+    pub(crate) static BRANCH: Cell<Option<u64>> = const { Cell::new(None) };
+}
+
+impl SeedableRng for Rng {
+    type Seed = [u8; 32];
+
+    fn from_seed(seed: Self::Seed) -> Rng {
+        Rng(Xoshiro256PlusPlus::from_seed(seed))
+    }
+
+    #[inline]
+    fn seed_from_u64(seed: u64) -> Rng {
+        Rng(Xoshiro256PlusPlus::seed_from_u64(seed))
+    }
+}
+
+impl TryRng for Rng {
+    type Error = Infallible;
+
+    #[inline]
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        Ok((self.next_u64() >> 32) as u32)
+    }
+
+    #[inline]
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        let number = self.0.next_u64();
+        Ok(BRANCH.get().map_or(number, |branch| mix(number ^ mix(branch))))
+    }
+
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
+        for chunk in bytes.chunks_mut(8) {
+            chunk.copy_from_slice(&self.next_u64().to_le_bytes()[..chunk.len()]);
+        }
+        Ok(())
+    }
+}
 
 /// A named stream of random numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,6 +83,11 @@ impl Stream {
     /// Returns a generator at the start of the stream.
     pub fn rng(&self) -> Rng {
         Rng::seed_from_u64(self.key)
+    }
+
+    /// Like [`rng`](Self::rng), for choices that describe the whole run: a fork does not change them.
+    pub fn fixed_rng(&self) -> Xoshiro256PlusPlus {
+        self.rng().0
     }
 
     /// Returns the generator for the `n`-th choice, which is independent of all others. This takes a few
@@ -113,11 +161,34 @@ pub(crate) fn mix(mut x: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sim::{self, Backend, Config, Fork};
+    use crate::time::{self, Duration};
 
     /// The numbers were recorded once. Replays must survive a change of compiler, machine and release.
     #[test]
     fn streams_are_the_same_for_ever() {
         assert_eq!(Stream::new(7, "link/S0->S1").rng().next_u64(), 1_630_482_940_470_803_052);
         assert_eq!(Stream::new(7, "link/S0->S1").at(3).next_u64(), 7_419_118_498_857_204_105);
+    }
+
+    #[test]
+    fn a_fork_changes_only_later_numbers() {
+        let numbers = |branch: Option<u64>, backend| {
+            let fork = branch.map(|branch| Fork { at: Duration::from_secs(1), branch });
+            let run = sim::run(Config { fork, backend, ..Config::with_seed(7) }, || {
+                let mut own = stream("own").rng();
+                let before = own.next_u64();
+                time::sleep(Duration::from_secs(1));
+                let kept = [before, stream("fixed").fixed_rng().next_u64()];
+                (kept, [own.next_u64(), rng().next_u64(), stream("link").at(3).next_u64()])
+            });
+            run.result.unwrap()
+        };
+        let [a, b, c] = [None, Some(0), Some(1)].map(|branch| numbers(branch, Backend::Coroutines));
+        for (one, other) in [(a, b), (b, c), (c, a)] {
+            assert_eq!(one.0, other.0);
+            assert!((0..3).all(|n| one.1[n] != other.1[n]));
+        }
+        assert_eq!(numbers(Some(1), Backend::Threads), c);
     }
 }

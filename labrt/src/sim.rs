@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 use crate::backend::Job;
 pub use crate::channel::tap::tap;
-pub use crate::config::{Backend, Config, Engine, Preempt, Schedule};
+pub use crate::config::{Backend, Config, Engine, Fork, Preempt, Schedule};
 use crate::foreign::Registered;
 use crate::kernel::{self, Kernel, Trace};
 use crate::mode::{Mode, ask, mode};

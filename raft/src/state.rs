@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use labgob::Bytes;
 use raftapi::{FollowerView, LogIndex, Persister, RaftView, RoleView, ServerId, Term};
-use rand::{SeedableRng, rngs::Xoshiro256PlusPlus};
+use rand::SeedableRng;
 use tracing::debug;
 
 use crate::{log::Log, persist::Saved, progress::Progress};
@@ -55,7 +55,7 @@ pub(crate) struct State {
     pub(crate) election_deadline: Time,
     /// When the timer task will wake if it is not notified.
     pub(crate) timer_deadline: Time,
-    pub(crate) rng: Xoshiro256PlusPlus,
+    pub(crate) rng: labrt::rand::Rng,
 }
 
 impl State {
@@ -77,7 +77,7 @@ impl State {
             pending_snapshot: false,
             election_deadline: Time::ZERO,
             timer_deadline: Time::ZERO,
-            rng: Xoshiro256PlusPlus::seed_from_u64(seed),
+            rng: labrt::rand::Rng::seed_from_u64(seed),
         };
         if !saved.is_empty() {
             state.restore(&saved).expect("a saved Raft state is readable");

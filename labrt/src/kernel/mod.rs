@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use crate::foreign;
 use crate::mode::{Mode, set_mode};
-use crate::rand::mix;
+use crate::rand::{BRANCH, mix};
 use crate::sim::{Config, Failure, FailureKind, Report, TaskInfo};
 use crate::watchdog::Progress;
 
@@ -82,6 +82,7 @@ pub(crate) fn wake_all(key: Key) {
 
 pub(crate) fn install(kernel: Box<Kernel>) {
     set_mode(Mode::Simulated);
+    BRANCH.set(kernel.branch);
     KERNEL.with(|slot| *slot.borrow_mut() = Some(kernel));
 }
 
@@ -109,6 +110,8 @@ pub(crate) struct Kernel {
     /// Virtual time since the run began, in nanoseconds. Never decreases.
     pub(crate) now: u64,
     time_limit: u64,
+    /// The branch of [`Config::fork`], once its time has come.
+    branch: Option<u64>,
     tasks: Vec<Task>,
     free: Vec<u32>,
     /// The running task; `None` while the scheduler or an event runs.
@@ -149,6 +152,7 @@ impl Kernel {
             time_limit: config.time_limit.map_or(u64::MAX, to_nanos),
             config,
             now: 0,
+            branch: None,
             tasks: Vec::new(),
             free: Vec::new(),
             current: None,
@@ -177,6 +181,10 @@ impl Kernel {
             if self.now > self.time_limit {
                 self.fail_time_limit();
                 return None;
+            }
+            if let Some(fork) = self.config.fork.take_if(|fork| self.now >= to_nanos(fork.at)) {
+                self.branch = Some(fork.branch);
+                BRANCH.set(self.branch);
             }
             self.fire_due_timers();
             let priority = |slot: u32| self.tasks[slot as usize].priority;

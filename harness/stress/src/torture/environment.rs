@@ -6,12 +6,13 @@ use std::fmt;
 use std::ops::Range;
 
 use labrpc::{Conditions, DelayRange};
-use labrt::rand::{Rng, Stream};
+use labrt::rand::Stream;
 use labrt::time::Duration;
 use labtester::cluster::{ServiceKind, Setup};
 use labtester::coverage::Situation;
 use labtester::system::System;
 use rand::RngExt as _;
+use rand::rngs::Xoshiro256PlusPlus as Rng;
 
 /// The names of the stress tests.
 pub(super) const RAFT: &str = "raft";
@@ -72,7 +73,7 @@ pub(crate) struct Every {
 
 impl Environment {
     pub(crate) fn draw(seed: u64, campaign: &str) -> Environment {
-        let dice = &mut Stream::new(seed, &format!("torture/{campaign}/environment")).rng();
+        let dice = &mut Stream::new(seed, &format!("torture/{campaign}/environment")).fixed_rng();
         let mut drawn = Environment {
             servers: [3, 3, 5, 5, 7][dice.random_range(0..5)],
             conditions: network(dice),
@@ -142,7 +143,7 @@ impl Environment {
             drawn.suit_clients(dice);
         }
         // In the stress test of Raft, services stall instead, which causes longer delays.
-        let applies = &mut Stream::new(seed, &format!("torture/{campaign}/applies")).rng();
+        let applies = &mut Stream::new(seed, &format!("torture/{campaign}/applies")).fixed_rng();
         drawn.slow_applies = is_kv && applies.random_bool(0.3);
         drawn
     }
