@@ -162,6 +162,15 @@ fn a_paused_leader_answers_nothing_stale() {
     });
 }
 
+/// An old leader that reaches its followers again, right after a new leader has completed a write, does not answer
+/// reads with stale data (Raft 8).
+#[test]
+fn a_returning_leader_answers_nothing_stale() {
+    lab_4a("a leader that returns").points(1).run_kv(|kv| {
+        kv.expect_nothing_stale_from_a_returning_leader();
+    });
+}
+
 /// Clients pause between their attempts when there is no leader (Raft 8).
 #[test]
 fn clients_without_a_leader_send_few_requests() {
@@ -250,6 +259,6 @@ fn persist_partition_unreliable() {
 /// (Raft 8).
 #[test]
 fn persist_partition_unreliable_linearizable() {
-    let lab = lab_4a("the same, 15 clients and 7 servers").points(7).servers(7).unreliable();
+    let lab = lab_4a("the same, 15 clients and 7 servers").points(6).servers(7).unreliable();
     lab.run_kv(|kv| Campaign::of(15).crashes().partitions().run(kv));
 }

@@ -126,9 +126,9 @@ fn replace_leaders(cluster: &Cluster, times: usize) {
 /// granting a vote resets the election timer, and a leader does not step down without a reason (Raft 5.2).
 #[test]
 fn a_leader_is_replaced_in_one_election() {
-    const LEADERS: u64 = 20;
+    const LEADERS: u64 = 40;
     let lab = lab("3A", "one election for each lost leader").points(1).servers(7);
-    lab.virtual_time_only().run(|cluster| {
+    lab.virtual_time_only().time_limit(Duration::from_mins(4)).run(|cluster| {
         cluster.set_conditions(slow_network(20, 40));
         cluster.expect_settled_leader();
         let before = cluster.newest_term();
@@ -156,7 +156,7 @@ fn a_leader_is_replaced_in_one_election() {
 #[test]
 fn old_votes_elect_no_leader() {
     let lab = lab("3A", "many candidates, late votes").points(1).servers(7);
-    lab.virtual_time_only().run(|cluster| {
+    lab.virtual_time_only().time_limit(Duration::from_mins(3)).run(|cluster| {
         let compete = Conditions {
             extra_request_delay: DelayRange::millis(0, 120),
             ..Conditions::reliable()
@@ -176,8 +176,34 @@ fn old_votes_elect_no_leader() {
             }
         }
         cluster.set_conditions(Conditions::reliable());
-        cluster.expect_settled_leader();
+        let leader = cluster.expect_settled_leader();
+        collect_one_vote_a_term(cluster, cluster.after(leader, 1));
     });
+}
+
+/// Lets a candidate reach three voters, but each in another term.
+fn collect_one_vote_a_term(cluster: &Cluster, candidate: ServerId) {
+    let term = |server| cluster.look(server).map(|(term, _)| term);
+    let _no_rivals = cluster.lose_requests_to(candidate);
+    cluster.partition(|server| usize::from(server == candidate));
+    for voter in [1, 2, 3].map(|steps| cluster.after(candidate, steps)) {
+        let before = term(candidate);
+        cluster.sleep(3 * ELECTION_TIMEOUT);
+        if term(candidate) == before || !cluster.all_faults_applied() {
+            return; // with pre-vote, an isolated server starts no new term
+        }
+        cluster.partition(|server| usize::from(server == candidate || server == voter));
+        let deadline = sim::elapsed() + 2 * ELECTION_TIMEOUT;
+        while term(voter) < term(candidate) && sim::elapsed() < deadline {
+            cluster.sleep(Duration::from_millis(20));
+        }
+        cluster.sleep(Duration::from_millis(20)); // the vote is in flight
+        cluster.disconnect(voter);
+    }
+    cluster.disconnect_each(&cluster.all_but(&[candidate]));
+    if cluster.all_faults_applied() {
+        cluster.expect_no_leader();
+    }
 }
 
 /// An old leader that receives no messages keeps sending heartbeats. Servers in a newer term reject them, and

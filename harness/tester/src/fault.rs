@@ -54,7 +54,6 @@ impl Fault {
 
     /// Returns `false`: without the feature, every fault works.
     #[cfg(not(feature = "dead-faults"))]
-    #[expect(clippy::unused_self, reason = "as with the feature")]
     pub const fn is_dead(self) -> bool {
         false
     }

@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use labrpc::DelayRange;
 use labsystem::lab;
 use labtester::Cluster;
@@ -29,9 +31,9 @@ fn a_follower_that_rejects_entries_still_follows() {
 #[test]
 fn the_only_server_that_can_win_is_elected() {
     let lab = lab("3B", "only one server can win the election").points(1).servers(5);
-    lab.virtual_time_only().run(|cluster| {
+    lab.virtual_time_only().time_limit(Duration::from_mins(4)).run(|cluster| {
         cluster.expect_agreement_of(5);
-        for _ in 0..12 {
+        for _ in 0..24 {
             only_one_can_win(cluster);
         }
     });

@@ -2,6 +2,7 @@ use std::time::Duration;
 
 use labrpc::{Conditions, DelayRange};
 use labsystem::lab;
+use labtester::Cluster;
 use labtester::elections::SURELY_SAVED;
 use labtester::expect::ELECTION_TIMEOUT;
 
@@ -35,28 +36,34 @@ fn a_vote_survives_a_crash() {
 #[test]
 fn a_learned_term_survives_a_crash() {
     lab("3C", "crash right after a newer term").points(1).run(|cluster| {
-        // One server starts election after election, while the others carry on without it.
         cluster.expect_agreement_of(3);
-        let leader = cluster.expect_one_leader();
-        let [one, two] = [1, 2].map(|steps| cluster.after(leader, steps));
-        cluster.disconnect(two);
-        cluster.expect_agreement_of(2);
-        cluster.sleep(3 * ELECTION_TIMEOUT);
-
-        // It reconnects and gets no votes, since its log is out of date. Another server learns its term and
-        // crashes; the checker compares that server's terms before and after the crash.
-        let before = cluster.newest_term();
-        cluster.connect(two);
-        for _ in 0..200 {
-            cluster.sleep(Duration::from_millis(5));
-            if cluster.look(one).is_some_and(|(term, _)| term >= before) {
-                break;
-            }
+        for _ in 0..4 {
+            crash_after_a_newer_term(cluster);
         }
-        cluster.sleep(SURELY_SAVED + Duration::from_millis(5));
-        restart(cluster, one);
-        cluster.expect_agreement_of(3);
     });
+}
+
+fn crash_after_a_newer_term(cluster: &Cluster) {
+    // One server starts election after election, while the others carry on without it.
+    let leader = cluster.expect_one_leader();
+    let [one, two] = [1, 2].map(|steps| cluster.after(leader, steps));
+    cluster.disconnect(two);
+    cluster.expect_agreement_of(2);
+    cluster.sleep(3 * ELECTION_TIMEOUT);
+
+    // It reconnects and gets no votes, since its log is out of date. Another server learns its term and
+    // crashes; the checker compares that server's terms before and after the crash.
+    let before = cluster.newest_term();
+    cluster.connect(two);
+    for _ in 0..200 {
+        cluster.sleep(Duration::from_millis(5));
+        if cluster.look(one).is_some_and(|(term, _)| term >= before) {
+            break;
+        }
+    }
+    cluster.sleep(SURELY_SAVED + Duration::from_millis(5));
+    restart(cluster, one);
+    cluster.expect_agreement_of(3);
 }
 
 /// An entry that replaces another is saved before it is acknowledged, even though the log does not grow (Raft 5.3,

@@ -26,19 +26,25 @@ fn agree_without_one(cluster: &Cluster) {
 fn a_snapshot_replaces_stale_entries() {
     lab("3D", "a snapshot within stale entries").points(1).snapshots().run(|cluster| {
         take_snapshots(cluster);
-        let old = cluster.expect_one_leader();
-        cluster.disconnect(old);
-        start_many(cluster, old, 40);
-        cluster.look_at_log(old);
-        agree_without_one(cluster);
-        // Its log is checked when the snapshot arrives.
-        cluster.connect(old);
-        for _ in 0..500 {
-            start_many(cluster, old, 1);
-            cluster.sleep(Duration::from_micros(200));
+        for _ in 0..4 {
+            return_with_stale_entries(cluster);
         }
-        agree(cluster, 3);
     });
+}
+
+fn return_with_stale_entries(cluster: &Cluster) {
+    let old = cluster.expect_one_leader();
+    cluster.disconnect(old);
+    start_many(cluster, old, 40);
+    cluster.look_at_log(old);
+    agree_without_one(cluster);
+    // Its log is checked when the snapshot arrives.
+    cluster.connect(old);
+    for _ in 0..500 {
+        start_many(cluster, old, 1);
+        cluster.sleep(Duration::from_micros(200));
+    }
+    agree(cluster, 3);
 }
 
 /// A slow service that has yet to apply older commands when a snapshot arrives gets these commands before the

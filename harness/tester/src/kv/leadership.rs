@@ -186,7 +186,7 @@ impl KvCluster {
         self.disturb();
         let late_replies = self.answer_late(old, Duration::from_millis(LATE));
         let over = Arc::new(AtomicBool::new(false));
-        let readers: Vec<Begun<()>> = (0..READERS)
+        let mut readers: Vec<Begun<()>> = (0..READERS)
             .map(|_| {
                 let over = Arc::clone(&over);
                 self.client_of(&[old]).begin(move |client| {
@@ -202,10 +202,30 @@ impl KvCluster {
         let since = Instant::now();
         let mut writer = self.client_of(&others).with_promise(WITH_AN_ELECTION);
         writer.put("late", "new");
+        // The other readers may still be in a get that began before the put.
+        readers.push(self.client_of(&[old]).begin(|client| drop(client.get("late"))));
         self.sleep(Duration::from_millis(LATE).saturating_sub(since.elapsed()));
         over.store(true, Ordering::Relaxed);
         drop(late_replies);
         self.serve_all(readers);
+    }
+
+    /// Gives an old leader its followers back at the instant when a new leader has answered its first put. They have
+    /// stored the put, but do not know yet that it is committed. A get at the old leader must still see it.
+    pub fn expect_nothing_stale_from_a_returning_leader(&self) {
+        const ROUNDS: usize = 3;
+        for round in 0..ROUNDS {
+            let old = self.expect_settled_leader();
+            self.client().put("return", &format!("old {round}"));
+            self.partition(|server| usize::from(server == old));
+            let mut writer = self.client_of(&self.all_but(&[old])).with_promise(WITH_AN_ELECTION);
+            writer.put("return", &format!("new {round}"));
+            let new = self.leader_now().map(|(_, leader)| leader);
+            self.partition(|server| usize::from(Some(server) == new));
+            let get = self.client_of(&[old]).begin(|client| drop(client.get("return")));
+            self.sleep(Duration::from_millis(100));
+            self.serve_all(vec![get]);
+        }
     }
 
     /// Pauses the leader when it has just sent an entry to a majority. The others elect another leader, and execute
