@@ -2,9 +2,9 @@
 
 RUNS ?= 1000
 PARTS := 3A 3B 3C 3D 4A 4B
-GRADE := cargo run -q -p grade --
-MUTANTS = cargo run -q -p mutants -- $(if $(JOBS),--jobs $(JOBS)) $(if $(ONLY),--only $(ONLY))
-BOOK := cargo run -q -p labbook --
+GRADE := cargo run -p grade --
+MUTANTS = cargo run -p mutants -- $(if $(JOBS),--jobs $(JOBS)) $(if $(ONLY),--only $(ONLY))
+BOOK := cargo run -p labbook --
 .DEFAULT_GOAL := help
 
 help: ## list these commands
@@ -34,10 +34,10 @@ budgets: RUNS := 100
 budgets: ## print how close runs come to the limits of the Lab 3 tests: make budgets RUNS=100
 	rm -f target/budgets.jsonl
 	-LAB_RUNS=$(RUNS) LAB_RECORDS=$(CURDIR)/target/budgets.jsonl cargo test -q -p labtests raft_3
-	cargo run -q -p labrecord --example budgets -- target/budgets.jsonl
+	cargo run -p labrecord --example budgets -- target/budgets.jsonl
 
 doctor: ## check this machine: toolchain, cores, memory, speed, determinism
-	cargo run -q -p grade -- doctor
+	cargo run -p grade -- doctor
 
 determinism: ## check that a seed gives the same run every time, in debug and release builds and on OS threads
 	LAB_CHECK=determinism cargo test
@@ -67,7 +67,7 @@ cargo-mutants: ## run the tests on every mutant that cargo-mutants generates: ma
 
 third-party: RUNS := 100
 third-party: ## run the tests on third-party Rafts: make third-party NAMES=tikv RUNS=100 ONLY=3A
-	places=$$(cargo run -q -p mutants -- third-party $(NAMES)) || exit; status=0; for place in $$places; do \
+	places=$$(cargo run -p mutants -- third-party $(NAMES)) || exit; status=0; for place in $$places; do \
 	    $(GRADE) sweep --root $$place --runs $(RUNS) $(if $(JOBS),--jobs $(JOBS)) $(ONLY) || status=1; \
 	done; exit $$status
 
@@ -75,10 +75,10 @@ dead-faults: ## check that tests notice when one of the tester's faults does not
 	.ci/dead-faults
 
 handout: ## write the tree for students to target/handout, and check it
-	cargo run -q -p grade -- handout
+	cargo run -p grade -- handout
 
 gradescope: ## pack the autograder for Gradescope: target/gradescope.zip
-	cargo run -q -p gradescope
+	cargo run -p gradescope
 
 attacks: ## grade submissions that try to cheat (some minutes)
 	cargo test -p grade --test attacks -- --ignored
@@ -93,11 +93,11 @@ browser-tests: ## test timelines in a browser (needs node and Chromium)
 	node harness/timeline/browser/run.mjs $(BROWSER_PAGES) $(if $(PICTURES),$(PICTURES))
 
 figures: ## run the benchmarks (CLEAN=yes: also time a clean build)
-	@cargo run -q --release -p labbench -- figures $(if $(CLEAN),--clean)
+	@cargo run --release -p labbench -- figures $(if $(CLEAN),--clean)
 
 book: ## build the lab book: target/book/index.html (needs mdBook: cargo install mdbook --locked)
 	book/build
-	cargo run -q -p scenarios -- pages target/book/runs
+	cargo run -p scenarios -- pages target/book/runs
 	$(BOOK) pages
 	$(BOOK) quotes
 	$(BOOK) links
@@ -106,10 +106,10 @@ book-test: ## run the commands in the book, and compare their output (some minut
 	$(BOOK) run $(PAGE)
 
 scenarios: ## draw the runs in the book's figures
-	cargo run -q -p scenarios -- draw
+	cargo run -p scenarios -- draw
 
 experiments: ## repeat the book's experiments: Figure 16 of the paper, batches, recovery
-	for experiment in figure16 batches recovery; do cargo run -q --release -p labbench -- $$experiment || exit; done
+	for experiment in figure16 batches recovery; do cargo run --release -p labbench -- $$experiment || exit; done
 
 passes: ## update the output of passing tests in the book
 	for part in $(PARTS); do \
@@ -117,7 +117,7 @@ passes: ## update the output of passing tests in the book
 	done
 
 pictures: ## update the pictures of timelines in the book (needs node and Chromium)
-	cargo run -q -p mutants -- --only R50,R80,K30 explain
+	cargo run -p mutants -- --only R50,R80,K30 explain
 	cd harness/timeline/browser && npm install --no-audit --no-fund --silent
 	cargo build -q -p timeline
 	mkdir -p target/pictures

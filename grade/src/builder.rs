@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use labrecord::About;
 use nix::unistd::geteuid;
 
@@ -43,6 +43,7 @@ impl Builder {
         let build = Build { root: root.to_owned() };
         let mut cargo = build.command();
         cargo.arg("--locked").env_remove("CARGO_TARGET_DIR");
+        let _phase = crate::print::phase(cargo::BUILDING, None);
         let own = build.run(cargo).context("the workspace itself")?;
         let suite = process::describe(own.command(), &own.graded_and_stress()?)?;
         let cargo_home =
@@ -84,12 +85,10 @@ fn hardened(mut files: Files) -> Result<Files> {
         let path = format!("{lab}/Cargo.toml");
         let manifest = files.get(&path).with_context(|| format!("there is no {path}"))?;
         let manifest = String::from_utf8(manifest.clone()).with_context(|| path.clone())?;
-        let hard = manifest.replacen(
-            "[lints]\nworkspace = true",
-            "[lints.rust]\nunsafe_code = \"forbid\"",
-            1,
-        );
-        ensure!(hard != manifest, "{path} does not contain `[lints] workspace = true`");
+        let (before, rest) =
+            manifest.split_once("[lints]\n").with_context(|| format!("{path} has no `[lints]`"))?;
+        let after = rest.find("\n[").map_or("", |next_table| &rest[next_table..]);
+        let hard = format!("{before}[lints.rust]\nunsafe_code = \"forbid\"\n{after}");
         files.insert(path, hard.into_bytes());
     }
     Ok(files)

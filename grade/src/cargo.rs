@@ -8,11 +8,14 @@ use std::process::Command;
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 
+use crate::print::phase;
 use crate::suite::TestBinary;
 
 /// The arguments of the cargo command that builds the graded tests, with the profile of `cargo test`.
 pub(crate) const ARGUMENTS: [&str; 7] =
     ["test", "--no-run", "-p", "labtests", "--test", "lab", "--message-format=json"];
+
+pub(crate) const BUILDING: &str = "building the tests (about a minute the first time)";
 
 #[derive(Debug, Clone)]
 pub struct Build {
@@ -26,12 +29,14 @@ pub struct CompileError(pub String);
 impl Build {
     /// Builds the graded tests.
     pub fn tests(&self) -> Result<TestBinary> {
+        let _phase = phase(BUILDING, None);
         self.run(self.command())
     }
 
     pub fn tests_in(&self, target: &Path) -> Result<TestBinary> {
         let mut cargo = self.command();
         cargo.env("CARGO_TARGET_DIR", target);
+        let _phase = phase(BUILDING, None);
         self.run(cargo)
     }
 

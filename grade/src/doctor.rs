@@ -31,9 +31,9 @@ fn bad(what: &str, advice: &str) -> Finding {
     Finding { mark: "BAD", ..note(what, advice) }
 }
 
-/// How long one seed of all tests of a crate may take on one core.
+/// The CPU time for one seed of all tests of a crate that is worth a note: three times what the reference needs.
 const LIMITS: [(&str, Duration); 2] =
-    [("raft", Duration::from_millis(250)), ("kvraft", Duration::from_secs(5))];
+    [("raft", Duration::from_secs(3)), ("kvraft", Duration::from_secs(15))];
 
 /// Seeds of each test in the measurement of speed.
 const SPEED_SEEDS: u64 = 3;
@@ -118,7 +118,9 @@ fn speed(binary: &TestBinary, abouts: &[About]) -> Result<Vec<Finding>> {
         if runs.is_empty() {
             continue;
         }
-        let pass = runs.iter().map(|run| run.wall_seconds).sum::<f64>() / SPEED_SEEDS as f64;
+        // Unlike wall time, CPU time hardly depends on what else the machine does.
+        let seconds = |run: &&Record| run.cpu.map_or(run.wall_seconds, |(cpu, _)| cpu as f64 / 1e6);
+        let pass = runs.iter().map(seconds).sum::<f64>() / SPEED_SEEDS as f64;
         let mut said = format!(
             "{lab}: one seed of all tests takes {:.0} ms of a core (at most {} ms)",
             pass * 1e3,
@@ -128,7 +130,7 @@ fn speed(binary: &TestBinary, abouts: &[About]) -> Result<Vec<Finding>> {
             let runs = runs.len();
             let _ = write!(said, "; {failed} of {runs} runs failed, so this figure means little");
         }
-        let advice = "use an idle machine, or fewer --runs and longer limits";
+        let advice = "sweeps will be slow; if the cause is your code and not this machine, `cargo test` says so";
         let slow = pass > limit.as_secs_f64();
         findings.push(if slow { note(&said, advice) } else { good(said) });
     }

@@ -29,7 +29,7 @@ use crate::confine::Confinement;
 use crate::grade::{Grade, Problem, TestGrade};
 use crate::outputs::{self, classroom50, csv, gradescope, junit};
 use crate::policy::{Action, Policy, Terms};
-use crate::print::print;
+use crate::print::{phase, print};
 use crate::process::Limits;
 use crate::run::Options;
 use crate::scan::{self, Finding};
@@ -94,10 +94,12 @@ impl Grader<'_> {
                     }
                 }
             });
+            let bar = phase("grading submissions", Some(self.options.submissions.len()));
             let mut grades = Vec::new();
             for ready in receive {
                 let grade = self.test(ready?)?;
                 print(&line(&grade));
+                bar.inc(1);
                 grades.push(grade);
                 outputs::write(&self.out.join("grades.csv"), &csv::table(&grades)?)?;
             }
@@ -183,7 +185,8 @@ impl Grader<'_> {
         save(&mut grade)?;
         let Some(binary) = binary else { return Ok(grade) };
         let tests = grade.tests.clone().into_iter().enumerate();
-        let left = tests.filter(|(_, test)| test.is_left());
+        let left: Vec<_> = tests.filter(|(_, test)| test.is_left()).collect();
+        let bar = phase(&format!("testing {}", grade.submission), Some(left.len()));
         let shared = Mutex::new(grade);
         parallel::each(self.jobs, left, |slot, (n, test)| {
             if self.is_stopped() {
@@ -195,6 +198,7 @@ impl Grader<'_> {
                 return Ok(());
             }
             let mut grade = shared.lock();
+            bar.inc(1);
             grade.tests[n] = graded;
             save(&mut grade)
         })?;

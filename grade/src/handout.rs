@@ -25,7 +25,7 @@ pub use tree::{Reader, staff};
 
 use crate::archive;
 use crate::cargo::{self, Build};
-use crate::print::print;
+use crate::print::{phase, print};
 use crate::submit::PRISTINE;
 use crate::trial::run_graded;
 use crate::workspace::{self, Files};
@@ -118,10 +118,12 @@ fn check(root: &Path, folder: &Path) -> Result<()> {
     let env = [("CARGO_TARGET_DIR", target), ("RUSTDOCFLAGS", "-D warnings")];
     // The other crates are the same as in the workspace, where `make lint` checks them.
     let skeleton = ["--locked", "--quiet", "--no-deps", "-p", "raft", "-p", "kvraft"];
+    let linting = phase("linting the skeleton (about half a minute the first time)", None);
     cargo::run(folder, &["fmt", "--all", "--check"], &[])?;
     let warnings = ["-p", "labtests", "--all-targets", "--", "-D", "warnings"];
     cargo::run(folder, &[&["clippy"], &skeleton[..], &warnings].concat(), &env)?;
     cargo::run(folder, &[&["doc"], &skeleton[..]].concat(), &env)?;
+    drop(linting);
     print("no warnings from rustfmt, clippy and rustdoc\n");
 
     let build = Build { root: folder.to_owned() };

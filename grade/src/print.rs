@@ -1,8 +1,40 @@
-//! Prints to standard output, and ignores a closed pipe.
+//! Prints results to standard output, and progress to standard error.
 
 use std::io::{self, Write as _};
+use std::sync::LazyLock;
+use std::time::Duration;
 
+use indicatif::{MultiProgress, ProgressBar, ProgressFinish, ProgressStyle};
+
+static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
+
+/// Prints above the progress bars, and ignores a closed pipe.
 pub fn print(text: &str) {
-    let mut out = io::stdout().lock();
-    let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
+    BARS.suspend(|| {
+        let mut out = io::stdout().lock();
+        let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
+    });
+}
+
+/// Announces a phase of a command, which ends when the result is dropped. A terminal shows a bar, with an estimate if
+/// the number of `steps` is known; anything else gets one line.
+#[must_use]
+pub fn phase(what: &str, steps: Option<usize>) -> ProgressBar {
+    if BARS.is_hidden() {
+        eprintln!("{what}{}", steps.map(|steps| format!(" ({steps})")).unwrap_or_default());
+        return ProgressBar::hidden();
+    }
+    let (bar, template) = match steps {
+        Some(steps) => (
+            ProgressBar::new(steps as u64),
+            "{prefix} {wide_bar} {pos}/{len}, {elapsed} of about {duration}  {msg}",
+        ),
+        None => (ProgressBar::no_length(), "{prefix} {spinner} {elapsed}  {msg}"),
+    };
+    let bar = BARS.add(bar.with_prefix(what.to_owned()).with_finish(ProgressFinish::AndClear));
+    if let Ok(style) = ProgressStyle::with_template(template) {
+        bar.set_style(style);
+    }
+    bar.enable_steady_tick(Duration::from_millis(250));
+    bar
 }

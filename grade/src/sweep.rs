@@ -9,13 +9,12 @@ use std::time::{Duration, Instant};
 use std::{env, fs, iter, thread};
 
 use anyhow::{Context as _, Result, ensure};
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use labrecord::{About, Record, Seed, Verdict};
 use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::cargo::Build;
-use crate::print::print;
+use crate::print::{phase, print};
 use crate::process::Limits;
 use crate::shard::Shard;
 use crate::tally::{Plan, Sweep};
@@ -113,7 +112,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let jobs = parallel::jobs(options.jobs);
     let runs_here = |runs| (0..runs).filter(|n| shard.has(*n)).count() * abouts.len();
     let length = runs.map(|runs| runs_here(runs) as u64);
-    let bar = progress_bar(length);
+    let bar = phase("running seeds", runs.map(runs_here));
     let sweep = Mutex::new(Sweep::new(plan.clone(), shard, &abouts));
     let add = |record: &Record| {
         let mut sweep = sweep.lock();
@@ -226,19 +225,6 @@ pub(crate) fn stop_at_signals() -> Result<Arc<AtomicBool>> {
         signal_hook::flag::register(signal, Arc::clone(&stop))?;
     }
     Ok(stop)
-}
-
-/// Creates a progress bar, which is hidden if standard error is not a terminal.
-fn progress_bar(length: Option<u64>) -> ProgressBar {
-    let bar = ProgressBar::with_draw_target(length, ProgressDrawTarget::stderr());
-    let template = match length {
-        Some(_) => "{wide_bar} {pos}/{len} runs, {elapsed} of about {duration}  {msg}",
-        None => "{spinner} {pos} runs, {elapsed}  {msg}",
-    };
-    if let Ok(style) = ProgressStyle::with_template(template) {
-        bar.set_style(style);
-    }
-    bar
 }
 
 #[cfg(test)]

@@ -106,11 +106,13 @@ pub fn run_all(
 ) -> Result<Vec<Record>> {
     let records = Mutex::new(Vec::new());
     let stop = AtomicBool::new(false);
+    let bar = crate::print::phase("running tests", Some(tests.len()));
     parallel::each(parallel::jobs(None), tests, |_, about| {
         let seeds: Vec<Seed> = (0..seeds).map(|n| Seed::derived(&about.test, n)).collect();
         let limits = Limits { wall: TEST_WALL_LIMIT, print: 0, stop: &stop };
         let trial = Trial { about, seeds: &seeds, check_determinism, limits };
         trial.run(|| Ok(command()), |record| records.lock().push(record))?;
+        bar.inc(1);
         Ok(())
     })?;
     let mut records = records.into_inner();
@@ -150,6 +152,7 @@ pub fn no_record(about: &About, seed: Seed, why: &str) -> Record {
         environment: None,
         coverage: BTreeMap::new(),
         earlier: None,
+        lost: None,
         shrunk: None,
         budgets: BTreeMap::new(),
         cpu: None,

@@ -2,7 +2,7 @@
 
 RUNS ?= 100
 PARTS := 3A 3B 3C 3D 4A 4B
-GRADE := cargo run --quiet -p grade --
+GRADE := cargo run -p grade --
 .DEFAULT_GOAL := help
 
 help: ## list these commands

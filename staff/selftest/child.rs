@@ -22,8 +22,10 @@ pub(crate) static GRADED: LazyLock<TestBinary> = LazyLock::new(|| {
 
 /// Runs a command, which must fail.
 pub(crate) fn run(command: &mut Command) -> Output {
-    if !command.get_envs().any(|(name, value)| name == "LAB_SHRINK" && value.is_some()) {
-        command.env("LAB_SHRINK", "no"); // shrinking takes a while
+    for analysis in ["LAB_SHRINK", "LAB_WHEN"] {
+        if !command.get_envs().any(|(name, value)| name == analysis && value.is_some()) {
+            command.env(analysis, "no"); // it takes a while
+        }
     }
     let output = command.env("CARGO_NET_OFFLINE", "true").output().unwrap();
     assert!(!output.status.success(), "it passed");

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use crate::submission::has_extension;
-use crate::workspace::{self, Files};
+use crate::workspace::{self, Files, LAB_CRATES};
 
 /// Files and folders that are handed out. A new file must be added here if students need it.
 const HANDED_OUT: [&str; 32] = [
@@ -149,8 +149,14 @@ fn without([begin, end]: [&str; 2], path: &str, contents: &[u8]) -> Result<Vec<u
     Ok(kept.into_bytes())
 }
 
-/// Removes links to the staff's pages and to buggy servers from pages of the book, and mentions of the solution from
-/// manifests.
+const WORKSPACE_LINTS: &str = "[lints]\nworkspace = true\n";
+
+/// Students' crates have no lints about style or documentation. `clippy.toml` adds what escapes the simulation.
+const STUDENT_LINTS: &str =
+    "[lints]\nrust.unsafe_code = \"deny\"\nclippy.significant_drop_in_scrutinee = \"warn\"\n";
+
+/// Removes links to the staff's pages and to buggy servers from pages of the book, and mentions of the solution and
+/// the staff's lints from manifests.
 fn without_staff(path: &str, contents: Vec<u8>) -> Vec<u8> {
     let is_page = path.starts_with("book/") && has_extension(path, "md");
     if !is_page && !path.ends_with("Cargo.toml") {
@@ -158,7 +164,10 @@ fn without_staff(path: &str, contents: Vec<u8>) -> Vec<u8> {
     }
     let text = String::from_utf8_lossy(&contents);
     if !is_page {
+        let is_students =
+            path.split_once('/').is_some_and(|(folder, _)| LAB_CRATES.contains(&folder));
         return text
+            .replace(WORKSPACE_LINTS, if is_students { STUDENT_LINTS } else { WORKSPACE_LINTS })
             .replace(": the reference solution, which students replace with their own", "")
             .into_bytes();
     }

@@ -6,6 +6,7 @@ use std::fs::OpenOptions;
 use std::io::{self, Write as _};
 use std::path::Path;
 use std::str::FromStr;
+use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -122,6 +123,9 @@ pub struct Record {
     /// The first violation in the timeline of the run, if it came before the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier: Option<EarlierViolation>,
+    /// When the run was lost, in words, if that was measured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost: Option<String>,
     /// The result of shrinking the run, if that was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shrunk: Option<Shrunk>,
@@ -143,10 +147,9 @@ impl Record {
 
 /// Returns the line printed when a test has failed and its run is about to be analysed, which takes a moment.
 #[must_use]
-pub fn fail_line(record: &Record) -> String {
-    let title = format!("Test ({}): {}", record.part, record.title);
-    let failure = record.signature.as_deref().unwrap_or_default();
-    format!("{title:<66} ... Failed -- {failure}; shrinking the run of seed {}\n", record.seed)
+pub fn fail_line(part: &str, title: &str, failure: &str, seed: Seed, limit: Duration) -> String {
+    let (title, limit) = (format!("Test ({part}): {title}"), limit.as_secs());
+    format!("{title:<66} ... Failed -- {failure}; analysing seed {seed} for up to {limit} s\n")
 }
 
 /// CPU time below this multiple of the reference's is not reported, because the reference's is an estimate.

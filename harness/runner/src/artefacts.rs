@@ -29,7 +29,7 @@ pub(crate) fn replay(test: &Test, seed: Seed, contents: &str) -> String {
 }
 
 fn write_one(test: &str, seed: Seed, ending: &str, contents: &str) -> String {
-    let folder = builds().join("lab");
+    let folder = folder();
     let path = folder.join(format!("{}-{seed}.{ending}", test.replace("::", ".")));
     let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&path, contents));
     match written {
@@ -51,10 +51,13 @@ fn workspace() -> PathBuf {
     here.ancestors().find(is_workspace).unwrap_or(&here).to_path_buf()
 }
 
-/// Returns the directory of cargo's builds, where this program is in `<profile>/deps`, or else `target`.
-fn builds() -> PathBuf {
-    let program = env::current_exe().unwrap_or_default();
-    let is_deps = |path: &&Path| path.file_name().is_some_and(|name| name == "deps");
-    let deps = program.parent().filter(is_deps);
-    deps.and_then(|deps| deps.ancestors().nth(2)).unwrap_or(Path::new("target")).to_path_buf()
+/// Returns `target/lab` for the program `target/<profile>/deps/lab-<hash>`. Other test programs, some of which fail on
+/// purpose, have folders of their own.
+fn folder() -> PathBuf {
+    let of_test = |program: PathBuf| {
+        let deps = program.parent().filter(|folder| folder.ends_with("deps"))?;
+        let (name, _hash) = program.file_name()?.to_str()?.rsplit_once('-')?;
+        Some(deps.ancestors().nth(2)?.join(name))
+    };
+    env::current_exe().ok().and_then(of_test).unwrap_or_else(|| "target/lab".into())
 }

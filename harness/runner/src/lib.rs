@@ -4,6 +4,7 @@
 //!  Lab + story ──▶ a run for each seed ──▶ Record ──▶ terminal, LAB_RECORDS, grade
 //!                     │ if it fails          ▲
 //!                     ├─▶ again, recorded ───┤ the timeline, the first violation
+//!                     ├─▶ other endings ─────┤ when it was lost
 //!                     └─▶ with fewer faults ─┘ a file for LAB_REPLAY
 //! ```
 //!
@@ -22,7 +23,9 @@ mod failures;
 mod lab;
 mod lines;
 pub mod log;
+mod progress;
 mod recorder;
+mod repeat;
 pub mod replay;
 mod run;
 pub mod search;
@@ -32,6 +35,7 @@ mod shrink;
 mod supervisor;
 mod topics;
 pub mod unwritten;
+mod when;
 
 pub use lab::Lab;
 pub use labrecord::{Record, Seed, pass_line};

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use labrecord::Seed;
-use labrt::sim::{self, Config, Outcome};
+use labrt::sim::{self, Config, Fork, Outcome};
 use labrt::time::Duration;
 use labtester::Recorder;
 use labtester::checker::Measures;
@@ -16,8 +16,9 @@ use labtester::report::{Failure, Report, Verdict};
 
 use crate::lab::Lab;
 use crate::recorder::{self, Drawing, Failed, Subject};
+use crate::repeat::GRACE;
 use crate::settings::Settings;
-use crate::{failures, log};
+use crate::{failures, log, unwritten, when};
 
 pub(crate) type Story = Arc<dyn Fn(&Cluster, &Arc<Measures>) + Send + Sync>;
 
@@ -40,6 +41,7 @@ pub(crate) struct How {
     pub(crate) quiet: bool,
     /// A limit on virtual time that is lower than the test's own, if any.
     pub(crate) time_limit: Option<Duration>,
+    pub(crate) fork: Option<Fork>,
 }
 
 impl How {
@@ -51,6 +53,18 @@ impl How {
             record: false,
             quiet: false,
             time_limit: None,
+            fork: None,
+        }
+    }
+
+    /// Returns how to try a variation of a failed run: silently, and not for much longer.
+    pub(crate) fn repeating(&self, run: &Run) -> How {
+        let settings = Settings { check_determinism: false, ..self.settings.clone() };
+        How {
+            settings,
+            quiet: true,
+            time_limit: Some(run.report.virtual_time + GRACE),
+            ..self.clone()
         }
     }
 }
@@ -66,6 +80,16 @@ pub(crate) struct Run {
     pub(crate) happened: Happened,
     pub(crate) wall: std::time::Duration,
     pub(crate) cpu: Option<Duration>,
+}
+
+impl Run {
+    /// Returns `true` if the run failed, and variations of it would help to understand why. Other failures are not
+    /// about the run, or leave a stuck thread behind each time.
+    pub(crate) fn is_worth_analysing(&self) -> bool {
+        self.failure.as_ref().is_some_and(|failure| {
+            failure.repeats() && failure.verdict != Verdict::Tester && !unwritten::is(failure)
+        })
+    }
 }
 
 impl Test {
@@ -124,6 +148,7 @@ impl Test {
             servers: self.lab.setup.servers,
             trace: run.report.trace_hash,
             failed,
+            samples: when::samples(self, seed, how, run),
         };
         let choices = Arc::new(Choices::new(how.kept.clone(), false));
         let body = self.body(&Arc::default(), &choices);
@@ -140,6 +165,7 @@ impl Test {
             engine: how.settings.engine,
             backend: how.settings.backend,
             quiet: how.quiet,
+            fork: how.fork,
             ..Config::with_seed(seed.0)
         }
     }

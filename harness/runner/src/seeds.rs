@@ -13,20 +13,23 @@ use labtester::report::{Attachment, Failure, Verdict};
 use parking_lot::Mutex;
 
 use crate::failures::LOCKED_CALL;
+use crate::progress::Progress;
 use crate::replay::Replay;
 use crate::run::{How, Run, Test};
 use crate::search::{self, Limits};
 use crate::settings::{Settings, Timelines};
 use crate::shrink::shrink;
 use crate::supervisor::Supervisor;
-use crate::{artefacts, effort, log, unwritten};
+use crate::{artefacts, effort, log};
 
 impl Test {
     /// Runs the test as the environment requests, and panics if it fails.
     pub(crate) fn run_on_all_seeds(&self) {
         let mut settings = Settings::from_env().unwrap_or_else(|error| give_up(&error));
         labtester::views::USED.get_or_init(|| settings.view);
+        let mut progress = Progress::of(&self.lab, &settings);
         if self.lab.virtual_time_only && settings.engine == Engine::Real {
+            progress.skipped();
             return log::print(&format!("{}: skipped, since it needs virtual time\n", self.name));
         }
         if let Some(file) = &settings.replay {
@@ -71,10 +74,12 @@ impl Test {
                 fail()
             }
             records.push(record);
+            progress.ran();
         }
         if records.iter().any(|record| record.verdict != Verdict::Pass) {
             fail()
         }
+        progress.passed();
         log::print(&pass_line(&records));
         if let Some(line) = effort_line(records.iter().filter_map(|record| record.cpu)) {
             log::print(&format!("  {line}\n"));
@@ -97,17 +102,13 @@ impl Test {
         }
         let how = How::usual(settings);
         let run = test.run_alone(seed, &how);
-        let mut record = test.record(seed, &how, &run, &format!("LAB_SEED={seed}"));
-        // A supervisor runs many seeds, so shrinking would take too long.
-        let worth = |failure: &Failure| !unwritten::is(failure) && failure.repeats();
-        let failed = run.failure.as_ref().is_some_and(worth);
-        if failed && !settings.supervised {
-            if settings.shrink.is_some() {
-                log::print(&fail_line(&record));
-            }
-            record.shrunk = shrink(&test, seed, &run, settings);
+        if let Some(signature) = &run.signature
+            && let Some(limit) = settings.analysis().filter(|_| run.is_worth_analysing())
+        {
+            log::print(&fail_line(self.lab.part, self.lab.title, signature, seed, limit));
         }
-        record
+        let record = test.record(seed, &how, &run, &format!("LAB_SEED={seed}"));
+        Record { shrunk: shrink(&test, seed, &how, &run), ..record }
     }
 
     /// Explores the choices of a seed. The record is that of the run that failed, or of the one without forced
@@ -185,12 +186,13 @@ impl Test {
         };
         let timeline = (is_drawn && settings.engine == Engine::Simulated)
             .then(|| self.draw(seed, how, run, five_lines.clone()));
-        let (mut page, mut earlier) = (None, None);
+        let (mut page, mut earlier, mut lost) = (None, None, None);
         if let Some(timeline) = timeline {
             if let (Some(report), Some(diagnosis)) = (&mut five_lines, timeline.diagnosis) {
                 diagnosis.add_to(&mut report.observed, &mut report.hint);
             }
             earlier = timeline.earlier;
+            lost = timeline.risk.map(|risk| risk.to_string());
             // The page of a replay is stored beside that of the whole run, so it needs another name.
             let ending =
                 if settings.replay.is_some() { "replay.html" } else { timeline.page.ending };
@@ -230,6 +232,7 @@ impl Test {
             .concat(),
             artefacts: artefacts::write(&self.name, seed, attachment.into_iter().chain(&page)),
             earlier,
+            lost,
             environment: measures.environment.lock().clone(),
             coverage: coverage.unwrap_or_default(),
             shrunk: None,
@@ -254,6 +257,9 @@ impl Test {
         }
         if let Some(violation) = &record.earlier {
             line("earlier", &violation.to_string());
+        }
+        if let Some(lost) = &record.lost {
+            line("lost", lost);
         }
         for (what, path) in &record.artefacts {
             line(what, path);

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
-use std::num::NonZeroU64;
+use std::num::{NonZeroU32, NonZeroU64};
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -29,6 +29,8 @@ pub struct Settings {
     pub replay: Option<PathBuf>,
     /// How long a failing run may be shrunk; `None` to skip shrinking (`LAB_SHRINK`).
     pub shrink: Option<Duration>,
+    /// How long it may take to find out when a run was lost; `None` to skip that (`LAB_WHEN`).
+    pub when: Option<Duration>,
     /// The maximum number of runs of a systematic exploration; `None` for the test's own limit (`LAB_SEARCH`).
     pub search_runs: Option<u64>,
     /// The maximum number of choices forced in such a run; `None` for the test's own limit (`LAB_DEVIATIONS`).
@@ -159,8 +161,8 @@ fn distance(from: &str, to: &str) -> usize {
 }
 
 impl Settings {
-    /// How long a failing run is shrunk by default.
-    pub const SHRINK: Duration = Duration::from_secs(10);
+    /// How long a failing run is shrunk by default, and how long it is sampled.
+    pub const ANALYSIS: Duration = Duration::from_secs(10);
 
     /// Reads the process's environment. The error is about the first variable whose value is not understood, or
     /// whose name begins with `LAB_` and is unknown.
@@ -217,31 +219,31 @@ impl Settings {
         let topics = variables.parse("LAB_LOG", accepted)?;
         let topics = topics.or_else(|| file.is_some().then(Topics::all));
 
-        // Shrinking takes time, so it is off by default in sweeps and while a single run is examined.
-        let busy = [
-            "LAB_RUNS",
-            "LAB_RECORDS",
-            "LAB_LOG",
-            "LAB_LOG_FILE",
-            "LAB_CHECK",
-            "LAB_REPLAY",
-            "LAB_SUPERVISOR",
-        ];
-        let by_default =
-            engine == Engine::Simulated && busy.iter().all(|name| variables.get(name).is_none());
+        // Analyses take time, so they are off by default in sweeps and while a single run is examined.
+        let busy =
+            ["LAB_RUNS", "LAB_RECORDS", "LAB_LOG", "LAB_LOG_FILE", "LAB_CHECK", "LAB_REPLAY"];
+        let by_default = busy.iter().all(|name| variables.get(name).is_none());
         let accepted = "it takes `yes`, `no`, or a number of seconds";
-        let shrink = variables.read("LAB_SHRINK", accepted, |value| match value {
-            "yes" => Some(Some(Settings::SHRINK)),
-            "no" => Some(None),
-            _ => value.parse().ok().map(|n: NonZeroU64| Some(Duration::from_secs(n.get()))),
-        })?;
+        let limit = |name| -> Result<Option<Duration>, String> {
+            let limit = variables.read(name, accepted, |value| match value {
+                "yes" => Some(Some(Settings::ANALYSIS)),
+                "no" => Some(None),
+                _ => value
+                    .parse()
+                    .ok()
+                    .map(|n: NonZeroU32| Some(Duration::from_secs(n.get().into()))),
+            })?;
+            let limit = limit.unwrap_or(by_default.then_some(Settings::ANALYSIS));
+            Ok(limit.filter(|_| engine == Engine::Simulated && !supervised))
+        };
         let settings = Settings {
             seeds,
             records: variables.get("LAB_RECORDS").map(PathBuf::from),
             supervised,
             log: topics.map(|topics| LogSettings { topics, file }),
             replay: replay.map(PathBuf::from),
-            shrink: shrink.unwrap_or_else(|| by_default.then_some(Settings::SHRINK)),
+            shrink: limit("LAB_SHRINK")?,
+            when: limit("LAB_WHEN")?,
             search_runs: variables
                 .parse::<NonZeroU64>("LAB_SEARCH", "it takes a number of runs, 1 or more")?
                 .map(NonZeroU64::get),
@@ -259,6 +261,11 @@ impl Settings {
         };
         variables.expect_no_other()?;
         Ok(settings)
+    }
+
+    /// Returns the time limit for all analyses of a failing run, or `None` if they are off.
+    pub(crate) fn analysis(&self) -> Option<Duration> {
+        self.shrink.into_iter().chain(self.when).reduce(|a, b| a + b)
     }
 
     /// Returns the seeds that `test` runs on, in order.

@@ -9,67 +9,32 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use labrecord::{Reduction, Seed, Shrunk};
-use labrt::sim::Engine;
 use labtester::choices::{Events, Happened, Subset};
-use labtester::report::{Failure, Verdict};
-use parking_lot::Mutex;
+use labtester::report::Failure;
 
 use crate::artefacts;
+use crate::repeat::{Spent, in_parallel, now, workers};
 use crate::replay::Replay;
 use crate::run::{How, Run, Test};
-use crate::settings::Settings;
-
-/// All tests of a process together may spend this many times the limit of one test.
-const PROCESS: u32 = 3;
-
-/// How long a candidate may run beyond the virtual time of the original run.
-const GRACE: Duration = Duration::from_secs(5);
 
 /// Shrinks a run that failed, within the time that the settings allow. Returns `None` if shrinking is off
 /// or useless for this kind of failure, if the process has used up its time, or if the run cannot be repeated.
-pub(crate) fn shrink(test: &Test, seed: Seed, run: &Run, settings: &Settings) -> Option<Shrunk> {
-    // Runs are shrunk one after the other, because each uses all cores.
-    static SPENT: Mutex<Duration> = Mutex::new(Duration::ZERO);
-    let (failure, limit) = (run.failure.as_ref()?, settings.shrink?);
-    if !makes_sense(failure) || settings.engine == Engine::Real {
-        return None;
-    }
-    let mut spent = SPENT.lock();
-    let left = (limit * PROCESS).checked_sub(*spent).filter(|left| !left.is_zero())?;
-    let began = now();
-    let settings = Settings { check_determinism: false, ..settings.clone() };
-    let how = How { quiet: true, ..How::usual(&settings) };
-    // Repeats the run to record its faults.
-    let recorded = test.run(seed, &How { record: true, ..how.clone() });
-    if recorded.failure != run.failure {
-        return None;
-    }
-    let search = Search {
-        test,
-        seed,
-        original: &recorded,
-        failure,
-        how: How { time_limit: Some(run.report.virtual_time + GRACE), ..how },
-        began,
-        deadline: began + limit.min(left),
-        runs: AtomicU64::new(0),
-    };
-    let shrunk = search.run();
-    *spent += began.elapsed();
-    shrunk
-}
-
-/// Returns whether a smaller run would help to understand the failure.
-fn makes_sense(failure: &Failure) -> bool {
-    // Other failures are not about the run, or leave a stuck thread behind each time the run is repeated.
-    matches!(
-        failure.verdict,
-        Verdict::Safety | Verdict::Liveness | Verdict::Budget | Verdict::Panic | Verdict::Deadlock
-    )
+pub(crate) fn shrink(test: &Test, seed: Seed, how: &How, run: &Run) -> Option<Shrunk> {
+    static SPENT: Spent = Spent::nothing();
+    let failure = run.failure.as_ref().filter(|_| run.is_worth_analysing())?;
+    SPENT.at_most(how.settings.shrink?, |deadline| {
+        let (began, how) = (now(), how.repeating(run));
+        // Repeats the run to record its faults.
+        let original = &test.run(seed, &How { record: true, time_limit: None, ..how.clone() });
+        if original.failure != run.failure {
+            return None;
+        }
+        Search { test, seed, original, failure, how, began, deadline, runs: AtomicU64::new(0) }
+            .run()
+    })?
 }
 
 struct Search<'a> {
@@ -195,12 +160,7 @@ impl Search<'_> {
             if self.is_late() {
                 return None;
             }
-            #[expect(clippy::disallowed_methods, reason = "each run has a thread of its own")]
-            let failed: Vec<bool> = thread::scope(|scope| {
-                let runs: Vec<_> =
-                    batch.iter().map(|kept| scope.spawn(|| self.fails(kept))).collect();
-                runs.into_iter().map(|run| run.join().unwrap_or(false)).collect()
-            });
+            let failed = in_parallel(batch, |kept| self.fails(kept));
             if let Some(place) = failed.iter().position(|failed| *failed) {
                 return Some(round * workers + place);
             }
@@ -227,13 +187,4 @@ impl Search<'_> {
 
 fn size(happened: &Happened) -> usize {
     happened.faults.len() + happened.commands.len() + happened.messages.len()
-}
-
-fn workers() -> usize {
-    thread::available_parallelism().map_or(1, |cores| cores.get().min(4))
-}
-
-#[expect(clippy::disallowed_methods, reason = "wall time, outside the runs")]
-fn now() -> Instant {
-    Instant::now()
 }

@@ -13,6 +13,7 @@
 //! - [`words`] parses the contents of messages.
 //! - [`Diagnosis`] is the reason why a run made no progress.
 //! - [`why`] walks back from the verdict along messages and local steps.
+//! - [`risk`] finds the moments at which the failure became likely.
 //! - [`page`](page()) and [`page_beside`] draw a run, alone or beside another one.
 //!
 //! Out of scope: recording a run, and everything specific to a tester.
@@ -22,6 +23,7 @@ mod diagnosis;
 pub mod model;
 mod page;
 pub mod replay;
+pub mod risk;
 pub mod rules;
 pub mod why;
 pub mod words;

@@ -58,6 +58,9 @@ pub struct Run {
     /// Tasks of servers that waited for others without a timeout when the run ended.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<Waiting>,
+    /// How the probability of the failure changed during the run, if that was measured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub risk: Option<crate::risk::Risk>,
 }
 
 impl Run {

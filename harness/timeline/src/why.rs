@@ -279,7 +279,7 @@ impl Walk<'_> {
 }
 
 /// Describes an event that can be a step, in words.
-fn describe(server: usize, what: &What) -> Option<String> {
+pub(crate) fn describe(server: usize, what: &What) -> Option<String> {
     Some(match what {
         What::Started => format!("S{server} starts from its disk"),
         What::Crashed => format!("S{server} crashes"),

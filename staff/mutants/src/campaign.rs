@@ -5,6 +5,7 @@ use std::fs;
 
 use anyhow::{Context as _, Result};
 use grade::parallel;
+use grade::print::{phase, print};
 use parking_lot::Mutex;
 
 use crate::Options;
@@ -12,7 +13,6 @@ use crate::mutant::Mutant;
 use crate::outcome::{self, Outcome};
 use crate::runs::Tests;
 use crate::sources::Sources;
-use crate::table;
 use crate::working_copy::by_design;
 
 /// Runs the patches, prints a line about each, and returns the results in the same order.
@@ -26,7 +26,7 @@ pub(crate) fn run<'a>(
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
     let found: Mutex<BTreeMap<String, Outcome>> = Mutex::default();
     let add = |mutant: &Mutant, outcome: Outcome| {
-        table::print(&line(mutant, &outcome));
+        print(&line(mutant, &outcome));
         found.lock().insert(mutant.id(), outcome);
     };
     let mut open = Vec::new();
@@ -45,12 +45,14 @@ pub(crate) fn run<'a>(
         }
     }
 
+    let bar = phase("building and testing servers", Some(open.len()));
     let try_out = |mutant: &Mutant, tests: Result<Tests>| {
         let outcome = tests
             .and_then(|tests| tests.try_out(mutant, options))
             .unwrap_or_else(|error| Outcome::NotRun { problem: format!("{error:#}") });
         outcome::write(&folder, mutant, &sources.key(mutant), &outcome);
         add(mutant, outcome);
+        bar.inc(1);
     };
     let jobs = options.jobs.into();
     // A single patch gains nothing from a switch.

@@ -13,12 +13,13 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use anyhow::{Context as _, Result, ensure};
 use grade::cargo;
+use grade::print::print;
 use serde::Deserialize;
 
 use crate::mutant::Mutant;
 use crate::outcome::Outcome;
 use crate::sources::Sources;
-use crate::{HOME, Options, campaign, table};
+use crate::{HOME, Options, campaign};
 
 /// An edit, as printed by `cargo mutants --list --json --diff`.
 #[derive(Deserialize)]
@@ -44,7 +45,7 @@ pub(crate) fn run(options: &Options, package: &str, sources: &Sources) -> Result
     let outcomes = campaign::run(options, &chosen, sources, line)?;
     let survivors = fs::read_to_string(options.root.join(HOME).join("SURVIVORS.md"));
     let (text, good) = sums(&outcomes, &survivors.unwrap_or_default());
-    table::print(&format!("\n{text}"));
+    print(&format!("\n{text}"));
     Ok(good)
 }
 

@@ -6,21 +6,23 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use grade::print::print;
 use labrecord::{Record, Verdict};
 use serde::{Deserialize, Serialize};
+use timeline::model::Micros;
 use timeline::why::Story;
 use timeline::{Diagnosis, Run};
 
-use crate::explained::{self, Explanation, Judgement, Row};
+use crate::explained::{self, Explanation, Judgement, Lost, Row};
 use crate::mutant::Mutant;
-use crate::outcome::{self, Failed, Outcome};
+use crate::outcome::Outcome;
 use crate::runs::Tests;
 use crate::sources::Sources;
 use crate::working_copy::WorkingCopy;
-use crate::{HOME, Options, table, write};
+use crate::{HOME, Options, matrix, write};
 
-/// Seconds for shrinking a run, as in a student's run.
-const SHRINK: u64 = 10;
+/// A jump of the curve belongs to a step if at most this much time lies between them, as for a message on a slow link.
+const NEAR: Micros = 100_000;
 
 /// Wall time limit for one test, including shrinking and drawing.
 const LIMIT: Duration = Duration::from_mins(3);
@@ -45,12 +47,14 @@ pub(crate) fn run(options: &Options, buggy: &[&Mutant], sources: &Sources) -> Re
         let tests = tests.map_err(|error| format!("{error:#}"));
         for archive in &archives {
             let found = tests.clone().and_then(|tests| {
-                failing_run(&copy, &tests.with("LAB_VIEW", archive.view), mutant, options)
-                    .map_err(|error| format!("{error:#}"))
+                // Shrinking and the curve are measured only once.
+                let names = ["LAB_VIEW", "LAB_SHRINK", "LAB_WHEN"].into_iter();
+                let tests = names.fold(tests, |tests, name| tests.with(name, archive.view));
+                failing_run(&copy, &tests, mutant, options).map_err(|error| format!("{error:#}"))
             });
             archive.write(mutant, sources.key(mutant), found)?;
         }
-        table::print(&format!("{} is recorded\n", mutant.id()));
+        print(&format!("{} is recorded\n", mutant.id()));
         Ok(())
     })?;
 
@@ -60,9 +64,9 @@ pub(crate) fn run(options: &Options, buggy: &[&Mutant], sources: &Sources) -> Re
     };
     let rows: Vec<Row> = buggy.iter().map(row).collect();
     for row in &rows {
-        table::print(&explained::line(row));
+        print(&explained::line(row));
     }
-    table::print(&format!("\n{}", explained::sums(&rows)));
+    print(&format!("\n{}", explained::sums(&rows)));
     if options.only.is_empty() {
         write(&options.root.join(HOME).join("EXPLAINED.md"), &explained::markdown(&rows))?;
     }
@@ -124,33 +128,32 @@ fn failing_run(
     mutant: &Mutant,
     options: &Options,
 ) -> Result<(Record, PathBuf)> {
-    let fail_again = |failed: &Failed| -> Result<Option<(Record, PathBuf)>> {
-        let tests = tests.clone().with("LAB_SEED", &failed.seed).with("LAB_SHRINK", SHRINK);
-        let record = copy.execute(&tests, &[&failed.test, "--exact"], LIMIT)?.into_iter().next();
+    let fail_again = |test: &str, seed: &str| -> Result<Option<(Record, PathBuf)>> {
+        let tests = tests.clone().with("LAB_SEED", seed);
+        let record = copy.execute(&tests, &[test, "--exact"], LIMIT)?.into_iter().next();
         Ok(record.filter(|record| record.verdict != Verdict::Pass).and_then(|record| {
             let page = copy.folder.join(record.artefacts.get("timeline")?);
             Some((record, page))
         }))
     };
-    let known = outcome::read_any(&options.place().join("results"), mutant);
-    if let Some(Outcome::Failed { failed }) = known {
-        // If the sources have changed since, these seeds may pass.
-        for failed in failed.iter().take(3) {
-            if let Some(found) = fail_again(failed)? {
-                return Ok(found);
-            }
+    // These seeds may pass without a view, or if the sources have changed since.
+    let known = fs::read_to_string(options.root.join(HOME).join("MATRIX.csv"))?;
+    for (test, seed) in matrix::failures(&known, mutant)? {
+        if let Some(found) = fail_again(&test, &seed)? {
+            return Ok(found);
         }
     }
     let Outcome::Failed { failed } = tests.try_out(mutant, options)? else {
         bail!("no test fails");
     };
-    fail_again(&failed[0])?.context("the failure does not repeat")
+    fail_again(&failed[0].test, &failed[0].seed)?.context("the failure does not repeat")
 }
 
 /// Compares the first violation in a timeline, or else the diagnosis in the report, with the step and role in the header
 /// of the patch.
 fn judge(mutant: &Mutant, run: &Run) -> Judgement {
     let story = Story::of(run);
+    let lost = lost(mutant, run, &story);
     let (step, role, text) = match (story.findings.first(), Diagnosis::of(run)) {
         (Some(first), _) if first.server < run.servers => {
             (word(first.act), word(first.role), first.text.clone())
@@ -159,13 +162,29 @@ fn judge(mutant: &Mutant, run: &Run) -> Judgement {
         (None, Some(Diagnosis { seen, hint })) => (word(hint.act), word(hint.role), seen),
         (None, None) => {
             let points_at = "nothing".to_owned();
-            return Judgement { points_at, text: String::new(), is_correct: false };
+            return Judgement { points_at, text: String::new(), is_correct: false, lost };
         }
     };
-    let is_one_of = |list: &str, word: &str| list.split('|').any(|one| one == word);
     let by = is_one_of(&mutant.by, &role) || (is_one_of(&mutant.by, "any") && role != "client");
     let is_correct = is_one_of(&mutant.step, &step) && by;
-    Judgement { points_at: format!("{step}, {role}"), text, is_correct }
+    Judgement { points_at: format!("{step}, {role}"), text, is_correct, lost }
+}
+
+/// Compares the largest jump of the curve with the violations that are the bug's step, and with the failure.
+fn lost(mutant: &Mutant, run: &Run, story: &Story) -> Lost {
+    let Some(risk) = &run.risk else { return Lost::Unmeasured };
+    let Some(jump) = risk.jumps.first() else { return Lost::NoJump };
+    if jump.to - jump.from > NEAR {
+        return Lost::Unmeasured;
+    }
+    let steps = story.findings.iter().filter(|found| is_one_of(&mutant.step, &word(found.act)));
+    let mut times = steps.map(|step| step.at).chain(run.verdict.iter().map(|verdict| verdict.at));
+    let is_near = times.any(|at| jump.from <= at + NEAR && at <= jump.to + NEAR);
+    if is_near { Lost::AtTheBug } else { Lost::Elsewhere }
+}
+
+fn is_one_of(list: &str, word: &str) -> bool {
+    list.split('|').any(|one| one == word)
 }
 
 /// Returns the name that a variant has in JSON.

@@ -18,6 +18,16 @@ pub(crate) struct Judgement {
     /// The sentence in the timeline.
     pub(crate) text: String,
     pub(crate) is_correct: bool,
+    pub(crate) lost: Lost,
+}
+
+/// Where the probability of the failure has its largest jump.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lost {
+    AtTheBug,
+    Elsewhere,
+    NoJump,
+    Unmeasured,
 }
 
 /// A buggy server, and the explanations of its failure with `Raft::view` and without it.
@@ -146,5 +156,16 @@ pub(crate) fn sums(rows: &[Row]) -> String {
             percentile(&times, 100, 1)
         );
     }
+    let [near, elsewhere, none, unmeasured] =
+        [Lost::AtTheBug, Lost::Elsewhere, Lost::NoJump, Lost::Unmeasured].map(|lost| {
+            rows.iter()
+                .filter(|row| row.with.as_ref().is_ok_and(|with| with.1.lost == lost))
+                .count()
+        });
+    let _ = writeln!(
+        text,
+        "\nWhen the run was lost: the largest jump is within 0.1 s of the bug's step or of the failure in {near} runs, and \
+         elsewhere in {elsewhere}. In {none} runs there is no jump, and {unmeasured} were too long to measure in time."
+    );
     text
 }

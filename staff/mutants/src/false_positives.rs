@@ -4,13 +4,14 @@
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
+use grade::print::print;
 use timeline::why::Story;
 
 use crate::mutant::Mutant;
 use crate::runs::Tests;
 use crate::sources::Sources;
 use crate::working_copy::WorkingCopy;
-use crate::{Options, table, third_party};
+use crate::{Options, third_party};
 
 /// This server returns wrong views on purpose, so it is only checked without them.
 const WRONG_VIEW: &str = "C90";
@@ -81,6 +82,6 @@ fn report(name: &str, found: Result<(usize, Vec<String>)>) -> bool {
             (format!("{} FALSE POSITIVES in {runs} runs\n    {list}", found.len()), false)
         }
     };
-    table::print(&format!("{name:<31} {text}\n"));
+    print(&format!("{name:<31} {text}\n"));
     clean
 }

@@ -40,6 +40,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Parser, Subcommand};
+use grade::print::print;
 
 use crate::mutant::{Lab, Mutant};
 use crate::outcome::Outcome;
@@ -192,7 +193,7 @@ fn run_tests(
     let outcomes = campaign::run(options, chosen, sources, table::line)?;
     let rows: Vec<(&Mutant, &Outcome)> =
         outcomes.iter().map(|(mutant, outcome)| (*mutant, outcome)).collect();
-    table::print(&format!("\n{}", table::sums(&rows)));
+    print(&format!("\n{}", table::sums(&rows)));
     let home = options.root.join(HOME);
     let file = home.join("MATRIX.csv");
     let before = fs::read_to_string(&file).unwrap_or_default();
@@ -201,12 +202,12 @@ fn run_tests(
         let now = matrix::parse(&matrix::csv("", all, &rows)?)?;
         let (worse, notes) = matrix::compare(&before, &now);
         for note in &notes {
-            table::print(&format!("note   {note}\n"));
+            print(&format!("note   {note}\n"));
         }
         for line in &worse {
-            table::print(&format!("WORSE  {line}\n"));
+            print(&format!("WORSE  {line}\n"));
         }
-        table::print(&format!("{} of {} are found later than before\n", worse.len(), rows.len()));
+        print(&format!("{} of {} are found later than before\n", worse.len(), rows.len()));
         return Ok(worse.is_empty());
     }
     write(&file, &matrix::csv(&before, all, &rows)?)?;

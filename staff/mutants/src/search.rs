@@ -1,11 +1,12 @@
 //! Runs systematic exploration on Rafts, and prints the first list of forced choices that fails, if there is one.
 
 use anyhow::{Result, ensure};
+use grade::print::print;
 use labrecord::Verdict;
 
+use crate::Options;
 use crate::mutant::Mutant;
 use crate::sources::Sources;
-use crate::{Options, table};
 
 /// Explores these Rafts. Returns true if nothing was found in a correct one. Buggy ones may pass, because exploration
 /// cannot reach some bugs.
@@ -21,14 +22,14 @@ pub(crate) fn run(options: &Options, rafts: &[&Mutant], sources: &Sources) -> Re
             Ok(records)
         });
         if let Err(error) = &explored {
-            table::print(&format!("{id:<31} NOT RUN: {error:#}\n"));
+            print(&format!("{id:<31} NOT RUN: {error:#}\n"));
             good = false;
         }
         for record in explored.unwrap_or_default() {
             let title = record.signature.as_deref().unwrap_or("nothing");
             let notes = record.warnings.iter().map(|note| format!("             {note}\n"));
             let notes: String = notes.collect();
-            table::print(&format!("{id:<31} {}: {title}\n{notes}", record.test));
+            print(&format!("{id:<31} {}: {title}\n{notes}", record.test));
             good &= record.verdict == Verdict::Pass || mutant.is_buggy();
         }
         Ok(())

@@ -1,16 +1,10 @@
 //! The output of `make mutants`, and TABLE.md.
 
 use std::fmt::Write as _;
-use std::io::{self, Write as _};
 
 use crate::mutant::{Lab, Mutant};
 use crate::outcome::{Failed, Outcome};
 use crate::summary;
-
-/// Prints to standard output, and ignores a closed pipe.
-pub(crate) fn print(text: &str) {
-    let _ = io::stdout().lock().write_all(text.as_bytes());
-}
 
 /// Formats the line that is printed for one patch.
 pub(crate) fn line(mutant: &Mutant, outcome: &Outcome) -> String {

@@ -4,10 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
+use grade::print::print;
 use grade::workspace;
 
 use crate::sources::Sources;
-use crate::table;
 
 const HOME: &str = "staff/third-party";
 
@@ -15,7 +15,7 @@ const HOME: &str = "staff/third-party";
 pub(crate) fn run(root: &Path, names: &[String], sources: &Sources) -> Result<bool> {
     let names = if names.is_empty() { self::names(root)? } else { names.to_vec() };
     for name in names {
-        table::print(&format!("{}\n", lay_out(root, &name, sources)?.display()));
+        print(&format!("{}\n", lay_out(root, &name, sources)?.display()));
     }
     Ok(true)
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use grade::cargo::{self, Build};
+use grade::print::phase;
 use labrecord::Record;
 
 use crate::mutant::Mutant;
@@ -28,13 +29,16 @@ impl WorkingCopy<'_> {
         mutants: &[&Mutant],
         mut work: impl FnMut(&Mutant, Result<Tests>) -> Result<()>,
     ) -> Result<()> {
+        let bar = phase("building and running servers", Some(mutants.len()));
         for mut group in by_design(mutants) {
             for (mutant, tests) in self.build_switched(&group)? {
                 work(mutant, Ok(tests))?;
+                bar.inc(1);
                 group.retain(|other| other.id() != mutant.id());
             }
             for mutant in group {
                 work(mutant, self.build_patched(mutant))?;
+                bar.inc(1);
             }
         }
         Ok(())

@@ -39,6 +39,22 @@ fn crashes_at_saves_are_left_out_as_a_whole() {
     assert!(from.parse::<u32>().unwrap() > 5, "{shrunk}");
 }
 
+/// The run is lost when the story tosses a coin, seconds before it fails.
+#[test]
+fn the_report_says_when_the_run_was_lost() {
+    let output =
+        fails(lab("self", "a coin"), &[("LAB_WHEN", "600"), ("LAB_RUNS", "100")], |cluster| {
+            let mut dice = cluster.dice("coin");
+            cluster.sleep(Duration::from_micros(1_234_500).saturating_sub(labrt::sim::elapsed()));
+            if dice.random_bool(0.2) {
+                lose_a_majority(cluster);
+            }
+        });
+    let lost = line(&output, "lost ");
+    assert!(lost.starts_with("between 1.234 s ("), "{lost}");
+    assert!(lost.ends_with("and 1.235 s (100 %): a fault of the test (disconnect S0)"), "{lost}");
+}
+
 fn lose_a_majority(cluster: &Cluster) {
     cluster.disconnect(ServerId(0));
     cluster.disconnect(ServerId(2));

@@ -48,3 +48,18 @@ fn record() -> Value {
         "environment": "3 servers", "coverage": { "leaders": 2, "stalls": 0 },
     })
 }
+
+#[test]
+fn points_follow_the_last_test() {
+    let mut tests = crate::child::GRADED.command();
+    tests.env("LAB_RUNS", "1").args([
+        "3A::re_election",
+        "3A::many_elections",
+        "late_replies_cause",
+    ]);
+    let printed = String::from_utf8(tests.output().unwrap().stderr).unwrap();
+    assert!(
+        printed.ends_with("\nPoints: 5 of 5 in 3A, 1 of 1 in 3B, 6 of 6 in total\n"),
+        "{printed}"
+    );
+}

@@ -141,7 +141,7 @@ fn a_topic_may_be_of_one_server() {
 #[test]
 fn shrinking_is_off_in_batch_and_debugging_modes() {
     let shrink = |variables: &[(&str, &str)]| settings(variables).unwrap().shrink;
-    let usual = Some(Settings::SHRINK);
+    let usual = Some(Settings::ANALYSIS);
     assert_eq!((shrink(&[]), shrink(&[("LAB_SEED", "1")])), (usual, usual));
     let busy = [
         ("LAB_RUNS", "9"),

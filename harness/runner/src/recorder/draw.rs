@@ -10,6 +10,7 @@ use labtester::report::{Attachment, Report, Verdict};
 use labtester::system::System;
 use raftapi::ServerId;
 use timeline::model::{Event, What, micros};
+use timeline::risk::{Risk, Sample};
 use timeline::why::Story;
 use timeline::{Diagnosis, Run};
 
@@ -26,6 +27,7 @@ pub(crate) struct Subject<'a> {
     /// The trace hash of the run that is repeated.
     pub(crate) trace: u64,
     pub(crate) failed: Option<Failed>,
+    pub(crate) samples: Vec<Sample>,
 }
 
 pub(crate) struct Failed {
@@ -39,6 +41,7 @@ pub(crate) struct Drawing {
     pub(crate) page: Attachment,
     pub(crate) diagnosis: Option<Diagnosis>,
     pub(crate) earlier: Option<EarlierViolation>,
+    pub(crate) risk: Option<Risk>,
 }
 
 /// Repeats the run `body` with a recorder, and draws the timeline.
@@ -53,9 +56,10 @@ pub(crate) fn draw(
         diagnosis.add_to(&mut verdict.observed, &mut verdict.hint);
     }
     let story = Story::of(&run);
+    run.risk = Risk::of(&run, &story.findings, subject.samples.clone());
     let text = timeline::page(&run, &story);
     let page = Attachment { what: "timeline", ending: "html", text };
-    Drawing { page, diagnosis, earlier: earlier(&run, &story) }
+    Drawing { page, diagnosis, earlier: earlier(&run, &story), risk: run.risk }
 }
 
 /// Returns the first violation, if it came before the failure.

@@ -1,0 +1,63 @@
+//! What the analyses that repeat a failed run many times have in common: cores, and time limits.
+
+#![expect(clippy::disallowed_methods, reason = "threads and wall time, outside the runs")]
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+/// How long a repetition may run beyond the virtual time of the original run.
+pub(crate) const GRACE: Duration = Duration::from_secs(5);
+
+/// All tests of a process together may spend this many times the limit of one test.
+const PROCESS: u32 = 3;
+
+/// The wall time that the tests of this process have spent on one kind of analysis.
+pub(crate) struct Spent(Mutex<Duration>);
+
+impl Spent {
+    pub(crate) const fn nothing() -> Spent {
+        Spent(Mutex::new(Duration::ZERO))
+    }
+
+    /// Calls `analyse` with its deadline, unless the process has used up its time. Analyses take turns, because
+    /// each uses all cores.
+    pub(crate) fn at_most<T>(
+        &self,
+        limit: Duration,
+        analyse: impl FnOnce(Instant) -> T,
+    ) -> Option<T> {
+        static TURN: Mutex<()> = Mutex::new(());
+        let (_turn, mut spent) = (TURN.lock(), self.0.lock());
+        let left = (limit * PROCESS).checked_sub(*spent)?;
+        let began = now();
+        let result = analyse(began + limit.min(left));
+        *spent += began.elapsed();
+        Some(result)
+    }
+}
+
+/// Calls `work` with each item, all at the same time.
+pub(crate) fn in_parallel<T, R>(
+    items: impl IntoIterator<Item = T>,
+    work: impl Fn(T) -> R + Sync,
+) -> Vec<R>
+where
+    T: Send,
+    R: Send + Default,
+{
+    thread::scope(|scope| {
+        let threads: Vec<_> = items.into_iter().map(|item| scope.spawn(|| work(item))).collect();
+        threads.into_iter().map(|thread| thread.join().unwrap_or_default()).collect()
+    })
+}
+
+/// Returns the number of runs that are worth making at the same time.
+pub(crate) fn workers() -> usize {
+    thread::available_parallelism().map_or(1, |cores| cores.get().min(4))
+}
+
+pub(crate) fn now() -> Instant {
+    Instant::now()
+}
