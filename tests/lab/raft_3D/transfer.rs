@@ -7,6 +7,7 @@ use labtester::cluster::UNRELIABLE;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
 use labtester::text::span;
 use labtester::{Cluster, takes_snapshot_at};
+use raftapi::ServerId;
 
 use super::{COMMAND, MISSED, agree, restart, start_many, take_snapshots};
 
@@ -26,20 +27,33 @@ fn agree_without_one(cluster: &Cluster) {
 fn a_snapshot_replaces_stale_entries() {
     lab("3D", "a snapshot within stale entries").points(1).snapshots().run(|cluster| {
         take_snapshots(cluster);
-        for _ in 0..4 {
-            return_with_stale_entries(cluster);
+        let old = cluster.expect_one_leader();
+        cluster.disconnect(old);
+        start_many(cluster, old, 40);
+        cluster.look_at_log(old);
+        agree_without_one(cluster);
+        // Its log is checked when the snapshot arrives.
+        cluster.connect(old);
+        keep_proposing(cluster, old);
+
+        // Calls to a deaf server fail immediately, so the snapshot is repeated, and is likely to arrive first.
+        for _ in 0..3 {
+            let old = cluster.expect_settled_leader();
+            cluster.disconnect(old);
+            let new = cluster.expect_one_leader();
+            let deaf = cluster.deafen(old);
+            cluster.connect(old);
+            start_many(cluster, old, 40);
+            start_many(cluster, new, SNAPSHOT_NEEDED);
+            cluster.sleep(ELECTION_TIMEOUT / 10);
+            drop(deaf);
+            keep_proposing(cluster, old);
         }
     });
 }
 
-fn return_with_stale_entries(cluster: &Cluster) {
-    let old = cluster.expect_one_leader();
-    cluster.disconnect(old);
-    start_many(cluster, old, 40);
-    cluster.look_at_log(old);
-    agree_without_one(cluster);
-    // Its log is checked when the snapshot arrives.
-    cluster.connect(old);
+/// Gives an old leader commands while it learns that it was replaced.
+fn keep_proposing(cluster: &Cluster, old: ServerId) {
     for _ in 0..500 {
         start_many(cluster, old, 1);
         cluster.sleep(Duration::from_micros(200));
