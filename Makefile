@@ -92,7 +92,7 @@ browser-tests: ## test timelines in a browser (needs node and Chromium)
 	harness/timeline/browser/pages.sh $(BROWSER_PAGES)
 	node harness/timeline/browser/run.mjs $(BROWSER_PAGES) $(if $(PICTURES),$(PICTURES))
 
-figures: ## run the benchmarks (CLEAN=yes: also time a clean build)
+figures: ## run the benchmarks (needs valgrind; CLEAN=yes: also time builds)
 	@cargo run --release -p labbench -- figures $(if $(CLEAN),--clean)
 
 book: ## build the lab book: target/book/index.html (needs mdBook: cargo install mdbook --locked)

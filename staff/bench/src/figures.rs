@@ -12,13 +12,10 @@ use crate::{graded, machine};
 /// Number of runs, of which the shortest counts.
 const RUNS: u32 = 7;
 
-/// Seeds of each graded test.
-const SEEDS: u32 = 10;
-
 /// Prints all tables. With `clean` it also measures a clean build.
 pub(crate) fn print(clean: bool) -> Result<()> {
     println!("`make figures` on {}: CPU time, shortest of {RUNS} runs.\n", machine());
-    header(&["figure", "limit", "measured", "ratio"]);
+    header(&["figure", "goal", "measured"]);
     graded_tests(clean)?;
     rpcs_and_switches();
     growth();
@@ -28,26 +25,19 @@ pub(crate) fn print(clean: bool) -> Result<()> {
 fn graded_tests(clean: bool) -> Result<()> {
     let tests = graded::build()?;
     let names = tests.graded()?;
-    for (lab, parts, bar) in [(3, &["3A", "3B", "3C", "3D"][..], 0.25), (4, &["4A", "4B"], 5.0)] {
-        let (mut by_part, mut total) = (Vec::new(), 0.0);
-        for part in parts {
-            let (cpu, _) = graded::run(&tests, part, SEEDS, true)?;
-            let one_seed = cpu.as_secs_f64() / f64::from(SEEDS);
-            by_part.push(format!("{part} {}", show(one_seed)));
-            total += one_seed;
-        }
-        let tests = names.iter().filter(|name| parts.iter().any(|part| name.contains(part)));
-        let (tests, by_part) = (tests.count(), by_part.join(", "));
-        limit(&format!("one seed of all {tests} Lab {lab} tests ({by_part})"), bar, total);
+    for (lab, filter) in [(3, "raft_3"), (4, "kvraft_4")] {
+        let count = names.iter().filter(|name| name.contains(filter)).count();
+        let millions = graded::instructions(&tests, filter)? / 1_000_000;
+        row(&[
+            &format!("one seed of the {count} tests of Lab {lab}"),
+            "",
+            &format!("{millions} million instructions"),
+        ]);
     }
-    let (_, wall) = graded::run(&tests, "raft_3", SEEDS, false)?;
-    let what = format!("the Lab 3 tests, {SEEDS} seeds a test, built, wall time");
-    limit(&what, 10.0, wall.as_secs_f64());
-    let what = "clean build of `cargo test 3A`, wall time";
     if clean {
-        limit(what, 60.0, graded::clean_build()?.as_secs_f64());
-    } else {
-        row(&[what, &show(60.0), "with `CLEAN=yes`", ""]);
+        let [clean, edited] = graded::build_times()?.map(|time| time.as_secs_f64());
+        limit("clean build of `cargo test 3A`", 90.0, clean);
+        limit("build after an edit of `raft/src/election.rs`", 2.5, edited);
     }
     Ok(())
 }
@@ -94,7 +84,7 @@ fn best(n: u32, time_of: impl Fn(u64) -> Duration) -> f64 {
 }
 
 fn limit(what: &str, limit: f64, measured: f64) {
-    row(&[what, &show(limit), &show(measured), &format!("{:.2}", measured / limit)]);
+    row(&[what, &show(limit), &show(measured)]);
 }
 
 fn header(names: &[&str]) {

@@ -1,24 +1,34 @@
 //! Builds and runs the graded tests as a student does.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
 use std::{env, fs, process};
 
 use anyhow::{Context as _, Result, ensure};
-use grade::{cargo::Build, suite::TestBinary};
+use grade::{cargo::Build, suite::TestBinary, workspace};
 
 pub(crate) fn build() -> Result<TestBinary> {
     how().tests()
 }
 
-/// Returns the wall time of a clean build of the graded tests, without downloads.
-pub(crate) fn clean_build() -> Result<Duration> {
-    let target = env::temp_dir().join(format!("labbench-{}-build", process::id()));
-    let start = Instant::now();
-    how().tests_in(&target)?;
-    let time = start.elapsed();
-    fs::remove_dir_all(&target)?;
-    Ok(time)
+/// Returns the CPU time of a clean build of the graded tests, without downloads, and of a build after an edit of Raft.
+pub(crate) fn build_times() -> Result<[Duration; 2]> {
+    let root = env::temp_dir().join(format!("labbench-{}-build", process::id()));
+    workspace::write(&workspace::read(&how().root)?, &root)?;
+    let build = || -> Result<Duration> {
+        let before = children_cpu()?;
+        Build { root: root.clone() }.tests_in(&root.join("target"))?;
+        Ok(children_cpu()?.saturating_sub(before))
+    };
+    let clean = build()?;
+    let file = root.join("raft/src/election.rs");
+    let text = fs::read_to_string(&file)?;
+    ensure!(text.contains("millis(800)"), "the timeout to edit is gone");
+    fs::write(&file, text.replace("millis(800)", "millis(801)"))?;
+    let edited = build()?;
+    fs::remove_dir_all(&root)?;
+    Ok([clean, edited])
 }
 
 fn how() -> Build {
@@ -26,24 +36,20 @@ fn how() -> Build {
     Build { root }
 }
 
-/// Runs a part on this many `seeds`, on one core or on all. Returns the CPU time and the wall time.
-pub(crate) fn run(
-    tests: &TestBinary,
-    part: &str,
-    seeds: u32,
-    one_core: bool,
-) -> Result<(Duration, Duration)> {
-    let mut command = tests.command();
-    command.arg(part).env("LAB_RUNS", seeds.to_string());
-    if one_core {
-        command.arg("--test-threads=1");
-    }
-    let (start, before) = (Instant::now(), children_cpu()?);
-    let output = command.output()?;
-    let times = (children_cpu()?.saturating_sub(before), start.elapsed());
-    let printed = String::from_utf8_lossy(&output.stdout);
-    ensure!(output.status.success(), "part {part} fails:\n{printed}");
-    Ok(times)
+/// Returns the number of instructions for one seed of the tests that match a filter.
+pub(crate) fn instructions(tests: &TestBinary, filter: &str) -> Result<u64> {
+    let mut valgrind = Command::new("valgrind");
+    valgrind.args(["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"]);
+    valgrind.arg(&tests.path).args([filter, "--test-threads=1"]).env("LAB_RUNS", "1");
+    let output = valgrind.output().context("valgrind cannot be run")?;
+    ensure!(
+        output.status.success(),
+        "{filter} fails:\n{}",
+        String::from_utf8_lossy(&output.stdout)
+    );
+    let printed = String::from_utf8_lossy(&output.stderr);
+    let (_, count) = printed.rsplit_once("refs:").context("valgrind printed no count")?;
+    Ok(count.trim().replace(',', "").parse()?)
 }
 
 /// Returns the CPU time of finished child processes, on Linux.
