@@ -15,7 +15,7 @@ use crate::outcome::seconds;
 use crate::sim::FailureKind;
 
 /// Maximum number of tasks that are listed one by one.
-const LISTED: usize = 6;
+const LISTED: usize = 5;
 
 impl Kernel {
     /// Returns the tasks that live on a node, oldest first.

@@ -1,16 +1,19 @@
 //! The usual mistakes with threads, as students make them: each is reported within seconds, in a few lines that name it.
 
+use std::env;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use labrpc::{Network, Service};
 use labrt::node::Node;
 use labrt::sync::Mutex;
 use labrt::{channel, time};
+use labrunner::effort::Echo;
 use labsystem::lab;
 
 use crate::child::{again, fails, report};
 
-/// Runs `mistake` on a server, and expects a report with this title and these phrases.
+/// Runs `mistake` in a task of a server and in a handler, and expects a report with this title and these phrases.
 #[track_caller]
 #[expect(clippy::disallowed_methods, reason = "outside the simulation")]
 fn expect_report<S: Fn() + Copy + Send + Sync + 'static>(
@@ -19,20 +22,33 @@ fn expect_report<S: Fn() + Copy + Send + Sync + 'static>(
     mistake: S,
 ) {
     let began = Instant::now();
-    let output = again::<S>(&[], || {
-        lab("self", "a mistake").run(move |cluster| {
-            Node::new("S9").spawn(mistake);
-            cluster.sleep(Duration::from_secs(1));
-            panic!("the mistake had no effect");
+    for place in ["ticker", "handler"] {
+        let output = again::<S>(&[("MISTAKE_IN", place)], || {
+            lab("self", "a mistake").run(move |cluster| {
+                let server = Node::new("S9");
+                if env::var("MISTAKE_IN").unwrap() == "ticker" {
+                    server.spawn(mistake);
+                } else {
+                    let network = Network::new();
+                    let handler = move |Echo(bytes)| {
+                        mistake();
+                        bytes
+                    };
+                    network.serve(&server, Service::new().on(handler));
+                    let _reply = network.client_end(&Node::current(), "S9").call(&Echo(Vec::new()));
+                }
+                cluster.sleep(Duration::from_secs(1));
+                panic!("the mistake had no effect");
+            });
         });
-    });
-    let report = report(&output);
-    assert!(report.starts_with(&format!("{title}\n")), "{report}");
-    for phrase in phrases {
-        assert!(report.contains(phrase), "no {phrase:?} in {report}");
+        let report = report(&output);
+        assert!(report.starts_with(&format!("{title}\n")), "{report}");
+        for phrase in phrases {
+            assert!(report.contains(phrase), "no {phrase:?} in {report}");
+        }
+        assert!(report.lines().count() <= 12, "{report}");
     }
-    assert!(report.lines().count() <= 12, "{report}");
-    assert!(began.elapsed() < Duration::from_mins(1), "it took {:?}", began.elapsed());
+    assert!(began.elapsed() < Duration::from_mins(2), "it took {:?}", began.elapsed());
 }
 
 const HERE: &str = "staff/selftest/tester/threads.rs:";
@@ -127,7 +143,7 @@ fn everybody_waits_for_a_full_channel() {
     let report = report(&output);
     assert!(report.contains("holds the lock taken at staff/selftest"), "{report}");
     assert!(report.contains("others wait"), "{report}");
-    assert!(report.lines().count() <= 16, "{report}");
+    assert!(report.lines().count() <= 12, "{report}");
 }
 
 /// A backtrace omits the frames of the harness and of the standard library.
