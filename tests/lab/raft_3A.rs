@@ -177,33 +177,8 @@ fn old_votes_elect_no_leader() {
         }
         cluster.set_conditions(Conditions::reliable());
         let leader = cluster.expect_settled_leader();
-        collect_one_vote_a_term(cluster, cluster.after(leader, 1));
+        cluster.expect_votes_to_expire(cluster.after(leader, 1));
     });
-}
-
-/// Lets a candidate reach three voters, but each in another term.
-fn collect_one_vote_a_term(cluster: &Cluster, candidate: ServerId) {
-    let term = |server| cluster.look(server).map(|(term, _)| term);
-    let _no_rivals = cluster.lose_requests_to(candidate);
-    cluster.partition(|server| usize::from(server == candidate));
-    for voter in [1, 2, 3].map(|steps| cluster.after(candidate, steps)) {
-        let before = term(candidate);
-        cluster.sleep(3 * ELECTION_TIMEOUT);
-        if term(candidate) == before || !cluster.all_faults_applied() {
-            return; // with pre-vote, an isolated server starts no new term
-        }
-        cluster.partition(|server| usize::from(server == candidate || server == voter));
-        let deadline = sim::elapsed() + 2 * ELECTION_TIMEOUT;
-        while term(voter) < term(candidate) && sim::elapsed() < deadline {
-            cluster.sleep(Duration::from_millis(20));
-        }
-        cluster.sleep(Duration::from_millis(20)); // the vote is in flight
-        cluster.disconnect(voter);
-    }
-    cluster.disconnect_each(&cluster.all_but(&[candidate]));
-    if cluster.all_faults_applied() {
-        cluster.expect_no_leader();
-    }
 }
 
 /// An old leader that receives no messages keeps sending heartbeats. Servers in a newer term reject them, and

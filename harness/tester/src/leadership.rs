@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use raftapi::{ServerId, Term};
 
 use crate::cluster::Cluster;
+use crate::expect::ELECTION_TIMEOUT;
 use crate::following::SHORTEST_TIMEOUT;
 use crate::nemesis;
 use crate::report::Failure;
@@ -134,6 +135,32 @@ impl Cluster {
                     .raise();
             }
             self.sleep(Duration::from_millis(50));
+        }
+    }
+
+    /// Lets a follower campaign and reach enough voters, but each in another term, and checks that it is not elected.
+    /// Servers stay disconnected, so this must end the story.
+    pub fn expect_votes_to_expire(&self, candidate: ServerId) {
+        let term = |server| self.look(server).map(|(term, _)| term);
+        let _no_rivals = self.lose_requests_to(candidate);
+        self.partition(|server| usize::from(server == candidate));
+        for voter in (1..=self.len() / 2).map(|steps| self.after(candidate, steps)) {
+            let before = term(candidate);
+            self.sleep(3 * ELECTION_TIMEOUT);
+            if term(candidate) == before || !self.all_faults_applied() {
+                return; // with pre-vote, an isolated server starts no new term
+            }
+            self.partition(|server| usize::from(server == candidate || server == voter));
+            let deadline = sim::elapsed() + 2 * ELECTION_TIMEOUT;
+            while term(voter) < term(candidate) && sim::elapsed() < deadline {
+                self.sleep(Duration::from_millis(20));
+            }
+            self.sleep(Duration::from_millis(20)); // the vote is in flight
+            self.disconnect(voter);
+        }
+        self.disconnect_each(&self.all_but(&[candidate]));
+        if self.all_faults_applied() {
+            self.expect_no_leader();
         }
     }
 
