@@ -24,34 +24,33 @@ class Axis {
   fold(folded) {
     this.folded = folded;
     this.folds = folded ? this.all : [];
-    this.knots = [{ t: 0, u: 0 }];
+    this.knots = { t: [0], u: [0] };
+    const knot = (t, u) => (this.knots.t.push(t), this.knots.u.push(u));
     let u = 0, t = 0;
     for (const { from, to } of this.folds) {
       u += from - t;
-      this.knots.push({ t: from, u });
+      knot(from, u);
       u += 8e3 + 3e3 * Math.log2(1 + (to - from) / IDLE);
-      this.knots.push({ t: to, u });
+      knot(to, u);
       t = to;
     }
     u += this.end - t;
-    this.knots.push({ t: this.end, u });
+    knot(this.end, u);
     this.length = Math.max(u, 1);
   }
 
   toU(t) {
-    return this.between(t, "t", "u");
+    return this.between(t, this.knots.t, this.knots.u);
   }
 
   toT(u) {
-    return this.between(u, "u", "t");
+    return this.between(u, this.knots.u, this.knots.t);
   }
 
   between(value, from, to) {
-    const { knots } = this;
-    const i = Math.max(1, Math.min(knots.length - 1, partition(knots, (k) => k[from] > value)));
-    const a = knots[i - 1], b = knots[i];
-    const length = b[from] - a[from];
-    return length > 0 ? a[to] + ((value - a[from]) / length) * (b[to] - a[to]) : b[to];
+    const i = clamp(partition(from, (knot) => knot > value), 1, from.length - 1);
+    const length = from[i] - from[i - 1];
+    return length > 0 ? to[i - 1] + ((value - from[i - 1]) / length) * (to[i] - to[i - 1]) : to[i];
   }
 }
 
@@ -108,7 +107,7 @@ class View {
 
   frame(from, to) {
     const [a, b] = [this.axis.toU(from), this.axis.toU(to)];
-    const margin = Math.max((b - a) * 0.12, 2e3);
+    const margin = Math.max((b - a) * 0.12, 500);
     this.set(a - margin, b + margin);
   }
 }

@@ -47,8 +47,8 @@ class Comparison {
     const { c } = lanes;
     c.strokeStyle = colours.mark;
     c.lineWidth = 2;
-    lanes.line(x, 20, x, lanes.height);
+    lanes.line(x, 20, x, lanes.bottom);
     c.lineWidth = 1;
-    lanes.text("first difference", x + 4, lanes.height - 8, { size: 10, colour: colours.mark, bold: true });
+    lanes.text("first difference", x - 4, lanes.bottom - 7, { align: "right", rank: RANK.failure, colour: colours.mark, bold: true });
   }
 }

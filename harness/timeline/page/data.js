@@ -9,15 +9,24 @@ class Recording {
     this.messages = this.flatten();
     this.byArrival = this.messages.filter((m) => m.arrived !== undefined).sort((a, b) => a.arrived - b.arrived);
     this.states = new States(run);
-    this.links = this.outages();
+    this.terms = new TermScale(this.states.bands.flat());
+    this.outages = this.collectOutages();
+    this.culprit = run.operations.find((op) => op.mark === "culprit");
+    this.blocked = blockedTasks(run.verdict);
+    this.samples = (run.risk?.samples ?? []).filter((sample) => sample.runs > 0);
+    this.jumps = run.risk?.jumps ?? [];
     this.moments = this.collect();
-    this.byServer = [...Array(this.servers)].map((_, s) => this.moments.filter((m) => m.server === s));
     this.faults = this.moments.filter((m) => m.fault);
     this.maxFlight = this.messages.reduce((most, m) => Math.max(most, (m.lastArrival ?? m.sent) - m.sent), 0);
   }
 
   name(peer) {
     return this.run.peers[peer] ?? "?";
+  }
+
+  /// Returns a moment's text, preceded by its server if it has one.
+  sentence({ server, text }) {
+    return server === undefined ? text : `${this.name(server)} ${text}`;
   }
 
   method(call) {
@@ -35,10 +44,10 @@ class Recording {
     run.calls.forEach((call) => {
       least.set(call.method, Math.min(least.get(call.method) ?? Infinity, call.request.bytes));
     });
-    const messages = [];
+    const messages = [], kinds = run.methods.map(kindOf);
     run.calls.forEach((call, i) => {
       const text = this.content(call.request);
-      const appends = /Append/i.test(this.method(call));
+      const appends = kinds[call.method] === "append";
       const empty = text === undefined ? call.request.bytes === least.get(call.method) : !/\[[^\]]/.test(text);
       const beat = appends && empty;
       const add = (leg, from, to, reply) => {
@@ -46,7 +55,7 @@ class Recording {
         const lastArrival = copies.length ? Math.max(leg.arrived ?? 0, ...copies) : leg.arrived;
         messages.push({
           call: i, from, to, reply, beat, sent: leg.sent, arrived: leg.arrived, fate: leg.fate ?? "usual",
-          copies, lastArrival, kind: kindOf(this.method(call)),
+          copies, lastArrival, kind: kinds[call.method],
         });
       };
       add(call.request, call.from, call.to, false);
@@ -55,28 +64,33 @@ class Recording {
     return messages.sort((a, b) => a.sent - b.sent);
   }
 
-  /// Returns each directed link that was ever down after the start, and when it was down.
-  outages() {
-    const since = new Map(), links = new Map();
-    const close = (key, to) => {
-      if (!since.has(key)) return;
-      const from = since.get(key);
-      since.delete(key);
-      if (to - from < 1000 && from < 1000) return; // before the servers start
-      if (!links.has(key)) links.set(key, []);
-      links.get(key).push({ from, to });
-    };
-    for (const event of this.run.events) {
-      // (Strings have a method named `link`.)
-      if (typeof event.what === "string" || !event.what.link) continue;
-      const { link } = event.what;
-      const key = event.server * 64 + link.to;
-      if (link.up) close(key, event.at);
-      else if (!since.has(key)) since.set(key, event.at);
-    }
-    for (const key of [...since.keys()]) close(key, this.end);
-    return [...links.entries()].sort((a, b) => a[0] - b[0])
-      .map(([key, down]) => ({ from: key >> 6, to: key & 63, down }));
+  /// Returns the periods after the start in which links were down. A new one begins whenever a link changes.
+  collectOutages() {
+    const down = new Map(), outages = [];
+    // (Strings have a method named `link`.)
+    const changes = this.run.events.filter(({ what }) => typeof what !== "string" && what.link);
+    changes.forEach(({ at, server, what: { link } }, i) => {
+      if (link.up) down.delete(server * 64 + link.to);
+      else if (server !== link.to) down.set(server * 64 + link.to, [server, link.to]);
+      const to = changes[i + 1]?.at ?? this.end;
+      if (down.size && to > Math.max(at, 1000)) outages.push(new Outage(at, to, [...down.values()], this.servers));
+    });
+    return outages;
+  }
+
+  momentsOf(server) {
+    return this.moments.filter((m) => m.server === server);
+  }
+
+  /// Returns the times that must not be folded away.
+  busyTimes() {
+    const { checks, operations, verdict } = this.run;
+    const periods = [...operations, ...this.jumps].flatMap(({ from, to }) => [from, to ?? from]);
+    return this.moments.map((m) => m.at).concat(periods, checks.filter((check) => !check.ok).map((check) => check.to), verdict?.at ?? 0);
+  }
+
+  outageAt(t) {
+    return this.outages.find(({ from, to }) => from <= t && t <= to);
   }
 
   /// Returns the moments at which the cursor can stop: events in words, without heartbeats and single links.
@@ -85,24 +99,23 @@ class Recording {
     this.run.events.forEach((event, i) => {
       const kind = kindOfEvent(event);
       if (kind === "link") return; // the row of faults summarizes them
-      moments.push(new Moment(event.at, event.server, { event: i, kind }, () => describe(event)));
+      moments.push(new Moment(this, event.at, event.server, kind, i));
     });
-    this.messages.forEach((m) => {
-      if (m.beat || m.reply && m.arrived === undefined) return;
-      const what = this.method(this.run.calls[m.call]).replace(/^\w+\./, "");
-      const name = m.reply ? `reply to ${what}` : what;
-      if (m.reply) {
-        const text = () => `receives the ${name} from ${this.name(m.from)}: ${this.brief(m)}`;
-        moments.push(new Moment(m.arrived, m.to, { call: m.call, kind: "message" }, text));
-      } else {
-        const fate = { lost: ", which is lost", no_path: ", which finds no path", late: ", which comes too late" }[m.fate] ?? "";
-        const text = () => `sends ${name} to ${this.name(m.to)}${fate}: ${this.brief(m)}`;
-        moments.push(new Moment(m.sent, m.from, { call: m.call, kind: "message" }, text));
-      }
-    });
+    for (const m of this.messages) {
+      if (m.beat || m.reply && m.arrived === undefined) continue;
+      moments.push(new Moment(this, m.reply ? m.arrived : m.sent, m.reply ? m.to : m.from, "message", undefined, m));
+    }
     moments.sort((a, b) => a.at - b.at || (a.event ?? 1e9) - (b.event ?? 1e9));
     moments.forEach((moment, i) => (moment.i = i));
     return moments;
+  }
+
+  describeMoment({ server, kind, event, message: m }) {
+    if (!m) return describe(this.run.events[event]) + (kind === "state" && this.states.isDerived(server) ? " (derived)" : "");
+    const name = this.method(this.run.calls[m.call]).replace(/^\w+\./, "");
+    if (m.reply) return `receives the reply to ${name} from ${this.name(m.from)}: ${this.brief(m)}`;
+    const fate = { lost: ", which is lost", no_path: ", which finds no path", late: ", which comes too late" }[m.fate] ?? "";
+    return `sends ${name} to ${this.name(m.to)}${fate}: ${this.brief(m)}`;
   }
 
   /// Returns a message's contents in short form, without JSON's punctuation.
@@ -115,20 +128,42 @@ class Recording {
   }
 }
 
-/// A moment at which the cursor can stop. Its text is created when it is first read.
-class Moment {
-  constructor(at, server, { event, call, kind }, words) {
-    this.at = at;
-    this.server = server;
-    this.event = event;
-    this.call = call;
-    this.kind = kind;
-    this.fault = kind === "crashed" || kind === "fault" || kind === "started" && at > 1000;
-    this.words = words;
+/// A period in which the same links were down. A link is a pair of servers: sender and receiver.
+class Outage {
+  constructor(from, to, links, servers) {
+    Object.assign(this, { from, to, links, servers });
+  }
+
+  /// Returns whether a server cannot exchange messages with a majority.
+  cutsOff(server) {
+    const unreachable = new Set(this.links.filter((link) => link.includes(server)).map(([a, b]) => (a === server ? b : a)));
+    return 2 * unreachable.size >= this.servers;
   }
 
   get text() {
-    return (this.said ??= this.words());
+    const isDown = (from, to) => this.links.some(([a, b]) => a === from && b === to);
+    const isIsolated = (s) => this.links.filter((link) => link.includes(s)).length === 2 * (this.servers - 1);
+    const isolated = [...Array(this.servers).keys()].filter(isIsolated);
+    const rest = this.links.filter(([a, b]) => !isolated.includes(a) && !isolated.includes(b) && (a < b || !isDown(b, a)));
+    return [...isolated.map((s) => `S${s}↔all`), ...rest.map(([a, b]) => `S${a}${isDown(b, a) ? "↔" : "→"}S${b}`).sort()].join(" ");
+  }
+}
+
+/// A moment at which the cursor can stop. Its text is created when it is first read.
+class Moment {
+  constructor(recording, at, server, kind, event, message) {
+    this.recording = recording;
+    this.at = at;
+    this.server = server;
+    this.event = event;
+    this.message = message;
+    this.call = message?.call;
+    this.kind = kind;
+    this.fault = kind === "crashed" || kind === "fault" || kind === "started" && at > 1000;
+  }
+
+  get text() {
+    return (this.said ??= this.recording.describeMoment(this));
   }
 }
 

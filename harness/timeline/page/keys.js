@@ -5,6 +5,7 @@ const HELP = [
   ["j, k", "next, previous step of why"], ["n, p", "next, previous event"],
   ["], [", "next, previous event of the selected server"], ["f, F", "next, previous fault or crash"],
   ["x, X", "next, previous violation"], ["1 … 9", "select S0 … S8"],
+  ["l", "where the run was lost: the next jump in the chance of this failure"],
   ["/", "search; Enter goes to the next match"], ["d", "first difference, when two runs are compared"],
   ["+, -, 0", "zoom in, out, all"], ["←, →", "move"],
   ["h", "show heartbeats as arrows"], ["z", "fold or unfold idle periods"],
@@ -17,9 +18,9 @@ function actions(app) {
   return {
     v: () => app.goVerdict(), w: () => app.toggleWhy(), j: () => app.goStep(app.step + 1), k: () => app.goStep(app.step - 1),
     n: () => app.walk(app.recording.moments, 1), p: () => app.walk(app.recording.moments, -1),
-    "]": () => app.walk(app.recording.byServer[app.server], 1), "[": () => app.walk(app.recording.byServer[app.server], -1),
+    "]": () => app.walk(app.recording.momentsOf(app.server), 1), "[": () => app.walk(app.recording.momentsOf(app.server), -1),
     f: () => app.walk(app.recording.faults, 1), F: () => app.walk(app.recording.faults, -1),
-    x: () => app.walkFindings(1), X: () => app.walkFindings(-1), d: () => app.goDifference(),
+    x: () => app.walkFindings(1), X: () => app.walkFindings(-1), d: () => app.goDifference(), l: () => app.goJump(app.jump + 1),
     "+": () => (view.zoom(1.7, app.zoomAt()), redraw()), "=": () => (view.zoom(1.7, app.zoomAt()), redraw()),
     "-": () => (view.zoom(1 / 1.7, app.zoomAt()), redraw()), 0: () => (view.set(0, view.axis.length), redraw()),
     ArrowLeft: () => (view.pan(-0.15), redraw()), ArrowRight: () => (view.pan(0.15), redraw()),
@@ -43,7 +44,7 @@ function listen(app) {
       return;
     }
     // Space and Enter press the button that has the focus, as usual.
-    if (event.target.tagName === "BUTTON" && (event.key === " " || event.key === "Enter")) return;
+    if (/^(BUTTON|SUMMARY)$/.test(event.target.tagName) && (event.key === " " || event.key === "Enter")) return;
     if (/^[1-9]$/.test(event.key) && Number(event.key) <= app.recording.servers) app.choose(Number(event.key) - 1);
     else if (act[event.key]) act[event.key]();
     else return;
@@ -69,10 +70,10 @@ function listen(app) {
   });
   $("key").addEventListener("change", (event) => {
     app.lanes.key = event.target.value === "" ? null : event.target.value.slice(1);
-    app.lanes.arrange();
     app.show();
   });
   listenToMouse(app);
+  $("report").addEventListener("toggle", () => app.show(), true);
   addEventListener("resize", () => app.show());
   addEventListener("hashchange", () => app.readFragment());
 }

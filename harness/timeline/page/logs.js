@@ -1,22 +1,30 @@
 // --- the logs at the cursor, as a grid ---------------------------------------------------------------
 
-/// Returns how many indexes fit side by side.
-function columnsThatFit() {
-  return Math.max(6, Math.floor(($("logs").clientWidth - 190) / 24));
+/// The width of an entry, and of everything else in a row.
+const GRID = { cell: 25, rest: 200 };
+
+/// Makes the panel as wide as the longest log of the run needs, so that its width does not change with the cursor.
+function sizeLogs({ states }) {
+  const known = states.tracks.filter((_, s) => states.isKnown(s));
+  const ends = known.flatMap((track) => track.memory).map(({ by }) => (by?.log ? by.log[0] + by.log[1].length : 0));
+  $("logs").hidden = !known.length;
+  $("logs").style.flexBasis = `min(36%, ${GRID.rest + GRID.cell * ends.reduce((a, b) => Math.max(a, b), 4)}px)`;
+}
+
+/// Returns how many indexes fit side by side, if none is larger than `top`.
+function columnsThatFit(top) {
+  return Math.max(4, Math.floor(($("logs").offsetWidth - GRID.rest) / (top < 1000 ? GRID.cell : 32)));
 }
 
 function drawLogs(app) {
   const { recording } = app;
   const event = app.cursorEvent(recording);
   const section = $("logs");
-  const scroll = section.scrollLeft;
+  if (section.hidden) return;
+  const scroll = section.scrollLeft, hadFocus = section.querySelector("button:focus");
   section.replaceChildren();
   const known = [...Array(recording.servers).keys()].filter((s) => recording.states.isKnown(s));
   section.append(make("h2", "", "logs at the cursor ", make("small", "", seconds(app.t))));
-  if (!known.length) {
-    section.append(make("p", "hint", "Raft::view returns None, so the logs are unknown."));
-    return;
-  }
   const states = known.map((s) => ({
     s, up: recording.states.isUp(s, event), memory: recording.states.at(s, event),
     disk: recording.states.hasDisk(s, event) ? recording.states.at(s, event, "disk") : null,
@@ -31,24 +39,27 @@ function drawLogs(app) {
   table.append(make("thead", "", head));
   const body = make("tbody");
   const leader = states.filter((e) => e.up && e.memory.role === "leader").sort((a, b) => b.memory.term - a.memory.term)[0];
+  if (leader?.memory.followers.length) head.append(make("th", "", "match/next"));
   for (const entry of states) {
-    body.append(memoryRow(app, entry, columns, states));
-    if (entry.disk && !sameLog(entry.disk, entry.memory)) body.append(diskRow(entry, columns));
-    const follower = leader?.memory.followers.find(([s]) => s === entry.s);
-    if (follower) body.append(markRow(leader, follower, columns));
+    const row = memoryRow(app, entry, columns, states);
+    const [, next, match] = leader?.memory.followers.find(([s]) => s === entry.s) ?? [];
+    if (next !== undefined) row.append(make("td", "", `${match}/${next}`));
+    body.append(row);
+    if (entry.disk && !sameLog(entry.disk, entry.memory)) body.append(diskRow(recording, entry, columns));
   }
   table.append(body);
   section.append(table);
   if (columns.hidden) section.append(make("p", "hint", `… stands for i1 to i${columns.list[0] - 1}${columns.same ? ", which are the same on all servers" : ""}.`));
   section.append(make("p", "hint", "Number and colour: the entry's term. Bar below: committed. Dot: applied. Dashed: differs from another log. Thick red: differs where both have committed."));
   section.scrollLeft = scroll;
+  if (hadFocus) section.querySelector("[aria-pressed=true]")?.focus();
 }
 
 /// Returns the indexes to show: those at the end of the logs, or around the one that the verdict names.
 function indexes(app, states) {
   const lasts = states.map((e) => lastOf(e.memory).index);
   const top = Math.max(1, ...lasts);
-  const room = columnsThatFit();
+  const room = columnsThatFit(top);
   let to = top;
   const named = app.story.subject.index;
   if (named !== null && named !== undefined && named <= top) to = Math.min(top, named + Math.floor(room / 3));
@@ -79,10 +90,8 @@ function memoryRow(app, { s, up, memory }, columns, states) {
       td.textContent = i === memory.base[0] ? String(memory.base[1]) : "";
       td.title = `in the snapshot up to T${memory.base[1]}:i${memory.base[0]}`;
     } else if (term !== undefined) {
-      td.className = "cell";
-      td.textContent = String(term);
-      td.style.background = termColour(term);
-      td.classList.add(i <= memory.commit ? "committed" : "open");
+      fillCell(td, app.recording, term);
+      td.classList.toggle("committed", i <= memory.commit);
       const other = states.find((e) => e.s !== s && termAt(e.memory, i) !== undefined && termAt(e.memory, i) !== term && i > e.memory.base[0]);
       if (other) {
         const rival = states.find((e) => e.s !== s && i <= e.memory.commit && termAt(e.memory, i) !== undefined && termAt(e.memory, i) !== term);
@@ -97,7 +106,7 @@ function memoryRow(app, { s, up, memory }, columns, states) {
   return row;
 }
 
-function diskRow({ disk }, columns) {
+function diskRow(recording, { disk }, columns) {
   const row = make("tr", "disk");
   row.append(make("th", "", "on its disk"));
   if (columns.hidden) row.append(make("td", "", ""));
@@ -105,21 +114,15 @@ function diskRow({ disk }, columns) {
     const term = termAt(disk, i);
     const td = make("td");
     if (i <= disk.base[0]) td.className = "cell snap";
-    else if (term !== undefined) {
-      td.className = "cell";
-      td.textContent = String(term);
-      td.style.background = termColour(term);
-    }
+    else if (term !== undefined) fillCell(td, recording, term);
     row.append(td);
   }
   return row;
 }
 
-/// Returns a row with the leader's next index and match index for a follower.
-function markRow(leader, [, next, match], columns) {
-  const row = make("tr", "mark");
-  row.append(make("th", "", `S${leader.s}: next ${next}, match ${match}`));
-  if (columns.hidden) row.append(make("td", "", ""));
-  for (const i of columns.list) row.append(make("td", "", (i === match ? "✓" : "") + (i === next ? "▸" : "")));
-  return row;
+function fillCell(td, { terms }, term) {
+  td.className = "cell";
+  td.textContent = String(term);
+  td.style.background = terms.colour(term);
+  td.style.color = terms.ink(term);
 }

@@ -5,23 +5,22 @@ class App {
     this.recording = new Recording(run);
     this.story = story;
     this.otherRecording = other ? new Recording(other) : null;
-    const busy = this.allRecordings().flatMap((r) => [
-      ...r.moments.map((m) => m.at), ...r.run.checks.flatMap((check) => (check.ok ? [] : [check.to])),
-      ...r.run.operations.flatMap((op) => [op.from, op.to ?? op.from]), r.run.verdict?.at ?? 0,
-    ]).sort((a, b) => a - b);
+    const busy = Float64Array.from(this.recording.busyTimes().concat(this.otherRecording?.busyTimes() ?? [])).sort();
     const axis = new Axis(busy, Math.max(...this.allRecordings().map((r) => r.end)));
     this.view = new View(axis, LEFT);
     this.comparison = other ? new Comparison(this.recording, this.otherRecording) : null;
-    this.lanes = new Lanes(this.recording, $("lanes"), this.view, this.comparison);
+    this.lanes = new Lanes(this, this.recording, $("lanes"));
     this.all = [this.lanes];
     this.t = run.verdict?.at ?? 0;
     this.moment = 0;
     this.exact = null;
     const wrong = story.findings.find((finding) => finding.server < run.servers); // not a client
-    this.server = wrong?.server ?? story.subject.servers.at(-1) ?? 0;
+    const blocked = run.peers.slice(0, run.servers).indexOf(this.recording.blocked[0]?.node);
+    this.server = blocked >= 0 ? blocked : wrong?.server ?? story.subject.servers.at(-1) ?? 0;
     this.call = null;
     this.why = false;
     this.step = -1;
+    this.jump = -1;
     this.beats = false;
     this.query = "";
     this.tab = "events";
@@ -40,8 +39,9 @@ class App {
     canvas.setAttribute("aria-label", "the other run");
     canvas.style.cssText = "display:block;width:100%;cursor:crosshair";
     const outcome = run.verdict ? `FAIL ${run.verdict.title}` : "passed";
-    $("stage").append(make("p", "hint", `the other run: ${run.test} seed ${run.seed}, ${outcome}. ${this.comparison.sentence}`), canvas);
-    this.all.push(new Lanes(this.otherRecording, canvas, this.view, this.comparison));
+    $("stage").append(make("p", "hint", `the other run: ${run.test} seed ${run.seed}, ${outcome}`), canvas);
+    this.recording.terms = this.otherRecording.terms = new TermScale(this.allRecordings().flatMap((r) => r.states.bands.flat()));
+    this.all.push(new Lanes(this, this.otherRecording, canvas));
   }
 
   storyOf(recording) {
@@ -104,16 +104,48 @@ class App {
   near(t) {
     if (this.view.to - this.view.from > 400e3) this.view.frame(t - 60e3, t + 15e3);
     else this.view.reveal(t);
+    while (areTooMany(visibleMessages(this.lanes), this.view)) this.view.zoom(1.5, this.view.x(t));
+  }
+
+  /// Shows the operation that does not fit, and those marked ones that are near enough to leave it a readable width.
+  frameCulprit(culprit) {
+    const { axis } = this.view;
+    const to = culprit.to ?? this.recording.end, length = Math.max(to - culprit.from, 500);
+    const near = this.recording.run.operations.filter((op) => op.mark && axis.toU(to) - axis.toU(op.from) < 100 * length);
+    const from = Math.min(culprit.from - 3 * length, ...near.map((op) => op.from));
+    this.view.frame(from, to + (to - from) / 10);
+  }
+
+  /// Moves the cursor to the moment at which the first leader is elected; to the end if there is none.
+  goFirstElection() {
+    const { moments, run, end } = this.recording;
+    const elected = moments.find((m) => run.events[m.event]?.what.state?.role === "leader");
+    if (elected) this.stop(elected);
+    else this.goTime(end);
+  }
+
+  /// Goes to a jump in the chance of this failure. After the last one, it starts again with the first.
+  goJump(n) {
+    const { jumps } = this.recording;
+    if (!jumps.length) return;
+    this.jump = n % jumps.length;
+    const { from, to } = jumps[this.jump], context = Math.max(to - from, 2e3);
+    this.view.frame(from - context, to + context);
+    this.call = null;
+    this.goTime(to);
+    this.openTab("events");
   }
 
   goVerdict() {
     const { verdict } = this.recording.run;
-    const at = verdict ? verdict.at : this.story.findings[0]?.at;
+    // A history is checked at the end of the run, which can be long after the operation that does not fit.
+    const at = this.recording.culprit?.to ?? verdict?.at ?? this.story.findings[0]?.at;
     if (at === undefined) return;
     this.call = null;
     // If something did not happen, show the whole time in which the test waited for it.
     const failed = this.recording.run.checks.find((check) => !check.ok);
     if (verdict?.kind === "liveness" && failed) this.view.frame(failed.from, at);
+    else if (this.recording.culprit) this.frameCulprit(this.recording.culprit);
     else this.near(at);
     this.goTime(at);
   }
@@ -171,7 +203,7 @@ class App {
         return this.goTime(message.sent, false);
       }
       const t = this.view.t(x);
-      const own = row?.kind === "server" ? lanes.recording.byServer[row.server] : lanes.recording.moments;
+      const own = row?.kind === "server" ? lanes.recording.momentsOf(row.server) : lanes.recording.moments;
       if (row?.kind === "server") this.server = row.server;
       const i = partition(own, (m) => m.at > t);
       const near = [own[i - 1], own[i]].filter((m) => m && Math.abs(this.view.x(m.at) - x) < 7)[0];
@@ -194,12 +226,15 @@ class App {
       const finding = this.storyOf(lanes.recording).findings.find((f) => Math.abs(this.view.x(f.at) - x) < 7);
       text = finding?.text ?? "";
     } else if (row?.kind === "links") {
-      const t = this.view.t(x);
-      text = lanes.recording.links.filter((l) => l.down.some((d) => d.from <= t && t < d.to)).map((l) => `S${l.from}→S${l.to}`).join(" ");
-      text = text && "down: " + text;
+      text = lanes.recording.outageAt(this.view.t(x))?.text ?? "";
+    } else if (row?.kind === "faults") {
+      const near = lanes.recording.faults.filter((fault) => Math.abs(this.view.x(fault.at) - x) < 4);
+      text = near.slice(0, 12).map((fault) => lanes.recording.sentence(fault)).join("; ");
+    } else if (row?.kind === "risk") {
+      text = describeSample(lanes, x);
     } else if (row?.kind === "client") {
-      const t = this.view.t(x);
-      const op = row.operations.find((o) => o.from <= t && t <= (o.to ?? lanes.recording.end));
+      const [from, to] = [this.view.t(x - 3), this.view.t(x)];
+      const op = row.operations.findLast((o) => o.from <= to && from <= (o.to ?? lanes.recording.end));
       text = op ? `${op.client}: ${op.call}${op.answer ? " → " + op.answer : ""}` : "";
     } else if (row?.kind === "checks") {
       const t = this.view.t(x);
@@ -240,7 +275,7 @@ class App {
     this.tab = name;
     document.querySelectorAll("[data-tab]").forEach((b) => b.setAttribute("aria-selected", String(b.dataset.tab === name)));
     for (const tab of document.querySelectorAll(".tab")) tab.hidden = tab.id !== name;
-    this.drawTab();
+    this.show();
   }
 
   togglePlay() {
@@ -278,24 +313,28 @@ class App {
     });
   }
 
+  /// Returns the height that is left for the lanes of each run, if the panels get what they need.
+  get room() {
+    const panels = $("logs").hidden ? 210 : Math.max(245, 70 + 20 * this.recording.servers);
+    const caption = $("stage").querySelector(".hint")?.offsetHeight ?? 0;
+    return (innerHeight - $("stage").offsetTop - caption - $("now").offsetHeight - panels) / this.all.length;
+  }
+
   draw() {
-    for (const lanes of this.all) lanes.draw(this);
+    const { room } = this;
+    for (const lanes of this.all) lanes.draw(room);
     drawMap(this);
     const moment = this.recording.moments[this.moment];
-    const who = moment && moment.server !== undefined ? this.recording.name(moment.server) + " " : "";
-    $("now").textContent = `${seconds(this.t)}   ${moment ? (moment.at === this.t ? "" : "after: ") + who + moment.text : ""}`;
+    $("now").textContent = `${seconds(this.t)}   ${moment ? (moment.at === this.t ? "" : "after: ") + this.recording.sentence(moment) : ""}`;
     $("why").setAttribute("aria-pressed", String(this.why));
     $("beats").setAttribute("aria-pressed", String(this.beats));
     $("folds").setAttribute("aria-pressed", String(this.view.axis.folded));
     $("play").setAttribute("aria-pressed", String(!!this.playing));
     drawLogs(this);
     drawState(this);
-    this.drawTab();
+    ({ events: drawEvents, steps: drawSteps, rules: drawRules, locks: drawLocks, ring: drawRing })[this.tab](this);
     this.writeFragment();
-  }
-
-  drawTab() {
-    ({ events: drawEvents, steps: drawSteps, rules: drawRules, ring: drawRing })[this.tab](this);
+    document.documentElement.dataset.ready = "yes";
   }
 
   // --- the current moment, as the fragment of the address ---
@@ -303,7 +342,7 @@ class App {
   writeFragment() {
     if (this.playing) return;
     const { view } = this;
-    const parts = [`t=${Math.round(this.t)}`, `s=${this.server}`, `view=${Math.round(view.firstTime)}-${Math.round(view.lastTime)}`];
+    const parts = [`t=${Math.round(this.t)}`, `s=${this.server}`, `view=${Math.max(0, Math.round(view.firstTime))}-${Math.round(view.lastTime)}`];
     if (this.exact !== null) parts.push(`event=${this.exact}`);
     if (this.call !== null) parts.push(`call=${this.call}`);
     if (this.why) parts.push("why");
@@ -330,10 +369,11 @@ class App {
   }
 }
 
-const LEGEND = "Lanes: colour and number are the term; a thick band is a leader, a hatched one a candidate, a thin one a follower. "
+const LEGEND = "Lanes: colour and number are the term, and later terms are darker; a thick band is a leader, a hatched one a candidate, a thin one a follower. "
   + "✝ crash, ↑ restart. Ticks below: saves. Above: ▲ commit, • apply, ◆ snapshot. Dots below: heartbeats. "
   + "Arrows: solid requests, dashed replies; ✕ lost, ⊘ no path, … held back, ○ discarded because the caller had given up, ×2 a second copy. "
-  + "Violet votes, blue appends, teal snapshots, green clients. Grey parts are folded idle periods.";
+  + "Violet votes, blue appends, teal snapshots, green clients. Grey parts are folded idle periods. "
+  + "Chance of this failure: how many runs fail in the same way if they equal this one up to that time and then continue at random.";
 
 /// Draws the overview of the whole run: terms, faults, findings, and the part that is on screen.
 function drawMap(app) {
@@ -349,12 +389,16 @@ function drawMap(app) {
   const each = 22 / recording.servers;
   recording.states.bands.forEach((bands, s) => {
     for (const band of bands) {
-      c.fillStyle = termColour(band.term, band.role === "leader" ? 1 : 0.3);
-      c.fillRect(x(band.from), 4 + s * each, Math.max(0.6, x(band.to) - x(band.from)), Math.max(1, each - 1));
+      const [a, b] = [Math.round(x(band.from)), Math.round(x(band.to))];
+      if (a === b) continue;
+      c.globalAlpha = band.role === "leader" ? 1 : 0.3;
+      c.fillStyle = recording.terms.colour(band.term);
+      c.fillRect(a, 4 + s * each, b - a, Math.max(1, each - 1));
     }
   });
+  c.globalAlpha = 1;
   c.fillStyle = colours.warn;
-  for (const fault of recording.faults) c.fillRect(x(fault.at), 26, 1, 4);
+  for (const at of new Set(recording.faults.map((fault) => Math.round(x(fault.at))))) c.fillRect(at, 26, 1, 4);
   c.fillStyle = colours.bad;
   for (const finding of app.story.findings) c.fillRect(x(finding.at) - 1, 0, 2.5, 30);
   if (recording.run.verdict) c.fillRect(x(recording.run.verdict.at) - 1, 0, 2.5, 30);
@@ -376,22 +420,21 @@ async function start() {
   if (keys.length) {
     $("keychoice").hidden = false;
     $("key").append(new Option("all", ""), ...keys.map((key) => new Option(key, "=" + key)));
-    const culprit = app.recording.run.operations.find((op) => op.mark === "culprit");
+    const { culprit } = app.recording;
     if (culprit && keys.length > 1) {
       $("key").value = "=" + culprit.key;
       app.lanes.key = culprit.key;
-      app.lanes.arrange();
     }
   }
   listen(app);
-  app.openTab(app.recording.run.verdict ? "steps" : "events");
+  sizeLogs(app.recording);
+  app.lanes.arrange(app.room);
+  app.openTab(app.recording.blocked.length ? "locks" : app.recording.run.verdict ? "steps" : "events");
   if (!app.readFragment()) {
     if (app.comparison) app.goDifference();
     else if (app.recording.run.verdict) app.goVerdict();
-    else app.goTime(0);
+    else app.goFirstElection();
   }
-  app.draw();
-  document.documentElement.dataset.ready = "yes";
 }
 
 start().catch((error) => {

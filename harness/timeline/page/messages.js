@@ -1,7 +1,9 @@
 // --- messages as arrows ------------------------------------------------------------------------------
 
-/// If more messages than this are on screen, only their density is shown.
-const MOST_ARROWS = 2500;
+/// Returns whether arrows for these messages would be too dense to follow. At the closest zoom they are always drawn.
+function areTooMany(messages, view) {
+  return messages.length > (view.width - LEFT) / 6 && view.to - view.from > 2000;
+}
 
 function visibleMessages(lanes) {
   const { recording, view, app } = lanes;
@@ -16,12 +18,11 @@ function visibleMessages(lanes) {
 
 function drawMessages(lanes) {
   const { c, app } = lanes;
-  if (!app.beats) drawBeats(lanes);
-  const list = visibleMessages(lanes);
-  if (list.length > MOST_ARROWS) drawDensity(lanes, list);
+  if (lanes.isOverview) drawDensity(lanes);
   else {
-    c.globalAlpha = lanes.steps ? 0.13 : list.length > 800 ? 0.55 : 0.9;
-    for (const m of list) arrow(lanes, m);
+    if (!app.beats) drawBeats(lanes);
+    c.globalAlpha = lanes.steps ? 0.13 : lanes.messages.length > 100 ? 0.45 : 0.85;
+    for (const m of lanes.messages) arrow(lanes, m);
     c.globalAlpha = 1;
   }
   if (app.call !== null) {
@@ -34,47 +35,48 @@ function drawBeats(lanes) {
   const { c, view, recording } = lanes;
   const [from, to] = [view.firstTime, view.lastTime];
   const list = recording.byArrival;
-  const last = new Map();
+  const isSpaced = spacing(4);
   c.fillStyle = colours.append;
   c.globalAlpha = lanes.steps ? 0.2 : 0.75;
   for (let i = partition(list, (m) => m.arrived >= from); i < list.length && list[i].arrived <= to; i++) {
     const m = list[i];
     if (!m.beat || m.reply || lanes.middle[m.to] === undefined) continue;
     const x = view.x(m.arrived);
-    if (x - (last.get(m.to) ?? -9) < 3) continue;
-    last.set(m.to, x);
-    c.beginPath();
-    c.arc(x, lanes.middle[m.to] + 22, 1.6, 0, 7);
-    c.fill();
+    if (isSpaced(m.to, x)) lanes.dot(x, lanes.middle[m.to] + 22 * lanes.rowOf[m.to].scale, 1.4);
   }
   c.globalAlpha = 1;
 }
 
-function drawDensity(lanes, list) {
-  const { c, view } = lanes;
-  const width = 4, columns = new Map();
-  for (const m of list) {
-    const x = Math.floor(view.x(m.sent) / width);
-    const key = m.from * 1e6 + x;
-    columns.set(key, (columns.get(key) ?? 0) + 1);
+/// Draws a histogram of the messages that each server sends, below its band.
+function drawDensity(lanes) {
+  const { c, view, recording } = lanes;
+  const width = 5, columns = new Map();
+  let most = 1;
+  for (const m of lanes.messages) {
+    const x = Math.floor(view.x(m.sent) / width) * width, key = x * recording.servers + m.from;
+    if (x < LEFT || m.from >= recording.servers) continue;
+    if (!columns.has(key)) columns.set(key, { x, server: m.from, sent: 0, arrived: 0 });
+    const column = columns.get(key);
+    most = Math.max(most, ++column.sent);
+    if (m.arrived !== undefined) column.arrived++;
   }
-  const most = Math.max(...columns.values());
-  c.fillStyle = colours.append;
-  c.globalAlpha = lanes.steps ? 0.2 : 0.65;
-  for (const [key, count] of columns) {
-    const from = Math.floor(key / 1e6), x = (key % 1e6) * width;
-    if (x < LEFT) continue;
-    const h = 2 + 13 * Math.sqrt(count / most);
-    c.fillRect(x, lanes.middle[from] + 21, width - 1, h);
+  for (const { x, server, sent, arrived } of columns.values()) {
+    const row = lanes.rowOf[server], top = lanes.middle[server] + Math.max(8, 12 * row.scale);
+    const h = Math.max(1.5, (row.y + row.h - top - 1) * Math.sqrt(sent / most));
+    c.globalAlpha = 0.4 * lanes.dim;
+    c.fillStyle = colours.dim;
+    c.fillRect(x, top, width - 1, h);
+    c.globalAlpha = 0.8 * lanes.dim;
+    c.fillStyle = colours.append;
+    c.fillRect(x, top, width - 1, (h * arrived) / sent);
   }
   c.globalAlpha = 1;
-  lanes.text(`${number(list.length)} messages, shown as how many leave each server (at most ${number(most)} in a column): zoom in for arrows`,
-    LEFT + 8, lanes.height - 9, { size: 11, colour: colours.dim });
 }
 
 function arrow(lanes, m, { bold = false } = {}) {
   const { c, view } = lanes;
   const x1 = view.x(m.sent), y1 = lanes.middle[m.from], y2 = lanes.middle[m.to];
+  if (y1 === undefined || y2 === undefined) return; // a client that is not shown
   c.save();
   c.strokeStyle = c.fillStyle = colours[m.kind];
   c.lineWidth = bold ? 2.6 : 1.1;
@@ -99,7 +101,7 @@ function arrow(lanes, m, { bold = false } = {}) {
   c.setLineDash([1, 3]);
   m.copies.forEach((arrived) => {
     end(arrived);
-    lanes.text("×2", view.x(arrived) + 3, y2 + (y1 < y2 ? -9 : 9), { size: 9, colour: colours.warn });
+    lanes.text("×2", view.x(arrived) + 3, y2 + (y1 < y2 ? -9 : 9), { size: 10, colour: colours.warn, rank: RANK.detail });
   });
   c.restore();
 }
@@ -116,9 +118,8 @@ function head(c, x1, y1, x2, y2, size) {
 /// Returns the message near a point of the picture, if there is one.
 function messageAt(lanes, x, y) {
   let best = null, least = 6;
-  const list = visibleMessages(lanes);
-  if (list.length > MOST_ARROWS) return null;
-  for (const m of list) {
+  if (lanes.isOverview) return null;
+  for (const m of lanes.messages) {
     for (const arrived of [m.arrived, ...m.copies]) {
       const x1 = lanes.view.x(m.sent), y1 = lanes.middle[m.from];
       const [x2, y2] = arrived === undefined ? [x1 + 10, y1 + (lanes.middle[m.to] - y1) * 0.45] : [lanes.view.x(arrived), lanes.middle[m.to]];

@@ -8,7 +8,11 @@ function drawState(app) {
   const { states } = recording;
   const title = make("h2", "", `S${server} `);
   section.append(title);
-  if (!states.isKnown(server)) title.append(make("small", "", states.isDerived(server) ? "only its role and term are known" : "has no view"));
+  if (states.isDerived(server)) {
+    title.append(make("small", "", `${states.isUp(server, event) ? "" : "is down; "}derived from its messages`));
+    section.append(factsOf(states.at(server, event), states.before(server, event), null, true));
+    section.append(make("p", "hint", "Its real state may be newer. Implement Raft::view to see that, and its log."));
+  } else if (!states.isKnown(server)) title.append(make("small", "", "has no view"));
   else {
     const up = states.isUp(server, event);
     title.append(make("small", "", up ? "at the cursor" : "is down; this was its last state"));
@@ -24,9 +28,9 @@ function drawState(app) {
   if (app.call !== null) section.append(messageOf(recording, app.call));
 }
 
-function factsOf(now, before, disk) {
+function factsOf(now, before, disk, isDerived = false) {
   const table = make("table", "facts");
-  table.append(make("thead", "", make("tr", "", make("th", "", ""), make("th", "", "in memory"), make("th", "", disk ? "on disk" : ""))));
+  table.append(make("thead", "", make("tr", "", make("th", "", ""), make("th", "", isDerived ? "derived" : "in memory"), make("th", "", disk ? "on disk" : ""))));
   const who = (server) => (server < 0 ? "–" : `S${server}`);
   const end = (state) => {
     const { index, term } = lastOf(state);
@@ -40,6 +44,7 @@ function factsOf(now, before, disk) {
   ];
   for (const [name, show, kept] of rows) {
     const [old, value] = [show(before), show(now)];
+    if (isDerived && name !== "role" && value === show(emptyState())) continue; // no message has revealed it
     const cell = make("td", old !== value ? "changed" : "");
     if (old !== value) cell.append(make("span", "was", old));
     cell.append(value);
@@ -47,9 +52,10 @@ function factsOf(now, before, disk) {
     const unsaved = disk && kept && stored !== value;
     table.append(make("tr", "", make("th", "", name), cell, make("td", unsaved ? "unsaved" : "", stored + (unsaved ? " (differs)" : ""))));
   }
-  if (now.role === "leader") {
-    const text = now.followers.map(([s, next, match]) => `S${s} ${match}/${next}`).join(", ");
-    table.append(make("tr", "", make("th", "", "match/next"), make("td", "", text || "not shown"), make("td", "")));
+  if (now.role === "leader" && now.followers.length) {
+    const cell = make("td", "", now.followers.map(([s, next, match]) => `S${s} ${match}/${next}`).join(", "));
+    cell.colSpan = 2;
+    table.append(make("tr", "", make("th", "", "match/next"), cell));
   }
   return table;
 }
@@ -91,7 +97,7 @@ function pretty(text) {
 }
 
 /// Number of events shown before the cursor, and after it.
-const AROUND = 40;
+const AROUND = 25;
 
 function drawEvents(app) {
   const tab = $("events");

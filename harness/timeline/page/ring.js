@@ -48,12 +48,12 @@ function drawRing(app) {
 }
 
 function drawNode(c, app, s, event, [x, y]) {
-  const { states } = app.recording;
+  const { states, terms } = app.recording;
   const up = states.isUp(s, event);
   const state = states.at(s, event);
   c.beginPath();
   c.arc(x, y, 20, 0, 7);
-  c.fillStyle = up ? termColour(state.term, state.role === "follower" ? 0.35 : 1) : colours.soft;
+  c.fillStyle = up ? terms.colour(state.term) : colours.soft;
   c.fill();
   c.lineWidth = s === app.server ? 3 : 1;
   c.strokeStyle = up && state.role === "leader" ? colours.text : colours.dim;
@@ -70,11 +70,12 @@ function drawNode(c, app, s, event, [x, y]) {
     c.stroke();
   }
   c.lineWidth = 1;
-  c.fillStyle = colours.text;
+  c.fillStyle = up && state.term ? terms.ink(state.term) : colours.text;
   c.font = "bold 13px system-ui";
   c.fillText(`S${s}`, x, y - 4);
   c.font = "10px system-ui";
-  c.fillText(up ? `T${state.term}` : "down", x, y + 9);
+  c.fillText(up ? `${states.isDerived(s) ? "≈" : ""}T${state.term}` : "down", x, y + 9);
+  c.fillStyle = colours.text;
   if (up && (states.isKnown(s) || states.isDerived(s))) c.fillText({ leader: "● leads", candidate: "◐ asks", follower: "○" }[state.role], x, y + 36);
 }
 
@@ -82,9 +83,8 @@ function drawNode(c, app, s, event, [x, y]) {
 function drawCuts(c, app, place) {
   c.strokeStyle = colours.warn;
   c.setLineDash([2, 6]);
-  for (const link of app.recording.links) {
-    if (!link.down.some(({ from, to }) => from <= app.t && app.t < to)) continue;
-    const [x1, y1] = place(link.from), [x2, y2] = place(link.to);
+  for (const link of app.recording.outageAt(app.t)?.links ?? []) {
+    const [[x1, y1], [x2, y2]] = link.map(place);
     c.beginPath();
     c.moveTo(x1, y1);
     c.lineTo((x1 + x2) / 2, (y1 + y2) / 2);

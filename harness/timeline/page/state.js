@@ -39,7 +39,7 @@ function termAt(state, index) {
 /// The changes of each server's memory and disk, and the states between them.
 class States {
   constructor(run) {
-    this.tracks = [...Array(run.servers)].map(() => ({ memory: [], disk: [], life: [], frames: new Map(), saves: [], marks: [] }));
+    this.tracks = [...Array(run.servers)].map(() => ({ memory: [], disk: [], life: [], frames: new Map(), saves: [], marks: [], locked: [] }));
     run.events.forEach((event, i) => {
       const track = this.tracks[event.server];
       if (!track) return;
@@ -49,11 +49,13 @@ class States {
         if (what === "started") track.memory.push({ at, event: i, reset: true });
       } else if (what.state) {
         track.memory.push({ at, event: i, by: what.state });
-        if (what.state.commit !== undefined) track.marks.push({ at, event: i, kind: "commit", index: what.state.commit });
+        if (what.state.commit) track.marks.push({ at, event: i, kind: "commit", index: what.state.commit });
       } else if (what.saved) {
         track.saves.push({ at, event: i, bytes: what.saved.bytes });
         if (what.saved.disk) track.disk.push({ at, event: i, by: what.saved.disk });
         else track.disk.push({ at, event: i, reset: true });
+      } else if (what.closed) {
+        track.locked.push({ from: at, to: what.closed.until });
       } else if (what.applied) {
         track.marks.push({ at, event: i, kind: "applied", index: what.applied.index });
       } else if (what.installed || what.snapshot) {
@@ -100,7 +102,7 @@ class States {
     return !this.isDerived(server) && this.tracks[server].memory.some((entry) => entry.by);
   }
 
-  /// Returns whether only its role and term are known.
+  /// Returns whether its state is inferred from its messages.
   isDerived(server) {
     return this.derived.has(server);
   }

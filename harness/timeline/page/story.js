@@ -18,6 +18,7 @@ function tellVerdict(app) {
         const lines = make("div");
         linked(app, lines, rest.join("\n"));
         more.append(lines);
+        more.open = verdict.kind === "deadlock" && !app.recording.blocked.length; // otherwise the tab "locks" has them
         dd.append(more);
       }
       list.append(make("dt", "", name), dd);
@@ -25,23 +26,21 @@ function tellVerdict(app) {
     line("observed", verdict.observed, "happened");
     const first = app.story.findings[0];
     if (first) {
-      const dd = make("dd", "");
-      const a = make("a", "", `${first.text}, at ${seconds(first.at)}`);
-      a.addEventListener("click", () => app.goEvent(first.event, first.at, first.server));
-      dd.append(a);
-      list.append(make("dt", "", "first violation"), dd);
+      const go = () => app.goEvent(first.event, first.at, first.server);
+      list.append(make("dt", "", "first violation"), make("dd", "", link(`${first.text}, at ${seconds(first.at)}`, go)));
     }
-    if (app.comparison) {
-      const a = make("a", "", app.comparison.sentence);
-      a.addEventListener("click", () => app.goDifference());
-      list.append(make("dt", "", "compared"), make("dd", "", a));
-    }
+    app.recording.jumps.forEach((jump, n) => {
+      list.append(make("dt", "", n ? "and" : "lost"), make("dd", "", link(describeJump(jump), () => app.goJump(n))));
+    });
+    if (app.comparison) list.append(make("dt", "", "compared"), make("dd", "", link(app.comparison.sentence, () => app.goDifference())));
     line("expected", verdict.expected);
     line("hint", verdict.hint);
     list.append(make("dt", "", "rerun"), make("dd", "", make("code", "", verdict.rerun)));
     $("report").append(list);
   } else if (app.comparison) $("report").append(make("p", "", app.comparison.sentence));
   for (const id of ["go", "why"]) $(id).disabled = !verdict && !app.story.findings.length;
+  $("lost").hidden = !app.recording.jumps.length;
+  document.querySelector("[data-tab=locks]").hidden = !verdict || !(app.recording.blocked.length || run.waiting?.length);
   run.gaps.forEach((gap) => $("gaps").append(make("li", "", gap)));
 }
 
@@ -50,10 +49,9 @@ function linked(app, element, text) {
   let last = 0;
   for (const found of text.matchAll(/(\d+\.\d{3,6}) s\b|\bS(\d+)\b/g)) {
     element.append(text.slice(last, found.index));
-    const a = make("a", "", found[0]);
-    if (found[1] !== undefined) a.addEventListener("click", () => app.goTime(Number(found[1]) * 1e6 + 999));
-    else if (Number(found[2]) < app.recording.servers) a.addEventListener("click", () => app.choose(Number(found[2])));
-    element.append(a);
+    const [words, time, server] = found;
+    if (time !== undefined) element.append(link(words, () => app.goTime(Number(time) * 1e6 + 999)));
+    else element.append(Number(server) < app.recording.servers ? link(words, () => app.choose(Number(server))) : words);
     last = found.index + found[0].length;
   }
   element.append(text.slice(last));

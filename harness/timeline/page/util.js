@@ -9,6 +9,31 @@ function make(tag, className, ...children) {
   return element;
 }
 
+/// Returns a link that calls `follow`, by mouse or by keyboard.
+function link(text, follow) {
+  const a = make("a", "", text);
+  a.href = "#";
+  a.addEventListener("click", (event) => {
+    event.preventDefault();
+    follow();
+  });
+  return a;
+}
+
+function clamp(value, least, most) {
+  return Math.max(least, Math.min(value, most));
+}
+
+/// Returns a filter for increasing positions. It accepts those at least `gap` after the last accepted one of their kind.
+function spacing(gap) {
+  const last = new Map();
+  return (kind, x) => {
+    const isFar = x - (last.get(kind) ?? -Infinity) >= gap;
+    if (isFar) last.set(kind, x);
+    return isFar;
+  };
+}
+
 /// Returns the first index in a sorted list at which `after(item)` holds.
 function partition(list, after) {
   let low = 0, high = list.length;
@@ -32,15 +57,15 @@ function span(t) {
   return Math.round(t) + " µs";
 }
 
-const numbers = new Intl.NumberFormat("en");
-
+/// Formats an integer with commas. (`Intl` would be slow to load.)
 function number(n) {
-  return numbers.format(n);
+  return String(n).replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
 /// Returns the value whose JSON was compressed (zlib) and written as base64.
 async function unpack(text) {
-  const bytes = Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+  const binary = atob(text);
+  const bytes = new Uint8Array(binary.length).map((_, i) => binary.charCodeAt(i));
   const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("deflate"));
   return new Response(stream).json();
 }

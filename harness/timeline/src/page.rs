@@ -12,13 +12,16 @@ const TEMPLATE: &str = include_str!("../page/page.html");
 const STYLE: &str = include_str!("../page/page.css");
 
 /// The parts of the script, in the order of their dependencies.
-const SCRIPTS: [&str; 14] = [
+const SCRIPTS: [&str; 17] = [
     include_str!("../page/util.js"),
     include_str!("../page/data.js"),
     include_str!("../page/state.js"),
     include_str!("../page/axis.js"),
     include_str!("../page/colour.js"),
+    include_str!("../page/labels.js"),
     include_str!("../page/lanes.js"),
+    include_str!("../page/risk.js"),
+    include_str!("../page/locks.js"),
     include_str!("../page/messages.js"),
     include_str!("../page/logs.js"),
     include_str!("../page/panels.js"),
