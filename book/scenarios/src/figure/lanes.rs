@@ -21,6 +21,7 @@ use timeline::model::{Call, Fate, Leg, Micros, Role, What};
 use timeline::replay::{Replay, Server, State};
 use timeline::words::Words;
 
+use super::layout::{Area, Layout, Line, text_width};
 use super::svg::{APPEND, INSTALL, PLAIN, Stroke, Svg, VOTE};
 
 /// Pixels per millisecond.
@@ -29,7 +30,7 @@ const SCALE: u64 = 270;
 const GAP: u64 = 34;
 const TOP: u64 = 26;
 /// The position of the first lane.
-const LEFT: u64 = 74;
+const LEFT: u64 = 80;
 /// The distance between lanes.
 const LANE: u64 = 70;
 /// Microseconds between ticks of the time scale.
@@ -43,7 +44,7 @@ pub(crate) fn lanes(run: &Run, windows: &[RangeInclusive<Micros>]) -> String {
     for server in 0..run.servers {
         svg.text((x(server), 15), 14, format!("S{server}"));
     }
-    svg.anchored_text((32, 15), 11, "end", "ms");
+    svg.anchored_text((40, 15), 12, "end", "ms");
     let mut top = TOP;
     let mut title = String::new();
     for window in windows {
@@ -86,31 +87,30 @@ impl Stretch<'_> {
         while tick <= *self.window.end() {
             let y = self.y(tick);
             svg.anchored_text(
-                (38, y + 4),
-                11,
+                (43, y + 4),
+                12,
                 "end",
                 format!("{}.{}", tick / 1000, tick % 1000 / 100),
             );
-            svg.path(format!("M42 {y}h6"), PLAIN, "1", Stroke::Solid);
+            svg.path(format!("M45 {y}h4"), PLAIN, "1", Stroke::Solid);
             tick += TICK;
         }
         let labels = self.draw_lanes(svg);
+        let pills = labels.iter().map(|label| label.area(self.run)).collect();
+        let mut layout = Layout { pills, ends: Vec::new(), signs: Vec::new() };
         for call in &self.run.calls {
             if call.from < self.run.servers
                 && call.to < self.run.servers
                 && self.window.contains(&call.request.sent)
             {
-                self.draw_call(svg, call);
+                self.draw_call(svg, &mut layout, call);
             }
         }
+        layout.draw_signs(svg);
         for label in labels {
-            let length = label.text.chars().count() as u64 * 7 + 8;
-            let rightmost = width(self.run) - length / 2 - 2;
-            let middle = x(label.server).min(rightmost);
-            let corner = (middle - length / 2, label.y - 12);
-            svg.cover(corner, (length, LABEL));
-            svg.rect(corner, (length, LABEL), "none", "1", Stroke::Solid);
-            svg.text((middle, label.y + 1), 12, &label.text);
+            let area = label.area(self.run);
+            area.write(svg, &label.text);
+            svg.rect(area.corner(), area.size, "none", "1", Stroke::Solid);
             let _ = write!(title, "S{}: {}; ", label.server, label.text);
         }
     }
@@ -160,22 +160,23 @@ impl Stretch<'_> {
         }
     }
 
-    fn draw_call(&self, svg: &mut Svg, call: &Call) {
+    fn draw_call(&self, svg: &mut Svg, layout: &mut Layout, call: &Call) {
         let method = self.run.methods[call.method].as_str();
         let colour = match method {
             "Raft.RequestVote" => VOTE,
             "Raft.InstallSnapshot" => INSTALL,
             _ => APPEND,
         };
-        self.draw_leg(svg, (call.from, call.to), &call.request, colour, Stroke::Solid);
+        self.draw_leg(svg, layout, (call.from, call.to), &call.request, colour, Stroke::Solid);
         if let Some(reply) = call.reply.as_ref().filter(|reply| self.window.contains(&reply.sent)) {
-            self.draw_leg(svg, (call.to, call.from), reply, colour, Stroke::Dashed);
+            self.draw_leg(svg, layout, (call.to, call.from), reply, colour, Stroke::Dashed);
         }
     }
 
     fn draw_leg(
         &self,
         svg: &mut Svg,
+        layout: &mut Layout,
         (from, to): (usize, usize),
         leg: &Leg,
         colour: &str,
@@ -184,30 +185,17 @@ impl Stretch<'_> {
         let (x1, x2, y1) = (x(from), x(to), self.y(leg.sent));
         let right = x2 > x1;
         let Some(arrived) = leg.arrived.filter(|_| leg.fate != Fate::NoPath) else {
-            let x2 = if right { x1 + 26 } else { x1 - 26 };
-            svg.path(format!("M{x1} {y1}L{x2} {}", y1 + 8), colour, "1.5", stroke);
-            return svg.cross((x2, y1 + 8), colour);
+            let stub = Line { from: (x1, y1), to: (if right { x1 + 32 } else { x1 - 32 }, y1) };
+            stub.draw(svg, colour, stroke);
+            layout.ends.push(Area { middle: stub.to, size: (10, 10) });
+            return svg.cross(stub.to, colour);
         };
         if arrived > *self.window.end() {
             return; // it arrives after the end of the window
         }
-        let y2 = self.y(arrived);
-        svg.path(format!("M{x1} {y1}L{x2} {y2}"), colour, "1.5", stroke);
-        // The head of the arrow, in the direction of the line.
-        let (dx, dy) = (x2.abs_diff(x1), y2 - y1);
-        let lift = 9 * dy / dx.max(1);
-        let back = if right { x2 - 9 } else { x2 + 9 };
-        let tip = y2.saturating_sub(lift);
-        svg.shape(format!("M{x2} {y2}L{back} {}V{}Z", tip.saturating_sub(4), tip + 4), colour);
-        if let Some(text) = leg.content.and_then(|place| sign(&self.run.contents[place])) {
-            // Many arrows begin or end at the same caller, so labels are drawn nearer to the other end.
-            let far = if stroke == Stroke::Solid { 6 } else { 3 };
-            let at = |a: u64, b: u64| (a * (10 - far) + b * far) / 10;
-            let (tx, ty) = (at(x1, x2), at(y1, y2));
-            let length = text.chars().count() as u64 * 7 + 4;
-            svg.cover((tx - length / 2, ty - 8), (length, 15));
-            svg.text((tx, ty + 4), 12, text);
-        }
+        let line = Line { from: (x1, y1), to: (x2, self.y(arrived)) };
+        let sign = leg.content.and_then(|place| sign(&self.run.contents[place]));
+        layout.draw_arrow(svg, line, colour, stroke, sign);
     }
 }
 
@@ -239,6 +227,14 @@ struct Label {
     text: String,
     /// The state before the changes that the label shows.
     before: State,
+}
+
+impl Label {
+    fn area(&self, run: &Run) -> Area {
+        let length = text_width(&self.text) + 8;
+        let rightmost = width(run) - length / 2 - 2;
+        Area { middle: (x(self.server).min(rightmost), self.y - 3), size: (length, LABEL) }
+    }
 }
 
 /// Returns what has changed in the state of server `me`, in the signs of the figure.

@@ -33,7 +33,7 @@ pub(crate) fn logs(run: &Run, then: Instant) -> String {
     let width = LEFT + longest * BOX + 6;
     let mut svg = Svg::default();
     for index in 1..=longest {
-        svg.text((LEFT + index * BOX - BOX / 2, 14), 11, index);
+        svg.text((LEFT + index * BOX - BOX / 2, 14), 12, index);
     }
     let mut title = String::new();
     let mut y = TOP;
@@ -67,7 +67,7 @@ fn shown(server: &Server) -> &State {
 fn row(svg: &mut Svg, y: u64, me: usize, server: &Server) {
     let state = shown(server);
     svg.anchored_text((2, y + 14), 14, "start", format!("S{me}"));
-    svg.anchored_text((2, y + 27), 11, "start", format!("T{}", state.term));
+    svg.anchored_text((2, y + 27), 12, "start", format!("T{}", state.term));
     match state.role {
         _ if !server.up => svg.cross((42, y + BOX / 2), PLAIN),
         Role::Leader => svg.star((42, y + BOX / 2)),

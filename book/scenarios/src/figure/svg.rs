@@ -30,10 +30,11 @@ pub(super) const APPEND: &str = "#3b82f6";
 pub(super) const INSTALL: &str = "#0e9aa7";
 pub(super) const PLAIN: &str = "currentColor";
 
-/// Returns the colour of a term. It has the same hue as in the timeline, and text on it is readable on white and on
-/// black pages.
+/// Returns the colour of a term. Later terms are darker, as in the timeline. It is translucent, so that text on it
+/// is readable on white and on black pages.
 pub(super) fn hue(term: u64) -> String {
-    format!("hsl({} 60% 50% / .35)", (term * 275 + 390) % 720 / 2)
+    let step = term.clamp(1, 5) - 1;
+    format!("oklch({}% .14 {} / .5)", 88 - 13 * step, 110 + 60 * step)
 }
 
 impl Svg {
