@@ -1,33 +1,32 @@
 #!/usr/bin/env bash
 # Creates the pages that the browser tests open, in the given folder: for recorded failures, for runs that
-# pass, for a test that fails on purpose, for two runs side by side, and for long runs.
+# pass, for a test that fails on purpose, for two runs side by side, and for the variants of `variants.mjs`.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 mkdir -p "$1"
 pages=$(cd "$1" && pwd)
 rm -f "$pages"/*.html
 cd "$root"
-cargo build --quiet -p timeline
+cargo build --quiet --workspace --bin timeline
 timeline() { "${CARGO_TARGET_DIR:-target}/debug/timeline" "$@"; }
 
 runs=harness/timeline/browser/runs
-for run in "$runs"/*.json; do timeline "$run" --html "$pages/$(basename "$run" .json).html"; done
-lab="${CARGO_TARGET_DIR:-target}/lab"
-rm -f "$lab"/recorder.* "$lab"/raft_3A.* "$lab"/raft_3D.snapshot_install_un_crash* "$lab"/kvraft_4B.snapshot_size*
-LAB_TRACE=always LAB_RUNS=1 cargo test --quiet -p labtests -- \
-    raft_3A raft_3D::snapshot_install_un_crash kvraft_4B::snapshot_size
+node harness/timeline/browser/variants.mjs "$pages"
+for run in "$runs"/*.json "$pages"/*.json; do timeline "$run" --html "$pages/$(basename "$run" .json).html"; done
+rm "$pages"/*.json
+
+# The first test is that of figure-8.json, with the same seed and a correct server.
+seed=0x46b3647
+tests=(raft_3C::old_terms::copies_of_an_old_entry_commit_nothing raft_3A::many_elections raft_3D::snapshot_install_un_crash kvraft_4B::snapshot_size)
+LAB_TRACE=always LAB_SEED=$seed cargo test --quiet --workspace --test lab -- --exact "${tests[@]}"
+for test in "${tests[@]}"; do mv "${CARGO_TARGET_DIR:-target}/lab/${test//::/.}-$seed.html" "$pages/${test##*::}.html"; done
+passed=$pages/${tests[0]##*::}.html
+timeline compare "$runs/figure-8.json" "$passed" --html "$pages/compared.html"
+rm "$passed"
+
 if cargo test --quiet --workspace --test selftest -- recorder::fails_on_purpose --exact --ignored > "$pages/failed.txt" 2>&1; then
     echo 'the test that fails on purpose passed' >&2
     exit 1
 fi
-# The same test and seed as in figure-8.json, with a correct server.
-LAB_TRACE=always LAB_SEED=0x46b3647 cargo test --quiet -p labtests -- raft_3C::old_terms::copies_of_an_old_entry_commit_nothing --exact
-timeline compare "$runs/figure-8.json" "$lab/raft_3C.old_terms.copies_of_an_old_entry_commit_nothing-0x46b3647.html" --html "$pages/compared.html"
-cp "$lab"/recorder.* "$lab"/raft_3A.* "$lab"/raft_3D.snapshot_install_un_crash* "$lab"/kvraft_4B.snapshot_size* "$pages"
-
-# About 10,000 calls, and about 100,000.
-node harness/timeline/browser/repeat.mjs "$runs/vote-lost-in-a-crash.json" 70 "$pages/long.json"
-timeline "$pages/long.json" --html "$pages/long.html"
-node harness/timeline/browser/repeat.mjs "$runs/vote-lost-in-a-crash.json" 700 "$pages/longest.json"
-timeline "$pages/longest.json" --html "$pages/longest.html"
-rm "$pages"/*.json
+page=$(awk '$1 == "timeline" { sub(/^ *timeline +/, ""); print; exit }' "$pages/failed.txt")
+mv "$page" "$pages/fails_on_purpose.html" || { cat "$pages/failed.txt"; exit 1; }

@@ -12,7 +12,7 @@ mkdirSync(pictures, { recursive: true });
 /// The pictures, each with the keys to press; `step` goes to the step of *why* that begins with this text.
 const SHOTS = [
   { name: "two-leaders", page: "R80", keys: ["v"] },
-  { name: "vote-lost", page: "R80", keys: ["v", "w"], step: "S2 replies to S0 before it has saved its vote for S0 in T9" },
+  { name: "vote-lost", page: "R80", keys: ["w", "v"], step: "S2 replies to S0 before it has saved its vote for S0 in T9" },
   { name: "figure-8", page: "R50", keys: ["v", "w"] },
   { name: "figure-8-dark", page: "R50", keys: ["v", "w"], scheme: "dark" },
   { name: "stale-read", page: "K30", keys: ["v", "w", "+", "+", "+", "+"] },

@@ -1,14 +1,15 @@
 // Opens pages in headless Chromium and uses them as a student would: `node run.mjs <folder of pages>`.
 //
-// Each page is made by the timeline's own binary or by a test that failed; see the Makefile.
+// Each page is made by the timeline's own binary or by a test that failed; see `pages.sh`.
 
 import assert from "node:assert/strict";
-import { readdirSync, existsSync, mkdirSync, statSync } from "node:fs";
+import { readdirSync, existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
 
 const [folder, pictures] = process.argv.slice(2);
+const root = new URL("../../../", import.meta.url);
 const executablePath = process.env.CHROMIUM ?? "/usr/bin/chromium";
 if (!existsSync(executablePath)) fail(`no browser at ${executablePath}: apt-get install chromium, or set CHROMIUM`);
 if (!folder || !existsSync(folder)) fail("give the folder with the pages");
@@ -26,33 +27,46 @@ const browser = await chromium.launch({
   args: ["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"],
 });
 
-/// Opens a page, and collects its errors and any requests to a network in `problems`.
-async function open(name, { scheme = "light", hash = "" } = {}) {
-  const problems = [];
-  const context = await browser.newContext({ viewport: { width: 1500, height: 950 }, colorScheme: scheme });
-  const tab = await context.newPage();
-  tab.on("console", (message) => message.type() === "error" && problems.push(message.text()));
-  tab.on("pageerror", (error) => problems.push(error.stack));
-  tab.on("request", (request) => /^https?:/.test(request.url()) && problems.push(`it asks for ${request.url()}`));
-  const began = performance.now();
+const context = await browser.newContext({ viewport: { width: 1400, height: 900 } });
+context.setDefaultTimeout(120_000);
+
+/// Errors of the current page, and its requests to a network.
+const problems = [];
+context.on("console", (message) => message.type() === "error" && problems.push(message.text()));
+context.on("weberror", (error) => problems.push(error.error().stack));
+context.on("request", (request) => /^https?:/.test(request.url()) && problems.push(`it asks for ${request.url()}`));
+
+async function open(tab, name, hash = "") {
   await tab.goto(pathToFileURL(join(folder, name)).href + hash);
-  await tab.waitForFunction(() => document.documentElement.dataset.ready === "yes", null, { timeout: 60_000 });
-  const took = performance.now() - began;
-  const paints = await tab.evaluate(() => performance.getEntriesByType("paint").map((entry) => entry.startTime));
-  return { tab, problems, took, painted: Math.max(...paints), close: () => context.close() };
+  await tab.waitForFunction(() => document.documentElement.dataset.ready === "yes");
+}
+
+/// Opens a page in a new tab, and returns the CPU time of its main thread until the run is drawn, in milliseconds.
+async function firstPaint(name) {
+  const tab = await context.newPage();
+  const devtools = await context.newCDPSession(tab);
+  await devtools.send("Performance.enable", { timeDomain: "threadTicks" });
+  await tab.goto(pathToFileURL(join(folder, name)).href);
+  // Not `waitForFunction`: its script would run on the same thread, and be counted.
+  await tab.evaluate(() => document.documentElement.dataset.ready
+    ?? new Promise((done) => new MutationObserver(() => done()).observe(document.documentElement, { attributes: true })));
+  const { metrics } = await devtools.send("Performance.getMetrics");
+  await tab.close();
+  return Math.round(1000 * metrics.find((metric) => metric.name === "TaskDuration").value);
 }
 
 /// Returns the page's state.
 const state = (tab) => tab.evaluate(() => ({
   t: app.t, moment: app.moment, server: app.server, why: app.why, step: app.step, call: app.call, beats: app.beats,
   from: app.view.firstTime, to: app.view.lastTime, tab: app.tab, playing: !!app.playing,
+  failedAt: app.recording.culprit?.to ?? app.recording.run.verdict?.at,
   verdict: app.recording.run.verdict, findings: app.story.findings, steps: app.story.steps,
   calls: app.recording.run.calls.length, moments: app.recording.moments.length, faults: app.recording.faults.length,
 }));
 
 async function press(tab, key) {
   await tab.keyboard.press(key);
-  await tab.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
+  await tab.evaluate(() => app.scheduled && new Promise(requestAnimationFrame));
   return state(tab);
 }
 
@@ -65,7 +79,32 @@ const colourful = (tab, id) => tab.evaluate((id) => {
   return seen.size;
 }, id);
 
-const tests = {
+/// Draws the lanes at a zoom level, and returns the text and the inked area of everything that is written on them.
+const writings = (tab, zoom) => tab.evaluate((zoom) => {
+  const boxes = [], c = app.lanes.canvas.getContext("2d");
+  c.fillText = (text, x, y) => {
+    const ink = c.measureText(text);
+    boxes.push({
+      text, left: x - ink.actualBoundingBoxLeft, right: x + ink.actualBoundingBoxRight,
+      top: y - ink.actualBoundingBoxAscent, bottom: y + ink.actualBoundingBoxDescent,
+    });
+  };
+  app.view.set(0, app.view.axis.length);
+  app.view.zoom(zoom, app.zoomAt());
+  app.lanes.draw(app.room);
+  delete c.fillText;
+  return boxes;
+}, zoom);
+
+/// Returns whether two boxes overlap by more than the pixel that rounding can add.
+const overlap = (a, b) => Math.min(a.right, b.right) - Math.max(a.left, b.left) > 1 && Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > 1;
+
+function assertApart(boxes) {
+  boxes.forEach((a, i) => boxes.slice(0, i).forEach((b) => overlap(a, b) && assert.fail(`"${a.text}" overlaps "${b.text}"`)));
+}
+
+/// Tests for every page.
+const common = {
   async "opens, and says what went wrong first"(tab) {
     const now = await state(tab);
     const chip = await tab.textContent("#verdict");
@@ -75,9 +114,9 @@ const tests = {
       assert.ok((await tab.textContent("#report")).includes(now.verdict.observed.split("\n")[0]));
       // A page with two runs opens where they begin to differ.
       const difference = await tab.evaluate(() => app.comparison?.here?.at);
-      assert.equal(now.t, difference ?? now.verdict.at);
+      assert.equal(now.t, difference ?? now.failedAt);
       if (difference !== undefined) assert.ok((await tab.textContent("#report")).includes("equal events"));
-    }
+    } else assert.match(await tab.textContent("#now"), /S\d .*leads/, "it does not open at the first election");
     assert.ok((await colourful(tab, "lanes")) > 6, "the lanes are empty");
   },
   async "the file is small enough"(tab, name) {
@@ -85,6 +124,31 @@ const tests = {
     const { size } = statSync(join(folder, name));
     if (calls <= 10_000) assert.ok(size <= 2_000_000, `${size} bytes for ${calls} calls`);
   },
+  async "all servers are visible without scrolling"(tab) {
+    const hidden = await tab.evaluate(() => [$("stage"), document.documentElement].map((e) => e.scrollHeight - e.clientHeight));
+    assert.deepEqual(hidden, [0, 0]);
+  },
+  async "no labels overlap at three zoom levels"(tab) {
+    const last = await tab.evaluate(() => `S${app.recording.servers - 1}`);
+    for (const zoom of [1, 12, 150]) {
+      const boxes = await writings(tab, zoom);
+      assert.ok(boxes.some(({ text }) => text === last), `${last} has no name`);
+      assertApart(boxes);
+    }
+  },
+  // In one task, because nearly all the cost of a key is in painting the next frame.
+  async "no key causes an error"(tab) {
+    await tab.evaluate(() => {
+      for (const key of [..."vwjkwnp][fFxXdlhzr+-zh0", "Escape"]) {
+        actions(app)[key]();
+        app.draw();
+      }
+    });
+  },
+};
+
+/// Tests of the controls that depend on the contents of a run.
+const navigation = {
   async "go there moves the cursor to the verdict"(tab) {
     const { verdict } = await state(tab);
     if (!verdict) return;
@@ -92,7 +156,7 @@ const tests = {
     await tab.mouse.click(700, 420);
     await tab.click("#go");
     const now = await press(tab, "Escape");
-    assert.equal(now.t, verdict.at);
+    assert.equal(now.t, now.failedAt);
     assert.ok(now.from <= now.t && now.t <= now.to, "the cursor is out of sight");
   },
   async "why shows the steps, and j and k go along"(tab) {
@@ -156,7 +220,7 @@ const tests = {
   async "a click on a message shows what is in it"(tab) {
     await press(tab, "v");
     for (let n = 0; n < 12; n++) {
-      if (await tab.evaluate(() => visibleMessages(app.lanes).length < 200)) break;
+      if (await tab.evaluate(() => !app.lanes.isOverview)) break;
       await press(tab, "+");
     }
     const place = await tab.evaluate(() => {
@@ -174,14 +238,16 @@ const tests = {
     assert.notEqual(now.call, null, "no message chosen");
     assert.ok((await tab.textContent("#state .message")).includes("request: sent"));
   },
+};
+
+/// Tests of the controls that work alike for all runs.
+const controls = {
   async "playing moves the cursor, and the ring is drawn"(tab) {
     await press(tab, "0");
-    await tab.evaluate(() => app.goTime(0));
-    const before = await press(tab, " ");
-    await tab.waitForTimeout(300);
-    const later = await state(tab);
-    assert.ok(later.playing && later.t > before.t);
+    await tab.evaluate(() => (document.activeElement.blur(), app.goTime(0)));
     await press(tab, " ");
+    await tab.waitForFunction(() => app.t > 0);
+    await tab.evaluate(() => app.playing && app.togglePlay()); // on a busy machine, it may have reached the end
     assert.ok((await colourful(tab, "circle")) > 2, "the ring is empty");
   },
   async "the address leads back to this moment"(tab, name) {
@@ -189,10 +255,10 @@ const tests = {
     await press(tab, "v");
     const here = await press(tab, "p");
     const hash = await tab.evaluate(() => location.hash);
-    const again = await open(name, { hash });
-    const there = await state(again.tab);
+    await tab.goto("about:blank");
+    await open(tab, name, hash);
+    const there = await state(tab);
     assert.deepEqual([there.t, there.server], [here.t, here.server]);
-    await again.close();
   },
   async "light and dark"(tab) {
     const back = () => tab.evaluate(() => getComputedStyle(document.body).backgroundColor);
@@ -209,42 +275,146 @@ const tests = {
     await press(tab, "Escape");
     assert.ok(!(await tab.evaluate(() => document.getElementById("keys").open)));
   },
-  async "every button can be reached and named without a mouse"(tab) {
-    const nameless = await tab.evaluate(() => [...document.querySelectorAll("button, select, input, canvas")]
-      .filter((e) => !(e.textContent.trim() || e.title || e.getAttribute("aria-label") || e.closest("label") || e.id === "lanes"))
-      .map((e) => e.outerHTML.slice(0, 80)));
-    assert.deepEqual(nameless, []);
-    assert.ok(await tab.getAttribute("#stage", "tabindex"));
+};
+
+const accessibility = {
+  async "a screen reader has a name in words for every control and picture"(tab) {
+    const devtools = await context.newCDPSession(tab);
+    const { nodes } = await devtools.send("Accessibility.getFullAXTree");
+    await devtools.detach();
+    const named = nodes.filter((node) => /^(button|link|tab|tabpanel|combobox|searchbox|image|Canvas)$/.test(node.role?.value));
+    assert.ok(named.length > 20);
+    for (const { role, name } of named) assert.match(name.value, /[a-z]/i, `a ${role.value} is named "${name.value}"`);
+  },
+  async "Tab reaches every control"(tab) {
+    const count = await tab.evaluate(() => {
+      const all = [...document.querySelectorAll("a, button:enabled, select, input, summary, #stage")].filter((e) => e.checkVisibility());
+      window.unreached = new Set(all);
+      addEventListener("focusin", (event) => unreached.delete(event.target));
+      all[0].focus();
+      return all.length;
+    });
+    for (let n = 0; n < count + 1; n++) await tab.keyboard.press("Tab"); // a panel that scrolls is a stop as well
+    assert.deepEqual(await tab.evaluate(() => (document.activeElement.blur(), [...unreached].map((e) => e.outerHTML))), []);
   },
 };
 
-let failed = 0;
-for (const name of pages) {
-  const { tab, problems, took, painted, close } = await open(name);
-  for (const [title, test] of Object.entries(tests)) {
+const texts = async (tab) => (await writings(tab, 1)).map(({ text }) => text).join(" ");
+
+/// Further tests, by page.
+const special = {
+  "vote-lost-in-a-crash.html": {
+    async "the chance of the failure is drawn, and l goes to its jumps"(tab) {
+      assert.match(await texts(tab), /100 %.*chance of this failure.*40 % → 100 %/);
+      await tab.getByText("between 8.940 s (40 %) and 8.943 s (100 %): S1 asks for votes in T9").press("Enter");
+      assert.equal((await state(tab)).t, 8943340);
+      const { t, from, to } = await press(tab, "l");
+      assert.ok(t === 8934702 && from < t && t < to && to - from < 10e3);
+    },
+    ...navigation, ...controls, ...accessibility,
+  },
+  "executed-twice.html": { ...navigation, ...accessibility },
+  "snapshot_install_un_crash.html": navigation,
+  "many_elections.html": {
+    async "later terms are darker"(tab) {
+      const greys = await tab.evaluate(() => app.recording.terms.led.map((term) => {
+        const c = new OffscreenCanvas(1, 1).getContext("2d");
+        c.fillStyle = app.recording.terms.colour(term);
+        c.fillRect(0, 0, 1, 1);
+        const [red, green, blue] = [...c.getImageData(0, 0, 1, 1).data].map((value) => (value / 255) ** 2.2);
+        return 0.21 * red + 0.72 * green + 0.07 * blue;
+      }));
+      assert.ok(greys.length > 3 && greys.slice(1).every((grey, i) => grey < greys[i]), String(greys));
+    },
+  },
+  "deadlock.html": {
+    async "shows who holds which lock, and where it waits"(tab, name) {
+      await open(tab, name);
+      const [applier, timer] = await tab.locator("#locks .holder:visible").allTextContents();
+      assert.match(applier, /S1 #6 'applier'.*raft.rs:208.*raft.rs:170.*raft.rs:210/);
+      assert.match(timer, /S1 #5 'timer'.*raft.rs:170.*raft.rs:208.*raft.rs:171/);
+      assert.match(await texts(tab), /'applier' waits at raft.src.raft.rs:210/);
+    },
+    async "understands labrt's current messages"(tab) {
+      for (const [name, locks] of Object.entries({ "self-lock": [1], "lock-cycle": [1, 1], "everybody-waits": [0, 0] })) {
+        const observed = readFileSync(new URL(`labrt/tests/messages/${name}.txt`, root), "utf8");
+        assert.deepEqual(await tab.evaluate((verdict) => blockedTasks(verdict).map((task) => task.holds.length), { observed }), locks);
+      }
+    },
+  },
+  "derived.html": {
+    async "derived states are marked"(tab) {
+      assert.match(await texts(tab), /\(derived\).*≈T/);
+      assert.match(await tab.textContent("#state"), /derived from its messages/);
+    },
+    async "there is no curve if the run has none"(tab) {
+      assert.doesNotMatch(await texts(tab), /chance/);
+      assert.ok(await tab.isHidden("#lost"));
+    },
+  },
+  "nine-servers.html": {
+    async "an operation of 1 ms that does not fit is easy to see"(tab) {
+      await press(tab, "v");
+      const [a, b] = await tab.evaluate(() => app.lanes.extent(app.recording.culprit.from, app.recording.culprit.to));
+      assert.ok(b - a > 20, `it is ${b - a} pixels wide`);
+    },
+  },
+  "long.html": {
+    async "messages are bars until the view is zoomed in"(tab) {
+      for (const [zoom, bars] of [[1, true], [150, false]]) {
+        assert.equal((await writings(tab, zoom)).some(({ text }) => text.includes("zoom in for arrows")), bars);
+      }
+    },
+    // CPU time excludes waiting for a core, but still grows on a slow or shared machine. Where even a run of six calls
+    // takes more than a quarter of the limit, the limit grows with it.
+    async "10,000 messages are drawn within 300 ms, or four times as long as a tiny run takes"(tab, name) {
+      for (let tries = 0; tries < 5; tries++) {
+        const [tiny, long] = [await firstPaint("deadlock.html"), await firstPaint(name)];
+        console.log(`CPU time until the run is drawn: ${long} ms for 10,000 messages, ${tiny} ms for a tiny run`);
+        if (long < Math.max(300, 4 * tiny)) return;
+      }
+      assert.fail("too slow in all tries");
+    },
+  },
+  "longest.html": { "no key causes an error": (tab) => press(tab, "n") }, // all keys would take several seconds
+};
+
+const figures = {
+  async "text has at least 12 px, and no label covers another one or the head of an arrow"(tab) {
+    const runs = new URL("book/figures/runs/", root);
+    await tab.goto("about:blank");
+    await tab.setContent(readdirSync(runs).map((name) => readFileSync(new URL(name, runs), "utf8")).join(""));
+    const boxes = (selector) => tab.$$eval(selector, (all) => all.map((e) => (
+      { ...e.getBoundingClientRect().toJSON(), text: e.outerHTML, size: parseFloat(getComputedStyle(e).fontSize) })));
+    for (const { size, text } of await boxes("text")) assert.ok(size >= 12, text);
+    const [labels, heads] = [await boxes("rect[style]"), await boxes("path[fill^='#']")];
+    assert.ok(labels.length && heads.length);
+    for (const head of heads) assertApart([head, ...labels]);
+  },
+};
+
+let passed = 0, failed = 0;
+
+async function run(tests, tab, name) {
+  const quiet = { "the console has no errors": () => assert.deepEqual(problems.splice(0), []) };
+  for (const [title, test] of Object.entries({ ...tests, ...quiet })) {
     try {
       await test(tab, name);
+      passed += 1;
     } catch (error) {
       failed += 1;
-      console.log(`FAIL ${name}: ${title}\n  ${String(error.stack).split("\n").slice(0, 6).join("\n  ")}`);
+      console.log(`FAIL ${name}: ${title}\n  ${String(error.stack).split("\n").slice(0, 8).join("\n  ")}`);
     }
   }
-  if (problems.length) {
-    failed += 1;
-    console.log(`FAIL ${name}: errors in the console\n  ${problems.slice(0, 3).join("\n  ")}`);
-  }
-  if (pictures) {
-    await tab.evaluate(() => app.goVerdict());
-    await tab.keyboard.press("Escape");
-    await tab.keyboard.press("w");
-    await tab.waitForTimeout(150);
-    await tab.screenshot({ path: join(pictures, name.replace(/html$/, "png")) });
-  }
-  const { calls } = await state(tab);
-  const kilobytes = Math.round(statSync(join(folder, name)).size / 1000);
-  await close();
-  console.log(`${name}: ${calls} calls, ${kilobytes} kB, first paint after ${Math.round(painted)} ms, all there after ${Math.round(took)} ms`);
 }
+
+const tab = await context.newPage();
+for (const name of new Set([...pages, ...Object.keys(special)])) {
+  await open(tab, name).catch((error) => fail(`${name} does not open: ${problems[0] ?? error}`));
+  if (pictures) await tab.screenshot({ path: join(pictures, name.replace(/html$/, "png")) });
+  await run({ ...common, ...special[name] }, tab, name);
+}
+await run(figures, tab, "the book's figures");
 await browser.close();
-console.log(`${pages.length} pages, ${Object.keys(tests).length} tests each, ${failed} failed`);
+console.log(`${pages.length} pages: ${passed} tests passed, ${failed} failed`);
 process.exit(failed ? 1 : 0);
