@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use labrpc::NetEventKind;
+use labrpc::{DelayRange, NetEventKind};
 use labrt::sim;
 use labrt::time::Duration;
 use parking_lot::Mutex;
@@ -138,30 +138,48 @@ impl Cluster {
         }
     }
 
-    /// Lets a follower campaign and reach enough voters, but each in another term, and checks that it is not elected.
-    /// Servers stay disconnected, so this must end the story.
+    /// Checks that a follower is not elected with votes from other terms. First it reaches half of the servers, each in
+    /// another term; then the other half, whose votes arrive terms later. Servers stay disconnected, so this must end
+    /// the story.
     pub fn expect_votes_to_expire(&self, candidate: ServerId) {
-        let term = |server| self.look(server).map(|(term, _)| term);
+        const TERMS_LATER: DelayRange = DelayRange::millis(6000, 6000);
+        let others: Vec<ServerId> =
+            (1..self.len()).map(|steps| self.after(candidate, steps)).collect();
+        let (one_by_one, late) = others.split_at(self.len() / 2);
         let _no_rivals = self.lose_requests_to(candidate);
         self.partition(|server| usize::from(server == candidate));
-        for voter in (1..=self.len() / 2).map(|steps| self.after(candidate, steps)) {
-            let before = term(candidate);
-            self.sleep(3 * ELECTION_TIMEOUT);
-            if term(candidate) == before || !self.all_faults_applied() {
-                return; // with pre-vote, an isolated server starts no new term
-            }
-            self.partition(|server| usize::from(server == candidate || server == voter));
-            let deadline = sim::elapsed() + 2 * ELECTION_TIMEOUT;
-            while term(voter) < term(candidate) && sim::elapsed() < deadline {
-                self.sleep(Duration::from_millis(20));
-            }
-            self.sleep(Duration::from_millis(20)); // the vote is in flight
-            self.disconnect(voter);
+        if !one_by_one.chunks(1).all(|voter| self.vote_in_a_new_term(voter, candidate)) {
+            return;
         }
-        self.disconnect_each(&self.all_but(&[candidate]));
+        let _late: Vec<_> =
+            late.iter().map(|voter| self.delay_replies(*voter, candidate, TERMS_LATER)).collect();
+        if self.vote_in_a_new_term(late, candidate) {
+            self.sleep(TERMS_LATER.max);
+        }
+        self.disconnect_each(late);
         if self.all_faults_applied() {
             self.expect_no_leader();
         }
+    }
+
+    /// Lets an isolated candidate reach these voters once it is in a new term, and then disconnects them. Returns
+    /// `false` if it starts no new term, as with pre-vote.
+    fn vote_in_a_new_term(&self, voters: &[ServerId], candidate: ServerId) -> bool {
+        const STEP: Duration = Duration::from_millis(20);
+        let term = |server| self.look(server).map(|(term, _)| term);
+        let before = term(candidate);
+        self.sleep(3 * ELECTION_TIMEOUT);
+        if term(candidate) == before {
+            return false;
+        }
+        self.partition(|server| usize::from(server == candidate || voters.contains(&server)));
+        let deadline = sim::elapsed() + 2 * ELECTION_TIMEOUT;
+        while term(voters[0]) < term(candidate) && sim::elapsed() < deadline {
+            self.sleep(STEP);
+        }
+        self.sleep(STEP); // the votes are in flight
+        self.disconnect_each(voters);
+        true
     }
 
     /// Checks for `length` that this follower does not campaign soon after it has answered a request of its

@@ -197,7 +197,7 @@ fn entries_after_a_snapshot_are_kept() {
 }
 
 /// No command is applied twice even if every request, including InstallSnapshot, arrives a second time up to 5 s
-/// later (Raft 5.5, 7).
+/// later, or if a snapshot repeats what the follower has applied (Raft 5.5, 7).
 #[test]
 fn a_repeated_snapshot_changes_nothing() {
     let lab = lab("3D", "every request arrives twice").points(1).snapshots().unreliable();
@@ -212,7 +212,23 @@ fn a_repeated_snapshot_changes_nothing() {
             agree(cluster, 3);
             cluster.sleep(ELECTION_TIMEOUT / 10);
         }
+        cluster.set_conditions(Conditions::reliable());
+        send_a_snapshot_of_applied_entries(cluster);
     });
+}
+
+/// Lets a follower apply entries without the leader's knowledge, which then sends a snapshot of the first of them.
+fn send_a_snapshot_of_applied_entries(cluster: &Cluster) {
+    let leader = cluster.expect_settled_leader();
+    while !takes_snapshot_at(leader, agree(cluster, 3).next()) {}
+    let stall = cluster.stall_service(leader);
+    let lost_replies = cluster.lose_replies(cluster.after(leader, 1), leader);
+    start_many(cluster, leader, 2);
+    cluster.sleep(ELECTION_TIMEOUT / 3);
+    drop(stall);
+    cluster.sleep(ELECTION_TIMEOUT / 3);
+    drop(lost_replies);
+    agree(cluster, 3);
 }
 
 /// A follower that needs a snapshot, and whose replies are all lost, may be sent that snapshot again and again, and
