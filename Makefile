@@ -117,12 +117,11 @@ passes: ## update the output of passing tests in the book
 	done
 
 pictures: ## update the pictures of timelines in the book (needs node and Chromium)
-	cargo run -p mutants -- --only R50,R80,K30 explain
 	cd harness/timeline/browser && npm install --no-audit --no-fund --silent
 	cargo build -q -p timeline
 	mkdir -p target/pictures
-	for page in R50 R80 K30; do \
-	    target/debug/timeline target/mutants/explained/$$page-*.html --html target/pictures/$$page.html; \
+	for page in figure-8 vote-lost-in-a-crash; do \
+	    target/debug/timeline harness/timeline/browser/runs/$$page.json --html target/pictures/$$page.html; \
 	done
 	node harness/timeline/browser/pictures.mjs target/pictures book/figures/reading
 

@@ -1,5 +1,5 @@
 // Takes the book's pictures: `node pictures.mjs <folder of pages> <folder for pictures>`. `make
-// pictures` creates the pages, each named after the patch of its buggy server.
+// pictures` creates the pages from the recordings in `runs`.
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -11,11 +11,10 @@ mkdirSync(pictures, { recursive: true });
 
 /// The pictures, each with the keys to press; `step` goes to the step of *why* that begins with this text.
 const SHOTS = [
-  { name: "two-leaders", page: "R80", keys: ["v"] },
-  { name: "vote-lost", page: "R80", keys: ["w", "v"], step: "S2 replies to S0 before it has saved its vote for S0 in T9" },
-  { name: "figure-8", page: "R50", keys: ["v", "w"] },
-  { name: "figure-8-dark", page: "R50", keys: ["v", "w"], scheme: "dark" },
-  { name: "stale-read", page: "K30", keys: ["v", "w", "+", "+", "+", "+"] },
+  { name: "two-leaders", page: "vote-lost-in-a-crash", keys: ["v"] },
+  { name: "vote-lost", page: "vote-lost-in-a-crash", keys: ["w", "v"], step: "S2 replies to S0 before it has saved its vote for S0 in T9" },
+  { name: "figure-8", page: "figure-8", keys: ["v", "w"] },
+  { name: "figure-8-dark", page: "figure-8", keys: ["v", "w"], scheme: "dark" },
 ];
 
 const browser = await chromium.launch({

@@ -145,13 +145,7 @@ fn most_notable(run: &Run, findings: &[Finding], within: &Range<Micros>) -> Stri
         What::Fault(text) => Some(format!("a fault of the test ({text})")),
         _ => None,
     });
-    let unlucky = || {
-        messages().find_map(|(message, leg)| match leg.fate {
-            Fate::Lost => Some(format!("{message} is lost")),
-            Fate::Late => Some(format!("{message} is held back")),
-            _ => None,
-        })
-    };
+    let unlucky = || messages().find_map(|(message, fault)| Some(format!("{message} {}", fault?)));
     timeout(run, within)
         .or_else(unlucky)
         .or(fault)
@@ -160,16 +154,22 @@ fn most_notable(run: &Run, findings: &[Finding], within: &Range<Micros>) -> Stri
         .unwrap_or_else(|| "a server or the test chooses how long to wait".to_owned())
 }
 
-/// Returns the messages of a call that were sent in an interval, with their names.
-fn messages<'a>(run: &Run, call: &'a Call, within: &Range<Micros>) -> Vec<(String, &'a Leg)> {
+/// Returns the messages of a call that were sent in an interval, each with its fault, if it has one.
+fn messages(run: &Run, call: &Call, within: &Range<Micros>) -> Vec<(String, Option<&'static str>)> {
     let (from, to) = (&run.peers[call.from], &run.peers[call.to]);
     let method = run.methods[call.method].rsplit('.').next().unwrap_or_default();
+    let fault = |leg: &Leg| match leg.fate {
+        Fate::Lost => Some("is lost"),
+        Fate::Late => Some("is held back"),
+        _ => None,
+    };
+    let twice = (!call.copies.is_empty()).then_some("will arrive twice");
     let mut messages = Vec::new();
     if within.contains(&call.request.sent) {
-        messages.push((format!("{method} from {from} to {to}"), &call.request));
+        messages.push((format!("{method} from {from} to {to}"), fault(&call.request).or(twice)));
     }
     if let Some(reply) = call.reply.as_ref().filter(|reply| within.contains(&reply.sent)) {
-        messages.push((format!("the reply of {to} to {method} from {from}"), reply));
+        messages.push((format!("the reply of {to} to {method} from {from}"), fault(reply)));
     }
     messages
 }

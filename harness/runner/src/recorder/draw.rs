@@ -62,10 +62,10 @@ pub(crate) fn draw(
     Drawing { page, diagnosis, earlier: earlier(&run, &story), risk: run.risk }
 }
 
-/// Returns the first violation, if it came before the failure.
+/// Returns the first violation, unless it came after the failure.
 fn earlier(run: &Run, story: &Story) -> Option<EarlierViolation> {
     let (first, verdict) = (story.findings.first()?, run.verdict.as_ref()?);
-    (first.at < verdict.at).then(|| EarlierViolation {
+    (first.at <= verdict.at).then(|| EarlierViolation {
         virtual_seconds: Duration::from_micros(first.at).as_secs_f64(),
         text: first.text.clone(),
     })
