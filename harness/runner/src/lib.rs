@@ -18,7 +18,6 @@
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
 
 mod artefacts;
-pub mod effort;
 mod failures;
 mod lab;
 mod lines;

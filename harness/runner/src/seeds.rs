@@ -9,6 +9,7 @@ use labrecord::{About, Message, Record, Seed, effort_line, fail_line, pass_line}
 use labrt::sim::Engine;
 use labrt::time::Duration;
 use labtester::cluster::ServiceKind;
+use labtester::effort;
 use labtester::report::{Attachment, Failure, Verdict};
 use parking_lot::Mutex;
 
@@ -20,7 +21,7 @@ use crate::search::{self, Limits};
 use crate::settings::{Settings, Timelines};
 use crate::shrink::shrink;
 use crate::supervisor::Supervisor;
-use crate::{artefacts, effort, log};
+use crate::{artefacts, log};
 
 impl Test {
     /// Runs the test as the environment requests, and panics if it fails.

@@ -45,6 +45,7 @@ pub mod choices;
 pub mod cluster;
 pub mod coverage;
 pub mod disk;
+pub mod effort;
 pub mod elections;
 pub mod expect;
 pub mod fault;

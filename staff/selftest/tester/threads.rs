@@ -8,8 +8,8 @@ use labrpc::{Network, Service};
 use labrt::node::Node;
 use labrt::sync::Mutex;
 use labrt::{channel, time};
-use labrunner::effort::Echo;
 use labsystem::lab;
+use labtester::effort::Echo;
 
 use crate::child::{again, fails, report};
 

@@ -14,8 +14,9 @@ use labrpc::{Network, Rpc, Service};
 use labrt::node::Node;
 use labrt::sim::{self, Config};
 use labrt::time::Duration;
-use labtester::checker::Measures;
 use serde::{Deserialize, Serialize};
+
+use crate::checker::Measures;
 
 /// Number of echo RPCs that are measured together.
 const ECHOES: u32 = 1000;
@@ -36,11 +37,7 @@ impl Rpc for Echo {
 /// Returns `None` if the system does not measure CPU time.
 ///
 /// The factors are fitted to the graded tests, and the result is within a factor of two for each of them.
-pub(crate) fn of_the_reference(
-    servers: usize,
-    length: Duration,
-    measures: &Measures,
-) -> Option<Duration> {
+pub fn of_the_reference(servers: usize, length: Duration, measures: &Measures) -> Option<Duration> {
     static ECHO: OnceLock<Option<Duration>> = OnceLock::new();
     let all = (*ECHO.get_or_init(|| (0..MEASUREMENTS).map(|_| echoes()).min().flatten()))?;
     #[expect(clippy::cast_precision_loss, reason = "it is an estimate")]
