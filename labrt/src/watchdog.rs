@@ -32,7 +32,7 @@ pub(crate) struct Progress {
     pub(crate) foreign_call: Mutex<Option<String>>,
     /// Start of the current step, in nanoseconds of virtual time.
     now: AtomicU64,
-    /// The file that contains the CPU time of the current simulation thread.
+    /// The folder in `/proc` of the current simulation thread.
     thread: Mutex<Option<Arc<str>>>,
 }
 
@@ -49,7 +49,7 @@ impl Progress {
         thread_local! {
             static PATH: Option<Arc<str>> = fs::read_link("/proc/thread-self")
                 .ok()
-                .map(|path| format!("/proc/{}/schedstat", path.display()).into());
+                .map(|path| format!("/proc/{}", path.display()).into());
         }
         PATH.with(|path| self.thread.lock().clone_from(path));
     }
@@ -96,8 +96,19 @@ impl Progress {
 
     /// Reads the CPU usage of the simulation's thread. Returns `None` if the system does not report it.
     fn cpu(&self) -> Option<Cpu> {
+        Cpu::parse(&self.read("schedstat")?)
+    }
+
+    /// Returns `true` if the simulation's thread sleeps right now, and does not wait for a core or for a page.
+    fn is_asleep(&self) -> bool {
+        self.read("stat").is_some_and(|stat| {
+            stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with('S'))
+        })
+    }
+
+    fn read(&self, file: &str) -> Option<String> {
         let thread = self.thread.lock().clone()?;
-        Cpu::parse(&fs::read_to_string(&*thread).ok()?)
+        fs::read_to_string(format!("{thread}/{file}")).ok()
     }
 }
 
@@ -194,9 +205,11 @@ impl Watchdog {
         let task = self.progress.current_task();
         let is_main = task.as_ref().is_none_or(|task| task.node == "main");
         let longest = if is_main { self.patience * MAIN } else { self.patience };
-        // If a thread neither runs nor waits for a core, it is blocked.
+        // If a thread neither runs nor waits for a core, it is blocked. Linux counts a wait for a core only when it ends.
         let is_blocked = |(time, cpu): (Duration, Option<Cpu>)| {
-            time >= self.patience && cpu.is_some_and(|cpu| (cpu.used + cpu.queued) * 4 < time)
+            time >= self.patience
+                && cpu.is_some_and(|cpu| (cpu.used + cpu.queued) * 4 < time)
+                && self.progress.is_asleep()
         };
         let since = self.progress.at.load().map_or_else(
             || "since it began".to_owned(),
@@ -236,6 +249,22 @@ impl Watchdog {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_thread_that_gets_no_core_is_not_blocked() {
+        let folder = std::env::temp_dir().join(format!("labrt-watchdog-{}", std::process::id()));
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join("schedstat"), "5 5 1").unwrap();
+        let is_stuck = |state: char| {
+            fs::write(folder.join("stat"), format!("7 (run 1) {state} 1")).unwrap();
+            let thread = Mutex::new(folder.to_str().map(Arc::from));
+            let progress = Arc::new(Progress { thread, ..Progress::default() });
+            let mut watchdog = Watchdog::new(progress, Duration::from_nanos(1));
+            (0..10).any(|_| watchdog.check().is_some())
+        };
+        assert_eq!(['R', 'D', 'S'].map(is_stuck), [false, false, true]);
+        fs::remove_dir_all(folder).unwrap();
+    }
 
     #[cfg(target_os = "linux")]
     #[test]
