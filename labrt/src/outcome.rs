@@ -11,7 +11,7 @@ pub struct Outcome<T> {
     /// What the main closure returned, or the failure that ended the run.
     pub result: Result<T, Failure>,
     /// Measurements of the run, whether it failed or not.
-    pub report: Report,
+    pub report: Summary,
     /// CPU time used by the run, which varies even for the same seed. `None` if the system does not measure
     /// it, or if the tasks were not coroutines on one thread.
     pub cpu: Option<Duration>,
@@ -19,7 +19,7 @@ pub struct Outcome<T> {
 
 /// Measurements of one run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Report {
+pub struct Summary {
     /// Duration of the run in virtual time.
     pub virtual_time: Duration,
     /// Number of steps: how often a task or an event ran.

@@ -15,7 +15,7 @@ use crate::foreign::Registered;
 use crate::kernel::{self, Kernel, Trace};
 use crate::mode::{Mode, ask, mode};
 pub use crate::observe::observe;
-pub use crate::outcome::{Difference, Failure, FailureKind, Outcome, Report, TaskInfo};
+pub use crate::outcome::{Difference, Failure, FailureKind, Outcome, Summary, TaskInfo};
 use crate::real;
 use crate::scheduler::Scheduler;
 use crate::watchdog::{Progress, Watchdog, cpu_time};
@@ -99,7 +99,7 @@ fn run_job(
                 let Some(stuck) = watchdog.check() else { continue };
                 let failure = registered.failure(stuck.at, true).unwrap_or(stuck);
                 let outcome =
-                    Outcome { result: Err(failure), report: Report::default(), cpu: None };
+                    Outcome { result: Err(failure), report: Summary::default(), cpu: None };
                 return (outcome, Trace::default());
             }
             Err(RecvTimeoutError::Disconnected) => {

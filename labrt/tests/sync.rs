@@ -180,7 +180,7 @@ fn preemption_finds_a_lost_update() {
 }
 
 /// Runs three tasks that contend for two locks, and events that observe the value behind one of them.
-fn contention(looks: bool) -> sim::Report {
+fn contention(looks: bool) -> sim::Summary {
     let config = Config { preempt: Preempt::Probability(0.5), ..Config::with_seed(7) };
     let outcome = run(config, move || {
         let shared = Arc::new((Mutex::new(0), Mutex::new(())));

@@ -8,7 +8,7 @@ use labrt::node::Node;
 use labrunner::Lab;
 use labsystem::lab;
 use labtester::KvCluster;
-use linearize::{Budget, Verdict, check, format};
+use linearize::{Budget, CheckResult, check, format};
 use raftapi::{ServerId, SnapshotWrite};
 
 use crate::child::{WORKSPACE, again, report};
@@ -58,7 +58,7 @@ fn a_history_that_is_not_linearizable_is_explained_and_written() {
     let path = std::path::Path::new(WORKSPACE).join(path);
     let history = std::fs::read_to_string(path).unwrap();
     let history = format::parse(&history).unwrap();
-    assert!(matches!(check(&history, Budget::default()), Verdict::NotLinearizable(_)));
+    assert!(matches!(check(&history, Budget::default()), CheckResult::NotLinearizable(_)));
 }
 
 fn clerk_without_a_history(kv: &KvCluster) -> Clerk {

@@ -9,7 +9,7 @@ use labrunner::Replay;
 use labrunner::search::{Frontier, Limits};
 use labstress::search::{self, Pace};
 use labtester::Failure;
-use labtester::forced::{Choice, ForcedChoice, Point, What};
+use labtester::forced::{Choice, ForcedChoice, Point, Trigger};
 use raftapi::{EntryId, ServerId};
 
 use crate::child::{WORKSPACE, fails};
@@ -29,7 +29,7 @@ fn toy(
         let here = deviations.iter().find(|deviation| deviation.point == number);
         Point {
             at: Duration::ZERO,
-            what: What::Applied { server: ServerId(0), id: EntryId::default() },
+            what: Trigger::Applied { server: ServerId(0), id: EntryId::default() },
             choices,
             chosen: here.map(|deviation| deviation.choice),
             state: state(number, &before),

@@ -28,11 +28,11 @@ struct Options {
     #[arg(long, default_value = ".")]
     root: PathBuf,
     #[command(subcommand)]
-    what: What,
+    what: Check,
 }
 
 #[derive(Debug, Subcommand)]
-enum What {
+enum Check {
     /// Check that both languages have the same pages with the same code.
     Pages,
     /// Check that quoted code is in its file, and that samples of reports have the words that the tests print.
@@ -49,10 +49,10 @@ enum What {
 fn main() -> ExitCode {
     let options = Options::parse();
     let problems = match &options.what {
-        What::Pages => pages::check(&options.root),
-        What::Quotes => [quotes::check(&options.root), reports::check(&options.root)].concat(),
-        What::Links => links::check(&options.root.join("target/book")),
-        What::Run { page } => run::check(&options.root, page.as_deref()),
+        Check::Pages => pages::check(&options.root),
+        Check::Quotes => [quotes::check(&options.root), reports::check(&options.root)].concat(),
+        Check::Links => links::check(&options.root.join("target/book")),
+        Check::Run { page } => run::check(&options.root, page.as_deref()),
     };
     for problem in &problems {
         eprintln!("{problem}");

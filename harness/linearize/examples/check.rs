@@ -5,18 +5,18 @@
 use std::error::Error;
 use std::io::Write as _;
 
-use linearize::{Budget, Verdict, check, format};
+use linearize::{Budget, CheckResult, check, format};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let file = std::env::args_os().nth(1).ok_or("which file?")?;
     let history = format::parse(&std::fs::read_to_string(file)?)?;
     match check(&history, Budget::default()) {
-        Verdict::Linearizable(proof) => {
+        CheckResult::Linearizable(proof) => {
             writeln!(std::io::stdout(), "linearizable, found in {} steps", proof.steps)?;
             Ok(())
         }
-        Verdict::NotLinearizable(violation) => Err(violation.explain(&history).into()),
-        Verdict::Unknown(undecided) => {
+        CheckResult::NotLinearizable(violation) => Err(violation.explain(&history).into()),
+        CheckResult::Unknown(undecided) => {
             Err(format!("unknown: its budget of {} is used up", undecided.used_up).into())
         }
     }

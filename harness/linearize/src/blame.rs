@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use crate::check::{Budget, Orders, Verdict, Violation};
+use crate::check::{Budget, CheckResult, Orders, Violation};
 use crate::history::OpId;
 use crate::search::{Found, Furthest, Item, Search};
 use crate::survey::survey;
@@ -39,7 +39,7 @@ pub(crate) fn find(
     others: Orders,
     spent: Budget,
     budget: Budget,
-) -> Verdict {
+) -> CheckResult {
     let fewest = MIN_STEPS + MIN_STEPS_EACH * items.len() as u64;
     let steps = spent.steps.max(fewest).min(MAX_STEPS);
     let work = spent.work.max(steps * WORK_EACH).min(budget.work);
@@ -51,7 +51,7 @@ pub(crate) fn find(
         .position(|item| item.returned == Some(last))
         .expect("the last return of an illegal history is that of one of its operations");
     let contradicts = blamer.needed(&mut items, culprit);
-    Verdict::NotLinearizable(Box::new(Violation {
+    CheckResult::NotLinearizable(Box::new(Violation {
         key,
         operation: items[culprit].id,
         contradicts,

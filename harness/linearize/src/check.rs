@@ -72,7 +72,7 @@ pub type Orders = BTreeMap<Arc<str>, Vec<OpId>>;
 /// The result of [`check`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use = "a history that was not found to be linearizable has to fail its test"]
-pub enum Verdict {
+pub enum CheckResult {
     /// The history is linearizable, with a proof.
     Linearizable(Proof),
     /// The history is not linearizable.
@@ -81,7 +81,7 @@ pub enum Verdict {
     Unknown(Undecided),
 }
 
-impl Verdict {
+impl CheckResult {
     /// Returns `true` if the history is known to be linearizable.
     pub fn is_linearizable(&self) -> bool {
         matches!(self, Self::Linearizable(_))
@@ -142,7 +142,7 @@ const FIRST_SLICE: u64 = 256;
 ///
 /// The result depends only on the arguments. The keys are searched in turns of growing length, so
 /// that a violation in one is found even if another is too hard; the first one found is reported.
-pub fn check(history: &History, budget: Budget) -> Verdict {
+pub fn check(history: &History, budget: Budget) -> CheckResult {
     let mut running = Vec::new();
     let mut orders = Orders::new();
     let mut spent = Budget::NOTHING;
@@ -184,10 +184,10 @@ pub fn check(history: &History, budget: Budget) -> Verdict {
         if !running.is_empty()
             && let Some(used_up) = spent.exhausted(budget)
         {
-            return Verdict::Unknown(Undecided { others: orders, steps: spent.steps, used_up });
+            return CheckResult::Unknown(Undecided { others: orders, steps: spent.steps, used_up });
         }
     }
-    Verdict::Linearizable(Proof { orders, steps: spent.steps })
+    CheckResult::Linearizable(Proof { orders, steps: spent.steps })
 }
 
 /// Returns the operations by key, in the order of their calls.

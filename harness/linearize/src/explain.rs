@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use crate::check::Violation;
-use crate::history::{History, OpId, Operation, Outcome};
+use crate::history::{Completion, History, OpId, Operation};
 use crate::kv::{KvOp, KvOutput};
 
 /// Length of the longest answer or value that is shown in full.
@@ -64,7 +64,7 @@ impl Violation {
 fn because(other: &Operation, culprit: &Operation) -> String {
     let (called, returned) = (seconds(other.called.time), returned(other));
     let relation = match &other.outcome {
-        Outcome::Returned { at, .. } if at.place < culprit.called.place => {
+        Completion::Returned { at, .. } if at.place < culprit.called.place => {
             format!(
                 "had returned at {returned}, before the call at {}",
                 seconds(culprit.called.time)

@@ -32,22 +32,22 @@ pub struct Operation {
     /// When it was called. It takes effect after this.
     pub called: Moment,
     /// How it ended.
-    pub outcome: Outcome,
+    pub outcome: Completion,
 }
 
 impl Operation {
     /// Returns the moment at which the operation returned, and its answer, or `None` if it has not returned.
     pub fn returned(&self) -> Option<(Moment, &KvOutput)> {
         match &self.outcome {
-            Outcome::Returned { at, output } => Some((*at, output)),
-            Outcome::Open => None,
+            Completion::Returned { at, output } => Some((*at, output)),
+            Completion::Open => None,
         }
     }
 }
 
 /// How an operation ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
+pub enum Completion {
     /// It returned, and took effect before that.
     Returned {
         /// When it returned.
@@ -70,11 +70,11 @@ pub struct History {
 }
 
 impl History {
-    /// Records that `client` calls `op`. The operation is [`Outcome::Open`] until it returns.
+    /// Records that `client` calls `op`. The operation is [`Completion::Open`] until it returns.
     pub fn call(&mut self, client: impl Into<Arc<str>>, time: Duration, op: KvOp) -> OpId {
         let called = self.moment(time);
         let client = client.into();
-        self.operations.push(Operation { client, op, called, outcome: Outcome::Open });
+        self.operations.push(Operation { client, op, called, outcome: Completion::Open });
         OpId(self.operations.len() - 1)
     }
 
@@ -87,8 +87,8 @@ impl History {
     pub fn returned(&mut self, id: OpId, time: Duration, output: KvOutput) {
         let at = self.moment(time);
         let outcome = &mut self.operations[id.0].outcome;
-        assert_eq!(*outcome, Outcome::Open, "operation {} returned twice", id.0);
-        *outcome = Outcome::Returned { at, output };
+        assert_eq!(*outcome, Completion::Open, "operation {} returned twice", id.0);
+        *outcome = Completion::Returned { at, output };
     }
 
     fn moment(&mut self, time: Duration) -> Moment {

@@ -14,7 +14,7 @@
 //! order, or else an operation that cannot fit in any order, and the operations that it contradicts.
 //!
 //! ```
-//! use linearize::{Budget, KvOp, KvOutput, Recorder, Verdict, check};
+//! use linearize::{Budget, KvOp, KvOutput, Recorder, CheckResult, check};
 //! use std::time::Duration;
 //!
 //! let ms = Duration::from_millis;
@@ -29,7 +29,7 @@
 //! recorder.returned(read, ms(5), KvOutput::value("")); // ... but this answer is from before it
 //! recorder.returned(write, ms(6), KvOutput::Done);
 //! let history = recorder.history();
-//! let Verdict::NotLinearizable(violation) = check(&history, Budget::default()) else {
+//! let CheckResult::NotLinearizable(violation) = check(&history, Budget::default()) else {
 //!     panic!("a stale read was not noticed");
 //! };
 //! assert_eq!(
@@ -45,7 +45,7 @@
 //! - [`History`] is what the clients saw, and a [`Recorder`] lets many clients write one together. A
 //!   history may contain operations that never returned.
 //! - [`check`] searches within a [`Budget`] of steps and memory, and returns one of the three variants of
-//!   [`Verdict`]. One of them is "unknown", which is not a pass.
+//!   [`CheckResult`]. One of them is "unknown", which is not a pass.
 //! - [`anomaly`] names a write that an incorrect answer lacks, or contains twice.
 //! - [`format`](mod@format) reads and writes histories as text, and documents the format.
 //!   `cargo run --release -p linearize --example check FILE` checks such a history.
@@ -82,7 +82,7 @@ mod survey;
 mod text;
 
 pub use anomaly::{Anomaly, anomaly};
-pub use check::{Budget, Orders, Proof, Undecided, Verdict, Violation, check};
-pub use history::{History, Moment, OpId, Operation, Outcome, Recorder};
+pub use check::{Budget, CheckResult, Orders, Proof, Undecided, Violation, check};
+pub use history::{Completion, History, Moment, OpId, Operation, Recorder};
 pub use kv::{KvOp, KvOutput};
 pub use text::Text;

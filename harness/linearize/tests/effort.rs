@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use linearize::{Budget, History, KvOp, KvOutput, OpId, Undecided, Verdict, check};
+use linearize::{Budget, CheckResult, History, KvOp, KvOutput, OpId, Undecided, check};
 
 /// An operation that returns before the next one is called.
 type Done = (KvOp, KvOutput);
@@ -64,7 +64,7 @@ fn impossible_answers_are_refuted_without_a_search() {
             history.call("L", Duration::ZERO, KvOp::put("x", "v30;"));
         }
         match check(&history, Budget::of_steps(0)) {
-            Verdict::NotLinearizable(violation) => {
+            CheckResult::NotLinearizable(violation) => {
                 assert_eq!(violation.operation, culprit, "{name}");
             }
             other => panic!("{name}: not refuted immediately: {other:?}"),
@@ -85,7 +85,7 @@ fn equal_open_operations_are_one_and_the_same() {
         let round = [put("a"), get("aaaa"), get("aaa")];
         let history = history(open, [&round[..]; 3].concat());
         let verdict = check(&history, Budget::of_steps(10_000));
-        assert!(matches!(verdict, Verdict::NotLinearizable(_)), "{verdict:?}");
+        assert!(matches!(verdict, CheckResult::NotLinearizable(_)), "{verdict:?}");
     }
 }
 
@@ -108,7 +108,7 @@ fn undecided(budget: Budget) -> Undecided {
     let mut history = History::default();
     add_hard(&mut history, "x");
     match check(&history, budget) {
-        Verdict::Unknown(undecided) => undecided,
+        CheckResult::Unknown(undecided) => undecided,
         other => panic!("{other:?}"),
     }
 }
@@ -135,7 +135,7 @@ fn a_violation_is_found_beside_keys_that_are_too_hard() {
     add_hard(&mut history, "a");
     add_hard(&mut history, "b");
     let verdict = check(&history, Budget::default());
-    let Verdict::NotLinearizable(violation) = verdict else { panic!("{verdict:?}") };
+    let CheckResult::NotLinearizable(violation) = verdict else { panic!("{verdict:?}") };
     assert_eq!(&*violation.key, "x");
     assert!((1..1000).contains(&violation.steps), "{}", violation.steps);
 }
@@ -201,14 +201,14 @@ fn five_thousand_operations_of_fifty_clients_on_one_key() {
     let verdict = check(&fifty_clients(5000, false), Budget::default());
     assert!(verdict.is_linearizable());
     let verdict = check(&fifty_clients(5000, true), Budget::default());
-    let Verdict::NotLinearizable(violation) = verdict else { panic!("{verdict:?}") };
+    let CheckResult::NotLinearizable(violation) = verdict else { panic!("{verdict:?}") };
     assert_eq!(violation.operation, OpId(4799));
 }
 
 #[test]
 fn an_explanation_takes_no_more_than_the_discovery_or_a_small_number_of_steps() {
     let verdict = check(&fifty_clients(1000, true), Budget::default());
-    let Verdict::NotLinearizable(violation) = verdict else { panic!("{verdict:?}") };
+    let CheckResult::NotLinearizable(violation) = verdict else { panic!("{verdict:?}") };
     assert!(violation.blame_steps <= violation.steps.max(100_000 + 64 * 1000));
     assert!(violation.is_longest);
 }

@@ -1,6 +1,6 @@
 //! Violations with their explanations, and histories that cannot be read.
 
-use linearize::{Budget, Verdict, check, format};
+use linearize::{Budget, CheckResult, check, format};
 
 /// The tests in `properties` check by brute force that the correct operations are blamed.
 #[test]
@@ -34,7 +34,7 @@ fn contradictions_are_put_into_words() {
     ] {
         let history = format::parse(text).unwrap();
         let verdict = check(&history, Budget::default());
-        let Verdict::NotLinearizable(violation) = verdict else { panic!("{verdict:?}") };
+        let CheckResult::NotLinearizable(violation) = verdict else { panic!("{verdict:?}") };
         let explanation = violation.explain(&history);
         assert!(explanation.contains(expected), "{explanation}");
     }

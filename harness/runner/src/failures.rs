@@ -58,7 +58,7 @@ pub(crate) fn unforeseen(
 pub(crate) const LOCKED_CALL: &str = "is held across";
 
 /// Returns a failure if a lock was held across a call.
-pub(crate) fn locked_call(report: &sim::Report) -> Option<Failure> {
+pub(crate) fn locked_call(report: &sim::Summary) -> Option<Failure> {
     let warning = report.warnings.iter().find(|warning| warning.contains(LOCKED_CALL))?;
     Some(
         Failure::liveness("a lock is held across a call")
@@ -102,7 +102,7 @@ fn panicked(task: Option<&TaskInfo>, when: Duration, message: &str) -> Failure {
 
 /// Returns a failure if tasks switched far too often. The simulation charges a microsecond for every
 /// switch, so the cause is a loop that polls without waiting.
-pub(crate) fn too_busy(report: &sim::Report, operations: u64) -> Option<Failure> {
+pub(crate) fn too_busy(report: &sim::Summary, operations: u64) -> Option<Failure> {
     let seconds = report.virtual_time.as_secs() + 1;
     let most = SWITCHES_PER_SECOND * seconds + SWITCHES_PER_OPERATION * operations;
     (report.switches > most).then(|| {

@@ -75,7 +75,7 @@ pub(crate) struct Run {
     pub(crate) signature: Option<String>,
     /// The virtual time of the failure, unless it was found after the end of the run.
     pub(crate) ended: Option<Duration>,
-    pub(crate) report: sim::Report,
+    pub(crate) report: sim::Summary,
     pub(crate) measures: Arc<Measures>,
     pub(crate) happened: Happened,
     pub(crate) wall: std::time::Duration,
@@ -126,7 +126,7 @@ impl Test {
             Err(difference) => {
                 let failure = failures::nondeterministic(&difference.to_string());
                 let signature = failure.title.clone();
-                (Some(failure), Some(signature), sim::Report::default())
+                (Some(failure), Some(signature), sim::Summary::default())
             }
         };
         Run { failure, signature, ended, report, measures, happened: choices.happened(), wall, cpu }
@@ -189,7 +189,7 @@ impl Test {
     }
 
     /// Returns the failure of a run that reached its end, if there is one.
-    fn in_retrospect(&self, report: &sim::Report, measures: &Measures) -> Option<Failure> {
+    fn in_retrospect(&self, report: &sim::Summary, measures: &Measures) -> Option<Failure> {
         let operations = match self.lab.setup.service {
             ServiceKind::Kv { .. } => measures.commands.load(Ordering::Relaxed),
             ServiceKind::Tester { .. } => 0,

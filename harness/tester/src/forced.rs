@@ -74,7 +74,7 @@ pub type Forced = BTreeMap<u32, Choice>;
 
 /// An event in a run at which a choice is offered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum What {
+pub enum Trigger {
     /// A message is about to leave.
     Message {
         /// A request or a reply.
@@ -111,16 +111,16 @@ pub enum What {
     },
 }
 
-impl What {
+impl Trigger {
     /// Returns the choices at this point, except the default that nothing happens. A leader has no election
     /// timer that could fire before a request arrives.
     pub fn choices(self, to_leader: bool) -> &'static [Choice] {
         match self {
-            What::Message { kind: MessageKind::Request, .. } if !to_leader => {
+            Trigger::Message { kind: MessageKind::Request, .. } if !to_leader => {
                 &[Choice::Deafen, Choice::Lose, Choice::Delay]
             }
-            What::Message { .. } => &[Choice::Lose, Choice::Delay],
-            What::Saved { .. } | What::Answered { .. } | What::Applied { .. } => {
+            Trigger::Message { .. } => &[Choice::Lose, Choice::Delay],
+            Trigger::Saved { .. } | Trigger::Answered { .. } | Trigger::Applied { .. } => {
                 &[Choice::Crash, Choice::Restart]
             }
         }
@@ -133,7 +133,7 @@ pub struct Point {
     /// The time in the run.
     pub at: Duration,
     /// The event.
-    pub what: What,
+    pub what: Trigger,
     /// The choices that are offered.
     pub choices: &'static [Choice],
     /// The choice that was forced, if any.
@@ -147,7 +147,7 @@ impl fmt::Display for Point {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let short = |method: &'static str| method.rsplit_once('.').map_or(method, |(_, name)| name);
         let (server, when) = match self.what {
-            What::Message { kind, method, from, to } => {
+            Trigger::Message { kind, method, from, to } => {
                 write!(f, "{from}'s {} {kind} to {to} ", short(method))?;
                 return match self.chosen {
                     Some(Choice::Lose) => f.write_str("is lost"),
@@ -158,11 +158,11 @@ impl fmt::Display for Point {
                     _ => f.write_str("leaves"),
                 };
             }
-            What::Saved { server, times } => (server, format!("at change {times} of its disk")),
-            What::Answered { server, caller, method } => {
+            Trigger::Saved { server, times } => (server, format!("at change {times} of its disk")),
+            Trigger::Answered { server, caller, method } => {
                 (server, format!("when its reply to {} reaches {caller}", short(method)))
             }
-            What::Applied { server, id } => (server, format!("after it has applied {id}")),
+            Trigger::Applied { server, id } => (server, format!("after it has applied {id}")),
         };
         let does = match self.chosen {
             Some(Choice::Crash) => "crashes",

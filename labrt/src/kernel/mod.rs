@@ -23,7 +23,7 @@ use std::time::Duration;
 use crate::foreign;
 use crate::mode::{Mode, set_mode};
 use crate::rand::{BRANCH, mix};
-use crate::sim::{Config, Failure, FailureKind, Report, TaskInfo};
+use crate::sim::{Config, Failure, FailureKind, Summary, TaskInfo};
 use crate::watchdog::Progress;
 
 pub(crate) use clock::{Rate, to_nanos};
@@ -341,8 +341,8 @@ impl Kernel {
         (std::mem::take(&mut self.queue), self.timers.take_events())
     }
 
-    pub(crate) fn into_report(self) -> Report {
-        Report {
+    pub(crate) fn into_report(self) -> Summary {
+        Summary {
             virtual_time: Duration::from_nanos(self.now),
             switches: self.switches,
             trace_hash: self.hash,

@@ -23,7 +23,7 @@ use crate::mode::{Mode, set_mode};
 use crate::node::Killed;
 use crate::outcome::seconds;
 use crate::rand::Rng;
-use crate::sim::{Config, Failure, FailureKind, Outcome, Report, TaskInfo};
+use crate::sim::{Config, Failure, FailureKind, Outcome, Summary, TaskInfo};
 use crate::task::{self, Unwinding};
 
 use node::Node;
@@ -313,7 +313,7 @@ pub(crate) fn run(
     run.end_all(END_PATIENCE);
     *run.events.lock() = None;
     let _disconnected = events_ended.recv_timeout(END_PATIENCE);
-    let mut report = Report { virtual_time, ..Report::default() };
+    let mut report = Summary { virtual_time, ..Summary::default() };
     let left = run.live.load(SeqCst);
     if left > 0 {
         report.warnings.push(format!(

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 use crate::Options;
 use crate::mutant::Mutant;
-use crate::outcome::{self, Outcome};
+use crate::outcome::{self, PatchResult};
 use crate::runs::Tests;
 use crate::sources::Sources;
 use crate::working_copy::by_design;
@@ -20,12 +20,12 @@ pub(crate) fn run<'a>(
     options: &Options,
     mutants: &[&'a Mutant],
     sources: &Sources,
-    line: impl Fn(&Mutant, &Outcome) -> String + Sync,
-) -> Result<Vec<(&'a Mutant, Outcome)>> {
+    line: impl Fn(&Mutant, &PatchResult) -> String + Sync,
+) -> Result<Vec<(&'a Mutant, PatchResult)>> {
     let folder = options.place().join("results");
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
-    let found: Mutex<BTreeMap<String, Outcome>> = Mutex::default();
-    let add = |mutant: &Mutant, outcome: Outcome| {
+    let found: Mutex<BTreeMap<String, PatchResult>> = Mutex::default();
+    let add = |mutant: &Mutant, outcome: PatchResult| {
         print(&line(mutant, &outcome));
         found.lock().insert(mutant.id(), outcome);
     };
@@ -49,7 +49,7 @@ pub(crate) fn run<'a>(
     let try_out = |mutant: &Mutant, tests: Result<Tests>| {
         let outcome = tests
             .and_then(|tests| tests.try_out(mutant, options))
-            .unwrap_or_else(|error| Outcome::NotRun { problem: format!("{error:#}") });
+            .unwrap_or_else(|error| PatchResult::NotRun { problem: format!("{error:#}") });
         outcome::write(&folder, mutant, &sources.key(mutant), &outcome);
         add(mutant, outcome);
         bar.inc(1);

@@ -17,7 +17,7 @@ use grade::print::print;
 use serde::Deserialize;
 
 use crate::mutant::Mutant;
-use crate::outcome::Outcome;
+use crate::outcome::PatchResult;
 use crate::sources::Sources;
 use crate::{HOME, Options, campaign};
 
@@ -78,14 +78,14 @@ fn explained(survivors: &str) -> BTreeSet<&str> {
 }
 
 /// Formats the line that is printed for one edit.
-fn line(edit: &Mutant, outcome: &Outcome) -> String {
+fn line(edit: &Mutant, outcome: &PatchResult) -> String {
     let result = match outcome {
-        Outcome::Failed { failed } => {
+        PatchResult::Failed { failed } => {
             format!("caught    {} ({}: {})", failed[0].test, failed[0].verdict, failed[0].title)
         }
-        Outcome::Passed { seeds } => format!("SURVIVES  {seeds} seeds"),
-        Outcome::OutOfTime { seeds } => format!("OUT OF TIME after {seeds} seeds"),
-        Outcome::NotRun { problem } => {
+        PatchResult::Passed { seeds } => format!("SURVIVES  {seeds} seeds"),
+        PatchResult::OutOfTime { seeds } => format!("OUT OF TIME after {seeds} seeds"),
+        PatchResult::NotRun { problem } => {
             format!("not run   {}", problem.lines().nth(1).unwrap_or(problem))
         }
     };
@@ -93,23 +93,23 @@ fn line(edit: &Mutant, outcome: &Outcome) -> String {
 }
 
 /// Formats how many edits were caught, and the differences from SURVIVORS.md. Also returns whether there are none.
-fn sums(outcomes: &[(&Mutant, Outcome)], survivors: &str) -> (String, bool) {
+fn sums(outcomes: &[(&Mutant, PatchResult)], survivors: &str) -> (String, bool) {
     let explained = explained(survivors);
     let [mut caught, mut unviable, mut survive] = [0; 3];
     let mut text = String::new();
     for (edit, outcome) in outcomes {
         let is_explained = explained.contains(edit.what.as_str());
         match outcome {
-            Outcome::Failed { .. } => caught += 1,
-            Outcome::NotRun { .. } => unviable += 1,
-            Outcome::Passed { .. } | Outcome::OutOfTime { .. } => {
+            PatchResult::Failed { .. } => caught += 1,
+            PatchResult::NotRun { .. } => unviable += 1,
+            PatchResult::Passed { .. } | PatchResult::OutOfTime { .. } => {
                 survive += i32::from(is_explained);
             }
         }
         let problem = match outcome {
-            Outcome::Failed { .. } if is_explained => "explained, but caught",
-            Outcome::Passed { .. } if !is_explained => "not explained",
-            Outcome::OutOfTime { .. } if !is_explained => "out of time",
+            PatchResult::Failed { .. } if is_explained => "explained, but caught",
+            PatchResult::Passed { .. } if !is_explained => "not explained",
+            PatchResult::OutOfTime { .. } if !is_explained => "out of time",
             _ => continue,
         };
         let _ = writeln!(text, "{problem}: {}", edit.what);

@@ -15,7 +15,7 @@ use timeline::{Diagnosis, Run};
 
 use crate::explained::{self, Explanation, Judgement, Lost, Row};
 use crate::mutant::Mutant;
-use crate::outcome::Outcome;
+use crate::outcome::PatchResult;
 use crate::runs::Tests;
 use crate::sources::Sources;
 use crate::working_copy::WorkingCopy;
@@ -143,7 +143,7 @@ fn failing_run(
             return Ok(found);
         }
     }
-    let Outcome::Failed { failed } = tests.try_out(mutant, options)? else {
+    let PatchResult::Failed { failed } = tests.try_out(mutant, options)? else {
         bail!("no test fails");
     };
     fail_again(&failed[0].test, &failed[0].seed)?.context("the failure does not repeat")

@@ -43,7 +43,7 @@ use clap::{Parser, Subcommand};
 use grade::print::print;
 
 use crate::mutant::{Lab, Mutant};
-use crate::outcome::Outcome;
+use crate::outcome::PatchResult;
 use crate::sources::Sources;
 use crate::working_copy::WorkingCopy;
 
@@ -191,7 +191,7 @@ fn run_tests(
     sources: &Sources,
 ) -> Result<bool> {
     let outcomes = campaign::run(options, chosen, sources, table::line)?;
-    let rows: Vec<(&Mutant, &Outcome)> =
+    let rows: Vec<(&Mutant, &PatchResult)> =
         outcomes.iter().map(|(mutant, outcome)| (*mutant, outcome)).collect();
     print(&format!("\n{}", table::sums(&rows)));
     let home = options.root.join(HOME);

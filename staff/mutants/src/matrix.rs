@@ -12,7 +12,7 @@ use anyhow::Result;
 use csv::StringRecord;
 
 use crate::mutant::Mutant;
-use crate::outcome::{Failed, Outcome};
+use crate::outcome::{Failed, PatchResult};
 
 /// The columns. Each line is a test that fails a buggy server: `first` is the number of seeds up to the first failure,
 /// and the seconds are those of the runs up to it. All but the first column are empty for a server that no test fails.
@@ -20,7 +20,11 @@ const COLUMNS: &str =
     "patch,test,first,failures,runs,seed,verdict,title,virtual_seconds,wall_seconds";
 
 /// Formats the matrix. Patches that were not run keep their lines from `before`.
-pub(crate) fn csv(before: &str, all: &[Mutant], rows: &[(&Mutant, &Outcome)]) -> Result<String> {
+pub(crate) fn csv(
+    before: &str,
+    all: &[Mutant],
+    rows: &[(&Mutant, &PatchResult)],
+) -> Result<String> {
     let before: Vec<StringRecord> =
         csv::Reader::from_reader(before.as_bytes()).records().collect::<Result<_, _>>()?;
     let mut writer = csv::Writer::from_writer(Vec::new());
@@ -30,14 +34,14 @@ pub(crate) fn csv(before: &str, all: &[Mutant], rows: &[(&Mutant, &Outcome)]) ->
         let outcome = rows.iter().find(|(of, _)| of.id() == patch).map(|(_, outcome)| outcome);
         let lines: Vec<StringRecord> = match outcome {
             None => before.iter().filter(|line| line[0] == *patch).cloned().collect(),
-            Some(Outcome::Failed { failed }) => {
+            Some(PatchResult::Failed { failed }) => {
                 failed.iter().map(|failed| line(&patch, failed)).collect()
             }
-            Some(Outcome::Passed { .. }) => {
+            Some(PatchResult::Passed { .. }) => {
                 let cell = |column| if column == "patch" { &*patch } else { "" };
                 vec![COLUMNS.split(',').map(cell).collect()]
             }
-            Some(Outcome::OutOfTime { .. } | Outcome::NotRun { .. }) => Vec::new(),
+            Some(PatchResult::OutOfTime { .. } | PatchResult::NotRun { .. }) => Vec::new(),
         };
         lines.iter().try_for_each(|line| writer.write_record(line))?;
     }
@@ -142,7 +146,7 @@ mod tests {
             virtual_seconds: 1.25,
             wall_seconds: 0.5,
         };
-        let outcome = Outcome::Failed { failed: vec![failed] };
+        let outcome = PatchResult::Failed { failed: vec![failed] };
         let all = [mutant.clone()];
         let text = csv("", &all, &[(&mutant, &outcome)]).unwrap();
         let line = "raft_3A::a,4,2,10,0x5eed,safety,\"two, or \"\"more\"\"\",1.2,0.50\n";
@@ -153,7 +157,7 @@ mod tests {
         let before = format!("{text}R00-gone,raft_3A::a,1,1,10,0x1,safety,\"t\",1.0,1.00\n");
         assert_eq!(csv(&before, &all, &[]).unwrap(), text);
 
-        let passed = Outcome::Passed { seeds: 1000 };
+        let passed = PatchResult::Passed { seeds: 1000 };
         let text = csv(&before, &all, &[(&mutant, &passed)]).unwrap();
         assert_eq!(parse(&text).unwrap(), matrix(&[(&mutant.id(), &[])]));
     }

@@ -10,7 +10,7 @@ use crate::mutant::Mutant;
 /// The result of all tests of a patch.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "snake_case")]
-pub(crate) enum Outcome {
+pub(crate) enum PatchResult {
     /// Some tests failed. The one that needed the fewest seeds is first.
     Failed { failed: Vec<Failed> },
     /// Every test passed this many seeds.
@@ -41,19 +41,22 @@ pub(crate) struct Failed {
     pub(crate) title: String,
 }
 
-impl Outcome {
+impl PatchResult {
     pub(crate) fn is_expected(&self, buggy: bool) -> bool {
-        matches!((self, buggy), (Outcome::Failed { .. }, true) | (Outcome::Passed { .. }, false))
+        matches!(
+            (self, buggy),
+            (PatchResult::Failed { .. }, true) | (PatchResult::Passed { .. }, false)
+        )
     }
 
     pub(crate) fn word(&self, buggy: bool) -> &'static str {
         match self {
-            Outcome::Failed { .. } if buggy => "caught",
-            Outcome::Failed { .. } => "FAILED",
-            Outcome::Passed { .. } if buggy => "NOT CAUGHT",
-            Outcome::Passed { .. } => "passed",
-            Outcome::OutOfTime { .. } => "OUT OF TIME",
-            Outcome::NotRun { .. } => "NOT RUN",
+            PatchResult::Failed { .. } if buggy => "caught",
+            PatchResult::Failed { .. } => "FAILED",
+            PatchResult::Passed { .. } if buggy => "NOT CAUGHT",
+            PatchResult::Passed { .. } => "passed",
+            PatchResult::OutOfTime { .. } => "OUT OF TIME",
+            PatchResult::NotRun { .. } => "NOT RUN",
         }
     }
 }
@@ -63,7 +66,7 @@ impl Outcome {
 struct Kept {
     key: String,
     #[serde(flatten)]
-    outcome: Outcome,
+    outcome: PatchResult,
 }
 
 fn file(folder: &Path, mutant: &Mutant) -> PathBuf {
@@ -75,24 +78,24 @@ fn read_kept(folder: &Path, mutant: &Mutant) -> Option<Kept> {
 }
 
 /// Returns the kept result if it has this key and covers this many `runs`.
-pub(crate) fn read(folder: &Path, mutant: &Mutant, key: &str, runs: u64) -> Option<Outcome> {
+pub(crate) fn read(folder: &Path, mutant: &Mutant, key: &str, runs: u64) -> Option<PatchResult> {
     let kept = read_kept(folder, mutant).filter(|kept| kept.key == key)?;
     let answers = match &kept.outcome {
         // A failure within fewer seeds is also one within `runs`.
-        Outcome::Failed { failed } => failed.first().is_some_and(|first| first.seeds <= runs),
-        Outcome::Passed { seeds } => *seeds >= runs,
-        Outcome::OutOfTime { .. } | Outcome::NotRun { .. } => false,
+        PatchResult::Failed { failed } => failed.first().is_some_and(|first| first.seeds <= runs),
+        PatchResult::Passed { seeds } => *seeds >= runs,
+        PatchResult::OutOfTime { .. } | PatchResult::NotRun { .. } => false,
     };
     answers.then_some(kept.outcome)
 }
 
 /// Returns the last result, even if the sources have changed.
-pub(crate) fn read_any(folder: &Path, mutant: &Mutant) -> Option<Outcome> {
+pub(crate) fn read_any(folder: &Path, mutant: &Mutant) -> Option<PatchResult> {
     read_kept(folder, mutant).map(|kept| kept.outcome)
 }
 
 /// Keeps a result. An error is only printed, because the result can be computed again.
-pub(crate) fn write(folder: &Path, mutant: &Mutant, key: &str, outcome: &Outcome) {
+pub(crate) fn write(folder: &Path, mutant: &Mutant, key: &str, outcome: &PatchResult) {
     let kept = Kept { key: key.to_owned(), outcome: outcome.clone() };
     let text = serde_json::to_string_pretty(&kept).unwrap_or_default();
     if let Err(error) = crate::write(&file(folder, mutant), &text) {

@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 
 use crate::Options;
 use crate::mutant::Mutant;
-use crate::outcome::{Failed, Outcome};
+use crate::outcome::{Failed, PatchResult};
 use crate::working_copy::now;
 
 /// Number of seeds of each test in the first step for a buggy server, to find the share that fails.
@@ -85,7 +85,7 @@ impl Tests {
     }
 
     /// Runs the tests of a patch until some fail, all have passed, or time is up.
-    pub(crate) fn try_out(&self, mutant: &Mutant, options: &Options) -> Result<Outcome> {
+    pub(crate) fn try_out(&self, mutant: &Mutant, options: &Options) -> Result<PatchResult> {
         let deadline = now() + options.limit();
         let most = options.runs_of(mutant);
         let first = match (mutant.is_buggy(), options.tries_edits()) {
@@ -107,12 +107,12 @@ impl Tests {
                 let mut failed: Vec<Failed> = tested.iter().filter_map(Tested::failed).collect();
                 failed.sort_by(|a, b| (a.seeds, &a.test).cmp(&(b.seeds, &b.test)));
                 if !failed.is_empty() {
-                    return Ok(Outcome::Failed { failed });
+                    return Ok(PatchResult::Failed { failed });
                 }
                 let fewest = tested.iter().map(|tested| tested.runs.len() as u64).min();
                 let fewest = fewest.unwrap_or_default();
                 if fewest < runs {
-                    return Ok(Outcome::OutOfTime { seeds: fewest });
+                    return Ok(PatchResult::OutOfTime { seeds: fewest });
                 }
                 if runs == most {
                     break;
@@ -120,7 +120,7 @@ impl Tests {
                 runs = (2 * runs).min(most);
             }
         }
-        Ok(Outcome::Passed { seeds: most })
+        Ok(PatchResult::Passed { seeds: most })
     }
 
     /// Runs each test on more seeds, up to `runs` in total or until the deadline. After the first step a test ends at its

@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use crate::mutant::{Lab, Mutant};
-use crate::outcome::{Failed, Outcome};
+use crate::outcome::{Failed, PatchResult};
 
 /// Formats how many buggy servers are caught, by which tests, and after how many seeds.
-pub(crate) fn kills(rows: &[(&Mutant, &Outcome)]) -> String {
+pub(crate) fn kills(rows: &[(&Mutant, &PatchResult)]) -> String {
     let mut text = String::from(
         "| | buggy | caught by graded tests | only by stress tests or scripted histories | seeds: median | maximum | rarely or never caught by the original tests |\n\
          | --- | --- | --- | --- | --- | --- | --- |\n",
@@ -18,7 +18,7 @@ pub(crate) fn kills(rows: &[(&Mutant, &Outcome)]) -> String {
         let first_failures: Vec<&Failed> = buggy
             .clone()
             .filter_map(|(_, outcome)| match outcome {
-                Outcome::Failed { failed } => failed.first(),
+                PatchResult::Failed { failed } => failed.first(),
                 _ => None,
             })
             .collect();
@@ -67,7 +67,7 @@ mod tests {
     fn the_original_tests_are_judged_by_the_servers_that_they_were_run_on() {
         let servers = ["always", "rarely", "never", "unknown"]
             .map(|go| Mutant { go: go.to_owned(), ..Mutant::sample("R01") });
-        let outcome = Outcome::NotRun { problem: String::new() };
+        let outcome = PatchResult::NotRun { problem: String::new() };
         let rows: Vec<_> = servers.iter().map(|server| (server, &outcome)).collect();
         let table = kills(&rows);
         assert!(table.contains("| Rafts | 4 | 0 | 0 | - | - | 2 of 3 |"), "{table}");

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use linearize::{History, KvOp, KvOutput, OpId, Operation, Outcome};
+use linearize::{Completion, History, KvOp, KvOutput, OpId, Operation};
 
 /// The values of all keys.
 pub(crate) type Store = BTreeMap<String, String>;
@@ -19,7 +19,7 @@ pub(crate) fn apply(store: &mut Store, op: &KvOp) -> KvOutput {
     KvOutput::Done
 }
 
-/// An operation of a history. To demand less of it, it is made [`Outcome::Open`].
+/// An operation of a history. To demand less of it, it is made [`Completion::Open`].
 pub(crate) type Demand = (OpId, Operation);
 
 pub(crate) fn demands(history: &History) -> Vec<Demand> {
@@ -37,7 +37,7 @@ pub(crate) fn before(demands: &[Demand], place: u64) -> Vec<Demand> {
     demands.retain(|(_, operation)| operation.called.place < place);
     for (_, operation) in &mut demands {
         if operation.returned().is_some_and(|(at, _)| at.place >= place) {
-            operation.outcome = Outcome::Open;
+            operation.outcome = Completion::Open;
         }
     }
     demands

@@ -9,7 +9,7 @@ use std::cell::Cell;
 
 use brute_force::{Demand, before, demands, has_order, of_key, verify_order};
 use histories::{histories, of_all_kinds, two_keys};
-use linearize::{Budget, History, Outcome, Verdict, Violation, check, format};
+use linearize::{Budget, CheckResult, Completion, History, Violation, check, format};
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestCaseResult, TestRunner};
 
@@ -38,7 +38,7 @@ fn verdicts_agree_with_brute_force() {
         let all = demands(&history);
         let is_legal = has_order(&all);
         let orders = match check(&history, Budget::default()) {
-            Verdict::Linearizable(proof) => {
+            CheckResult::Linearizable(proof) => {
                 bump(&yes);
                 prop_assert!(is_legal);
                 for (_, operation) in &all {
@@ -46,19 +46,19 @@ fn verdicts_agree_with_brute_force() {
                 }
                 proof.orders
             }
-            Verdict::NotLinearizable(violation) => {
+            CheckResult::NotLinearizable(violation) => {
                 bump(&no);
                 prop_assert!(!is_legal);
                 blame_is_true(&of_key(&all, &violation.key), &violation, &contradictions)?;
                 prop_assert!(violation.explain(&history).contains("cannot fit"));
                 violation.others
             }
-            Verdict::Unknown(_) => panic!("so small a history was not decided"),
+            CheckResult::Unknown(_) => panic!("so small a history was not decided"),
         };
         for (key, order) in &orders {
             verify_order(&of_key(&all, key), order).map_err(TestCaseError::fail)?;
         }
-        if let Verdict::NotLinearizable(violation) = check(&history, Budget::of_steps(0)) {
+        if let CheckResult::NotLinearizable(violation) = check(&history, Budget::of_steps(0)) {
             bump(&immediately);
             prop_assert_eq!(violation.steps, 0);
             prop_assert!(!is_legal, "refuted without a search, but linearizable");
@@ -91,14 +91,14 @@ fn blame_is_true(
     let mut core = with_culprit;
     for (id, operation) in &mut core {
         if id != culprit && !violation.contradicts.contains(id) {
-            operation.outcome = Outcome::Open;
+            operation.outcome = Completion::Open;
         }
     }
     prop_assert!(!has_order(&core));
     for id in &violation.contradicts {
         bump(contradictions);
         let mut less = core.clone();
-        less.iter_mut().find(|(other, _)| other == id).unwrap().1.outcome = Outcome::Open;
+        less.iter_mut().find(|(other, _)| other == id).unwrap().1.outcome = Completion::Open;
         prop_assert!(has_order(&less), "{id:?} is not needed");
     }
     Ok(())
@@ -108,7 +108,8 @@ fn blame_is_true(
 #[test]
 fn what_happened_is_never_refuted() {
     for_each(20_000, of_all_kinds(24, 0), |history| {
-        let refuted = matches!(check(&history, Budget::of_steps(0)), Verdict::NotLinearizable(_));
+        let refuted =
+            matches!(check(&history, Budget::of_steps(0)), CheckResult::NotLinearizable(_));
         prop_assert!(!refuted, "refuted without a search");
         prop_assert!(check(&history, Budget::default()).is_linearizable());
         Ok(())
@@ -120,7 +121,7 @@ fn what_happened_is_never_refuted() {
 fn long_correct_histories_pass() {
     for_each(100, histories(400, 0, two_keys()), |history| {
         let verdict = check(&history, Budget::default());
-        let Verdict::Linearizable(proof) = verdict else { panic!("{verdict:?}") };
+        let CheckResult::Linearizable(proof) = verdict else { panic!("{verdict:?}") };
         for (key, order) in &proof.orders {
             verify_order(&of_key(&demands(&history), key), order).map_err(TestCaseError::fail)?;
         }

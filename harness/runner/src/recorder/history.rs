@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use linearize::{Anomaly, Budget, History, KvOp, KvOutput, OpId, Outcome, Verdict, anomaly, check};
+use linearize::{
+    Anomaly, Budget, CheckResult, Completion, History, KvOp, KvOutput, OpId, anomaly, check,
+};
 use timeline::Run;
 use timeline::model::{Mark, Operation, What, micros};
 
@@ -19,15 +21,15 @@ pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
     let mut orders: Vec<&[OpId]> = Vec::new();
     let mut culprit = None;
     match &verdict {
-        Verdict::Linearizable(proof) => orders.extend(proof.orders.values().map(Vec::as_slice)),
-        Verdict::NotLinearizable(violation) => {
+        CheckResult::Linearizable(proof) => orders.extend(proof.orders.values().map(Vec::as_slice)),
+        CheckResult::NotLinearizable(violation) => {
             orders.extend(violation.others.values().map(Vec::as_slice));
             orders.push(&violation.prefix);
             marks.extend(violation.contradicts.iter().map(|against| (*against, Mark::Against)));
             marks.insert(violation.operation, Mark::Culprit);
             culprit = Some(violation.operation);
         }
-        Verdict::Unknown(undecided) => {
+        CheckResult::Unknown(undecided) => {
             run.gaps
                 .push("It is not known whether the clients' history is linearizable.".to_owned());
             orders.extend(undecided.others.values().map(Vec::as_slice));
@@ -41,11 +43,11 @@ pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
     name(history, &entries, commands, run);
     for (id, operation) in history.operations() {
         let (to, answer) = match &operation.outcome {
-            Outcome::Returned { at, output } => {
+            Completion::Returned { at, output } => {
                 let answer = Some(output.to_string()).filter(|answer| !answer.is_empty());
                 (Some(at.time), answer)
             }
-            Outcome::Open => (None, None),
+            Completion::Open => (None, None),
         };
         run.operations.push(Operation {
             client: operation.client.to_string(),
@@ -85,7 +87,7 @@ fn executed(entries: &Entries, run: &Run) -> Vec<OpId> {
 
 /// Marks the operation that the incorrect answer to a get lacks, or contains twice.
 fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTreeMap<OpId, Mark>) {
-    let (KvOp::Get(key), Outcome::Returned { output: KvOutput::Value(value), .. }) =
+    let (KvOp::Get(key), Completion::Returned { output: KvOutput::Value(value), .. }) =
         (&history[culprit].op, &history[culprit].outcome)
     else {
         return;

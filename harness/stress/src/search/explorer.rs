@@ -11,7 +11,7 @@ use labrt::collections::FixedHasher;
 use labrt::sim;
 use labrt::time::{self, Duration};
 use labtester::cluster::{Cluster, WeakCluster};
-use labtester::forced::{Choice, LATE, Point, What};
+use labtester::forced::{Choice, LATE, Point, Trigger};
 use labtester::inspect::Observation;
 use labtester::nemesis::{self, server};
 use labtester::service::Hooks;
@@ -185,7 +185,7 @@ impl Explorer {
         if !news {
             return Decision::Default;
         }
-        let chosen = self.offer(What::Message { kind, method, from, to });
+        let chosen = self.offer(Trigger::Message { kind, method, from, to });
         let mut now = self.now.lock();
         now.leaving = Some(hash);
         match chosen {
@@ -220,7 +220,7 @@ impl Explorer {
             && was_new
             && let (Some(caller), Some(replier)) = (server(event.from), server(event.to))
         {
-            let what = What::Answered { server: replier, caller, method: event.method };
+            let what = Trigger::Answered { server: replier, caller, method: event.method };
             if let Some(choice) = self.offer(what) {
                 self.crash_now(replier, choice);
             }
@@ -239,13 +239,13 @@ impl Explorer {
             server.changes += 1;
             server.changes
         };
-        if let Some(choice) = self.offer(What::Saved { server, times }) {
+        if let Some(choice) = self.offer(Trigger::Saved { server, times }) {
             self.crash_here(server, choice);
         }
     }
 
     /// Offers the choices at this point, and returns the forced one, if any.
-    fn offer(&self, what: What) -> Option<Choice> {
+    fn offer(&self, what: Trigger) -> Option<Choice> {
         let cluster = self.cluster.upgrade()?;
         let views = cluster.servers().map(|server| cluster.observe(server)).collect::<Vec<_>>();
         let mut now = self.now.lock();
@@ -260,7 +260,7 @@ impl Explorer {
         let at = sim::elapsed();
         now.points += 1;
         now.news = at;
-        let to_leader = matches!(what, What::Message { to, .. } if now.servers[to.0].leads);
+        let to_leader = matches!(what, Trigger::Message { to, .. } if now.servers[to.0].leads);
         let choices = what.choices(to_leader);
         let chosen = cluster.choices().forced(now.points).filter(|choice| choices.contains(choice));
         let state = now.state(what);
@@ -301,7 +301,7 @@ impl Explorer {
 impl Hooks for Explorer {
     fn on_apply(&self, server: ServerId, id: EntryId, _command: &Bytes) {
         self.now.lock().servers[server.0].applied = id;
-        if let Some(choice) = self.offer(What::Applied { server, id }) {
+        if let Some(choice) = self.offer(Trigger::Applied { server, id }) {
             self.crash_here(server, choice);
         }
     }
@@ -314,18 +314,18 @@ impl Hooks for Explorer {
 impl Now {
     /// Returns a hash of everything that can be observed of the cluster, and of the event at which a choice
     /// is offered.
-    fn state(&self, what: What) -> u64 {
+    fn state(&self, what: Trigger) -> u64 {
         let of_server =
             |server: &Server| (server.disk, server.shown, server.applied, server.deaf.is_some());
         let servers: Vec<_> = self.servers.iter().map(of_server).collect();
         let mut flying: Vec<u64> = self.flying.values().copied().collect();
         flying.sort_unstable();
         let (what, content) = match what {
-            What::Message { kind, method, from, to } => {
+            Trigger::Message { kind, method, from, to } => {
                 (what, self.last.get(&(from, to, kind, method)))
             }
-            What::Saved { server, .. } => (What::Saved { server, times: 0 }, None),
-            What::Answered { .. } | What::Applied { .. } => (what, None),
+            Trigger::Saved { server, .. } => (Trigger::Saved { server, times: 0 }, None),
+            Trigger::Answered { .. } | Trigger::Applied { .. } => (what, None),
         };
         hash_of(&(servers, flying, self.down, self.given, what, content))
     }

@@ -1,7 +1,7 @@
 //! Checks that what clients saw is linearizable, and explains a violation.
 
 use labrt::sim;
-use linearize::{Budget, Verdict, check};
+use linearize::{Budget, CheckResult, check};
 use raftapi::harness::Disk as _;
 
 use super::{KvCluster, pieces};
@@ -24,8 +24,8 @@ impl KvCluster {
         let history = self.shared.history.history();
         let verdict = check(&history, budget);
         let failure = match &verdict {
-            Verdict::Linearizable(_) => return,
-            Verdict::NotLinearizable(violation) => {
+            CheckResult::Linearizable(_) => return,
+            CheckResult::NotLinearizable(violation) => {
                 let explanation = violation.explain(&history);
                 let took_snapshot = |server| self.persister(server).snapshots() > 0;
                 let has_restored = self.restarts() > 0 || self.servers().any(took_snapshot);
@@ -42,7 +42,7 @@ impl KvCluster {
                     .hint(hint)
             }
             // Undecided, which is not a pass.
-            Verdict::Unknown(undecided) => Failure::new(
+            CheckResult::Unknown(undecided) => Failure::new(
                 report::Verdict::Tester,
                 "the history could not be checked",
             )
