@@ -102,7 +102,7 @@ impl Logs {
             return;
         }
         if term < memory.term {
-            if success {
+            if success && context.was_in_term(message) {
                 let text = format!(
                     "S{server}, in T{}, accepts a request from S{other}, which leads T{term}",
                     memory.term

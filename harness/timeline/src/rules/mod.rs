@@ -149,7 +149,8 @@ pub fn findings(run: &Run) -> Vec<Finding> {
         run,
         past: History::new(run.servers),
         found: Vec::new(),
-        starting: BTreeMap::new(),
+        starting: BTreeSet::new(),
+        promises: promises::Promises::default(),
         elections: elections::Elections::default(),
         logs: logs::Logs::default(),
         commits: commits::Commits::default(),
@@ -169,6 +170,7 @@ pub fn findings(run: &Run) -> Vec<Finding> {
     messages.for_each(|message| checker.message(&message, last));
     checker.end(last);
     let mut found = checker.found;
+    timers::excuse(run, &mut found);
     let (mut known, mut counts) = (BTreeSet::new(), BTreeMap::new());
     found.retain(|&Finding { server, rule, act, term, index, .. }| {
         let count = counts.entry((server, rule)).or_insert(0);
@@ -193,8 +195,9 @@ struct RuleChecker<'a> {
     run: &'a Run,
     past: History,
     found: Vec<Finding>,
-    /// The servers that have started and have not been observed since, with their states before the start.
-    starting: BTreeMap<usize, State>,
+    /// The servers that have started and have not been observed since.
+    starting: BTreeSet<usize>,
+    promises: promises::Promises,
     elections: elections::Elections,
     logs: logs::Logs,
     commits: commits::Commits,
@@ -210,10 +213,13 @@ impl RuleChecker<'_> {
         self.pass(event.at, number);
         let old = self.past.replay.servers[server].clone();
         self.past.replay.step(event);
+        if event.what == What::Crashed {
+            self.past.open.retain(|_, receiver| *receiver != server);
+        }
         let shown = self.run.shows(server);
         self.spoken.event(server, &event.what);
         if shown && matches!(event.what, What::State(_)) {
-            self.past.observe(server, &old.memory);
+            self.past.observe(event.at, server, &old.memory);
         }
         let (run, past, found) = (self.run, &self.past, &mut self.found);
         let mut context = Context { run, past, found, at: event.at, event: number, server };
@@ -223,26 +229,26 @@ impl RuleChecker<'_> {
             // States that are derived from messages, or were never observed, are not checked.
             What::State(_) | What::Snapshot { .. } | What::Command { .. } if !shown => {}
             What::Started => {
-                self.starting.insert(server, old);
+                self.starting.insert(server);
                 self.commits.started(server);
                 self.logs.started(&context);
                 self.snapshots.forget(server);
                 self.timers.started(&context);
             }
             What::State(change) => {
-                let before = self.starting.remove(&server);
-                if let Some(before) = &before {
-                    promises::remembers(&mut context, before);
+                let starts = self.starting.remove(&server);
+                if starts {
+                    self.promises.remembers(&mut context);
                     snapshots::restarts(&mut context);
                 } else {
                     check_transition(&mut context, &old);
                 }
                 self.timers.state(&mut context, &old);
                 self.elections.state(&mut context, &old);
-                if before.is_none() {
+                if !starts {
                     self.snapshots.state(&mut context, &old);
                 }
-                self.logs.state(&mut context, &old, change, before.is_some());
+                self.logs.state(&mut context, &old, change, starts);
                 self.progress.state(&mut context, &old);
                 self.commits.state(&mut context, &old);
             }
@@ -281,7 +287,7 @@ impl RuleChecker<'_> {
             self.logs.message(&mut context, message);
             self.progress.message(&mut context, message);
             self.commits.message(&mut context, message);
-            promises::message(&mut context, message);
+            self.promises.message(&mut context, message);
         } else {
             self.spoken.message(&mut context, message);
         }
@@ -329,6 +335,11 @@ impl<'a> Context<'a> {
         let leader = *self.past.leaders.get(&term).filter(|leader| **leader != self.server)?;
         let state = &self.past.replay.servers[leader].memory;
         (state.term == term).then_some((leader, state))
+    }
+
+    /// Returns `true` if this server was in its present term before it can have handled the request.
+    fn was_in_term(&self, message: &Message) -> bool {
+        self.past.entered.get(&self.server).is_some_and(|at| *at < message.came)
     }
 
     /// Returns `true` if this server may just have received entries or a snapshot.

@@ -1,50 +1,80 @@
 //! Checks that servers save what their messages depend on (Figure 2, "Updated on stable storage before responding to
 //! RPCs").
 
+use std::collections::BTreeMap;
+
 use crate::model::Role;
-use crate::replay::State;
+use crate::words::Entry;
 
 use super::talk::{Message, Method, Way};
 use super::{Act, Context, Rule};
 
-/// Compares the state before a crash with the first one observed after it.
-pub(super) fn remembers(context: &mut Context, old: &State) {
-    let (server, new) = (context.server, context.memory());
-    let term = new.term;
-    if term < old.term {
-        let text = format!("S{server} restarts in T{term}; before, it was in T{}", old.term);
-        context.report(Rule::Persistence, Act::Restart, None, text).term = old.term;
+/// The state of each server when it last replied or asked for votes. It may lose later changes in a crash, because no
+/// other server relies on them.
+#[derive(Default)]
+pub(super) struct Promises(BTreeMap<usize, Promised>);
+
+struct Promised {
+    term: u64,
+    vote: Option<usize>,
+    committed: Option<Entry>,
+}
+
+impl Promises {
+    /// Checks the first state that is observed after a crash.
+    pub(super) fn remembers(&mut self, context: &mut Context) {
+        let (server, new) = (context.server, context.memory());
+        let Some(old) = self.0.remove(&server) else { return };
+        let term = new.term;
+        if term < old.term {
+            let text = format!("S{server} restarts in T{term}; before, it was in T{}", old.term);
+            context.report(Rule::Persistence, Act::Restart, None, text).term = old.term;
+        }
+        if let Some(vote) = old.vote.filter(|_| term == old.term && new.vote != old.vote) {
+            let text = format!("S{server} restarts without its vote for S{vote} in T{term}");
+            context.report(Rule::Persistence, Act::Restart, None, text);
+        }
+        if let Some((index, term)) = old.committed.filter(|&(index, term)| !new.holds(index, term))
+        {
+            let last = new.last().0;
+            let text = format!(
+                "S{server} restarts with a log up to i{last}, but had committed T{term}:i{index}"
+            );
+            context.report(Rule::Persistence, Act::Restart, Some(index), text);
+        }
     }
-    if let Some(vote) = old.vote.filter(|_| term == old.term && new.vote != old.vote) {
-        let text = format!("S{server} restarts without its vote for S{vote} in T{term}");
-        context.report(Rule::Persistence, Act::Restart, None, text);
-    }
-    // Entries that it has not acknowledged may be lost, but not those that it knew to be committed.
-    let index = old.commit.min(old.last().0);
-    if let Some(term) = old.term_at(index).filter(|term| !new.holds(index, *term)) {
-        let last = new.last().0;
-        let text = format!(
-            "S{server} restarts with a log up to i{last}, but had committed T{term}:i{index}"
-        );
-        context.report(Rule::Persistence, Act::Restart, Some(index), text);
+
+    pub(super) fn message(&mut self, context: &mut Context, message: &Message) {
+        let memory = context.memory();
+        let asks = message.way == Way::RequestLeaves
+            && message.method == Method::Vote
+            && memory.role == Role::Candidate
+            && message.request.term.is_none_or(|asked| asked == memory.term);
+        if asks || (message.way == Way::ReplyLeaves && message.method != Method::Other) {
+            // A leader may commit an entry that only its followers have saved.
+            let term =
+                memory.term_at(memory.commit).filter(|_| message.reply.success == Some(true));
+            let committed = term.map(|term| (memory.commit, term));
+            self.0.insert(
+                context.server,
+                Promised { term: memory.term, vote: memory.vote, committed },
+            );
+            check_disk(context, message, asks);
+        }
     }
 }
 
 /// Checks that the state on which a message depends is on the disk when the message leaves.
-pub(super) fn message(context: &mut Context, message: &Message) {
+fn check_disk(context: &mut Context, message: &Message, asks: bool) {
     let (server, other) = (context.server, message.other);
     let peer = &context.past.replay.servers[server];
     let (memory, Some(disk)) = (&peer.memory, &peer.disk) else { return };
     let term = memory.term;
-    let asks = message.way == Way::RequestLeaves
-        && message.method == Method::Vote
-        && memory.role == Role::Candidate
-        && message.request.term.is_none_or(|asked| asked == term);
     // If the disk is newer than the observed memory, the memory was last observed before the save, because its lock
     // was held.
     let ((index, last), (on_disk, disk_last)) = (memory.last(), disk.last());
     let is_stale = disk.term > term || (disk_last, on_disk) > (last, index);
-    if is_stale || !(asks || message.way == Way::ReplyLeaves) {
+    if is_stale {
         return;
     }
     let of_log = message.method == Method::Append && memory.role == Role::Follower;

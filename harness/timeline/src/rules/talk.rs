@@ -21,6 +21,8 @@ pub(crate) struct Message {
     /// The contents of the reply, even if this is the request. Without a reply, no field is set.
     pub(crate) reply: Rc<Words>,
     pub(crate) call: usize,
+    /// When the request first arrived. Its handler may have run at any time from then until the reply left.
+    pub(crate) came: Micros,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -134,10 +136,12 @@ pub(crate) fn calls(run: &Run, until: Micros) -> Vec<Exchange> {
 /// Returns the departures and arrivals of all messages between servers, in order of time.
 pub(crate) fn messages(run: &Run) -> Vec<Message> {
     let mut messages = Vec::new();
-    for Exchange { call, from, to, method, request, reply, .. } in calls(run, Micros::MAX) {
+    for Exchange { call, from, to, method, request, reply, arrived, .. } in calls(run, Micros::MAX)
+    {
+        let came = arrived.unwrap_or(0);
         let mut add = |at, way, server, other| {
             let (request, reply) = (Rc::clone(&request), Rc::clone(&reply));
-            messages.push(Message { at, way, server, other, method, request, reply, call });
+            messages.push(Message { at, way, server, other, method, request, reply, call, came });
         };
         let Call { request, reply, copies, .. } = &run.calls[call];
         add(request.sent, Way::RequestLeaves, from, to);
@@ -165,6 +169,8 @@ pub(crate) struct History {
     pub(crate) committed: BTreeMap<u64, (u64, usize, u64)>,
     /// Each term with the servers that asked for votes in it.
     pub(crate) asked: BTreeSet<(u64, usize)>,
+    /// When each server was first observed in its term.
+    pub(crate) entered: BTreeMap<usize, Micros>,
     /// When each server last received a request from the leader of its term, and from which server.
     pub(crate) led: BTreeMap<usize, (Micros, usize)>,
     /// When each server last received entries or a snapshot, and when it last received a snapshot.
@@ -184,8 +190,11 @@ impl History {
     }
 
     /// Records what the new state of a server shows. `old` is its previous state.
-    pub(crate) fn observe(&mut self, server: usize, old: &State) {
+    pub(crate) fn observe(&mut self, at: Micros, server: usize, old: &State) {
         let new = &self.replay.servers[server].memory;
+        if new.term != old.term {
+            self.entered.insert(server, at);
+        }
         if new.role == Role::Leader {
             self.leaders.entry(new.term).or_insert(server);
         }
@@ -203,14 +212,14 @@ impl History {
     }
 
     pub(crate) fn hear(&mut self, message: &Message) {
-        let Message { at, way, server, other, method, ref request, ref reply, call } = *message;
+        let Message { at, way, server, other, method, ref request, ref reply, call, .. } = *message;
         let term = self.replay.servers[server].memory.term;
         match way {
             Way::RequestLeaves if method == Method::Vote => {
                 self.asked.insert((request.term.unwrap_or(term), server));
             }
             Way::RequestArrives if method.leads() => {
-                if request.term.is_none_or(|leads| leads >= term) {
+                if request.term.is_none_or(|leads| leads >= term.max(reply.term.unwrap_or(0))) {
                     self.led.insert(server, (at, other));
                 }
                 if method == Method::Install {

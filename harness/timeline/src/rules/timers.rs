@@ -11,7 +11,7 @@ use crate::model::{Micros, Role, Run, What};
 use crate::replay::State;
 
 use super::talk::{Message, Method, Way};
-use super::{Act, Context, Rule, SOON};
+use super::{Act, Context, Finding, Rule, SOON};
 
 /// A server may campaign this long after it has decided to.
 const DECIDED: Micros = 1_000;
@@ -222,7 +222,11 @@ impl Timers {
         let soon = |(then, _): &&(Micros, usize)| {
             *then + SHORTEST > at && *then + DECIDED < at && *then > started
         };
-        if let Some((then, leader)) = context.past.led.get(&server).filter(soon) {
+        // A request that is not answered yet may be waiting for the lock.
+        let is_busy = context.past.open.values().any(|receiver| *receiver == server);
+        if let Some((then, leader)) =
+            context.past.led.get(&server).filter(soon).filter(|_| !is_busy)
+        {
             let text = format!(
                 "S{server} campaigns {:.1} ms after a request from S{leader}, the leader of its term",
                 ms(at - then)
@@ -328,6 +332,27 @@ impl Timers {
                 ms(gap)
             );
             context.report(Rule::Speech, Act::Request, None, text);
+        }
+    }
+}
+
+/// Removes what the test caused: everything after it called `kill`, and the timing of servers that it paused.
+pub(super) fn excuse(run: &Run, found: &mut Vec<Finding>) {
+    for event in &run.events {
+        match &event.what {
+            What::Test(text) if text.ends_with(" is killed") => {
+                found.retain(|found| found.at < event.at)
+            }
+            What::Fault(text) if text.ends_with(" is paused") || text.ends_with(" resumes") => {
+                found.retain(|found| {
+                    !(matches!(
+                        found.rule,
+                        Rule::Elections | Rule::Speech | Rule::Progress | Rule::Locks
+                    ) && found.at.abs_diff(event.at) < LONGEST
+                        && text.starts_with(&format!("S{} ", found.server)))
+                });
+            }
+            _ => {}
         }
     }
 }
