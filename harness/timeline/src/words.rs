@@ -21,7 +21,7 @@ pub struct Words {
     pub commit: Option<u64>,
     /// The candidate's last entry.
     pub last: Option<Entry>,
-    /// The last entry in a snapshot.
+    /// The last entry in a snapshot; `None` if more chunks follow.
     pub snapshot: Option<Entry>,
     /// `true` if it is a pre-vote, which only asks whether a vote would be granted.
     pub pre: bool,
@@ -85,7 +85,7 @@ impl Words {
             entries: entries.and_then(|entries| entries.iter().map(term_of).collect()),
             commit: number(&["leadercommit", "commitindex", "commit"]),
             last: entry("last"),
-            snapshot: entry("lastincluded"),
+            snapshot: entry("lastincluded").filter(|_| get(&["done"]) != Some(&Value::Bool(false))),
             pre: get(&["pre", "prevote", "isprevote"]).and_then(Value::as_bool) == Some(true),
             granted: get(&["votegranted", "granted"]).and_then(Value::as_bool),
             no_conflict: get(&["conflict"]).map(Value::is_null),
@@ -107,6 +107,25 @@ impl Words {
     /// Returns `true` if it carries entries, or if that is not known.
     pub(crate) fn has_entries(&self) -> bool {
         self.entries.as_ref().is_none_or(|entries| !entries.is_empty())
+    }
+
+    /// Returns the entries that its sender must have: the last one in its snapshot or log, or the previous and the new
+    /// ones.
+    pub(crate) fn named(&self) -> impl Iterator<Item = Entry> {
+        let new = self.prev.into_iter().zip(&self.entries);
+        let new = new.flat_map(|((prev, _), terms)| (prev + 1..).zip(terms.iter().copied()));
+        self.prev
+            .or(self.snapshot)
+            .or(self.last)
+            .into_iter()
+            .chain(new)
+            .filter(|(index, _)| *index > 0)
+    }
+
+    /// Returns the last index that a follower shares with the leader if it accepts; `u64::MAX` if that is not known,
+    /// because the message was too long to be recorded.
+    pub(crate) fn reach(&self) -> u64 {
+        self.end().or(self.snapshot.map(|(index, _)| index)).unwrap_or(u64::MAX)
     }
 
     /// Returns the index of the last entry that it carries, or of the previous entry if it carries none.

@@ -65,6 +65,7 @@ impl Diagnosis {
             // The report is complete already.
             (Verdict::Liveness, titles::COMMAND_REFUSED) => None,
             (Verdict::Budget, titles::SLOW_AGREEMENT) => slow::diagnose(&seen),
+            (Verdict::Budget, title) => replication::waste(&seen, title),
             (Verdict::Liveness, title) => {
                 let slow = if title == titles::TOO_LONG { slow::diagnose(&seen) } else { None };
                 slow.or_else(|| replication::diagnose(&seen)).or_else(|| elections::diagnose(&seen))
@@ -92,7 +93,7 @@ pub mod titles {
 }
 
 /// Formats a time as `3.210 s`.
-fn at(time: Micros) -> String {
+pub(crate) fn at(time: Micros) -> String {
     format!("{}.{:03} s", time / 1_000_000, time / 1_000 % 1_000)
 }
 

@@ -1,14 +1,15 @@
 //! A leader, and a follower that does not get the entries that it lacks (Raft 5.3, 7).
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use crate::model::{Micros, Role, Waiting};
+use crate::model::{Micros, Role, Waiting, What};
 use crate::rules::Act;
 use crate::rules::talk::{Exchange, Method};
 use crate::words::Entry;
 
 use super::seen::Seen;
-use super::{Diagnosis, Hint, at, list, span};
+use super::{Diagnosis, Hint, at, list, span, titles};
 
 /// A pattern that occurs this often is not a coincidence.
 const OFTEN: usize = 3;
@@ -117,6 +118,40 @@ const HANDLERS: Hint = Hint::new(
     "what the handler waits for: often a lock that another task holds during an RPC, \
      or while it sends on the apply channel",
 );
+const LATE_REPLY: Hint = Hint::new(
+    Role::Leader,
+    Act::Progress,
+    "what a leader does with a late reply (5.3): matchIndex never decreases, and nextIndex stays above it",
+);
+const IN_FLIGHT: Hint = Hint::new(
+    Role::Leader,
+    Act::Request,
+    "what a leader sends (5.3, 7): only what the follower lacks, and not again while it is in flight",
+);
+
+/// Finds the requests that explain why the budget with this title was exceeded.
+pub(super) fn waste(seen: &Seen, title: &str) -> Option<Diagnosis> {
+    let led = seen.calls.iter().filter(|call| call.method.leads());
+    let pairs: BTreeSet<_> =
+        led.filter_map(|call| Some((call.request.term?, call.from, call.to))).collect();
+    let mut pairs = pairs.into_iter().rev().map(|(term, leader, follower)| Pair {
+        seen,
+        leader,
+        term,
+        follower,
+        calls: seen.led(leader, term, follower),
+    });
+    if title.starts_with("too many bytes") || title.starts_with("too many snapshots to") {
+        pairs
+            .filter_map(|pair| pair.sent_again())
+            .max_by_key(|(bytes, _)| *bytes)
+            .map(|(_, found)| found)
+    } else {
+        pairs
+            .find_map(|pair| pair.next_jumped())
+            .filter(|_| title.starts_with(titles::SLOW_AGREEMENT))
+    }
+}
 
 pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
     let (leader, term) = seen.leader()?;
@@ -221,6 +256,42 @@ impl<'a> Pair<'a> {
         None
     }
 
+    /// Finds entries or snapshots that reach the follower more than once, and returns their size in bytes as well.
+    fn sent_again(&self) -> Option<(usize, Diagnosis)> {
+        let Pair { seen, leader, term, follower, .. } = *self;
+        let start = |call: &Exchange| call.request.prev.map_or(0, |(prev, _)| prev);
+        let (mut sent, mut next, mut installed, mut again) = (0, 0, false, Vec::new());
+        for call in self
+            .calls
+            .iter()
+            .filter(|call| call.arrived.is_some() && call.reply.accepts() != Some(false))
+        {
+            let is_repeated = match call.method {
+                Method::Install => std::mem::replace(&mut installed, true),
+                _ => call.request.has_entries() && start(call) < sent,
+            };
+            if is_repeated {
+                again.push((seen.run.calls[call.call].request.bytes, call, next));
+            }
+            sent = sent.max(call.request.end().unwrap_or(start(call) + 1));
+            next = if call.request.has_entries() { next } else { next.max(start(call)) };
+        }
+        let bytes = again.iter().map(|(bytes, ..)| bytes).sum();
+        let &(_, largest, next) = again.iter().max_by_key(|(bytes, ..)| bytes)?;
+        let text = format!(
+            "S{leader} in T{term} sent S{follower} {bytes} bytes in requests that repeat earlier ones; the largest, at {}, was `{}`",
+            at(largest.sent),
+            largest.request
+        );
+        let (seen, hint) =
+            if largest.request.snapshot.map_or(start(largest), |(index, _)| index) < next {
+                (format!("{text}, although prevLogIndex had already reached {next}"), LATE_REPLY)
+            } else {
+                (text, IN_FLIGHT)
+            };
+        Some((bytes, Diagnosis { seen, hint }))
+    }
+
     /// Finds a snapshot that is sent repeatedly, even after the follower has answered.
     fn snapshot_again(&self) -> Option<Diagnosis> {
         let mut same = self.recent_of(Method::Install);
@@ -232,9 +303,11 @@ impl<'a> Pair<'a> {
             return None;
         }
         let (leader, follower, index) = (self.leader, self.follower, last.end());
-        let refused = self
-            .recent()
-            .any(|call| call.refused() && call.request.prev.is_some_and(|(prev, _)| prev == index));
+        let refused = self.recent().any(|call| {
+            call.refused()
+                && call.sent > answered
+                && call.request.prev.is_some_and(|(prev, _)| prev == index)
+        });
         let often = format!(
             "S{leader} sent S{follower} the same snapshot, up to i{index}, {} times since {}",
             same.len(),
@@ -271,7 +344,7 @@ impl<'a> Pair<'a> {
             return Some(Diagnosis { seen, hint: SUCCESS });
         }
         let unknown =
-            |call: &Exchange| call.reply.success.is_none() && call.reply.term == Some(self.term);
+            |call: &Exchange| call.reply.accepts().is_none() && call.reply.term == Some(self.term);
         let often = self.again(&same, unknown, is_loaded)?;
         let seen = format!("{often}, although S{follower} had replied");
         Some(Diagnosis { seen, hint: ANSWER })
@@ -433,7 +506,13 @@ impl<'a> Pair<'a> {
             commit(told),
             at(told.sent)
         );
-        Some(behind(seen, follower, text, TOLD))
+        // An idle applier waits as well. If the leader's works, a notification is lost only while it is busy.
+        let was_busy = seen.events_of(follower).any(|event| {
+            matches!(event.what, What::Applied { .. }) && event.at + HANDLING > told.sent
+        });
+        let diagnosis = behind(seen, follower, text, TOLD);
+        let is_idle = !seen.run.shows(follower) && !was_busy && seen.applied(self.leader) > applied;
+        Some(if is_idle { Diagnosis { hint: TOLD, ..diagnosis } } else { diagnosis })
     }
 }
 

@@ -13,10 +13,32 @@ const ONE_SAVE: Hint = Hint::new(
     "how a snapshot is saved (7): in one save with the shortened log, because a server \
      can crash between two saves",
 );
+const DISCARDS: Hint = Hint::new(
+    Role::Follower,
+    Act::Snapshot,
+    "what snapshot() saves (7): lastIncludedIndex, lastIncludedTerm, and only the entries after them",
+);
 
 /// Finds a server that crashed after it had saved the shorter log, and before it saved the new snapshot.
 pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
-    (0..seen.run.servers).find_map(|server| torn(seen, server))
+    (0..seen.run.servers).find_map(|server| torn(seen, server)).or_else(|| never_shortened(seen))
+}
+
+/// Finds a server that saves snapshots, but whose Raft state does not get shorter with any of them.
+fn never_shortened(seen: &Seen) -> Option<Diagnosis> {
+    let server = *seen.run.verdict.as_ref()?.subject.servers.first()?;
+    let (mut before, mut found) = (0, None);
+    for event in seen.events_of(server) {
+        let What::Saved { bytes, same, .. } = event.what else { continue };
+        if !same && bytes != before {
+            return None;
+        }
+        (before, found) = (bytes, if same { found } else { Some((at(event.at), bytes)) });
+    }
+    let (when, bytes) = found?;
+    let seen =
+        format!("S{server} saved a snapshot at {when}, but its Raft state stayed at {bytes} bytes");
+    Some(Diagnosis { seen, hint: DISCARDS })
 }
 
 fn torn(seen: &Seen, server: usize) -> Option<Diagnosis> {

@@ -29,8 +29,19 @@ impl Commits {
         self.idle.remove(&server);
     }
 
-    pub(super) fn installed(&mut self, server: usize, index: u64) {
-        self.last_applied.insert(server, index);
+    /// Returns the term of the entry that was applied at this index.
+    pub(super) fn term_at(&self, index: u64) -> Option<u64> {
+        self.applied.get(&index).map(|(term, ..)| *term)
+    }
+
+    pub(super) fn installed(&mut self, context: &mut Context, index: u64) {
+        let server = context.server;
+        if let Some(last) = self.last_applied.insert(server, index).filter(|last| *last > index) {
+            let text = format!(
+                "S{server} installs a snapshot up to i{index}, but has already applied i{last}"
+            );
+            context.report(Rule::InOrder, Act::Install, Some(index), text);
+        }
     }
 
     pub(super) fn applied(&mut self, context: &mut Context, index: u64, term: u64, command: &str) {
@@ -124,6 +135,8 @@ impl Commits {
             && message.reply.success == Some(true)
             && request.term == Some(term)
             && memory.commit < commit.min(end)
+            && !context.past.unobserved.contains(&server)
+            && !context.turns_out(|change| change.commit >= Some(commit.min(end)))
         {
             let text = format!(
                 "S{server} learns from S{0} that i{commit} is committed, and its log equals S{0}'s up to i{end}, but it commits only up to i{1}",
@@ -182,11 +195,26 @@ fn counts(context: &mut Context) {
             "S{server} commits T{term}:i{index}, which only {copies} of {} servers hold",
             servers.len()
         );
-        context.report(Rule::Stored, Act::Commit, Some(index), text);
+        miscounts(context, index, text);
     } else if copies == context.majority() && saves(&servers[server]) == Some(false) {
         let text = format!(
             "S{server} commits T{term}:i{index} and counts its own copy, which it has not saved"
         );
         context.report(Rule::Persistence, Act::Save, Some(index), text);
     }
+}
+
+/// Reports a commit without a majority, and the outdated reply that explains it, if there is one.
+pub(super) fn miscounts(context: &mut Context, index: u64, text: String) {
+    let outdated = context.past.outdated.get(&(context.server, context.memory().term));
+    let (act, text) = match outdated
+        .filter(|request| request.end() >= Some(index))
+        .and_then(|request| request.term)
+    {
+        Some(term) => {
+            (Act::Progress, format!("{text}; a reply to its request of T{term} does not count"))
+        }
+        None => (Act::Commit, text),
+    };
+    context.report(Rule::Stored, act, Some(index), text);
 }

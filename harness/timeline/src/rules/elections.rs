@@ -10,7 +10,7 @@ use super::{Act, Context, Rule, SOON};
 
 /// A leader that has received answers from a majority within this time has no reason to step down. Some leaders check
 /// this only once per election timeout, so it is less than the shortest election timeout.
-const LATELY: Micros = 140_000;
+pub(super) const LATELY: Micros = 140_000;
 
 /// A server that has heard from a leader within this time may ignore candidates.
 const LED: Micros = 1_000_000;
@@ -146,6 +146,12 @@ impl Elections {
                         "S{server} receives a request from S{other}, which is in T{asked}, but stays in T{term}"
                     );
                     context.report(Rule::NewerTerm, act_of(message.method), None, text);
+                }
+                if answers < term && message.method.leads() && context.was_in_term(message) {
+                    let text = format!(
+                        "S{server} is in T{term}, but tells S{other} that it is in T{answers}"
+                    );
+                    context.report(Rule::NewerTerm, Act::Term, None, text);
                 }
                 refusal(context, message);
             }

@@ -6,7 +6,7 @@ use crate::model::{Change, Role, What};
 use crate::replay::State;
 use crate::words::Entry;
 
-use super::talk::{Message, Method, Way};
+use super::talk::{Message, Method, Way, accepts};
 use super::{Act, Context, Rule};
 
 #[derive(Default)]
@@ -95,10 +95,15 @@ impl Logs {
             let sent = self.sent.entry((server, term)).or_insert(memory.last().0);
             *sent = (*sent).max(end);
         }
-        let (Some(prev), Some(success)) = (message.request.prev, message.reply.success) else {
+        let (Some(prev), Some(success)) =
+            (message.request.prev, accepts(&message.request, &message.reply))
+        else {
             return;
         };
-        if message.way != Way::ReplyLeaves || term > memory.term {
+        if message.way != Way::ReplyLeaves
+            || term > memory.term
+            || context.past.unobserved.contains(&server)
+        {
             return;
         }
         if term < memory.term {
@@ -111,7 +116,9 @@ impl Logs {
             }
             return;
         }
-        if memory.role == Role::Candidate {
+        if memory.role == Role::Candidate
+            && !context.turns_out(|change| change.role == Some(Role::Follower))
+        {
             let text = format!(
                 "S{server} receives a request from S{other}, which leads T{term}, but remains a candidate in that term"
             );
@@ -211,5 +218,16 @@ fn alone(context: &mut Context, old: &State) {
             "S{server} does not lead, but appends T{term}:i{index}, which no leader has sent it"
         );
         context.report(Rule::Consistency, Act::Start, Some(index), text);
+    }
+}
+
+/// Checks the entry that `start` returns.
+pub(super) fn accepts_command(context: &mut Context, (index, term): Entry) {
+    let server = context.server;
+    if let Some(leader) = context.past.leaders.get(&term).filter(|leader| **leader != server) {
+        let text =
+            format!("S{server} accepts a command as T{term}:i{index}, but S{leader} leads T{term}");
+        // Only leaders accept commands.
+        context.report(Rule::ElectionSafety, Act::Start, Some(index), text).role = Role::Leader;
     }
 }

@@ -8,6 +8,7 @@
 mod clients;
 mod commits;
 mod elections;
+mod holdings;
 mod logs;
 mod progress;
 mod promises;
@@ -20,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::model::{Event, Micros, Role, Run, What};
+use crate::model::{Change, Event, Micros, Role, Run, What};
 use crate::replay::State;
 use talk::{History, Message};
 
@@ -145,8 +146,11 @@ pub enum Rule {
 
 /// Returns the violations in a run, in order, without repetitions, and with a limit for each server and rule.
 pub fn findings(run: &Run) -> Vec<Finding> {
+    let messages = talk::messages(run);
+    let is_understood = talk::are_understood(run, &messages);
     let mut checker = RuleChecker {
         run,
+        is_understood,
         past: History::new(run.servers),
         found: Vec::new(),
         starting: BTreeSet::new(),
@@ -157,9 +161,9 @@ pub fn findings(run: &Run) -> Vec<Finding> {
         progress: progress::Progress::default(),
         snapshots: snapshots::Snapshots::default(),
         spoken: spoken::Spoken::default(),
-        timers: timers::Timers::new(run),
+        timers: timers::Timers::new(run, is_understood),
     };
-    let mut messages = talk::messages(run).into_iter().peekable();
+    let mut messages = messages.into_iter().peekable();
     for (number, event) in run.events.iter().enumerate() {
         while let Some(message) = messages.next_if(|message| message.at < event.at) {
             checker.message(&message, number.saturating_sub(1));
@@ -193,6 +197,8 @@ const SOON: Micros = 3_000;
 
 struct RuleChecker<'a> {
     run: &'a Run,
+    /// `true` if servers without a view can be judged by their messages.
+    is_understood: bool,
     past: History,
     found: Vec<Finding>,
     /// The servers that have started and have not been observed since.
@@ -213,21 +219,28 @@ impl RuleChecker<'_> {
         self.pass(event.at, number);
         let old = self.past.replay.servers[server].clone();
         self.past.replay.step(event);
-        if event.what == What::Crashed {
-            self.past.open.retain(|_, receiver| *receiver != server);
-        }
         let shown = self.run.shows(server);
-        self.spoken.event(server, &event.what);
-        if shown && matches!(event.what, What::State(_)) {
-            self.past.observe(event.at, server, &old.memory);
+        match event.what {
+            What::Crashed => self.past.open.retain(|_, receiver| *receiver != server),
+            What::State(_) => self.past.observe(event.at, server, &old.memory),
+            What::Saved { .. } => {
+                let disk = self.past.replay.servers[server].disk.as_ref();
+                if disk.is_none_or(|disk| disk.last() != old.memory.last()) {
+                    self.past.unobserved.insert(server);
+                }
+            }
+            _ => {}
         }
         let (run, past, found) = (self.run, &self.past, &mut self.found);
         let mut context = Context { run, past, found, at: event.at, event: number, server };
         let old_disk = old.disk.as_ref();
         let old = old.memory;
+        if !shown && self.is_understood {
+            self.spoken.event(&mut context, &event.what);
+        }
         match &event.what {
-            // States that are derived from messages, or were never observed, are not checked.
-            What::State(_) | What::Snapshot { .. } | What::Command { .. } if !shown => {}
+            // States that are derived from messages only show when roles change.
+            What::State(_) if !shown => self.timers.state(&mut context, &old),
             What::Started => {
                 self.starting.insert(server);
                 self.commits.started(server);
@@ -256,10 +269,12 @@ impl RuleChecker<'_> {
                 if shown && disk.is_some() {
                     self.snapshots.saved(&mut context, old_disk, *same);
                 }
-                self.snapshots.resized(&mut context, *snapshot);
+                self.snapshots.resized(&mut context, *snapshot, *same);
             }
-            What::Snapshot { index } => self.snapshots.taken(&context, *index),
-            What::Installed { index, .. } => self.commits.installed(server, *index),
+            What::Snapshot { index } => {
+                self.snapshots.taken(&context, *index, self.commits.term_at(*index))
+            }
+            What::Installed { index, .. } => self.commits.installed(&mut context, *index),
             What::Applied { index, term, command } => {
                 self.commits.applied(&mut context, *index, *term, command);
             }
@@ -268,7 +283,10 @@ impl RuleChecker<'_> {
                 // While its lock is held, the server cannot save a snapshot in time.
                 self.snapshots.forget(server);
             }
-            What::Command { index, .. } => self.timers.command(&context, *index),
+            What::Command { index, term, .. } => {
+                self.timers.command(&context, *index);
+                logs::accepts_command(&mut context, (*index, *term));
+            }
             _ => {}
         }
     }
@@ -288,9 +306,11 @@ impl RuleChecker<'_> {
             self.progress.message(&mut context, message);
             self.commits.message(&mut context, message);
             self.promises.message(&mut context, message);
-        } else {
+        } else if self.is_understood {
+            self.timers.message(&mut context, message);
             self.spoken.message(&mut context, message);
         }
+        self.snapshots.message(&mut context, message);
         self.past.hear(message);
     }
 
@@ -307,6 +327,7 @@ impl RuleChecker<'_> {
         let (run, past, found) = (self.run, &self.past, &mut self.found);
         let mut context = Context { run, past, found, at: run.end, event, server: 0 };
         self.snapshots.unsaved(&mut context, SOON);
+        snapshots::panics(&mut context);
     }
 }
 
@@ -335,6 +356,21 @@ impl<'a> Context<'a> {
         let leader = *self.past.leaders.get(&term).filter(|leader| **leader != self.server)?;
         let state = &self.past.replay.servers[leader].memory;
         (state.term == term).then_some((leader, state))
+    }
+
+    /// Returns `true` if such a change may have happened already, and was hidden by the server's lock.
+    fn turns_out(&self, is_such: impl Fn(&Change) -> bool) -> bool {
+        let later =
+            self.run.events[self.event..].iter().take_while(|event| event.at < self.at + SOON);
+        later.filter(|event| event.server == Some(self.server)).any(|event| match &event.what {
+            What::State(change) => is_such(change),
+            what => matches!(what, What::Closed { .. } | What::Applied { .. }),
+        })
+    }
+
+    /// Returns `true` if the run failed, and its report is about this server.
+    fn is_blamed(&self, server: usize) -> bool {
+        self.run.verdict.as_ref().is_some_and(|verdict| verdict.subject.servers.contains(&server))
     }
 
     /// Returns `true` if this server was in its present term before it can have handled the request.

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{Micros, Role};
+use labrecord::Verdict;
+
+use crate::model::{Micros, Role, What};
 use crate::replay::State;
 
+use super::talk::{Message, Way};
 use super::{Act, Context, Rule, SOON};
 
 /// A snapshot is saved within this time.
@@ -16,7 +19,7 @@ struct Taken {
     at: Micros,
     event: usize,
     index: u64,
-    /// The log's base at that time.
+    /// The log's base at that time; without a view, the highest that it can have been.
     base: u64,
 }
 
@@ -26,6 +29,8 @@ pub(super) struct Snapshots {
     taken: BTreeMap<usize, Taken>,
     /// Size of the snapshot on each server's disk.
     sizes: BTreeMap<usize, usize>,
+    /// The last index of each snapshot that any service has handed over, and the term of that entry.
+    ends: BTreeMap<u64, Option<u64>>,
 }
 
 impl Snapshots {
@@ -33,9 +38,27 @@ impl Snapshots {
         self.taken.remove(&server);
     }
 
-    pub(super) fn taken(&mut self, context: &Context, index: u64) {
+    pub(super) fn taken(&mut self, context: &Context, index: u64, term: Option<u64>) {
         let Context { at, event, server, .. } = *context;
-        self.taken.insert(server, Taken { at, event, index, base: context.memory().base.0 });
+        let offered = context.past.offered.get(&server).filter(|_| !context.run.shows(server));
+        let base = offered.copied().unwrap_or(context.memory().base.0);
+        self.taken.insert(server, Taken { at, event, index, base });
+        self.ends.insert(index, term);
+    }
+
+    /// Checks the index and term with which a leader sends its snapshot.
+    pub(super) fn message(&self, context: &mut Context, message: &Message) {
+        let Some((index, term)) = message.request.snapshot else { return };
+        let (act, but) = match self.ends.get(&index) {
+            // In Lab 4, the snapshots of services are not recorded.
+            _ if message.way != Way::RequestLeaves || self.ends.is_empty() || index == 0 => return,
+            None => (Act::Request, "no service has taken one that ends there".to_owned()),
+            Some(Some(was)) if *was != term => (Act::Snapshot, format!("that entry has T{was}")),
+            Some(_) => return,
+        };
+        let text =
+            format!("S{} sends a snapshot labelled T{term}:i{index}, but {but}", message.server);
+        context.report(Rule::Compaction, act, Some(index), text);
     }
 
     pub(super) fn state(&mut self, context: &mut Context, old: &State) {
@@ -90,6 +113,10 @@ impl Snapshots {
     pub(super) fn saved(&mut self, context: &mut Context, old: Option<&State>, same: bool) {
         let server = context.server;
         let Some(disk) = &context.past.replay.servers[server].disk else { return };
+        if let Some(old) = old.filter(|old| old.term > disk.term && old.last() == disk.last()) {
+            let text = format!("S{server} goes back from T{} to T{}", old.term, disk.term);
+            context.report(Rule::OnlyForward, Act::Term, None, text).term = disk.term;
+        }
         let base = disk.base.0;
         if base > old.map_or(0, |old| old.base.0) && same {
             let text = format!(
@@ -97,6 +124,12 @@ impl Snapshots {
             );
             context.report(Rule::Compaction, Act::Save, Some(base), text);
         }
+        self.replaces(context, base, same);
+    }
+
+    /// Checks a save after a service has handed over a snapshot. The saved log begins after `base`.
+    fn replaces(&mut self, context: &mut Context, base: u64, same: bool) {
+        let server = context.server;
         let Some(&Taken { at, index, base: before, .. }) = self.taken.get(&server) else { return };
         let soon = !same && at + SOON > context.at;
         if soon && index <= before {
@@ -110,9 +143,17 @@ impl Snapshots {
         }
     }
 
-    pub(super) fn resized(&mut self, context: &mut Context, size: usize) {
+    pub(super) fn resized(&mut self, context: &mut Context, size: usize, same: bool) {
         let server = context.server;
-        if self.sizes.insert(server, size).is_some_and(|before| before > 0) && size == 0 {
+        let before = self.sizes.insert(server, size).unwrap_or(0);
+        if !context.run.shows(server) && !same {
+            // The tester's snapshots grow with their index.
+            if (1..before).contains(&size) {
+                self.replaces(context, 0, same);
+            }
+            self.forget(server);
+        }
+        if before > 0 && size == 0 {
             let text = format!("S{server} saves its state without the snapshot that it had saved");
             // This violation is not about a term.
             context.report(Rule::Persistence, Act::Save, None, text).term = 0;
@@ -123,7 +164,8 @@ impl Snapshots {
     pub(super) fn unsaved(&mut self, context: &mut Context, limit: Micros) {
         self.taken.retain(|&server, &mut Taken { at, event, index, base }| {
             let peer = &context.past.replay.servers[server];
-            let overdue = at + limit < context.at && peer.disk.is_some();
+            let is_known = if context.run.shows(server) { peer.disk.is_some() } else { context.is_blamed(server) };
+            let overdue = at + limit < context.at && is_known;
             if index > base && peer.up && overdue {
                 let text = format!(
                     "S{server} is given a snapshot up to i{index} by its service, but does not save it"
@@ -156,4 +198,44 @@ pub(super) fn restarts(context: &mut Context) {
         );
         context.report(Rule::Compaction, Act::Restart, Some(base), text);
     }
+}
+
+/// Reports the snapshot that a server has just got when it panics. The panic is often in another task.
+pub(super) fn panics(context: &mut Context) -> Option<()> {
+    let run = context.run;
+    let verdict = run.verdict.as_ref().filter(|verdict| verdict.kind == Verdict::Panic)?;
+    let server =
+        (0..run.servers).find(|server| verdict.observed.contains(&format!("(S{server},")))?;
+    let mut own = run.events.iter().enumerate().filter(|(_, event)| event.server == Some(server));
+    let (number, last) = own.rfind(|(_, event)| {
+        event.at <= verdict.at
+            && !matches!(event.what, What::State(_) | What::Log { .. } | What::Link { .. })
+    })?;
+    let is_recent = |at: &Micros| at + SOON > verdict.at;
+    let (act, does) = match last.what {
+        _ if !is_recent(&last.at) => return None,
+        What::Started
+            if own.any(|(_, event)| matches!(event.what, What::Saved { snapshot: 1.., .. })) =>
+        {
+            (Act::Restart, "restarts with a snapshot")
+        }
+        What::Saved { same: false, .. }
+            if context.past.installs.get(&server).is_some_and(is_recent) =>
+        {
+            (Act::Install, "saves its leader's snapshot")
+        }
+        What::Snapshot { index }
+            if run.shows(server) && context.past.replay.servers[server].memory.applied < index =>
+        {
+            (
+                Act::Apply,
+                "is given a snapshot of an entry that it has delivered but not counted as applied",
+            )
+        }
+        What::Snapshot { .. } => (Act::Snapshot, "is given a snapshot by its service"),
+        _ => return None,
+    };
+    let text = format!("S{server} {does}, and panics before it has applied anything more");
+    context.report_at((last.at, number, server), Rule::Compaction, act, None, text);
+    Some(())
 }

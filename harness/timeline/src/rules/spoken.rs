@@ -3,10 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::{Micros, What};
+use crate::model::{Micros, Role, What};
+use crate::words::Entry;
 
+use super::commits::miscounts;
 use super::elections::{act_of, heeds_its_leader};
-use super::talk::{Message, Method, Way};
+use super::holdings::Holdings;
+use super::talk::{Message, Method, Way, accepts};
 use super::{Act, Context, Rule, SOON};
 
 /// What servers have told others.
@@ -15,6 +18,12 @@ pub(super) struct Spoken {
     servers: BTreeMap<usize, Told>,
     /// The first server that sent entries or heartbeats as the leader of a term.
     leaders: BTreeMap<u64, usize>,
+    /// The highest index that a majority has acknowledged to any leader.
+    stored: u64,
+    /// The term of the entry that was first applied at each index.
+    applied: BTreeMap<u64, u64>,
+    /// The command for which `start` returned each entry, and when.
+    commands: BTreeMap<Entry, (String, Micros)>,
 }
 
 /// What a server has told others.
@@ -28,21 +37,23 @@ struct Told {
     vote: Option<(u64, usize, u32)>,
     /// The last index that its snapshot includes. It may reject entries that follow an earlier one.
     snapshot: u64,
-    /// The value of `starts` when entries were last added to `log`.
-    learned_in: u32,
-    /// Entries that its log contains: those that it has accepted, or has sent as a leader.
-    log: BTreeMap<u64, u64>,
-    /// The lowest index in its requests as a leader that it has not acknowledged since. Leaders may send entries before
-    /// they save them (section 10.2.1 of Ongaro's thesis).
-    unsaved: Option<u64>,
-    /// The index of an entry that differs from the previous entry of the latest request.
-    refuses: Option<u64>,
+    log: Holdings,
+    /// When it last accepted entries that begin within its snapshot, and the index of the first one.
+    overlap: (Micros, u64),
+    /// Term and index of the newest entry that it can have, now and when it last saved its state.
+    newest: (u64, u64),
+    newest_saved: (u64, u64),
+    /// When it last saved its state, and when the last request arrived that it has answered.
+    saved: Micros,
+    asked: Micros,
     /// The servers whose votes for it have arrived, by term.
     voters: BTreeMap<u64, BTreeSet<usize>>,
     /// What it knows as the leader of its newest term.
     leads: Option<Leadership>,
     /// The highest index that it was told is committed, or that it has applied.
     commit: u64,
+    /// The newest term in which it has accepted a request, and up to which index its log matches that leader's.
+    matches: (u64, u64),
 }
 
 struct Leadership {
@@ -53,108 +64,218 @@ struct Leadership {
     matched: BTreeMap<usize, u64>,
 }
 
-impl Told {
-    /// Removes the entries that a request may have replaced, whether or not the server answers it.
-    fn doubt(&mut self, message: &Message) {
-        let request = &message.request;
-        let (Some((prev, term)), Some(entries), true) =
-            (request.prev, &request.entries, message.method == Method::Append)
-        else {
-            self.log.clear();
-            return;
-        };
-        let differs =
-            |&(index, term): &(u64, &u64)| self.log.get(&index).is_some_and(|old| old != term);
-        if let Some((index, _)) = (prev + 1..).zip(entries).find(differs) {
-            self.log.split_off(&index);
-        }
-        self.refuses = self.log.get(&prev).is_some_and(|old| *old != term).then_some(prev);
-    }
-
-    /// Removes the entry that caused a refusal and those after it, because some servers delete them then.
-    fn refuse(&mut self) {
-        if let Some(index) = self.refuses.take() {
-            self.log.split_off(&index);
-        }
-    }
-
-    /// Adds the entries that a request proves to be in the log.
-    fn learn(&mut self, message: &Message) {
-        self.learned_in = self.starts;
-        if let (Some((prev, term)), Some(entries)) =
-            (message.request.prev, &message.request.entries)
-        {
-            if prev > 0 {
-                self.log.insert(prev, term);
-            }
-            self.log.extend((prev + 1..).zip(entries.iter().copied()));
-        }
+impl Leadership {
+    /// Returns the highest index that so many followers have acknowledged.
+    fn stored_on(&self, followers: usize) -> u64 {
+        let mut matched: Vec<u64> = self.matched.values().copied().collect();
+        matched.sort_unstable_by(|a, b| b.cmp(a));
+        matched.get(followers - 1).copied().unwrap_or(0)
     }
 }
 
 impl Spoken {
-    pub(super) fn event(&mut self, server: usize, what: &What) {
-        let told = self.servers.entry(server).or_default();
-        match what {
+    pub(super) fn event(&mut self, context: &mut Context, what: &What) {
+        let told = self.servers.entry(context.server).or_default();
+        match *what {
             What::Started => {
                 told.starts += 1;
                 told.leads = None;
-                told.refuse();
-                if let Some(index) = told.unsaved.take() {
-                    told.log.split_off(&index);
-                }
+                told.log.step(context, Act::Restart, "restarts".to_owned());
             }
-            What::Applied { index, .. } => told.commit = told.commit.max(*index),
-            What::Installed { index, .. } => {
-                told.commit = told.commit.max(*index);
-                told.snapshot = told.snapshot.max(*index);
+            What::Saved { .. } => (told.saved, told.newest_saved) = (context.at, told.newest),
+            What::Command { index, term, ref command } => {
+                self.commands.insert((index, term), (command.clone(), context.at));
             }
-            What::Snapshot { index } => told.snapshot = told.snapshot.max(*index),
+            What::Applied { index, term, ref command } => {
+                told.commit = told.commit.max(index);
+                self.commits(context, (index, term));
+                self.applies(context, (index, term), command);
+            }
+            What::Installed { index, .. } => told.commit = told.commit.max(index),
+            What::Snapshot { index } => {
+                told.snapshot = told.snapshot.max(index);
+                told.log.step(context, Act::Snapshot, format!("takes a snapshot up to i{index}"));
+            }
             _ => {}
+        }
+    }
+
+    /// Checks that a server that applies an entry can know that it is committed.
+    fn commits(&mut self, context: &mut Context, (index, term): Entry) {
+        let (server, majority) = (context.server, context.majority());
+        let told = self.servers.entry(server).or_default();
+        let first = *self.applied.entry(index).or_insert(term);
+        let leads = told.leads.as_ref().filter(|leads| leads.term == term);
+        let commits = format!("S{server} commits T{term}:i{index}");
+        if index > self.stored {
+            miscounts(
+                context,
+                index,
+                format!("{commits}, which no leader knows to be on a majority"),
+            );
+        } else if first != term && told.log.term_at(index) == Some(first) {
+            told.log.lacks(context, index, &format!("applies T{term}:i{index}"));
+        } else if first != term
+            && context.memory().role != Role::Leader
+            && told.matches < (context.memory().term, index)
+        {
+            let text = format!(
+                "{commits}, but no request has shown that its log matches its leader's that far"
+            );
+            context.report(Rule::StateMachineSafety, Act::Commit, Some(index), text);
+        } else if leads.is_some_and(|leads| leads.stored_on(majority) < index)
+            && self.commands.get(&(index, term)).is_some_and(|(_, at)| told.saved + SOON < *at)
+        {
+            let text = format!("{commits} and counts its own copy, which it has not saved");
+            context.report(Rule::Persistence, Act::Save, Some(index), text);
+        }
+    }
+
+    /// Looks for the origin of the command with which a run fails, if `start` did not return this entry for it.
+    fn applies(&self, context: &mut Context, (index, term): Entry, command: &str) {
+        let (server, told) = (context.server, &self.servers[&context.server]);
+        let is_subject = context.run.verdict.as_ref().is_some_and(|verdict| {
+            verdict.subject.index == Some(index) && verdict.at < context.at + SOON
+        });
+        let started = self.commands.get(&(index, term));
+        if !is_subject || started.is_some_and(|(own, _)| own == command) {
+            return;
+        }
+        if let Some((&(place, _), &(_, since))) = self
+            .commands
+            .iter()
+            .find(|((place, _), (other, _))| other == command && *place <= told.snapshot)
+        {
+            let since = if told.overlap.1 <= place { since.max(told.overlap.0) } else { since };
+            let what = format!(
+                "has its entries at the wrong indexes: it applies the command of i{place} at i{index}"
+            );
+            told.log.report(context, since, index, &what);
+        } else if started.is_none() {
+            let (act, role, by) = match self.leaders.get(&term) {
+                Some(leader) => {
+                    (Act::Append, Role::Leader, format!("start() on S{leader} never returned"))
+                }
+                None => (
+                    Act::Start,
+                    Role::Follower,
+                    format!("was appended although no server led T{term}"),
+                ),
+            };
+            let text = format!("S{server} applies T{term}:i{index}, which {by}");
+            context.report(Rule::Consistency, act, Some(index), text).role = role;
         }
     }
 
     pub(super) fn message(&mut self, context: &mut Context, message: &Message) {
         let told = self.servers.entry(message.server).or_default();
+        let request = &message.request;
+        let Some(term) = request.term else { return };
+        // An outcome that is not understood may be a success.
+        let may_accept = accepts(request, &message.reply) != Some(false);
         match (message.way, message.method) {
             (_, Method::Other) | (Way::RequestArrives, Method::Vote) => {}
-            (Way::RequestArrives, _) => {
-                told.doubt(message);
-                told.commit = told.commit.max(message.request.commit.unwrap_or(0));
+            (Way::RequestArrives, method) => {
+                follows(told, context, message);
+                told.log.doubt(request);
+                let reach = request.reach();
+                let last = request.named().last().filter(|_| reach < u64::MAX);
+                told.newest = told.newest.max((last.map_or(term, |(_, of)| of), reach));
+                told.commit = told.commit.max(request.commit.unwrap_or(self.stored.min(reach)));
+                if may_accept {
+                    told.matches = told.matches.max((term, reach));
+                }
+                if method == Method::Install {
+                    told.snapshot = told.snapshot.max(reach);
+                    told.log.step(context, Act::Install, "receives a snapshot".to_owned());
+                } else if let Some((prev, _)) =
+                    request.prev.filter(|(prev, _)| *prev < told.snapshot.min(reach) && may_accept)
+                {
+                    told.overlap = (message.at, prev + 1);
+                    told.log.step(
+                        context,
+                        Act::Append,
+                        "accepts entries that begin within its snapshot".to_owned(),
+                    );
+                }
             }
             (Way::ReplyArrives, Method::Vote) => {
-                if let (Some(true), Some(term)) = (message.reply.granted, message.request.term) {
+                if message.reply.granted != Some(false) {
                     told.voters.entry(term).or_default().insert(message.other);
+                    told.newest = told.newest.max((term, u64::MAX));
                 }
             }
-            (Way::ReplyArrives, method) => {
-                // An outcome that is not understood may be a success.
-                let accepted = method == Method::Install || message.reply.accepts() != Some(false);
-                let end = match method {
-                    Method::Install => message.request.snapshot.map(|(index, _)| index),
-                    _ => message.request.end(),
-                };
-                if let Some(leads) = told.leads.as_mut().filter(|_| accepted)
-                    && message.request.term == Some(leads.term)
+            (Way::ReplyArrives, _) => {
+                if let Some(leads) =
+                    told.leads.as_mut().filter(|leads| may_accept && leads.term == term)
                 {
                     let matched = leads.matched.entry(message.other).or_default();
-                    *matched = (*matched).max(end.unwrap_or(u64::MAX));
+                    *matched = request.reach().max(*matched);
+                    self.stored = self.stored.max(leads.stored_on(context.majority() - 1));
                 }
             }
-            (Way::ReplyLeaves, _) => replies(told, context, message),
+            (Way::ReplyLeaves, _) => {
+                replies(told, context, message);
+                acknowledges(told, context, message);
+            }
             (Way::RequestLeaves, Method::Vote) => {
-                if let Some(term) = message.request.term {
-                    votes(told, context, term, message.server);
+                announces(told, context, term, "sends a request to", message.other);
+                votes(told, context, term, message.server);
+                let (index, own) = told.log.last();
+                if let Some((last, of)) =
+                    request.last.filter(|&(last, of)| (of, last) < (own, index))
+                    && told.log.was_rebuilt(index)
+                    && told.matches.0 < term
+                    && told.leads.as_ref().is_none_or(|leads| leads.term < term)
+                {
+                    told.log.lacks(
+                        context,
+                        index,
+                        &format!("asks for votes with a log up to T{of}:i{last}"),
+                    );
                 }
             }
             (Way::RequestLeaves, _) => {
                 leads(told, &mut self.leaders, context, message);
-                if let Some((first, _)) = message.request.prev {
-                    told.unsaved = Some(told.unsaved.map_or(first, |unsaved| unsaved.min(first)));
+                if context.past.newest.get(&message.server) <= Some(&term) {
+                    told.log.learn(message.at, request, false);
                 }
-                told.learn(message);
             }
         }
+    }
+}
+
+/// Checks the previous entry of a request that has just arrived, if the server is going to accept it.
+fn follows(told: &Told, context: &mut Context, message: &Message) {
+    let Message { server, at, ref request, ref reply, .. } = *message;
+    let Some((prev, of)) = request.prev.filter(|(prev, _)| *prev >= told.snapshot.max(1)) else {
+        return;
+    };
+    let has = match told.log.term_at(prev) {
+        _ if accepts(request, reply) != Some(true) => return,
+        Some(known) if known != of => format!("has T{known}:i{prev}"),
+        None if (of, prev) > told.newest => "was never sent that entry".to_owned(),
+        _ => return,
+    };
+    // A request that arrives later may get the lock first.
+    let calls = &context.run.calls;
+    let handled = at..=calls[message.call].reply.as_ref().map_or(at, |reply| reply.sent);
+    let arrivals = calls
+        .iter()
+        .filter(|call| call.to == server)
+        .flat_map(|call| call.request.arrived.iter().chain(&call.copies));
+    if arrivals.filter(|at| handled.contains(at)).count() == 1 {
+        let text = format!("S{server} accepts entries that follow T{of}:i{prev}, but {has}");
+        context.report(Rule::Consistency, Act::Append, Some(prev), text);
+    }
+}
+
+/// Checks that a server that sends a new term has saved something since it answered in the old one.
+fn announces(told: &Told, context: &mut Context, term: u64, does: &str, other: usize) {
+    if term > told.term.0 && told.saved < told.asked && told.saved > 0 {
+        let text =
+            format!("S{} {does} S{other} before it has saved its term, T{term}", context.server);
+        context.report(Rule::Persistence, Act::Save, None, text);
     }
 }
 
@@ -187,7 +308,9 @@ fn replies(told: &mut Told, context: &mut Context, message: &Message) {
     let (Some(asked), Some(term)) = (request.term, reply.term) else { return };
     let (newest, when, start) = told.term;
     let does = if message.method == Method::Vote { Act::Vote } else { Act::Append };
-    let agrees = reply.granted == Some(true) || reply.accepts() == Some(true);
+    let agrees = reply.granted == Some(true) || accepts(request, reply) == Some(true);
+    announces(told, context, term, "replies to", other);
+    told.asked = message.came;
     if term < asked && !heeds_its_leader(context, message) {
         let text = format!(
             "S{server} receives a request from S{other}, which is in T{asked}, but answers in T{term}"
@@ -198,11 +321,11 @@ fn replies(told: &mut Told, context: &mut Context, message: &Message) {
         let text = format!("S{server} restarts in T{term}; before, it was in T{newest}");
         context.report(Rule::Persistence, Act::Restart, None, text).term = newest;
         told.term = (term, message.at, told.starts);
-    } else if term < newest && when + SOON < message.at {
+    } else if term < newest && when < message.came {
         let text = format!("S{server} goes back from T{newest} to T{term}");
         context.report(Rule::OnlyForward, Act::Term, None, text).term = newest;
     }
-    if agrees && asked < newest && when + SOON < message.at {
+    if agrees && asked < newest && when < message.came {
         let text = format!(
             "S{server} is in T{newest}, but accepts a request from S{other}, which is in T{asked}"
         );
@@ -214,41 +337,44 @@ fn replies(told: &mut Told, context: &mut Context, message: &Message) {
         told.term.2 = told.starts;
     }
     if reply.granted == Some(true) {
-        let last = told.log.last_key_value().map(|(index, term)| (*term, *index));
-        if let (Some((own, end)), Some((index, theirs))) = (last, request.last)
-            && (own, end) > (theirs, index)
+        let (end, own) = told.log.last();
+        if let Some((index, theirs)) =
+            request.last.filter(|&(index, theirs)| (own, end) > (theirs, index))
+            && told.matches.0 < asked
         {
-            let text = format!(
-                "S{server} votes in T{asked} for S{other}, whose log ends with T{theirs}:i{index}; its own has T{own}:i{end}"
-            );
+            let does =
+                format!("votes in T{asked} for S{other}, whose log ends with T{theirs}:i{index}");
+            let text = format!("S{server} {does}; its own has T{own}:i{end}");
             context.report(Rule::BetterLog, Act::Vote, None, text);
         }
         votes(told, context, asked, other);
     }
-    let Some((prev, of)) = request.prev else { return };
-    let known = told.log.get(&prev).copied().filter(|_| prev >= told.snapshot);
-    if reply.accepts() == Some(true) {
-        if let Some(known) = known.filter(|known| *known != of) {
+}
+
+/// Checks a reply to the leader of the newest term that the server knows of.
+fn acknowledges(told: &mut Told, context: &mut Context, message: &Message) {
+    let Message { server, other, ref request, ref reply, .. } = *message;
+    if request.term != reply.term || request.term < context.past.newest.get(&server).copied() {
+        return;
+    }
+    let outcome = accepts(request, reply).or(request.snapshot.map(|_| true));
+    if outcome == Some(true) && message.method.leads() {
+        if let Some((index, term)) =
+            request.named().last().filter(|&(index, term)| (term, index) > told.newest_saved)
+            && told.saved > 0
+            && request.has_entries()
+        {
             let text = format!(
-                "S{server} accepts entries that follow T{of}:i{prev}, but has T{known}:i{prev}"
+                "S{server} acknowledges T{term}:i{index} to S{other}, but has saved nothing since it received that entry"
             );
-            context.report(Rule::Consistency, Act::Append, Some(prev), text);
+            context.report(Rule::Persistence, Act::Save, Some(index), text);
         }
-        told.learn(message);
-        if let (Some(unsaved), Some(end)) = (&mut told.unsaved, request.end()) {
-            *unsaved = (*unsaved).max(end + 1);
-        }
-    } else if known.is_some_and(|known| known != of) {
-        told.refuse();
-    } else if reply.accepts() == Some(false) && term == asked && known == Some(of) {
-        let (rule, act, does) = if told.learned_in == told.starts {
-            (Rule::Consistency, Act::Append, "rejects entries that follow")
-        } else {
-            (Rule::Persistence, Act::Save, "restarts without")
-        };
-        let text = format!("S{server} {does} T{of}:i{prev}, which was in its log");
-        context.report(rule, act, Some(prev), text);
-        told.log.clear();
+        told.log.learn(message.at, request, true);
+    } else if let Some((prev, of)) = request.prev.filter(|(prev, _)| *prev >= told.snapshot)
+        && outcome == Some(false)
+        && told.log.had(message.came, (prev, of))
+    {
+        told.log.lacks(context, prev, "rejects the entries that follow it");
     }
 }
 
@@ -283,16 +409,13 @@ fn leads(
     let holders = leads.matched.values().filter(|index| **index >= commit).count() + 1;
     // The leader may announce a lower index than it has committed, but an entry of its own term must be on a
     // majority.
-    let mut matched: Vec<u64> = leads.matched.values().copied().collect();
-    matched.sort_unstable_by(|a, b| b.cmp(a));
-    let stored = matched.get(majority.saturating_sub(2)).copied().unwrap_or(0);
-    let newest = told.log.get(&stored).copied();
+    let newest = told.log.term_at(leads.stored_on(majority - 1));
     if holders < majority {
         let text = format!(
             "S{server} commits i{commit}, which only {holders} of {} servers are known to hold",
             context.run.servers
         );
-        context.report(Rule::Stored, Act::Commit, Some(commit), text).term = term;
+        miscounts(context, commit, text);
     } else if let Some(newest) = newest.filter(|newest| *newest < term) {
         let text =
             format!("S{server} commits T{newest}:i{commit} in T{term} by counting its replicas");

@@ -78,24 +78,35 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    /// Returns the last index that the follower shares with the leader if it accepts; `u64::MAX` if that
-    /// is not known, because the message was too long to be recorded.
     pub(crate) fn end(&self) -> u64 {
-        match self.method {
-            Method::Install => self.request.snapshot.map_or(u64::MAX, |(index, _)| index),
-            _ => self.request.end().unwrap_or(u64::MAX),
-        }
+        self.request.reach()
     }
 
     /// Returns `true` if it was refused, and the caller learned of that.
     pub(crate) fn refused(&self) -> bool {
-        self.answered.is_some() && self.reply.success == Some(false)
+        self.answered.is_some() && accepts(&self.request, &self.reply) == Some(false)
     }
 
     /// Returns `true` if it was accepted, and the caller learned of that.
     pub(crate) fn accepted(&self) -> bool {
-        self.answered.is_some() && self.reply.success == Some(true)
+        self.answered.is_some() && accepts(&self.request, &self.reply) == Some(true)
     }
+}
+
+/// Returns whether a reply accepts the entries of a request, if that is known.
+pub(crate) fn accepts(request: &Words, reply: &Words) -> Option<bool> {
+    reply.success.or(reply.no_conflict.map(|fits| fits && reply.term == request.term))
+}
+
+/// Returns `true` if the servers use only the RPCs of the paper and pre-votes, with terms that can be read. Otherwise
+/// they may have told each other anything.
+pub(crate) fn are_understood(run: &Run, messages: &[Message]) -> bool {
+    let is_understood = |message: &Message| match (message.method, message.way) {
+        (Method::Other, _) => message.request.last.is_some(),
+        (_, Way::ReplyLeaves) => message.reply.term.is_some(),
+        _ => message.request.term.is_some(),
+    };
+    run.servers > 1 && messages.iter().all(is_understood)
 }
 
 /// Returns the calls between servers, as they were at the time `until`.
@@ -169,6 +180,13 @@ pub(crate) struct History {
     pub(crate) committed: BTreeMap<u64, (u64, usize, u64)>,
     /// Each term with the servers that asked for votes in it.
     pub(crate) asked: BTreeSet<(u64, usize)>,
+    /// The newest term that each server was told of, and the highest index of any snapshot that it was sent.
+    pub(crate) newest: BTreeMap<usize, u64>,
+    pub(crate) offered: BTreeMap<usize, u64>,
+    /// For each leader and its term, the last success that arrived for a request of an earlier term.
+    pub(crate) outdated: BTreeMap<(usize, u64), Rc<Words>>,
+    /// The servers that have saved a state that has not been observed yet, because their lock is held.
+    pub(crate) unobserved: BTreeSet<usize>,
     /// When each server was first observed in its term.
     pub(crate) entered: BTreeMap<usize, Micros>,
     /// When each server last received a request from the leader of its term, and from which server.
@@ -192,6 +210,7 @@ impl History {
     /// Records what the new state of a server shows. `old` is its previous state.
     pub(crate) fn observe(&mut self, at: Micros, server: usize, old: &State) {
         let new = &self.replay.servers[server].memory;
+        self.unobserved.remove(&server);
         if new.term != old.term {
             self.entered.insert(server, at);
         }
@@ -214,6 +233,16 @@ impl History {
     pub(crate) fn hear(&mut self, message: &Message) {
         let Message { at, way, server, other, method, ref request, ref reply, call, .. } = *message;
         let term = self.replay.servers[server].memory.term;
+        let raise = |map: &mut BTreeMap<usize, u64>, to: Option<u64>| {
+            let known = map.entry(server).or_default();
+            *known = to.unwrap_or(0).max(*known);
+        };
+        if way == Way::RequestArrives {
+            raise(&mut self.newest, request.term);
+            raise(&mut self.offered, (method == Method::Install).then(|| request.reach()));
+        } else if way == Way::ReplyArrives {
+            raise(&mut self.newest, reply.term);
+        }
         match way {
             Way::RequestLeaves if method == Method::Vote => {
                 self.asked.insert((request.term.unwrap_or(term), server));
@@ -239,6 +268,9 @@ impl History {
                 if method.leads() && request.term.is_none_or(|asked| asked == term) =>
             {
                 self.answered.insert((server, other, at));
+            }
+            Way::ReplyArrives if accepts(request, reply) == Some(true) => {
+                self.outdated.insert((server, term), Rc::clone(request));
             }
             _ => {}
         }

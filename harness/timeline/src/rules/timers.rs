@@ -10,6 +10,7 @@ use labrecord::Verdict;
 use crate::model::{Micros, Role, Run, What};
 use crate::replay::State;
 
+use super::elections::LATELY;
 use super::talk::{Message, Method, Way};
 use super::{Act, Context, Finding, Rule, SOON};
 
@@ -37,6 +38,9 @@ const ASK: Micros = 50_000;
 /// A leader sends every server a request at least this often.
 const SILENCE: Micros = 250_000;
 
+/// A leader that is silent for this long has stopped leading.
+const GONE: Micros = 400_000;
+
 /// Several heartbeats in a row at shorter intervals are too frequent.
 const HASTE: Micros = 50_000;
 
@@ -47,7 +51,11 @@ pub(super) struct Timers {
     /// `true` if the run failed because something took too long or used too much. Raft does not say how fast a
     /// leader must be, so speed is checked only in such runs.
     slow: bool,
-    much: bool,
+    /// The title of the failure if a budget was exceeded; it says which one.
+    budget: String,
+    /// The servers whose timing is checked. Without a view, the times at which roles change are only estimates, which
+    /// are used if the run was slow.
+    checked: Vec<bool>,
     servers: Vec<Server>,
     /// The last server that campaigned in each term, and when.
     campaigns: BTreeMap<u64, (Micros, usize)>,
@@ -66,11 +74,18 @@ struct Server {
     /// Number of requests since then: for votes that it refused, and from leaders of older terms.
     refused: u32,
     outdated: u32,
+    /// The servers that have answered its requests for votes since then, and whether it has asked one of them again.
+    voters: BTreeSet<usize>,
+    asks_again: bool,
+    /// If it is a leader without a view: when it was elected.
+    elected: Option<Micros>,
     /// If it is a new leader that has sent nothing yet: since when, and at which event.
     silent: Option<(Micros, usize)>,
     spoken: BTreeMap<usize, Spoken>,
     /// A command that it has accepted and not sent yet: when, at which event, and its index.
     waiting: Option<(Micros, usize, u64)>,
+    /// The last index in its last request with entries.
+    sent: u64,
     /// Its requests with entries that have not been answered yet.
     unanswered: BTreeSet<usize>,
     /// If it is a candidate: since when, at which event, and the servers that it has asked.
@@ -82,6 +97,8 @@ impl Server {
         self.reason = at;
         self.waits = false;
         (self.refused, self.outdated) = (0, 0);
+        self.voters.clear();
+        self.asks_again = false;
     }
 
     /// Describes what it has heard since it last had a reason to postpone its election.
@@ -95,6 +112,7 @@ impl Server {
             n => format!("{n} requests came from leaders of older terms"),
         };
         match (self.refused, self.outdated) {
+            _ if self.asks_again => "it asks for votes again, but in the same term".to_owned(),
             (0, 0) => "it heard nothing".to_owned(),
             (_, 0) => format!("it only {votes}"),
             (0, _) => old,
@@ -114,11 +132,15 @@ struct Spoken {
 }
 
 impl Timers {
-    pub(super) fn new(run: &Run) -> Timers {
-        let kind = run.verdict.as_ref().map(|verdict| verdict.kind);
+    pub(super) fn new(run: &Run, is_understood: bool) -> Timers {
+        let verdict = run.verdict.clone().unwrap_or_default();
+        let slow = matches!(verdict.kind, Verdict::Liveness | Verdict::Budget);
         Timers {
-            slow: matches!(kind, Some(Verdict::Liveness | Verdict::Budget)),
-            much: kind == Some(Verdict::Budget),
+            slow,
+            budget: if verdict.kind == Verdict::Budget { verdict.title } else { String::new() },
+            checked: (0..run.servers)
+                .map(|server| run.shows(server) || (slow && is_understood))
+                .collect(),
             servers: vec![Server::default(); run.servers],
             campaigns: BTreeMap::new(),
             divided: Vec::new(),
@@ -132,7 +154,11 @@ impl Timers {
 
     pub(super) fn command(&mut self, context: &Context, index: u64) {
         let now = (context.at, context.event, index);
-        self.servers[context.server].waiting.get_or_insert(now);
+        let own = &mut self.servers[context.server];
+        // It may be sent before `start` returns.
+        if own.sent != index {
+            own.waiting.get_or_insert(now);
+        }
     }
 
     /// Reports what should have happened by now.
@@ -141,8 +167,8 @@ impl Timers {
         if run.verdict.as_ref().is_some_and(|verdict| now > verdict.at) {
             return;
         }
-        let (slow, much) = (self.slow, self.much);
-        let shown = self.servers.iter_mut().enumerate().filter(|(server, _)| run.shows(*server));
+        let (slow, much) = (self.slow, self.budget.contains("slow"));
+        let shown = self.servers.iter_mut().enumerate().filter(|(server, _)| self.checked[*server]);
         for (server, own) in shown {
             let peer = &context.past.replay.servers[server];
             let State { role, term, .. } = peer.memory;
@@ -156,7 +182,25 @@ impl Timers {
                     own.heard()
                 );
                 let place = (due, context.event, server);
-                context.report_at(place, Rule::Elections, Act::Timer, None, text);
+                let act = if own.asks_again { Act::Campaign } else { Act::Timer };
+                context.report_at(place, Rule::Elections, act, None, text);
+            }
+            let is_current = peer.up && context.past.newest.get(&server) <= Some(&term);
+            if let Some(elected) = own.elected.take_if(|at| *at + GONE < now)
+                && let Some(last) = own.spoken.values().max_by_key(|last| last.at)
+                && is_current
+                && last.at < elected + LATELY
+            {
+                let text = format!(
+                    "S{server} has just been elected in T{term} and knows of no newer term, but stops sending requests, as if it had stepped down"
+                );
+                context.report_at(
+                    (last.at, last.event, server),
+                    Rule::Elections,
+                    Act::Stepdown,
+                    None,
+                    text,
+                );
             }
             let is_silent = |(since, _): &mut (Micros, usize)| slow && *since + AT_ONCE < now;
             if let Some((since, event)) = own.silent.take_if(is_silent) {
@@ -195,6 +239,9 @@ impl Timers {
     }
 
     pub(super) fn state(&mut self, context: &mut Context, old: &State) {
+        if !self.checked[context.server] {
+            return;
+        }
         let (at, event, new) = (context.at, context.event, context.memory());
         let own = &mut self.servers[context.server];
         if old.role == Role::Leader && new.role != Role::Leader {
@@ -206,6 +253,7 @@ impl Timers {
         }
         if new.is_elected_since(old) {
             self.divided.clear();
+            own.elected = (!context.run.shows(context.server)).then_some(at);
             own.silent = (context.run.servers > 1).then_some((at, event));
         }
         if new.role == Role::Candidate && new.term > old.term {
@@ -283,7 +331,11 @@ impl Timers {
             (Way::ReplyArrives, method) if method.leads() => {
                 own.unanswered.remove(&message.call);
             }
+            (Way::ReplyArrives, Method::Vote) if request.term == Some(memory.term) => {
+                own.voters.insert(message.other);
+            }
             (Way::RequestLeaves, Method::Vote) => {
+                own.asks_again |= own.voters.contains(&message.other);
                 if let Some((.., asked)) = &mut own.asks {
                     asked.insert(message.other);
                 }
@@ -293,7 +345,7 @@ impl Timers {
             (Way::RequestLeaves, method) if method.leads() => {
                 own.silent = None;
                 if request.has_entries() {
-                    own.waiting = None;
+                    (own.waiting, own.sent) = (None, request.reach());
                     own.unanswered.insert(message.call);
                 }
                 if self.slow && memory.role == Role::Leader {
@@ -321,7 +373,11 @@ impl Timers {
             let place = (last.at, last.event, server);
             context.report_at(place, Rule::Speech, Act::Request, None, text);
         }
-        if message.request.has_entries() || last.commit != commit || !self.much || gap >= HASTE {
+        if message.request.has_entries()
+            || last.commit != commit
+            || !self.budget.contains("requests")
+            || gap >= HASTE
+        {
             return;
         }
         now.hasty = last.hasty + 1;
@@ -367,13 +423,16 @@ pub(super) fn closed(context: &mut Context, until: Micros) {
         What::Snapshot { index } if event.server == Some(server) => Some(index),
         _ => None,
     });
-    let open = run.calls.iter().find(|call| {
+    let open = run.calls.iter().filter(|call| {
         let back = call.reply.as_ref().and_then(|reply| reply.arrived);
         call.from == server
             && call.request.sent + SOON > at
             && call.request.sent < at + SOON
             && back.is_none_or(|back| back > at + SOON)
     });
+    // A server is observed whenever it makes a call, so the call at this instant was made with the lock held.
+    let first = run.calls.iter().find(|call| (call.from, call.request.sent) == (server, at));
+    let open = open.min_by_key(|call| first.is_some_and(|first| first.method != call.method));
     let long = format!("S{server}'s lock is held for {:.0} ms", ms(until - at));
     if let Some(index) = snapshot {
         let text = format!(
