@@ -8,17 +8,32 @@ use crate::replay::Replay;
 use super::super::Act;
 use super::{Answer, Clients};
 
-impl Clients<'_> {
+impl<'a> Clients<'a> {
     /// Looks for the violation that explains why the history is not linearizable.
     pub(super) fn contradiction(&mut self) {
         let marked = |mark| self.run.operations.iter().filter(move |op| op.mark == Some(mark));
-        let Some(culprit) = marked(Mark::Culprit).next() else { return };
-        let (mut missing, twice): (Vec<_>, Vec<_>) =
+        let Some(culprit) = marked(Mark::Culprit).next() else {
+            let mut returned =
+                self.run.operations.iter().filter(|op| op.to.is_some() && !op.entries.is_empty());
+            if let Some(early) = returned.find(|op| self.committed(op).is_empty()) {
+                self.returns(early);
+                if let Some(answer) = self.answer(early).filter(|_| self.found.is_empty()) {
+                    self.missing(early, answer);
+                }
+            }
+            return;
+        };
+        let (mut missing, mut twice): (Vec<_>, Vec<_>) =
             (marked(Mark::Missing).collect(), marked(Mark::Twice).collect());
         for operation in missing.iter().chain([&culprit]) {
             self.returns(operation);
         }
-        let Some(answer) = self.answer(culprit) else { return };
+        let Some(answer) = self
+            .answer(culprit)
+            .filter(|_| self.found.iter().all(|found| found.act != Act::Return))
+        else {
+            return;
+        };
         self.local(culprit, answer);
         if missing.is_empty() && twice.is_empty() && self.found.is_empty() {
             // A write that had returned, and is missing from the answer.
@@ -26,8 +41,14 @@ impl Clients<'_> {
             let against: Vec<&Operation> = marked(Mark::Against).collect();
             missing = against.into_iter().filter(over).collect();
             missing.truncate(usize::from(missing.len() == 1));
+            if missing.is_empty() {
+                (missing, twice) = self.compare(culprit, answer);
+            }
             if let Some(operation) = missing.first() {
                 self.returns(operation);
+            }
+            if !self.found.is_empty() {
+                return;
             }
         }
         for operation in twice.iter().take(1) {
@@ -46,6 +67,31 @@ impl Clients<'_> {
         }
     }
 
+    /// Compares the answer to a get with the log. Returns the writes since the last put that it lacks, and the earlier
+    /// ones that it contains.
+    fn compare(
+        &self,
+        get: &Operation,
+        answer: Answer<'_>,
+    ) -> (Vec<&'a Operation>, Vec<&'a Operation>) {
+        let value = get.answer.as_deref().unwrap_or_default();
+        let writes =
+            self.run.operations.iter().filter(|op| op.key == get.key && op.from < answer.left);
+        let mut writes: Vec<_> =
+            writes.filter(|op| !op.reads && !self.committed(op).is_empty()).collect();
+        writes.sort_by_cached_key(|op| self.committed(op)[0]);
+        let has =
+            |op: &Operation| op.call.split('"').nth(1).is_none_or(|part| value.contains(part));
+        let is_over = |op: &Operation| op.to.is_some_and(|to| to <= get.from);
+        let put =
+            writes.iter().rposition(|op| op.call.starts_with("put") && (is_over(op) || has(op)));
+        let mut missing = writes.split_off(put.unwrap_or(0));
+        writes.retain(|op| has(op) && self.committed(op).len() > 1);
+        // A long answer is not recorded completely.
+        missing.retain(|op| writes.is_empty() && value.ends_with('"') && is_over(op) && !has(op));
+        (missing, writes)
+    }
+
     /// Reports an operation that returned although no server had answered it, or one had refused it.
     fn returns(&mut self, operation: &Operation) {
         let (Some(to), Some(peer)) = (operation.to, self.peer(operation)) else { return };
@@ -54,10 +100,12 @@ impl Clients<'_> {
             None => format!(
                 "{client} returns from \u{201c}{call}\u{201d}, which no server has answered"
             ),
-            Some((answer, Some(text))) if self.refusals.contains(text) => format!(
-                "{client} returns from \u{201c}{call}\u{201d}, which S{} has refused: {text}",
-                answer.server
-            ),
+            Some((answer, Some(text))) if self.refusals.contains(text) || is_error(text) => {
+                format!(
+                    "{client} returns from \u{201c}{call}\u{201d}, which S{} has refused: {text}",
+                    answer.server
+                )
+            }
             _ => return,
         };
         self.add(to, peer, Act::Return, None, text);
@@ -101,7 +149,12 @@ impl Clients<'_> {
 
     fn committed(&self, operation: &Operation) -> Vec<(u64, u64)> {
         let entries = operation.entries.iter().copied();
-        entries.filter(|entry| self.applied(*entry).next().is_some()).collect()
+        // An earlier command may contain a short value by chance.
+        entries
+            .filter(|entry| {
+                self.applied(*entry).next().is_some_and(|event| event.at >= operation.from)
+            })
+            .collect()
     }
 
     /// Returns when and how a server got a snapshot that includes this entry, before `until`, and where it ends.
@@ -144,11 +197,22 @@ impl Clients<'_> {
     }
 
     fn twice(&mut self, operation: &Operation, answer: Answer<'_>) {
-        let [first, .., second] = self.committed(operation)[..] else { return };
+        let mut entries = self.committed(operation);
+        entries.retain(|entry| self.applied(*entry).any(|event| event.at <= answer.left));
+        let [first, .., second] = entries[..] else { return };
         let Answer { server, left, .. } = answer;
         let Operation { client, call, .. } = operation;
         let [done, again] = [first, second].map(name);
-        let covered = self.covered(server, first.0, left).filter(|(.., base)| *base < second.0);
+        // A snapshot is not to blame if the server has executed a later operation of that client since.
+        let later = self
+            .run
+            .operations
+            .iter()
+            .filter(|op| op.client == *client && op.from > operation.from);
+        let later: Vec<_> = later.flat_map(|op| self.committed(op)).collect();
+        let covered = self.covered(server, first.0, left).filter(|&(.., base)| {
+            base < second.0 && !later.iter().any(|(index, _)| (base + 1..second.0).contains(index))
+        });
         match (covered, self.applied_by(server, second, left)) {
             (Some((at, act, base)), _) => {
                 let does = if act == Act::Restart { "starts from" } else { "installs" };
@@ -208,4 +272,9 @@ impl Clients<'_> {
 
 fn name((index, term): (u64, u64)) -> String {
     format!("T{term}:i{index}")
+}
+
+/// Returns `true` if a reply is an `Err`, other than one for an absent key.
+fn is_error(reply: &str) -> bool {
+    reply.starts_with(r#"{"Err""#) && !reply.contains("Key") && !reply.contains("Found")
 }

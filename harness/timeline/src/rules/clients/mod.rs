@@ -62,7 +62,8 @@ impl<'a> Clients<'a> {
         let mut clients = Clients { run, calls, refusals: BTreeSet::new(), found: Vec::new() };
         let repeated = run.operations.iter().flat_map(|operation| {
             let mut calls = clients.of(operation);
-            calls.pop();
+            let last = calls.pop().map(|call| call.request.sent);
+            calls.retain(|call| call.reply.as_ref().is_some_and(|reply| reply.arrived <= last));
             calls
         });
         clients.refusals = repeated.filter_map(|call| clients.reply(call)).collect();
