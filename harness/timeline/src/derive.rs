@@ -1,8 +1,8 @@
 //! Infers the roles and terms of servers without a view from their messages.
 //!
 //! A server that asks for votes is a candidate in the request's term; one that sends entries is the leader of the
-//! request's term; one that replies is in the reply's term. That is enough for drawing, but not for checking rules,
-//! because the state between two messages is unknown.
+//! request's term; one that replies is in the reply's term. That is enough for drawing and for timing, but not for
+//! other rules, because the state between two messages is unknown.
 
 use crate::model::{Change, Event, Role, Run, What};
 use crate::replay::State;

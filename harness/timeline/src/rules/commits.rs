@@ -83,6 +83,9 @@ impl Commits {
         if new.role == Role::Leader && own {
             counts(context);
             self.by_leaders = self.by_leaders.max(commit);
+        } else if old.role == Role::Leader {
+            // It may have committed before it stepped down.
+            self.by_leaders = self.by_leaders.max(commit);
         } else if own && new.role != Role::Leader && commit > self.by_leaders && !restarted {
             let text = format!(
                 "S{server} commits up to i{commit}, but no leader has committed more than i{}",
@@ -135,7 +138,7 @@ impl Commits {
             && message.reply.success == Some(true)
             && request.term == Some(term)
             && memory.commit < commit.min(end)
-            && !context.past.unobserved.contains(&server)
+            && !context.past.unobserved.contains_key(&server)
             && !context.turns_out(|change| change.commit >= Some(commit.min(end)))
         {
             let text = format!(

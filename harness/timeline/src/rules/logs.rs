@@ -102,7 +102,7 @@ impl Logs {
         };
         if message.way != Way::ReplyLeaves
             || term > memory.term
-            || context.past.unobserved.contains(&server)
+            || context.past.unobserved.contains_key(&server)
         {
             return;
         }

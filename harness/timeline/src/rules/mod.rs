@@ -2,7 +2,7 @@
 //! ([`crate::why`]) begins with them.
 //!
 //! The rules are the paper's properties and its rules for servers, applied to the observed states of
-//! servers and to their messages. Of servers without a view, only messages, saves and applied entries are checked.
+//! servers and to their messages. Servers without a view are judged by their messages, saves and applied entries.
 //! Messages are understood only if their fields have the usual names ([`crate::words`]).
 
 mod clients;
@@ -226,7 +226,7 @@ impl RuleChecker<'_> {
             What::Saved { .. } => {
                 let disk = self.past.replay.servers[server].disk.as_ref();
                 if disk.is_none_or(|disk| disk.last() != old.memory.last()) {
-                    self.past.unobserved.insert(server);
+                    self.past.unobserved.entry(server).or_insert(event.at);
                 }
             }
             _ => {}

@@ -18,6 +18,8 @@ pub(super) struct Progress {
     starving: BTreeMap<(usize, usize), (Micros, usize)>,
     /// When the leader's indexes for the follower last changed.
     changed: BTreeMap<(usize, usize), Micros>,
+    /// The term in which the follower last acknowledged a snapshot, and its last index.
+    installed: BTreeMap<(usize, usize), (u64, u64)>,
 }
 
 impl Progress {
@@ -43,6 +45,11 @@ impl Progress {
 
     pub(super) fn message(&mut self, context: &mut Context, message: &Message) {
         let (server, memory, other) = (context.server, context.memory(), message.other);
+        if let (Way::ReplyArrives, Some(term), Some((index, _))) =
+            (message.way, message.request.term, message.request.snapshot)
+        {
+            self.installed.insert((server, other), (term, index));
+        }
         if message.way != Way::RequestLeaves || memory.role != Role::Leader {
             return;
         }
@@ -66,7 +73,15 @@ impl Progress {
                     "S{server} leads T{term} but does not send its snapshot to S{other}, which lacks i{next}, although S{server}'s log begins after i{base}"
                 );
                 let place = (since, event, server);
-                context.report_at(place, Rule::Followers, Act::Request, None, text);
+                let found = context.report_at(place, Rule::Followers, Act::Request, None, text);
+                if let Some((_, index)) =
+                    self.installed.get(&pair).filter(|got| **got >= (term, next))
+                {
+                    found.act = Act::Progress;
+                    found.text = format!(
+                        "S{server} leaves nextIndex of S{other} at i{next}, although S{other} has acknowledged its snapshot up to i{index}"
+                    );
+                }
             }
         } else {
             self.starving.remove(&pair);

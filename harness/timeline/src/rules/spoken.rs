@@ -50,7 +50,7 @@ struct Told {
     voters: BTreeMap<u64, BTreeSet<usize>>,
     /// What it knows as the leader of its newest term.
     leads: Option<Leadership>,
-    /// The highest index that it was told is committed, or that it has applied.
+    /// The highest index that it was told is committed, has applied, or may have committed as a leader.
     commit: u64,
     /// The newest term in which it has accepted a request, and up to which index its log matches that leader's.
     matches: (u64, u64),
@@ -211,7 +211,8 @@ impl Spoken {
                 {
                     let matched = leads.matched.entry(message.other).or_default();
                     *matched = request.reach().max(*matched);
-                    self.stored = self.stored.max(leads.stored_on(context.majority() - 1));
+                    let stored = leads.stored_on(context.majority() - 1);
+                    (self.stored, told.commit) = (self.stored.max(stored), told.commit.max(stored));
                 }
             }
             (Way::ReplyLeaves, _) => {
@@ -254,7 +255,7 @@ fn follows(told: &Told, context: &mut Context, message: &Message) {
     let has = match told.log.term_at(prev) {
         _ if accepts(request, reply) != Some(true) => return,
         Some(known) if known != of => format!("has T{known}:i{prev}"),
-        None if (of, prev) > told.newest => "was never sent that entry".to_owned(),
+        None if of > 0 && (of, prev) > told.newest => "was never sent that entry".to_owned(),
         _ => return,
     };
     // A request that arrives later may get the lock first.
@@ -340,11 +341,11 @@ fn replies(told: &mut Told, context: &mut Context, message: &Message) {
         let (end, own) = told.log.last();
         if let Some((index, theirs)) =
             request.last.filter(|&(index, theirs)| (own, end) > (theirs, index))
-            && told.matches.0 < asked
+            && told.log.had(message.came, (end, own))
         {
-            let does =
-                format!("votes in T{asked} for S{other}, whose log ends with T{theirs}:i{index}");
-            let text = format!("S{server} {does}; its own has T{own}:i{end}");
+            let text = format!(
+                "S{server} votes in T{asked} for S{other}, whose log ends with T{theirs}:i{index}; its own has T{own}:i{end}"
+            );
             context.report(Rule::BetterLog, Act::Vote, None, text);
         }
         votes(told, context, asked, other);

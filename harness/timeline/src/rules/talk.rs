@@ -185,8 +185,8 @@ pub(crate) struct History {
     pub(crate) offered: BTreeMap<usize, u64>,
     /// For each leader and its term, the last success that arrived for a request of an earlier term.
     pub(crate) outdated: BTreeMap<(usize, u64), Rc<Words>>,
-    /// The servers that have saved a state that has not been observed yet, because their lock is held.
-    pub(crate) unobserved: BTreeSet<usize>,
+    /// The servers that have saved a state that has not been observed yet, because their lock is held, and since when.
+    pub(crate) unobserved: BTreeMap<usize, Micros>,
     /// When each server was first observed in its term.
     pub(crate) entered: BTreeMap<usize, Micros>,
     /// When each server last received a request from the leader of its term, and from which server.
@@ -210,7 +210,9 @@ impl History {
     /// Records what the new state of a server shows. `old` is its previous state.
     pub(crate) fn observe(&mut self, at: Micros, server: usize, old: &State) {
         let new = &self.replay.servers[server].memory;
-        self.unobserved.remove(&server);
+        if self.unobserved.remove(&server).is_some_and(|since| since + 1_000 < at) {
+            self.fed.insert(server, at); // it may have received anything in the meantime
+        }
         if new.term != old.term {
             self.entered.insert(server, at);
         }
@@ -243,6 +245,14 @@ impl History {
         } else if way == Way::ReplyArrives {
             raise(&mut self.newest, reply.term);
         }
+        if method.leads() && matches!(way, Way::RequestArrives | Way::ReplyLeaves) {
+            if method == Method::Install {
+                self.installs.insert(server, at);
+            }
+            if request.has_entries() {
+                self.fed.insert(server, at);
+            }
+        }
         match way {
             Way::RequestLeaves if method == Method::Vote => {
                 self.asked.insert((request.term.unwrap_or(term), server));
@@ -250,12 +260,6 @@ impl History {
             Way::RequestArrives if method.leads() => {
                 if request.term.is_none_or(|leads| leads >= term.max(reply.term.unwrap_or(0))) {
                     self.led.insert(server, (at, other));
-                }
-                if method == Method::Install {
-                    self.installs.insert(server, at);
-                }
-                if method == Method::Install || request.has_entries() {
-                    self.fed.insert(server, at);
                 }
                 self.open.insert(call, server);
             }

@@ -134,7 +134,9 @@ struct Spoken {
 impl Timers {
     pub(super) fn new(run: &Run, is_understood: bool) -> Timers {
         let verdict = run.verdict.clone().unwrap_or_default();
-        let slow = matches!(verdict.kind, Verdict::Liveness | Verdict::Budget);
+        // The tests of Lab 4 pause servers without recording it.
+        let slow = matches!(verdict.kind, Verdict::Liveness | Verdict::Budget)
+            && run.operations.is_empty();
         Timers {
             slow,
             budget: if verdict.kind == Verdict::Budget { verdict.title } else { String::new() },
@@ -173,7 +175,9 @@ impl Timers {
             let peer = &context.past.replay.servers[server];
             let State { role, term, .. } = peer.memory;
             let due = own.reason + LONGEST;
-            if peer.up && role != Role::Leader && due < now && !own.waits {
+            // A crash is not recorded if it happens while the server starts.
+            let has_started = term > 0 || !context.past.entered.contains_key(&server);
+            if peer.up && has_started && role != Role::Leader && due < now && !own.waits {
                 own.waits = true;
                 let role = format!("{role:?}").to_lowercase();
                 let text = format!(

@@ -5,7 +5,7 @@ use timeline::model::{Change, Micros, Role, Subject, Verdict, What};
 use timeline::rules::{Act, Rule, findings};
 use timeline::why::Story;
 
-use crate::{APPEND, Script, VOTE};
+use crate::{APPEND, INSTALL, Script, VOTE};
 
 impl Script {
     fn state(&mut self, at: Micros, server: usize, change: Change) -> &mut Script {
@@ -313,4 +313,78 @@ fn servers_without_a_view_contradict_themselves() {
     // S0 commits an index that no other server has.
     script.call(9_000, (0, 1), APPEND, [&heartbeat(1, 7), accepts]);
     script.breaks([(Rule::Stored, Act::Commit)]);
+}
+
+const ACCEPTED: &str = r#"{"term":1,"success":true}"#;
+const SAVED: What = What::Saved { bytes: 1, snapshot: 0, same: true, disk: None };
+
+fn applied(index: u64) -> What {
+    What::Applied { index, term: 1, command: String::new() }
+}
+
+/// Returns a run without views, in which S1 saves its vote for S0, and acknowledges T1:i1 at 2,110 us.
+fn acknowledged() -> Script {
+    let entry = r#"{"term":1,"prev":{"index":0,"term":0},"entries":[{"term":1}],"commit":0}"#;
+    let mut script = Script::of(3);
+    script.0.derived = vec![0, 1, 2];
+    script.call(1_000, (0, 1), VOTE, [r#"{"term":1}"#, r#"{"term":1,"granted":true}"#]);
+    script.event(1_105, 1, SAVED).call(2_000, (0, 1), APPEND, [entry, ACCEPTED]);
+    script
+}
+
+#[test]
+fn saves_and_commits_are_checked_without_a_view() {
+    let unsaved = (Rule::Persistence, Act::Save);
+    let mut script = acknowledged();
+    script.breaks([unsaved]);
+    script.event(2_105, 1, SAVED).event(3_000, 0, applied(1)).breaks([]);
+    script.clone().event(3_001, 0, applied(2)).breaks([(Rule::Stored, Act::Commit)]);
+    // A new term needs a save of its own.
+    script.call(4_000, (0, 1), APPEND, [r#"{"term":1}"#, ACCEPTED]);
+    script.lost(9_000, (1, 2), VOTE, r#"{"term":2}"#);
+    script.breaks([unsaved]);
+    script.event(8_999, 1, SAVED).breaks([]);
+}
+
+#[test]
+fn a_lost_entry_is_blamed_on_the_step_that_rebuilt_the_log() {
+    let after = |step| {
+        let mut script = acknowledged();
+        script.event(2_105, 1, SAVED).event(5_000, 1, step);
+        script.lost(9_000, (1, 2), VOTE, r#"{"term":2,"last":{"index":0,"term":0}}"#);
+        script
+    };
+    after(What::Snapshot { index: 1 }).breaks([(Rule::Compaction, Act::Snapshot)]);
+    assert_eq!(
+        findings(&after(What::Started).0)[0].text,
+        "S1 restarts, and then lacks T1:i1, which it acknowledged at 0.002 s: it asks for votes with a log up to T0:i0"
+    );
+}
+
+#[test]
+fn a_snapshot_is_sent_as_it_was_taken_and_never_goes_back() {
+    let sent = |index: u64, term: u64| {
+        let request = format!(r#"{{"term":1,"last_included":{{"index":{index},"term":{term}}}}}"#);
+        let mut script = elected();
+        script.event(2_000, 0, applied(2)).event(2_001, 0, What::Snapshot { index: 2 });
+        script.lost(3_000, (0, 2), INSTALL, &request);
+        script
+    };
+    sent(3, 1).breaks([(Rule::Compaction, Act::Request)]);
+    sent(2, 0).breaks([(Rule::Compaction, Act::Snapshot)]);
+    let older = What::Installed { index: 1, term: 1 };
+    sent(2, 1).event(4_000, 0, older).breaks([(Rule::InOrder, Act::Install)]);
+}
+
+#[test]
+fn a_server_is_not_blamed_for_what_the_test_does() {
+    // It crashes before it has saved a term, or told anyone of it.
+    elected()
+        .state(2_000, 1, votes(2, -1))
+        .event(2_100, 1, What::Started)
+        .state(2_101, 1, votes(1, 0))
+        .breaks([]);
+    for excuse in [What::Test("S0 is killed".into()), What::Fault("S0 is paused".into())] {
+        elected().event(2_000, 0, excuse).state(2_100, 0, role(Role::Follower)).breaks([]);
+    }
 }
