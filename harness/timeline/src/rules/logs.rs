@@ -125,7 +125,11 @@ impl Logs {
             context.report(Rule::OldLeader, Act::Append, None, text);
         }
         if success {
-            self.accepted(context, message, prev);
+            // Without saves, only later events show that its lock has hidden a change.
+            let saves = context.past.replay.servers[server].disk.is_some();
+            if saves || !context.turns_out(|change| change.log.is_some()) {
+                self.accepted(context, message, prev);
+            }
         } else if memory.holds(prev.0, prev.1) {
             let (last, times) = self.refused.entry(server).or_insert((prev, 0));
             *times = if *last == prev { *times + 1 } else { 1 };

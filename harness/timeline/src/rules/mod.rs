@@ -272,7 +272,7 @@ impl RuleChecker<'_> {
                 self.snapshots.resized(&mut context, *snapshot, *same);
             }
             What::Snapshot { index } => {
-                self.snapshots.taken(&context, *index, self.commits.term_at(*index))
+                self.snapshots.taken(&context, *index, self.commits.term_at(*index));
             }
             What::Installed { index, .. } => self.commits.installed(&mut context, *index),
             What::Applied { index, term, command } => {
@@ -362,10 +362,17 @@ impl<'a> Context<'a> {
     fn turns_out(&self, is_such: impl Fn(&Change) -> bool) -> bool {
         let later =
             self.run.events[self.event..].iter().take_while(|event| event.at < self.at + SOON);
-        later.filter(|event| event.server == Some(self.server)).any(|event| match &event.what {
-            What::State(change) => is_such(change),
-            what => matches!(what, What::Closed { .. } | What::Applied { .. }),
-        })
+        later.filter(|event| event.at >= self.at && event.server == Some(self.server)).any(
+            |event| match &event.what {
+                What::State(change) => is_such(change),
+                what => matches!(what, What::Closed { .. } | What::Applied { .. }),
+            },
+        )
+    }
+
+    /// Returns `true` if the run violated safety. Rules that an unusual design might break apply only then.
+    fn is_unsafe(&self) -> bool {
+        self.run.verdict.as_ref().is_some_and(|verdict| verdict.kind == labrecord::Verdict::Safety)
     }
 
     /// Returns `true` if the run failed, and its report is about this server.

@@ -48,7 +48,9 @@ impl Snapshots {
 
     /// Checks the index and term with which a leader sends its snapshot.
     pub(super) fn message(&self, context: &mut Context, message: &Message) {
-        let Some((index, term)) = message.request.snapshot else { return };
+        let Some((index, term)) = message.request.snapshot.filter(|_| context.is_unsafe()) else {
+            return;
+        };
         let (act, but) = match self.ends.get(&index) {
             // In Lab 4, the snapshots of services are not recorded.
             _ if message.way != Way::RequestLeaves || self.ends.is_empty() || index == 0 => return,

@@ -43,7 +43,7 @@ struct Told {
     /// Term and index of the newest entry that it can have, now and when it last saved its state.
     newest: (u64, u64),
     newest_saved: (u64, u64),
-    /// When it last saved its state, and when the last request arrived that it has answered.
+    /// When it last saved its state (0 if never, as before part 3C), and when the last request arrived that it answered.
     saved: Micros,
     asked: Micros,
     /// The servers whose votes for it have arrived, by term.
@@ -65,7 +65,7 @@ struct Leadership {
 }
 
 impl Leadership {
-    /// Returns the highest index that so many followers have acknowledged.
+    /// Returns the highest index that this number of followers has acknowledged.
     fn stored_on(&self, followers: usize) -> u64 {
         let mut matched: Vec<u64> = self.matched.values().copied().collect();
         matched.sort_unstable_by(|a, b| b.cmp(a));
@@ -124,6 +124,8 @@ impl Spoken {
             );
             context.report(Rule::StateMachineSafety, Act::Commit, Some(index), text);
         } else if leads.is_some_and(|leads| leads.stored_on(majority) < index)
+            && told.saved > 0
+            && context.is_unsafe()
             && self.commands.get(&(index, term)).is_some_and(|(_, at)| told.saved + SOON < *at)
         {
             let text = format!("{commits} and counts its own copy, which it has not saved");

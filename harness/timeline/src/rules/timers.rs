@@ -51,7 +51,7 @@ pub(super) struct Timers {
     /// `true` if the run failed because something took too long or used too much. Raft does not say how fast a
     /// leader must be, so speed is checked only in such runs.
     slow: bool,
-    /// The title of the failure if a budget was exceeded; it says which one.
+    /// The title of the failure if a budget was exceeded, or else empty.
     budget: String,
     /// The servers whose timing is checked. Without a view, the times at which roles change are only estimates, which
     /// are used if the run was slow.
@@ -401,7 +401,7 @@ pub(super) fn excuse(run: &Run, found: &mut Vec<Finding>) {
     for event in &run.events {
         match &event.what {
             What::Test(text) if text.ends_with(" is killed") => {
-                found.retain(|found| found.at < event.at)
+                found.retain(|found| found.at < event.at);
             }
             What::Fault(text) if text.ends_with(" is paused") || text.ends_with(" resumes") => {
                 found.retain(|found| {

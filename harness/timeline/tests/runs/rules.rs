@@ -368,7 +368,7 @@ fn a_snapshot_is_sent_as_it_was_taken_and_never_goes_back() {
         let mut script = elected();
         script.event(2_000, 0, applied(2)).event(2_001, 0, What::Snapshot { index: 2 });
         script.lost(3_000, (0, 2), INSTALL, &request);
-        script
+        Script(script.with_verdict("", Subject::default()))
     };
     sent(3, 1).breaks([(Rule::Compaction, Act::Request)]);
     sent(2, 0).breaks([(Rule::Compaction, Act::Snapshot)]);
