@@ -6,7 +6,7 @@ use crate::model::{Change, Role, What};
 use crate::replay::State;
 use crate::words::Entry;
 
-use super::talk::{Message, Method, Way};
+use super::talk::{Message, Method, Way, accepts};
 use super::{Act, Context, Rule};
 
 #[derive(Default)]
@@ -95,14 +95,19 @@ impl Logs {
             let sent = self.sent.entry((server, term)).or_insert(memory.last().0);
             *sent = (*sent).max(end);
         }
-        let (Some(prev), Some(success)) = (message.request.prev, message.reply.success) else {
+        let (Some(prev), Some(success)) =
+            (message.request.prev, accepts(&message.request, &message.reply))
+        else {
             return;
         };
-        if message.way != Way::ReplyLeaves || term > memory.term {
+        if message.way != Way::ReplyLeaves
+            || term > memory.term
+            || context.past.unobserved.contains_key(&server)
+        {
             return;
         }
         if term < memory.term {
-            if success {
+            if success && context.was_in_term(message) {
                 let text = format!(
                     "S{server}, in T{}, accepts a request from S{other}, which leads T{term}",
                     memory.term
@@ -111,14 +116,20 @@ impl Logs {
             }
             return;
         }
-        if memory.role == Role::Candidate {
+        if memory.role == Role::Candidate
+            && !context.turns_out(|change| change.role == Some(Role::Follower))
+        {
             let text = format!(
                 "S{server} receives a request from S{other}, which leads T{term}, but remains a candidate in that term"
             );
             context.report(Rule::OldLeader, Act::Append, None, text);
         }
         if success {
-            self.accepted(context, message, prev);
+            // Without saves, only later events show that its lock has hidden a change.
+            let saves = context.past.replay.servers[server].disk.is_some();
+            if saves || !context.turns_out(|change| change.log.is_some()) {
+                self.accepted(context, message, prev);
+            }
         } else if memory.holds(prev.0, prev.1) {
             let (last, times) = self.refused.entry(server).or_insert((prev, 0));
             *times = if *last == prev { *times + 1 } else { 1 };
@@ -211,5 +222,16 @@ fn alone(context: &mut Context, old: &State) {
             "S{server} does not lead, but appends T{term}:i{index}, which no leader has sent it"
         );
         context.report(Rule::Consistency, Act::Start, Some(index), text);
+    }
+}
+
+/// Checks the entry that `start` returns.
+pub(super) fn accepts_command(context: &mut Context, (index, term): Entry) {
+    let server = context.server;
+    if let Some(leader) = context.past.leaders.get(&term).filter(|leader| **leader != server) {
+        let text =
+            format!("S{server} accepts a command as T{term}:i{index}, but S{leader} leads T{term}");
+        // Only leaders accept commands.
+        context.report(Rule::ElectionSafety, Act::Start, Some(index), text).role = Role::Leader;
     }
 }

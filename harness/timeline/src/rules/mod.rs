@@ -2,12 +2,13 @@
 //! ([`crate::why`]) begins with them.
 //!
 //! The rules are the paper's properties and its rules for servers, applied to the observed states of
-//! servers and to their messages. Of servers without a view, only messages, saves and applied entries are checked.
+//! servers and to their messages. Servers without a view are judged by their messages, saves and applied entries.
 //! Messages are understood only if their fields have the usual names ([`crate::words`]).
 
 mod clients;
 mod commits;
 mod elections;
+mod holdings;
 mod logs;
 mod progress;
 mod promises;
@@ -20,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::model::{Event, Micros, Role, Run, What};
+use crate::model::{Change, Event, Micros, Role, Run, What};
 use crate::replay::State;
 use talk::{History, Message};
 
@@ -145,20 +146,24 @@ pub enum Rule {
 
 /// Returns the violations in a run, in order, without repetitions, and with a limit for each server and rule.
 pub fn findings(run: &Run) -> Vec<Finding> {
+    let messages = talk::messages(run);
+    let is_understood = talk::are_understood(run, &messages);
     let mut checker = RuleChecker {
         run,
+        is_understood,
         past: History::new(run.servers),
         found: Vec::new(),
-        starting: BTreeMap::new(),
+        starting: BTreeSet::new(),
+        promises: promises::Promises::default(),
         elections: elections::Elections::default(),
         logs: logs::Logs::default(),
         commits: commits::Commits::default(),
         progress: progress::Progress::default(),
         snapshots: snapshots::Snapshots::default(),
         spoken: spoken::Spoken::default(),
-        timers: timers::Timers::new(run),
+        timers: timers::Timers::new(run, is_understood),
     };
-    let mut messages = talk::messages(run).into_iter().peekable();
+    let mut messages = messages.into_iter().peekable();
     for (number, event) in run.events.iter().enumerate() {
         while let Some(message) = messages.next_if(|message| message.at < event.at) {
             checker.message(&message, number.saturating_sub(1));
@@ -169,6 +174,7 @@ pub fn findings(run: &Run) -> Vec<Finding> {
     messages.for_each(|message| checker.message(&message, last));
     checker.end(last);
     let mut found = checker.found;
+    timers::excuse(run, &mut found);
     let (mut known, mut counts) = (BTreeSet::new(), BTreeMap::new());
     found.retain(|&Finding { server, rule, act, term, index, .. }| {
         let count = counts.entry((server, rule)).or_insert(0);
@@ -191,10 +197,13 @@ const SOON: Micros = 3_000;
 
 struct RuleChecker<'a> {
     run: &'a Run,
+    /// `true` if servers without a view can be judged by their messages.
+    is_understood: bool,
     past: History,
     found: Vec<Finding>,
-    /// The servers that have started and have not been observed since, with their states before the start.
-    starting: BTreeMap<usize, State>,
+    /// The servers that have started and have not been observed since.
+    starting: BTreeSet<usize>,
+    promises: promises::Promises,
     elections: elections::Elections,
     logs: logs::Logs,
     commits: commits::Commits,
@@ -211,38 +220,48 @@ impl RuleChecker<'_> {
         let old = self.past.replay.servers[server].clone();
         self.past.replay.step(event);
         let shown = self.run.shows(server);
-        self.spoken.event(server, &event.what);
-        if shown && matches!(event.what, What::State(_)) {
-            self.past.observe(server, &old.memory);
+        match event.what {
+            What::Crashed => self.past.open.retain(|_, receiver| *receiver != server),
+            What::State(_) => self.past.observe(event.at, server, &old.memory),
+            What::Saved { .. } => {
+                let disk = self.past.replay.servers[server].disk.as_ref();
+                if disk.is_none_or(|disk| disk.last() != old.memory.last()) {
+                    self.past.unobserved.entry(server).or_insert(event.at);
+                }
+            }
+            _ => {}
         }
         let (run, past, found) = (self.run, &self.past, &mut self.found);
         let mut context = Context { run, past, found, at: event.at, event: number, server };
         let old_disk = old.disk.as_ref();
         let old = old.memory;
+        if !shown && self.is_understood {
+            self.spoken.event(&mut context, &event.what);
+        }
         match &event.what {
-            // States that are derived from messages, or were never observed, are not checked.
-            What::State(_) | What::Snapshot { .. } | What::Command { .. } if !shown => {}
+            // States that are derived from messages only show when roles change.
+            What::State(_) if !shown => self.timers.state(&mut context, &old),
             What::Started => {
-                self.starting.insert(server, old);
+                self.starting.insert(server);
                 self.commits.started(server);
                 self.logs.started(&context);
                 self.snapshots.forget(server);
                 self.timers.started(&context);
             }
             What::State(change) => {
-                let before = self.starting.remove(&server);
-                if let Some(before) = &before {
-                    promises::remembers(&mut context, before);
+                let starts = self.starting.remove(&server);
+                if starts {
+                    self.promises.remembers(&mut context);
                     snapshots::restarts(&mut context);
                 } else {
                     check_transition(&mut context, &old);
                 }
                 self.timers.state(&mut context, &old);
                 self.elections.state(&mut context, &old);
-                if before.is_none() {
+                if !starts {
                     self.snapshots.state(&mut context, &old);
                 }
-                self.logs.state(&mut context, &old, change, before.is_some());
+                self.logs.state(&mut context, &old, change, starts);
                 self.progress.state(&mut context, &old);
                 self.commits.state(&mut context, &old);
             }
@@ -250,10 +269,12 @@ impl RuleChecker<'_> {
                 if shown && disk.is_some() {
                     self.snapshots.saved(&mut context, old_disk, *same);
                 }
-                self.snapshots.resized(&mut context, *snapshot);
+                self.snapshots.resized(&mut context, *snapshot, *same);
             }
-            What::Snapshot { index } => self.snapshots.taken(&context, *index),
-            What::Installed { index, .. } => self.commits.installed(server, *index),
+            What::Snapshot { index } => {
+                self.snapshots.taken(&context, *index, self.commits.term_at(*index));
+            }
+            What::Installed { index, .. } => self.commits.installed(&mut context, *index),
             What::Applied { index, term, command } => {
                 self.commits.applied(&mut context, *index, *term, command);
             }
@@ -262,7 +283,10 @@ impl RuleChecker<'_> {
                 // While its lock is held, the server cannot save a snapshot in time.
                 self.snapshots.forget(server);
             }
-            What::Command { index, .. } => self.timers.command(&context, *index),
+            What::Command { index, term, .. } => {
+                self.timers.command(&context, *index);
+                logs::accepts_command(&mut context, (*index, *term));
+            }
             _ => {}
         }
     }
@@ -281,10 +305,12 @@ impl RuleChecker<'_> {
             self.logs.message(&mut context, message);
             self.progress.message(&mut context, message);
             self.commits.message(&mut context, message);
-            promises::message(&mut context, message);
-        } else {
+            self.promises.message(&mut context, message);
+        } else if self.is_understood {
+            self.timers.message(&mut context, message);
             self.spoken.message(&mut context, message);
         }
+        self.snapshots.message(&mut context, message);
         self.past.hear(message);
     }
 
@@ -301,6 +327,7 @@ impl RuleChecker<'_> {
         let (run, past, found) = (self.run, &self.past, &mut self.found);
         let mut context = Context { run, past, found, at: run.end, event, server: 0 };
         self.snapshots.unsaved(&mut context, SOON);
+        snapshots::panics(&mut context);
     }
 }
 
@@ -329,6 +356,33 @@ impl<'a> Context<'a> {
         let leader = *self.past.leaders.get(&term).filter(|leader| **leader != self.server)?;
         let state = &self.past.replay.servers[leader].memory;
         (state.term == term).then_some((leader, state))
+    }
+
+    /// Returns `true` if such a change may have happened already, and was hidden by the server's lock.
+    fn turns_out(&self, is_such: impl Fn(&Change) -> bool) -> bool {
+        let later =
+            self.run.events[self.event..].iter().take_while(|event| event.at < self.at + SOON);
+        later.filter(|event| event.at >= self.at && event.server == Some(self.server)).any(
+            |event| match &event.what {
+                What::State(change) => is_such(change),
+                what => matches!(what, What::Closed { .. } | What::Applied { .. }),
+            },
+        )
+    }
+
+    /// Returns `true` if the run violated safety. Rules that an unusual design might break apply only then.
+    fn is_unsafe(&self) -> bool {
+        self.run.verdict.as_ref().is_some_and(|verdict| verdict.kind == labrecord::Verdict::Safety)
+    }
+
+    /// Returns `true` if the run failed, and its report is about this server.
+    fn is_blamed(&self, server: usize) -> bool {
+        self.run.verdict.as_ref().is_some_and(|verdict| verdict.subject.servers.contains(&server))
+    }
+
+    /// Returns `true` if this server was in its present term before it can have handled the request.
+    fn was_in_term(&self, message: &Message) -> bool {
+        self.past.entered.get(&self.server).is_some_and(|at| *at < message.came)
     }
 
     /// Returns `true` if this server may just have received entries or a snapshot.
