@@ -105,8 +105,9 @@ fn late_replies_cause_no_resending() {
         agree_without_one(cluster);
         drop(late_successes);
 
-        for _ in 0..20 {
-            cluster.expect_agreement_on(&cluster.command_of(3000), 5, AGREEMENT);
+        // Few and large commands, so that the late replies are still in flight afterwards.
+        for _ in 0..4 {
+            cluster.expect_agreement_on(&cluster.command_of(20_000), 5, AGREEMENT);
         }
         cluster.expect_silence(
             3 * ELECTION_TIMEOUT,
