@@ -111,7 +111,8 @@ fn a_signal_ends_a_sweep_with_the_table_so_far() {
     let output = child.wait_with_output().unwrap();
     let printed = text(&output.stdout);
     assert!(printed.contains(" failed, cut short; "), "{printed}");
-    assert_eq!(text(&output.stderr), "", "no progress bar where there is no terminal");
+    let phases = "building the tests (about a minute the first time)\nrunning seeds (1000000)\n";
+    assert_eq!(text(&output.stderr), phases, "no progress bar where there is no terminal");
     let out = toy.join("out");
     let sweep = read(&out);
     let runs = sweep.tests["raft_3A::elects"].runs;

@@ -80,7 +80,8 @@ pub(crate) fn graded(folder: &Path, arguments: &[&str]) -> String {
 pub(crate) fn refused(folder: &Path, arguments: &[&str]) -> String {
     let Output { status, stdout, stderr } = command(folder, arguments).output().unwrap();
     assert_eq!(status.code(), Some(2), "grade {arguments:?}:\n{}{}", text(&stdout), text(&stderr));
-    text(&stderr)
+    let lines = text(&stderr);
+    lines.split_inclusive('\n').skip_while(|line| line.starts_with("building the tests")).collect()
 }
 
 pub(crate) fn text(bytes: &[u8]) -> String {

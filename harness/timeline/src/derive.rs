@@ -53,6 +53,7 @@ fn change_by(message: &Message, old: &State) -> Change {
         // A late request of an earlier term says nothing about the present.
         (Way::RequestLeaves, method) if request.is_none_or(|asked| asked >= term) => {
             term = request.unwrap_or(term);
+            vote = vote.filter(|_| term == old.term);
             role = if method == Method::Vote { Role::Candidate } else { Role::Leader };
         }
         (Way::ReplyLeaves, _) => {

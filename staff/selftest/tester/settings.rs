@@ -82,7 +82,7 @@ fn an_unknown_name_is_named() {
         error,
         "LAB_MACHINES=7 is not understood: the tests read LAB_BACKEND, LAB_CHECK, LAB_CLOCK, \
          LAB_DEVIATIONS, LAB_LOG, LAB_LOG_FILE, LAB_RECORDS, LAB_REPLAY, LAB_RUNS, LAB_SEARCH, \
-         LAB_SEED, LAB_SHRINK, LAB_SUPERVISOR, LAB_TRACE, LAB_VIEW; if it is not meant for them, \
+         LAB_SEED, LAB_SHRINK, LAB_SUPERVISOR, LAB_TRACE, LAB_VIEW, LAB_WHEN; if it is not meant for them, \
          unset it"
     );
     // Variables with another prefix are ignored, and so are empty ones.
@@ -152,7 +152,9 @@ fn shrinking_is_off_in_batch_and_debugging_modes() {
     ];
     for busy in busy {
         assert_eq!(shrink(&[busy]), None);
-        assert_eq!(shrink(&[busy, ("LAB_SHRINK", "yes")]), usual);
+        assert_eq!(settings(&[busy]).unwrap().when, None);
+        let is_possible = !["LAB_CLOCK", "LAB_SUPERVISOR"].contains(&busy.0);
+        assert_eq!(shrink(&[busy, ("LAB_SHRINK", "yes")]), usual.filter(|_| is_possible));
     }
     assert_eq!(shrink(&[("LAB_SHRINK", "no")]), None);
     assert_eq!(shrink(&[("LAB_SHRINK", "60")]), Some(Duration::from_mins(1)));
