@@ -6,7 +6,7 @@ use std::process::Output;
 use labrunner::Record;
 use labsystem::lab;
 use timeline::Run;
-use timeline::model::{Fate, Role, What};
+use timeline::model::{EventKind, Fate, Role};
 use timeline::why::Story;
 
 use crate::child::{self, GRADED, WORKSPACE};
@@ -93,7 +93,7 @@ fn roles_and_terms_are_derived_from_messages() {
         let mut terms = vec![0; run.servers];
         let mut leaders = std::collections::BTreeSet::new();
         for event in &run.events {
-            if let (What::State(change), Some(server)) = (&event.what, event.server) {
+            if let (EventKind::State(change), Some(server)) = (&event.what, event.server) {
                 terms[server] = change.term.unwrap_or(terms[server]);
                 if change.role == Some(Role::Leader) {
                     leaders.insert((terms[server], server));
@@ -138,15 +138,16 @@ fn a_failure_is_drawn_and_its_path_printed() {
     assert!(verdict.at <= run.end && verdict.at + 1_000 > run.end, "{} {}", verdict.at, run.end);
     assert_eq!(run.checks.iter().filter(|check| !check.ok).count(), 1, "{:?}", run.checks);
 
-    let count =
-        |wanted: fn(&What) -> bool| run.events.iter().filter(|event| wanted(&event.what)).count();
-    assert_eq!(count(|what| matches!(what, What::Crashed)), 1);
-    assert_eq!(count(|what| matches!(what, What::Started)), 4);
-    assert!(count(|what| matches!(what, What::Applied { .. })) >= 6);
-    assert!(count(|what| matches!(what, What::State(_))) > 10);
-    assert!(count(|what| matches!(what, What::Log { .. })) > 10);
+    let count = |wanted: fn(&EventKind) -> bool| {
+        run.events.iter().filter(|event| wanted(&event.what)).count()
+    };
+    assert_eq!(count(|what| matches!(what, EventKind::Crashed)), 1);
+    assert_eq!(count(|what| matches!(what, EventKind::Started)), 4);
+    assert!(count(|what| matches!(what, EventKind::Applied { .. })) >= 6);
+    assert!(count(|what| matches!(what, EventKind::State(_))) > 10);
+    assert!(count(|what| matches!(what, EventKind::Log { .. })) > 10);
     // All saves were read.
-    assert_eq!(count(|what| matches!(what, What::Saved { disk: None, .. })), 0);
+    assert_eq!(count(|what| matches!(what, EventKind::Saved { disk: None, .. })), 0);
     assert!(run.calls.iter().any(|call| call.request.fate == Fate::Lost));
     assert!(run.calls.iter().any(|call| call.request.fate == Fate::NoPath));
     assert!(run.calls.iter().all(|call| call.request.content.is_some()));

@@ -3,7 +3,7 @@
 use labrunner::Lab;
 use labtester::Cluster;
 use timeline::Run;
-use timeline::model::{Call, Micros, Role, What};
+use timeline::model::{Call, EventKind, Micros, Role};
 use timeline::replay::{Replay, Server};
 
 /// A story in the language of the graded tests, and its figures.
@@ -45,8 +45,7 @@ pub(crate) struct Instant {
 
 /// Returns the instant of a marked moment.
 pub(crate) fn when(run: &Run, name: &str) -> Result<Instant, String> {
-    let is_it =
-        |what: &What| matches!(what, What::Log { topic, text } if topic == MOMENT && text == name);
+    let is_it = |what: &EventKind| matches!(what, EventKind::Log { topic, text } if topic == MOMENT && text == name);
     let found = run.events.iter().position(|event| is_it(&event.what));
     let event = found.ok_or_else(|| format!("the story has no moment {name}"))?;
     Ok(Instant { event, at: run.events[event].at })
@@ -71,7 +70,9 @@ pub(crate) fn all_who_took(run: &Run, role: Role) -> Vec<Taken> {
     let mut taken = Vec::new();
     for (place, event) in run.events.iter().enumerate() {
         replay.step(event);
-        let (Some(server), What::State(change)) = (event.server, &event.what) else { continue };
+        let (Some(server), EventKind::State(change)) = (event.server, &event.what) else {
+            continue;
+        };
         let state = &replay.servers[server].memory;
         if state.role == role && (change.role.is_some() || change.term.is_some()) {
             let then = Instant { event: place, at: event.at };
@@ -85,7 +86,7 @@ pub(crate) fn is_linked(run: &Run, then: Instant, one: usize, other: usize) -> b
     let mut before = run.events[..=then.event].iter().rev();
     before
         .find_map(|event| match event.what {
-            What::Link { to, up } if (event.server, to) == (Some(one), other) => Some(up),
+            EventKind::Link { to, up } if (event.server, to) == (Some(one), other) => Some(up),
             _ => None,
         })
         .unwrap_or(true)

@@ -4,7 +4,7 @@
 //! request's term; one that replies is in the reply's term. That is enough for drawing and for timing, but not for
 //! other rules, because the state between two messages is unknown.
 
-use crate::model::{Change, Event, Role, Run, What};
+use crate::model::{Change, Event, EventKind, Role, Run};
 use crate::replay::State;
 use crate::rules::talk::{Message, Method, Way, messages};
 
@@ -13,7 +13,7 @@ use crate::rules::talk::{Message, Method, Way, messages};
 pub fn add_derived_states(run: &mut Run) {
     let shown = |server: usize| {
         let mut own = run.events.iter().filter(|event| event.server == Some(server));
-        own.any(|event| matches!(event.what, What::State(_)))
+        own.any(|event| matches!(event.what, EventKind::State(_)))
     };
     let derived: Vec<usize> = (0..run.servers).filter(|server| !shown(*server)).collect();
     if derived.is_empty() {
@@ -24,7 +24,7 @@ pub fn add_derived_states(run: &mut Run) {
     let mut events = run.events.iter().peekable();
     for message in messages(run) {
         while let Some(event) = events.next_if(|event| event.at <= message.at) {
-            if event.what == What::Started
+            if event.what == EventKind::Started
                 && let Some(known) = event.server.and_then(|server| known.get_mut(server))
             {
                 *known = State::default();
@@ -34,7 +34,7 @@ pub fn add_derived_states(run: &mut Run) {
         let change = change_by(&message, &known[server]);
         known[server].apply(&change);
         if change != Change::default() && derived.contains(&server) {
-            let what = What::State(change);
+            let what = EventKind::State(change);
             added.push(Event { at: message.at, server: Some(server), task: None, what });
         }
     }

@@ -36,7 +36,7 @@ pub struct Run {
     /// When it ended.
     pub end: Micros,
     /// Why it failed; `None` if it passed.
-    pub verdict: Option<Verdict>,
+    pub verdict: Option<FailureReport>,
     /// What could not be recorded, one sentence each.
     pub gaps: Vec<String>,
     /// What happened, in order, except for messages.
@@ -88,7 +88,7 @@ pub struct Waiting {
 
 /// Why a run failed: the five lines of its report, and the time.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Verdict {
+pub struct FailureReport {
     /// The kind of failure.
     pub kind: labrecord::Verdict,
     /// The failure in a few words.
@@ -132,13 +132,13 @@ pub struct Event {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task: Option<String>,
     /// What happened.
-    pub what: What,
+    pub what: EventKind,
 }
 
 /// A kind of event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum What {
+pub enum EventKind {
     /// A server started from its saved state.
     Started,
     /// A server crashed.

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::model::{Change, Event, Role, What};
+use crate::model::{Change, Event, EventKind, Role};
 
 /// The state of a server in memory, or on its disk.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -117,13 +117,13 @@ impl Replay {
             return;
         };
         match &event.what {
-            What::Started => {
+            EventKind::Started => {
                 server.up = true;
                 server.memory = State::default();
             }
-            What::Crashed => server.up = false,
-            What::State(change) => server.memory.apply(change),
-            What::Saved { disk, .. } => {
+            EventKind::Crashed => server.up = false,
+            EventKind::State(change) => server.memory.apply(change),
+            EventKind::Saved { disk, .. } => {
                 // The first change after a gap contains the whole state.
                 match disk {
                     Some(change) => server.disk.get_or_insert_default().apply(change),

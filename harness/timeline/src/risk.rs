@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Call, Fate, Leg, Micros, Role, Run, What};
+use crate::model::{Call, EventKind, Fate, Leg, Micros, Role, Run};
 use crate::rules::Finding;
 use crate::why::describe;
 
@@ -142,7 +142,7 @@ fn most_notable(run: &Run, findings: &[Finding], within: &Range<Micros>) -> Stri
     let events = || run.events.iter().filter(|event| within.contains(&event.at));
     let messages = || run.calls.iter().flat_map(|call| messages(run, call, within));
     let fault = events().find_map(|event| match &event.what {
-        What::Fault(text) => Some(format!("a fault of the test ({text})")),
+        EventKind::Fault(text) => Some(format!("a fault of the test ({text})")),
         _ => None,
     });
     let unlucky = || messages().find_map(|(message, fault)| Some(format!("{message} {}", fault?)));
@@ -179,7 +179,7 @@ fn messages(run: &Run, call: &Call, within: &Range<Micros>) -> Vec<(String, Opti
 fn timeout(run: &Run, within: &Range<Micros>) -> Option<String> {
     let later = run.events.iter().filter(|event| event.at >= within.end);
     let mut campaigns = later.filter(
-        |event| matches!(&event.what, What::State(change) if change.role == Some(Role::Candidate)),
+        |event| matches!(&event.what, EventKind::State(change) if change.role == Some(Role::Candidate)),
     );
     let campaign = campaigns.next()?;
     let server = campaign.server?;
@@ -187,7 +187,7 @@ fn timeout(run: &Run, within: &Range<Micros>) -> Option<String> {
     let starts = run
         .events
         .iter()
-        .filter(|event| event.server == Some(server) && event.what == What::Started);
+        .filter(|event| event.server == Some(server) && event.what == EventKind::Started);
     let resets =
         requests.filter_map(|call| call.request.arrived).chain(starts.map(|start| start.at));
     let reset = resets.filter(|at| *at < campaign.at).max()?;
@@ -203,7 +203,7 @@ mod tests {
     use crate::model::Event;
 
     fn measured(failures: impl Fn(Micros) -> u32) -> Risk {
-        let crash = Event { at: 3_412_500, server: Some(2), task: None, what: What::Crashed };
+        let crash = Event { at: 3_412_500, server: Some(2), task: None, what: EventKind::Crashed };
         let run = Run { events: vec![crash], ..Run::default() };
         let samples = sample(9_000_123, |at| Some(Sample { at, runs: 30, failures: failures(at) }));
         Risk::of(&run, &[], samples).unwrap()

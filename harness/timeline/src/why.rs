@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use labrecord::Verdict;
 use serde::Serialize;
 
-use crate::model::{Event, Leg, Mark, Micros, Role, Run, Subject, What};
+use crate::model::{Event, EventKind, Leg, Mark, Micros, Role, Run, Subject};
 use crate::replay::Replay;
 use crate::rules::{Act, Finding, findings};
 
@@ -158,7 +158,7 @@ impl Walk<'_> {
         let mut replay = Replay::new(self.run.servers);
         let (mut found, mut servers) = (Vec::new(), BTreeSet::new());
         for (number, event) in self.run.events.iter().enumerate() {
-            let changes = matches!(event.what, What::Started | What::State(_));
+            let changes = matches!(event.what, EventKind::Started | EventKind::State(_));
             let server = event.server.filter(|_| changes && event.at <= until);
             let Some(server) = server else { continue };
             let old = replay.servers[server].memory.clone();
@@ -177,7 +177,7 @@ impl Walk<'_> {
         if let (Some(&first), Some(&last)) = (found.first(), found.last()) {
             for number in first..last {
                 let Event { server, what, .. } = &self.run.events[number];
-                if matches!(what, What::Crashed | What::Started)
+                if matches!(what, EventKind::Crashed | EventKind::Started)
                     && server.is_some_and(|server| servers.contains(&server))
                 {
                     self.event(number);
@@ -202,8 +202,8 @@ impl Walk<'_> {
             replay.step(event);
             let (term, is_committed) = known(&replay);
             match event.what {
-                What::Started => (held, committed) = (None, None),
-                What::State(_) => {
+                EventKind::Started => (held, committed) = (None, None),
+                EventKind::State(_) => {
                     if term.is_some() && term != old_term {
                         held = Some(number);
                     }
@@ -211,7 +211,7 @@ impl Walk<'_> {
                         committed = Some(number);
                     }
                 }
-                What::Applied { index: of, .. } | What::Command { index: of, .. }
+                EventKind::Applied { index: of, .. } | EventKind::Command { index: of, .. }
                     if of == index =>
                 {
                     self.event(number);
@@ -255,7 +255,7 @@ impl Walk<'_> {
         let before = self.run.events.iter().rposition(|event| {
             event.server == Some(sender)
                 && event.at <= sent
-                && !matches!(event.what, What::Applied { .. })
+                && !matches!(event.what, EventKind::Applied { .. })
                 && describe(sender, &event.what).is_some()
         });
         if let Some(number) = before.filter(|_| is_new) {
@@ -279,17 +279,17 @@ impl Walk<'_> {
 }
 
 /// Describes an event that can be a step, in words.
-pub(crate) fn describe(server: usize, what: &What) -> Option<String> {
+pub(crate) fn describe(server: usize, what: &EventKind) -> Option<String> {
     Some(match what {
-        What::Started => format!("S{server} starts from its disk"),
-        What::Crashed => format!("S{server} crashes"),
-        What::Applied { index, term, command } => {
+        EventKind::Started => format!("S{server} starts from its disk"),
+        EventKind::Crashed => format!("S{server} crashes"),
+        EventKind::Applied { index, term, command } => {
             format!("S{server} applies T{term}:i{index} {command}")
         }
-        What::Command { index, term, command } => {
+        EventKind::Command { index, term, command } => {
             format!("S{server} accepts {command} as T{term}:i{index}")
         }
-        What::State(change) => {
+        EventKind::State(change) => {
             let role = change.role.map(|role| match role {
                 Role::Leader => "leads".to_owned(),
                 Role::Candidate => "asks for votes".to_owned(),

@@ -17,7 +17,7 @@ use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 
 use timeline::Run;
-use timeline::model::{Call, Fate, Leg, Micros, Role, What};
+use timeline::model::{Call, EventKind, Fate, Leg, Micros, Role};
 use timeline::replay::{Replay, Server, State};
 use timeline::words::Words;
 
@@ -132,7 +132,7 @@ impl Stretch<'_> {
                 self.draw_lane(svg, me, &before, since[me], event.at);
                 since[me] = event.at;
             }
-            if !matches!(event.what, What::State(_)) {
+            if !matches!(event.what, EventKind::State(_)) {
                 continue;
             }
             // Changes that are close together share a label.

@@ -13,7 +13,7 @@ use labtester::system::System;
 use parking_lot::Mutex;
 use raftapi::{Persister, RaftView, ServerId};
 use timeline::Run;
-use timeline::model::What;
+use timeline::model::EventKind;
 
 use super::Tape;
 use super::views::difference;
@@ -50,7 +50,7 @@ impl Tape {
             *last = Arc::new(stored);
         }
         let (bytes, snapshot) = (state.len(), Arc::clone(last));
-        let saved = What::Saved { bytes, snapshot: snapshot.len(), same, disk: None };
+        let saved = EventKind::Saved { bytes, snapshot: snapshot.len(), same, disk: None };
         self.add(server, saved);
         let event = self.run.lock().events.len() - 1;
         if !same {
@@ -94,7 +94,7 @@ impl Saves {
         });
         let views = mem::take(&mut *views.lock());
         let all =
-            run.events.iter().filter(|event| matches!(event.what, What::Saved { .. })).count();
+            run.events.iter().filter(|event| matches!(event.what, EventKind::Saved { .. })).count();
         if views.len() < wanted {
             run.gaps.push("A server does not start from its saved state.".to_owned());
         } else if wanted < all {
@@ -109,7 +109,7 @@ impl Saves {
                 last[server.0] = RaftView::default();
                 continue;
             };
-            if let What::Saved { disk, .. } = &mut run.events[event].what {
+            if let EventKind::Saved { disk, .. } = &mut run.events[event].what {
                 *disk = Some(difference(&last[server.0], &view).unwrap_or_default());
             }
             last[server.0] = view;

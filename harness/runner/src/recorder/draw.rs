@@ -9,7 +9,7 @@ use labtester::Recorder;
 use labtester::report::{Attachment, Report, Verdict};
 use labtester::system::System;
 use raftapi::ServerId;
-use timeline::model::{Event, What, micros};
+use timeline::model::{Event, EventKind, micros};
 use timeline::risk::{Risk, Sample};
 use timeline::why::Story;
 use timeline::{Diagnosis, Run};
@@ -103,10 +103,10 @@ fn record(
         );
     }
     let hidden = tape.views.lock().hidden;
-    let shows_log = |event: &Event| matches!(&event.what, What::State(change) if change.log.is_some() || change.base.is_some());
+    let shows_log = |event: &Event| matches!(&event.what, EventKind::State(change) if change.log.is_some() || change.base.is_some());
     // In Lab 4, the student's service gives the commands, so they are not recorded.
     let has_commands = tape.history.lock().is_some()
-        || run.events.iter().any(|event| matches!(event.what, What::Command { .. }));
+        || run.events.iter().any(|event| matches!(event.what, EventKind::Command { .. }));
     let hides_log = !hidden && has_commands && !run.events.iter().any(shows_log);
     if hidden {
         run.gaps
@@ -135,16 +135,16 @@ fn record(
     let blocked = tape.views.lock().blocked(run.end);
     for (server, since, until) in blocked {
         let place = run.events.partition_point(|event| event.at <= since);
-        let what = What::Closed { until };
+        let what = EventKind::Closed { until };
         run.events.insert(place, Event { at: since, server: Some(server.0), task: None, what });
     }
     run
 }
 
-fn verdict_of(Failed { verdict, report, at, subject }: &Failed) -> timeline::model::Verdict {
+fn verdict_of(Failed { verdict, report, at, subject }: &Failed) -> timeline::model::FailureReport {
     let Report { title, expected, observed, hint, rerun } = report.clone();
     let (kind, at, subject) = (*verdict, micros(*at), subject.clone());
-    timeline::model::Verdict { kind, title, expected, observed, hint, rerun, at, subject }
+    timeline::model::FailureReport { kind, title, expected, observed, hint, rerun, at, subject }
 }
 
 /// Records log lines until it is dropped. It must not outlive the run.

@@ -8,7 +8,7 @@ use linearize::{
     Anomaly, Budget, CheckResult, Completion, History, KvOp, KvOutput, OpId, anomaly, check,
 };
 use timeline::Run;
-use timeline::model::{Mark, Operation, What, micros};
+use timeline::model::{EventKind, Mark, Operation, micros};
 
 use super::disks::Commands;
 
@@ -74,7 +74,7 @@ fn executed(entries: &Entries, run: &Run) -> Vec<OpId> {
         .events
         .iter()
         .filter_map(|event| match event.what {
-            What::Applied { index, term, .. } => Some((index, term)),
+            EventKind::Applied { index, term, .. } => Some((index, term)),
             _ => None,
         })
         .collect();
@@ -133,7 +133,7 @@ fn name(history: &History, entries: &Entries, commands: &Commands, run: &mut Run
         names.extend(entries.iter().map(|entry| (*entry, name.clone())));
     }
     for event in &mut run.events {
-        if let What::Applied { index, term, command } = &mut event.what
+        if let EventKind::Applied { index, term, command } = &mut event.what
             && let Some(name) = names.get(&(*index, *term))
         {
             command.clone_from(name);

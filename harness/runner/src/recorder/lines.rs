@@ -6,7 +6,7 @@ use labrt::node::Node;
 use labrt::{sim, thread};
 use labtester::nemesis::server;
 use labtester::topic::{CLIENT, FAULT, START, TEST};
-use timeline::model::What;
+use timeline::model::EventKind;
 use tracing::{Event, Metadata};
 
 use super::Tape;
@@ -29,13 +29,13 @@ impl Listener for Scribe {
         let testers = metadata.file().is_some_and(|file| file.starts_with("harness"));
         let text = Line::of(event);
         let (server, what) = match topic {
-            TEST if testers => (None, What::Test(text)),
-            FAULT if testers => (None, What::Fault(text)),
+            TEST if testers => (None, EventKind::Test(text)),
+            FAULT if testers => (None, EventKind::Fault(text)),
             // These are recorded as events of their own kind.
             START | CLIENT | "apply" if testers => return,
             _ => {
                 let node = Node::current().name();
-                (server(&node), What::Log { topic: topic.to_owned(), text })
+                (server(&node), EventKind::Log { topic: topic.to_owned(), text })
             }
         };
         let task = thread::current().name().map(str::to_owned);

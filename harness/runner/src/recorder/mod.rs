@@ -27,7 +27,7 @@ use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
 use raftapi::{EntryId, LogIndex, Persister, RaftView, ServerId};
 use timeline::Run;
-use timeline::model::{Check, Event, Waiting, What, micros};
+use timeline::model::{Check, Event, EventKind, Waiting, micros};
 
 use disks::Saves;
 pub(crate) use draw::{Drawing, Failed, Subject, draw};
@@ -65,7 +65,7 @@ impl Recorder for TapeRecorder {
 
     fn started(&self, server: ServerId) {
         self.0.views.lock().seen[server.0] = RaftView::default();
-        self.0.add(server, What::Started);
+        self.0.add(server, EventKind::Started);
     }
 
     fn runs(&self, server: ServerId, node: &Node, raft: Arc<dyn RaftServer>) {
@@ -78,7 +78,7 @@ impl Recorder for TapeRecorder {
         self.look(server);
         let raft = self.0.views.lock().rafts[server.0].take();
         drop(raft);
-        self.0.add(server, What::Crashed);
+        self.0.add(server, EventKind::Crashed);
     }
 
     fn look(&self, server: ServerId) {
@@ -86,28 +86,28 @@ impl Recorder for TapeRecorder {
     }
 
     fn link(&self, from: ServerId, to: ServerId, up: bool) {
-        self.0.add(from, What::Link { to: to.0, up });
+        self.0.add(from, EventKind::Link { to: to.0, up });
     }
 
     fn applied(&self, server: ServerId, id: EntryId, command: &Bytes) {
         self.look(server);
         let (index, term) = (id.index.0, id.term.0);
-        self.0.add(server, What::Applied { index, term, command: show(command) });
+        self.0.add(server, EventKind::Applied { index, term, command: show(command) });
     }
 
     fn installed(&self, server: ServerId, id: EntryId) {
         self.look(server);
-        self.0.add(server, What::Installed { index: id.index.0, term: id.term.0 });
+        self.0.add(server, EventKind::Installed { index: id.index.0, term: id.term.0 });
     }
 
     fn snapshot(&self, server: ServerId, index: LogIndex) {
-        self.0.add(server, What::Snapshot { index: index.0 });
+        self.0.add(server, EventKind::Snapshot { index: index.0 });
     }
 
     fn command(&self, server: ServerId, id: EntryId, command: &Bytes) {
         self.look(server);
         let (index, term) = (id.index.0, id.term.0);
-        self.0.add(server, What::Command { index, term, command: show(command) });
+        self.0.add(server, EventKind::Command { index, term, command: show(command) });
     }
 
     fn check(&self, what: &str) -> Box<dyn Any> {
@@ -146,11 +146,11 @@ impl Tape {
         }
     }
 
-    fn add(&self, server: ServerId, what: What) {
+    fn add(&self, server: ServerId, what: EventKind) {
         self.add_of_task(Some(server), None, what);
     }
 
-    fn add_of_task(&self, server: Option<ServerId>, task: Option<String>, what: What) {
+    fn add_of_task(&self, server: Option<ServerId>, task: Option<String>, what: EventKind) {
         let (at, server) = (micros(sim::elapsed()), server.map(|server| server.0));
         self.run.lock().events.push(Event { at, server, task, what });
     }
@@ -187,7 +187,7 @@ impl Tape {
         let change = views.saw(server, view);
         drop(views);
         if let Some(change) = change {
-            self.add(server, What::State(change));
+            self.add(server, EventKind::State(change));
         }
         // In Lab 4 the service is the student's, so what it receives is inferred from the server's view.
         for what in applied.into_iter().flatten() {

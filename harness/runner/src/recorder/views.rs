@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use labtester::system::RaftServer;
 use raftapi::{FollowerView, LogIndex, RaftView, RoleView, ServerId};
-use timeline::model::{Change, Micros, Role, What};
+use timeline::model::{Change, EventKind, Micros, Role};
 
 pub(super) struct Views {
     /// These must be dropped while no lock is held, and before the run is over: their destructors may call labrt.
@@ -53,7 +53,7 @@ impl Views {
     }
 
     /// Returns what a server has passed to its service since its last view.
-    pub(super) fn applied(&self, server: ServerId, view: Option<&RaftView>) -> Vec<What> {
+    pub(super) fn applied(&self, server: ServerId, view: Option<&RaftView>) -> Vec<EventKind> {
         let (Some(view), seen) = (view, &self.seen[server.0]) else { return Vec::new() };
         let (base, mut from) = (view.last_included, seen.last_applied);
         let mut given = Vec::new();
@@ -61,12 +61,12 @@ impl Views {
             from = base.index.min(view.last_applied);
             // A server that has just started has its snapshot from the disk.
             if *seen != RaftView::default() && from == base.index {
-                given.push(What::Installed { index: base.index.0, term: base.term.0 });
+                given.push(EventKind::Installed { index: base.index.0, term: base.term.0 });
             }
         }
         for index in from.0 + 1..=view.last_applied.0 {
             let Some(term) = view.term_at(LogIndex(index)) else { continue };
-            given.push(What::Applied { index, term: term.0, command: String::new() });
+            given.push(EventKind::Applied { index, term: term.0, command: String::new() });
         }
         given
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::{Micros, Role, What};
+use crate::model::{EventKind, Micros, Role};
 use crate::rules::Act;
 use crate::rules::talk::{Exchange, Method};
 use crate::words::Entry;
@@ -242,7 +242,7 @@ impl<'a> Votes<'a> {
             let mut learned = seen.learned(candidate);
             let is_overtaken = learned.any(|(at, newer, _)| newer > term && at < until);
             let crashed = seen.events_of(candidate).any(|event| {
-                event.what == What::Crashed && (requests[0].sent..until).contains(&event.at)
+                event.what == EventKind::Crashed && (requests[0].sent..until).contains(&event.at)
             });
             if won >= seen.from && until < seen.until && !(moves_on || is_overtaken || crashed) {
                 let answered = |server: usize| {
@@ -316,7 +316,7 @@ impl<'a> Votes<'a> {
                 && call.sent < now
         });
         let changed = seen.events_of(server).any(|event| {
-            matches!(event.what, What::Crashed | What::Command { .. })
+            matches!(event.what, EventKind::Crashed | EventKind::Command { .. })
                 && (last.sent..now).contains(&event.at)
         });
         last.request.last.filter(|_| !heard && !changed)

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use crate::model::{Micros, Role, Waiting, What};
+use crate::model::{EventKind, Micros, Role, Waiting};
 use crate::rules::Act;
 use crate::rules::talk::{Exchange, Method};
 use crate::words::Entry;
@@ -508,7 +508,7 @@ impl<'a> Pair<'a> {
         );
         // An idle applier waits as well. If the leader's works, a notification is lost only while it is busy.
         let was_busy = seen.events_of(follower).any(|event| {
-            matches!(event.what, What::Applied { .. }) && event.at + HANDLING > told.sent
+            matches!(event.what, EventKind::Applied { .. }) && event.at + HANDLING > told.sent
         });
         let diagnosis = behind(seen, follower, text, TOLD);
         let is_idle = !seen.run.shows(follower) && !was_busy && seen.applied(self.leader) > applied;

@@ -1,6 +1,6 @@
 //! A snapshot that is saved separately from the log that it shortens (Raft 7).
 
-use crate::model::{Event, Role, What};
+use crate::model::{Event, EventKind, Role};
 use crate::rules::Act;
 use crate::rules::talk::Method;
 
@@ -29,7 +29,7 @@ fn never_shortened(seen: &Seen) -> Option<Diagnosis> {
     let server = *seen.run.verdict.as_ref()?.subject.servers.first()?;
     let (mut before, mut found) = (0, None);
     for event in seen.events_of(server) {
-        let What::Saved { bytes, same, .. } = event.what else { continue };
+        let EventKind::Saved { bytes, same, .. } = event.what else { continue };
         if !same && bytes != before {
             return None;
         }
@@ -43,9 +43,9 @@ fn never_shortened(seen: &Seen) -> Option<Diagnosis> {
 
 fn torn(seen: &Seen, server: usize) -> Option<Diagnosis> {
     let events: Vec<&Event> = seen.events_of(server).collect();
-    let crash = events.iter().rposition(|event| event.what == What::Crashed)?;
+    let crash = events.iter().rposition(|event| event.what == EventKind::Crashed)?;
     let mut saves = events[..crash].iter().rev().filter_map(|event| match event.what {
-        What::Saved { bytes, same, .. } => Some((event.at, bytes, same)),
+        EventKind::Saved { bytes, same, .. } => Some((event.at, bytes, same)),
         _ => None,
     });
     let ((when, bytes, same), (before, longer, _)) = (saves.next()?, saves.next()?);
@@ -54,7 +54,9 @@ fn torn(seen: &Seen, server: usize) -> Option<Diagnosis> {
     }
     let between = before..=when;
     let handed = events[..crash].iter().rev().find_map(|event| match event.what {
-        What::Snapshot { index } if between.contains(&event.at) => Some((index, "its service")),
+        EventKind::Snapshot { index } if between.contains(&event.at) => {
+            Some((index, "its service"))
+        }
         _ => None,
     });
     let sent = || {

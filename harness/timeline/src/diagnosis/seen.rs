@@ -1,6 +1,6 @@
 //! The calls between servers before a failure, and what can be inferred from them.
 
-use crate::model::{Event, Micros, Run, What};
+use crate::model::{Event, EventKind, Micros, Run};
 use crate::replay::Replay;
 use crate::rules::talk::{Exchange, calls};
 
@@ -60,7 +60,7 @@ impl<'a> Seen<'a> {
 
     /// Returns when this server last started.
     pub(super) fn started(&self, server: usize) -> Micros {
-        let start = self.events_of(server).rfind(|event| event.what == What::Started);
+        let start = self.events_of(server).rfind(|event| event.what == EventKind::Started);
         start.map_or(0, |event| event.at)
     }
 
@@ -77,7 +77,7 @@ impl<'a> Seen<'a> {
     /// end: its index, and when it was accepted.
     pub(super) fn command(&self, leader: usize, term: u64) -> Option<(u64, Micros)> {
         self.events_of(leader).rev().find_map(|event| match event.what {
-            What::Command { index, term: of, .. }
+            EventKind::Command { index, term: of, .. }
                 if of == term && event.at + 500_000 <= self.until =>
             {
                 Some((index, event.at))
@@ -89,16 +89,16 @@ impl<'a> Seen<'a> {
     /// Returns `false` if nothing shows what servers apply: in Lab 4, that is known only from a view with a log.
     pub(super) fn knows_applied(&self) -> bool {
         self.run.operations.is_empty()
-            || self.events.iter().any(|event| matches!(event.what, What::Applied { .. }))
+            || self.events.iter().any(|event| matches!(event.what, EventKind::Applied { .. }))
     }
 
     /// Returns the last index that this server has applied since it last started.
     pub(super) fn applied(&self, server: usize) -> u64 {
         let last = self.events_of(server).rev().find_map(|event| match event.what {
-            What::Started => Some(self.snapshot_of(server).unwrap_or(0)),
+            EventKind::Started => Some(self.snapshot_of(server).unwrap_or(0)),
             // In Lab 4, the student's service takes the snapshots, and they are not recorded.
-            What::State(ref change) if !self.run.operations.is_empty() => change.applied,
-            What::Applied { index, .. } | What::Installed { index, .. } => Some(index),
+            EventKind::State(ref change) if !self.run.operations.is_empty() => change.applied,
+            EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => Some(index),
             _ => None,
         });
         last.unwrap_or(0)
@@ -107,7 +107,7 @@ impl<'a> Seen<'a> {
     /// Returns the last index of the newest snapshot that this server got from its service, or gave to it.
     pub(super) fn snapshot_of(&self, server: usize) -> Option<u64> {
         let indexes = self.events_of(server).filter_map(|event| match event.what {
-            What::Snapshot { index } | What::Installed { index, .. } => Some(index),
+            EventKind::Snapshot { index } | EventKind::Installed { index, .. } => Some(index),
             _ => None,
         });
         indexes.max()

@@ -1,6 +1,6 @@
 //! Commands that take long, though they are applied in the end.
 
-use crate::model::{Event, Micros, Role, What};
+use crate::model::{Event, EventKind, Micros, Role};
 use crate::rules::Act;
 use crate::rules::talk::Method;
 
@@ -34,7 +34,7 @@ const APPLIED: Hint = Hint::new(
 /// Reports how long commands took, and where that time went, if they were slow.
 pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
     let commands = seen.run.events.iter().rev().filter_map(|event| match event.what {
-        What::Command { index, term, .. } => times_of(seen, event, (index, term)),
+        EventKind::Command { index, term, .. } => times_of(seen, event, (index, term)),
         _ => None,
     });
     let times: Vec<[Micros; 3]> = commands.take(LAST).collect();
@@ -66,7 +66,7 @@ fn times_of(seen: &Seen, start: &Event, (index, term): (u64, u64)) -> Option<[Mi
     let later = &seen.run.events[seen.run.events.partition_point(|event| event.at < began)..];
     let applied = later.iter().find(|event| {
         event.server == start.server
-            && matches!(event.what, What::Applied { index: i, term: t, .. } if (i, t) == (index, term))
+            && matches!(event.what, EventKind::Applied { index: i, term: t, .. } if (i, t) == (index, term))
     })?;
     let first = seen.calls.partition_point(|call| call.sent < began);
     let until = seen.calls.partition_point(|call| call.sent <= applied.at);

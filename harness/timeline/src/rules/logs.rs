@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{Change, Role, What};
+use crate::model::{Change, EventKind, Role};
 use crate::replay::State;
 use crate::words::Entry;
 
@@ -25,9 +25,9 @@ impl Logs {
     pub(super) fn started(&mut self, context: &Context) {
         let server = context.server;
         let disk = context.past.replay.servers[server].disk.clone();
-        let saved = context.run.events[..context.event]
-            .iter()
-            .any(|event| event.server == Some(server) && matches!(event.what, What::Saved { .. }));
+        let saved = context.run.events[..context.event].iter().any(|event| {
+            event.server == Some(server) && matches!(event.what, EventKind::Saved { .. })
+        });
         if disk.is_some() || !saved {
             self.booted.insert(server, disk.unwrap_or_default());
         } else {

@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::model::{Change, Event, Micros, Role, Run, What};
+use crate::model::{Change, Event, EventKind, Micros, Role, Run};
 use crate::replay::State;
 use talk::{History, Message};
 
@@ -221,9 +221,9 @@ impl RuleChecker<'_> {
         self.past.replay.step(event);
         let shown = self.run.shows(server);
         match event.what {
-            What::Crashed => self.past.open.retain(|_, receiver| *receiver != server),
-            What::State(_) => self.past.observe(event.at, server, &old.memory),
-            What::Saved { .. } => {
+            EventKind::Crashed => self.past.open.retain(|_, receiver| *receiver != server),
+            EventKind::State(_) => self.past.observe(event.at, server, &old.memory),
+            EventKind::Saved { .. } => {
                 let disk = self.past.replay.servers[server].disk.as_ref();
                 if disk.is_none_or(|disk| disk.last() != old.memory.last()) {
                     self.past.unobserved.entry(server).or_insert(event.at);
@@ -240,15 +240,15 @@ impl RuleChecker<'_> {
         }
         match &event.what {
             // States that are derived from messages only show when roles change.
-            What::State(_) if !shown => self.timers.state(&mut context, &old),
-            What::Started => {
+            EventKind::State(_) if !shown => self.timers.state(&mut context, &old),
+            EventKind::Started => {
                 self.starting.insert(server);
                 self.commits.started(server);
                 self.logs.started(&context);
                 self.snapshots.forget(server);
                 self.timers.started(&context);
             }
-            What::State(change) => {
+            EventKind::State(change) => {
                 let starts = self.starting.remove(&server);
                 if starts {
                     self.promises.remembers(&mut context);
@@ -265,25 +265,25 @@ impl RuleChecker<'_> {
                 self.progress.state(&mut context, &old);
                 self.commits.state(&mut context, &old);
             }
-            What::Saved { snapshot, same, disk, .. } => {
+            EventKind::Saved { snapshot, same, disk, .. } => {
                 if shown && disk.is_some() {
                     self.snapshots.saved(&mut context, old_disk, *same);
                 }
                 self.snapshots.resized(&mut context, *snapshot, *same);
             }
-            What::Snapshot { index } => {
+            EventKind::Snapshot { index } => {
                 self.snapshots.taken(&context, *index, self.commits.term_at(*index));
             }
-            What::Installed { index, .. } => self.commits.installed(&mut context, *index),
-            What::Applied { index, term, command } => {
+            EventKind::Installed { index, .. } => self.commits.installed(&mut context, *index),
+            EventKind::Applied { index, term, command } => {
                 self.commits.applied(&mut context, *index, *term, command);
             }
-            What::Closed { until } => {
+            EventKind::Closed { until } => {
                 timers::closed(&mut context, *until);
                 // While its lock is held, the server cannot save a snapshot in time.
                 self.snapshots.forget(server);
             }
-            What::Command { index, term, .. } => {
+            EventKind::Command { index, term, .. } => {
                 self.timers.command(&context, *index);
                 logs::accepts_command(&mut context, (*index, *term));
             }
@@ -364,8 +364,8 @@ impl<'a> Context<'a> {
             self.run.events[self.event..].iter().take_while(|event| event.at < self.at + SOON);
         later.filter(|event| event.at >= self.at && event.server == Some(self.server)).any(
             |event| match &event.what {
-                What::State(change) => is_such(change),
-                what => matches!(what, What::Closed { .. } | What::Applied { .. }),
+                EventKind::State(change) => is_such(change),
+                what => matches!(what, EventKind::Closed { .. } | EventKind::Applied { .. }),
             },
         )
     }
@@ -396,7 +396,7 @@ impl<'a> Context<'a> {
     fn is_commanded(&self) -> bool {
         let soon = self.run.events[self.event..].iter().take_while(|e| e.at <= self.at + SOON);
         let mut own = soon.filter(|event| event.server == Some(self.server));
-        own.any(|event| matches!(event.what, What::Command { .. }))
+        own.any(|event| matches!(event.what, EventKind::Command { .. }))
     }
 
     /// Adds a violation by this server at this instant, in its present term.

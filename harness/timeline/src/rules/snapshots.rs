@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use labrecord::Verdict;
 
-use crate::model::{Micros, Role, What};
+use crate::model::{EventKind, Micros, Role};
 use crate::replay::State;
 
 use super::talk::{Message, Way};
@@ -211,22 +211,26 @@ pub(super) fn panics(context: &mut Context) -> Option<()> {
     let mut own = run.events.iter().enumerate().filter(|(_, event)| event.server == Some(server));
     let (number, last) = own.rfind(|(_, event)| {
         event.at <= verdict.at
-            && !matches!(event.what, What::State(_) | What::Log { .. } | What::Link { .. })
+            && !matches!(
+                event.what,
+                EventKind::State(_) | EventKind::Log { .. } | EventKind::Link { .. }
+            )
     })?;
     let is_recent = |at: &Micros| at + SOON > verdict.at;
     let (act, does) = match last.what {
         _ if !is_recent(&last.at) => return None,
-        What::Started
-            if own.any(|(_, event)| matches!(event.what, What::Saved { snapshot: 1.., .. })) =>
+        EventKind::Started
+            if own
+                .any(|(_, event)| matches!(event.what, EventKind::Saved { snapshot: 1.., .. })) =>
         {
             (Act::Restart, "restarts with a snapshot")
         }
-        What::Saved { same: false, .. }
+        EventKind::Saved { same: false, .. }
             if context.past.installs.get(&server).is_some_and(is_recent) =>
         {
             (Act::Install, "saves its leader's snapshot")
         }
-        What::Snapshot { index }
+        EventKind::Snapshot { index }
             if run.shows(server) && context.past.replay.servers[server].memory.applied < index =>
         {
             (
@@ -234,7 +238,7 @@ pub(super) fn panics(context: &mut Context) -> Option<()> {
                 "is given a snapshot of an entry that it has delivered but not counted as applied",
             )
         }
-        What::Snapshot { .. } => (Act::Snapshot, "is given a snapshot by its service"),
+        EventKind::Snapshot { .. } => (Act::Snapshot, "is given a snapshot by its service"),
         _ => return None,
     };
     let text = format!("S{server} {does}, and panics before it has applied anything more");

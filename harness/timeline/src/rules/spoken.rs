@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::{Micros, Role, What};
+use crate::model::{EventKind, Micros, Role};
 use crate::words::Entry;
 
 use super::commits::miscounts;
@@ -74,25 +74,25 @@ impl Leadership {
 }
 
 impl Spoken {
-    pub(super) fn event(&mut self, context: &mut Context, what: &What) {
+    pub(super) fn event(&mut self, context: &mut Context, what: &EventKind) {
         let told = self.servers.entry(context.server).or_default();
         match *what {
-            What::Started => {
+            EventKind::Started => {
                 told.starts += 1;
                 told.leads = None;
                 told.log.step(context, Act::Restart, "restarts".to_owned());
             }
-            What::Saved { .. } => (told.saved, told.newest_saved) = (context.at, told.newest),
-            What::Command { index, term, ref command } => {
+            EventKind::Saved { .. } => (told.saved, told.newest_saved) = (context.at, told.newest),
+            EventKind::Command { index, term, ref command } => {
                 self.commands.insert((index, term), (command.clone(), context.at));
             }
-            What::Applied { index, term, ref command } => {
+            EventKind::Applied { index, term, ref command } => {
                 told.commit = told.commit.max(index);
                 self.commits(context, (index, term));
                 self.applies(context, (index, term), command);
             }
-            What::Installed { index, .. } => told.commit = told.commit.max(index),
-            What::Snapshot { index } => {
+            EventKind::Installed { index, .. } => told.commit = told.commit.max(index),
+            EventKind::Snapshot { index } => {
                 told.snapshot = told.snapshot.max(index);
                 told.log.step(context, Act::Snapshot, format!("takes a snapshot up to i{index}"));
             }

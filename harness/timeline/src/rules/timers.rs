@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use labrecord::Verdict;
 
-use crate::model::{Micros, Role, Run, What};
+use crate::model::{EventKind, Micros, Role, Run};
 use crate::replay::State;
 
 use super::elections::LATELY;
@@ -400,10 +400,12 @@ impl Timers {
 pub(super) fn excuse(run: &Run, found: &mut Vec<Finding>) {
     for event in &run.events {
         match &event.what {
-            What::Test(text) if text.ends_with(" is killed") => {
+            EventKind::Test(text) if text.ends_with(" is killed") => {
                 found.retain(|found| found.at < event.at);
             }
-            What::Fault(text) if text.ends_with(" is paused") || text.ends_with(" resumes") => {
+            EventKind::Fault(text)
+                if text.ends_with(" is paused") || text.ends_with(" resumes") =>
+            {
                 found.retain(|found| {
                     !(matches!(
                         found.rule,
@@ -424,7 +426,7 @@ pub(super) fn closed(context: &mut Context, until: Micros) {
     let before = before.iter().rev().take_while(|event| event.at + SOON > at);
     let mut near = before.chain(after.iter().take_while(|event| event.at < at + SOON));
     let snapshot = near.find_map(|event| match event.what {
-        What::Snapshot { index } if event.server == Some(server) => Some(index),
+        EventKind::Snapshot { index } if event.server == Some(server) => Some(index),
         _ => None,
     });
     let open = run.calls.iter().filter(|call| {

@@ -2,7 +2,7 @@
 
 use labrecord::Verdict::{self, Liveness, Safety};
 use timeline::Diagnosis;
-use timeline::model::{self, Check, Micros, Waiting, What};
+use timeline::model::{self, Check, EventKind, Micros, Waiting};
 
 use crate::{APPEND, INSTALL, Script, VOTE};
 
@@ -25,7 +25,7 @@ impl Script {
     }
 
     fn applied(&mut self, at: Micros, server: usize, index: u64) {
-        self.event(at, server, What::Applied { index, term: 3, command: String::new() });
+        self.event(at, server, EventKind::Applied { index, term: 3, command: String::new() });
     }
 
     /// Returns the diagnosis of the run, if it fails at `at` because of something awaited since 1 s.
@@ -34,7 +34,8 @@ impl Script {
         run.checks.push(Check { from: S, to: at, what: String::new(), ok: false });
         run.end = at;
         let title = title.to_owned();
-        run.verdict = Some(model::Verdict { kind, title, at, ..model::Verdict::default() });
+        run.verdict =
+            Some(model::FailureReport { kind, title, at, ..model::FailureReport::default() });
         Diagnosis::of(&run).map(|diagnosis| (diagnosis.seen, diagnosis.hint.text))
     }
 
@@ -115,7 +116,7 @@ fn next_index_that_is_wrong() {
 #[test]
 fn snapshots_that_are_not_sent_or_sent_again() {
     let mut script = Script::of(3);
-    script.event(S, 0, What::Snapshot { index: 9 });
+    script.event(S, 0, EventKind::Snapshot { index: 9 });
     for step in 0..20 {
         script.append(S + step * 100_000, 1, (9, 1), NO);
     }
@@ -128,7 +129,7 @@ fn snapshots_that_are_not_sent_or_sent_again() {
     // A follower is sent what follows the snapshot.
     let mut script = Script::of(3);
     script.append(S, 1, (1, 1), YES);
-    script.event(2 * S, 0, What::Snapshot { index: 9 });
+    script.event(2 * S, 0, EventKind::Snapshot { index: 9 });
     script.append(3 * S, 1, (9, 1), NO);
     script.is(
         4 * S,
@@ -171,7 +172,7 @@ fn a_leader_that_steps_down_when_it_is_refused() {
 #[test]
 fn an_entry_that_a_majority_holds_and_that_is_not_committed() {
     let mut script = Script::of(3);
-    script.event(S, 0, What::Command { index: 5, term: 3, command: "x".to_owned() });
+    script.event(S, 0, EventKind::Command { index: 5, term: 3, command: "x".to_owned() });
     script.append(S, 1, (4, 1), YES);
     for step in 1..20 {
         script.append(S + step * 100_000, 1, (5, 0), YES);
@@ -293,7 +294,7 @@ fn commands_that_wait_to_be_applied() {
     let mut script = Script::of(3);
     for n in 1..5 {
         let at = n * S;
-        script.event(at, 0, What::Command { index: n, term: 3, command: "x".to_owned() });
+        script.event(at, 0, EventKind::Command { index: n, term: 3, command: "x".to_owned() });
         script.append(at + 1_000, 1, (n - 1, 1), YES);
         script.applied(at + 900_000, 0, n);
     }
@@ -310,12 +311,12 @@ fn commands_that_wait_to_be_applied() {
 #[test]
 fn a_snapshot_that_is_saved_in_two_steps() {
     let mut script = Script::of(3);
-    let save = |bytes, same| What::Saved { bytes, snapshot: 9, same, disk: None };
+    let save = |bytes, same| EventKind::Saved { bytes, snapshot: 9, same, disk: None };
     script.event(S, 1, save(347, true));
-    script.event(2 * S, 1, What::Snapshot { index: 56 });
+    script.event(2 * S, 1, EventKind::Snapshot { index: 56 });
     script.event(2 * S, 1, save(7, true));
-    script.event(2 * S, 1, What::Crashed);
-    script.event(3 * S, 1, What::Started);
+    script.event(2 * S, 1, EventKind::Crashed);
+    script.event(3 * S, 1, EventKind::Started);
     let mut whole = script.clone();
     let found = script.fails(Safety, "apply out of order", 4 * S).unwrap();
     assert_eq!(

@@ -6,7 +6,7 @@ mod diagnosis;
 mod rules;
 
 use timeline::Run;
-use timeline::model::{Call, Event, Fate, Leg, Micros, What};
+use timeline::model::{Call, Event, EventKind, Fate, Leg, Micros};
 
 const VOTE: usize = 0;
 const APPEND: usize = 1;
@@ -29,12 +29,12 @@ impl Script {
             ..Run::default()
         });
         for server in 0..servers {
-            script.event(1, server, What::Started);
+            script.event(1, server, EventKind::Started);
         }
         script
     }
 
-    fn event(&mut self, at: Micros, server: usize, what: What) -> &mut Script {
+    fn event(&mut self, at: Micros, server: usize, what: EventKind) -> &mut Script {
         self.0.events.push(Event { at, server: Some(server), task: None, what });
         self.0.end = at;
         self

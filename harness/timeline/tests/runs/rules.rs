@@ -1,7 +1,7 @@
 //! Violations found in hand-written runs, and the output made of such runs.
 
 use timeline::Run;
-use timeline::model::{Change, Micros, Role, Subject, Verdict, What};
+use timeline::model::{Change, EventKind, FailureReport, Micros, Role, Subject};
 use timeline::rules::{Act, Rule, findings};
 use timeline::why::Story;
 
@@ -9,7 +9,7 @@ use crate::{APPEND, INSTALL, Script, VOTE};
 
 impl Script {
     fn state(&mut self, at: Micros, server: usize, change: Change) -> &mut Script {
-        self.event(at, server, What::State(change))
+        self.event(at, server, EventKind::State(change))
     }
 
     /// Adds a call whose contents are not recorded.
@@ -28,7 +28,8 @@ impl Script {
         let mut run = self.0.clone();
         let (kind, at) = (labrecord::Verdict::Safety, run.end);
         let observed = observed.to_owned();
-        run.verdict = Some(Verdict { kind, observed, subject, at, ..Verdict::default() });
+        run.verdict =
+            Some(FailureReport { kind, observed, subject, at, ..FailureReport::default() });
         run
     }
 }
@@ -162,7 +163,7 @@ fn a_snapshot_only_replaces_what_it_includes() {
         let mut script = elected();
         script
             .state(1_400, 0, log(0, &[1]))
-            .event(1_500, 0, What::Snapshot { index: 1 })
+            .event(1_500, 0, EventKind::Snapshot { index: 1 })
             .state(1_600, 0, snapshot);
         script
     };
@@ -201,7 +202,7 @@ fn a_follower_has_what_it_was_sent() {
 #[test]
 fn what_is_not_on_the_disk_is_found_when_it_is_promised() {
     let mut unsaved = Script::of(3);
-    let saved = What::Saved { bytes: 1, snapshot: 0, same: true, disk: Some(term(1)) };
+    let saved = EventKind::Saved { bytes: 1, snapshot: 0, same: true, disk: Some(term(1)) };
     unsaved
         .event(900, 1, saved)
         .state(1_000, 0, stands(1, 0))
@@ -217,8 +218,8 @@ fn what_is_not_on_the_disk_is_found_when_it_is_promised() {
 #[test]
 fn a_vote_lost_in_a_crash_is_told_from_its_beginning() {
     let run = elected()
-        .event(2_000, 1, What::Crashed)
-        .event(2_100, 1, What::Started)
+        .event(2_000, 1, EventKind::Crashed)
+        .event(2_100, 1, EventKind::Started)
         .state(2_101, 1, term(1))
         .state(3_000, 2, stands(1, 2))
         .ask(3_100, 2, 1, VOTE)
@@ -277,7 +278,7 @@ fn servers_without_a_view_contradict_themselves() {
     let shorter = (Rule::BetterLog, Act::Vote);
     twice.call(9_000, (2, 1), VOTE, [ask, yes]).breaks([shorter, (Rule::OneVote, Act::Vote)]);
     let mut forgets = script.clone();
-    forgets.event(5_000, 1, What::Started).call(9_000, (2, 1), VOTE, [ask, yes]);
+    forgets.event(5_000, 1, EventKind::Started).call(9_000, (2, 1), VOTE, [ask, yes]);
     forgets.breaks([shorter, (Rule::Persistence, Act::Save)]);
     // S2 leads without having asked for votes.
     let mut usurped = script.clone();
@@ -288,7 +289,7 @@ fn servers_without_a_view_contradict_themselves() {
     let after = r#"{"term":2,"prev":{"index":1,"term":1},"entries":[],"leader_commit":0}"#;
     let lacks = r#"{"term":2,"success":false}"#;
     let ask = r#"{"term":2,"last":{"index":1,"term":1}}"#;
-    loses.event(5_000, 0, What::Started);
+    loses.event(5_000, 0, EventKind::Started);
     loses.call(6_000, (1, 2), VOTE, [ask, r#"{"term":2,"granted":true}"#]);
     loses.call(9_000, (1, 0), APPEND, [after, lacks]).breaks([]);
     // S1 rejects what follows an entry that it has accepted. It may if its snapshot includes that entry.
@@ -299,7 +300,7 @@ fn servers_without_a_view_contradict_themselves() {
     let mut rejects = script.clone();
     rejects.call(9_000, (0, 1), APPEND, follows).breaks([(Rule::Consistency, Act::Append)]);
     let mut compacted = script.clone();
-    compacted.event(5_000, 1, What::Snapshot { index: 2 });
+    compacted.event(5_000, 1, EventKind::Snapshot { index: 2 });
     compacted.call(9_000, (0, 1), APPEND, follows).breaks([]);
     // A leader that becomes a follower, and acknowledges an entry, must save it.
     let mut unsaved = script.clone();
@@ -308,7 +309,7 @@ fn servers_without_a_view_contradict_themselves() {
     let follows = r#"{"term":2,"prev":{"index":2,"term":2},"entries":[],"leader_commit":0}"#;
     unsaved.call(5_000, (1, 2), VOTE, [ask, r#"{"term":2,"granted":true}"#]);
     unsaved.call(6_000, (1, 0), APPEND, [newer, r#"{"term":2,"success":true}"#]);
-    unsaved.event(7_000, 0, What::Started).call(9_000, (1, 0), APPEND, [follows, lacks]);
+    unsaved.event(7_000, 0, EventKind::Started).call(9_000, (1, 0), APPEND, [follows, lacks]);
     unsaved.breaks([(Rule::Persistence, Act::Save)]);
     // S0 commits an index that no other server has.
     script.call(9_000, (0, 1), APPEND, [&heartbeat(1, 7), accepts]);
@@ -316,10 +317,10 @@ fn servers_without_a_view_contradict_themselves() {
 }
 
 const ACCEPTED: &str = r#"{"term":1,"success":true}"#;
-const SAVED: What = What::Saved { bytes: 1, snapshot: 0, same: true, disk: None };
+const SAVED: EventKind = EventKind::Saved { bytes: 1, snapshot: 0, same: true, disk: None };
 
-fn applied(index: u64) -> What {
-    What::Applied { index, term: 1, command: String::new() }
+fn applied(index: u64) -> EventKind {
+    EventKind::Applied { index, term: 1, command: String::new() }
 }
 
 /// Returns a run without views, in which S1 saves its vote for S0, and acknowledges T1:i1 at 2,110 us.
@@ -354,9 +355,9 @@ fn a_lost_entry_is_blamed_on_the_step_that_rebuilt_the_log() {
         script.lost(9_000, (1, 2), VOTE, r#"{"term":2,"last":{"index":0,"term":0}}"#);
         script
     };
-    after(What::Snapshot { index: 1 }).breaks([(Rule::Compaction, Act::Snapshot)]);
+    after(EventKind::Snapshot { index: 1 }).breaks([(Rule::Compaction, Act::Snapshot)]);
     assert_eq!(
-        findings(&after(What::Started).0)[0].text,
+        findings(&after(EventKind::Started).0)[0].text,
         "S1 restarts, and then lacks T1:i1, which it acknowledged at 0.002 s: it asks for votes with a log up to T0:i0"
     );
 }
@@ -366,13 +367,13 @@ fn a_snapshot_is_sent_as_it_was_taken_and_never_goes_back() {
     let sent = |index: u64, term: u64| {
         let request = format!(r#"{{"term":1,"last_included":{{"index":{index},"term":{term}}}}}"#);
         let mut script = elected();
-        script.event(2_000, 0, applied(2)).event(2_001, 0, What::Snapshot { index: 2 });
+        script.event(2_000, 0, applied(2)).event(2_001, 0, EventKind::Snapshot { index: 2 });
         script.lost(3_000, (0, 2), INSTALL, &request);
         Script(script.with_verdict("", Subject::default()))
     };
     sent(3, 1).breaks([(Rule::Compaction, Act::Request)]);
     sent(2, 0).breaks([(Rule::Compaction, Act::Snapshot)]);
-    let older = What::Installed { index: 1, term: 1 };
+    let older = EventKind::Installed { index: 1, term: 1 };
     sent(2, 1).event(4_000, 0, older).breaks([(Rule::InOrder, Act::Install)]);
 }
 
@@ -381,10 +382,11 @@ fn a_server_is_not_blamed_for_what_the_test_does() {
     // It crashes before it has saved a term, or told anyone of it.
     elected()
         .state(2_000, 1, votes(2, -1))
-        .event(2_100, 1, What::Started)
+        .event(2_100, 1, EventKind::Started)
         .state(2_101, 1, votes(1, 0))
         .breaks([]);
-    for excuse in [What::Test("S0 is killed".into()), What::Fault("S0 is paused".into())] {
+    for excuse in [EventKind::Test("S0 is killed".into()), EventKind::Fault("S0 is paused".into())]
+    {
         elected().event(2_000, 0, excuse).state(2_100, 0, role(Role::Follower)).breaks([]);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::{Event, Mark, Micros, Operation, What};
+use crate::model::{Event, EventKind, Mark, Micros, Operation};
 use crate::replay::Replay;
 
 use super::super::Act;
@@ -138,7 +138,7 @@ impl<'a> Clients<'a> {
     /// Returns the events at which servers applied this entry.
     fn applied(&self, entry: (u64, u64)) -> impl DoubleEndedIterator<Item = &Event> {
         self.run.events.iter().filter(move |event| {
-            matches!(event.what, What::Applied { index, term, .. } if (index, term) == entry)
+            matches!(event.what, EventKind::Applied { index, term, .. } if (index, term) == entry)
         })
     }
 
@@ -169,15 +169,15 @@ impl<'a> Clients<'a> {
             }
             let base = replay.servers[server].memory.base.0;
             match event.what {
-                What::Started => (started, covered) = (event.at, None),
-                What::State(_) if base >= index && before == 0 && covered.is_none() => {
+                EventKind::Started => (started, covered) = (event.at, None),
+                EventKind::State(_) if base >= index && before == 0 && covered.is_none() => {
                     let first = replay.servers[server].memory.applied <= base;
                     let disk = replay.servers[server].disk.as_ref();
                     if first && started > 0 && disk.is_some_and(|disk| disk.base.0 >= index) {
                         covered = Some((started, Act::Restart, base));
                     }
                 }
-                What::Installed { index: base, .. } if base >= index => {
+                EventKind::Installed { index: base, .. } if base >= index => {
                     covered = Some((event.at, Act::Install, base));
                 }
                 _ => {}
@@ -189,7 +189,7 @@ impl<'a> Clients<'a> {
     /// Returns the first server that took a snapshot that ends with this entry, and when.
     fn taken_at(&self, index: u64) -> Option<(Micros, usize)> {
         self.run.events.iter().find_map(|event| match &event.what {
-            What::State(change) if change.base.is_some_and(|base| base.0 == index) => {
+            EventKind::State(change) if change.base.is_some_and(|base| base.0 == index) => {
                 Some((event.at, event.server?))
             }
             _ => None,

@@ -9,7 +9,7 @@ mod slow;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::{Call, Micros, Operation, Run, Verdict, What};
+use crate::model::{Call, EventKind, FailureReport, Micros, Operation, Run};
 use crate::replay::{Replay, Server};
 use crate::words::plain;
 
@@ -117,11 +117,11 @@ impl<'a> Clients<'a> {
     }
 
     /// Reports the last save of the server whose log or snapshots exceed a limit.
-    fn sizes(&mut self, verdict: &Verdict) {
+    fn sizes(&mut self, verdict: &FailureReport) {
         let Some(&server) = verdict.subject.servers.first() else { return };
         let saves = self.run.events.iter().filter(|event| event.at <= verdict.at);
         let last = saves.rev().find_map(|event| match event.what {
-            What::Saved { bytes, snapshot, .. } if event.server == Some(server) => {
+            EventKind::Saved { bytes, snapshot, .. } if event.server == Some(server) => {
                 Some((event.at, bytes, snapshot))
             }
             _ => None,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{Call, Event, Micros, What};
+use crate::model::{Call, Event, EventKind, Micros};
 
 use super::super::Act;
 use super::super::timers::ms;
@@ -38,14 +38,15 @@ impl Clients<'_> {
                 &self.run.events[self.run.events.partition_point(|event| event.at < came)..];
             let meanwhile = events.iter().take_while(|event| event.at <= left);
             let mut own = meanwhile.filter(|event| event.server == Some(server));
-            let crashes =
-                |event: &Event| event.what == What::Crashed && (came + 1..left).contains(&event.at);
+            let crashes = |event: &Event| {
+                event.what == EventKind::Crashed && (came + 1..left).contains(&event.at)
+            };
             if left < came || own.clone().any(crashes) {
                 continue;
             }
             let operation = self.operation(call);
             let is_asked = |event: &&Event| match event.what {
-                What::Applied { index, term, .. } => {
+                EventKind::Applied { index, term, .. } => {
                     operation.is_some_and(|operation| operation.entries.contains(&(index, term)))
                 }
                 _ => false,
@@ -54,7 +55,7 @@ impl Clients<'_> {
             // the operation may be lost.
             let asked = own.clone().find(is_asked);
             let applied =
-                asked.or_else(|| own.find(|event| matches!(event.what, What::Applied { .. })));
+                asked.or_else(|| own.find(|event| matches!(event.what, EventKind::Applied { .. })));
             let applied = applied.map(|event| event.at);
             if let Some(applied) = applied.filter(|at| at + AT_ONCE < left) {
                 let what = if asked.is_some() {
