@@ -93,7 +93,7 @@ const ALLOWED: [(&str, &str); 9] = [
          channel::SelectTimeoutError channel::SelectedOperation channel::SendError channel::SendTimeoutError
          channel::Sender channel::TryRecvError channel::TrySelectError channel::TrySendError channel::after
          channel::bounded channel::never channel::select channel::tick channel::unbounded
-         collections::HashMap collections::HashSet println rand::NodeRng rand::rng select
+         collections::HashMap collections::HashSet println rand::NodeRng rand::Rng rand::rng select
          sync::Condvar sync::Mutex sync::MutexGuard sync::RwLock sync::RwLockReadGuard sync::RwLockWriteGuard
          sync::WaitTimeoutResult thread::Builder thread::JoinHandle thread::Result thread::Thread thread::current
          thread::sleep thread::spawn thread::yield_now time::Duration time::Instant time::sleep time::sleep_until",
