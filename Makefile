@@ -19,7 +19,7 @@ test: ## run every test of the workspace
 
 lint: ## check format, clippy and rustdoc; warnings are errors
 	cargo fmt --all --check
-	cargo clippy --workspace --all-targets -- -D warnings
+	cargo clippy --workspace --all-targets --all-features -- -D warnings
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
 
 sweep: ## run graded tests on many seeds: make sweep RUNS=1000 ONLY=3A

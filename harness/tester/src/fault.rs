@@ -46,7 +46,7 @@ pub enum Fault {
 impl Fault {
     /// Returns whether the fault does nothing, for `make dead-faults`.
     #[cfg(feature = "dead-faults")]
-    pub(crate) fn is_dead(self) -> bool {
+    pub fn is_dead(self) -> bool {
         static DEAD: std::sync::OnceLock<Option<String>> = std::sync::OnceLock::new();
         let dead = DEAD.get_or_init(|| std::env::var("LAB_DEAD_FAULT").ok());
         dead.as_ref().is_some_and(|name| *name == format!("{self:?}"))
