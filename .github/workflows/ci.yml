@@ -16,11 +16,9 @@ jobs:
         run: |
           rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt
           rustup default 1.95
-      - name: What is downloaded, and tools that are built
+      - name: Tools that are built
         uses: actions/cache@v4
         with:
-          path: |
-            ~/.cargo/registry
-            ~/.cargo/bin
-          key: cargo-${{ hashFiles('Cargo.lock', '.ci/run') }}
+          path: ~/.cargo/raftlab-tools
+          key: cargo-${{ hashFiles('.ci/run') }}
       - run: .ci/run
