@@ -130,7 +130,7 @@ fn speed(binary: &TestBinary, abouts: &[About]) -> Result<Vec<Finding>> {
             let runs = runs.len();
             let _ = write!(said, "; {failed} of {runs} runs failed, so this figure means little");
         }
-        let advice = "sweeps will be slow; if the cause is your code and not this machine, `cargo test` says so";
+        let advice = "sweeps will be slow; `cargo test` prints a warning if the cause is your code, not this machine";
         let slow = pass > limit.as_secs_f64();
         findings.push(if slow { note(&said, advice) } else { good(said) });
     }

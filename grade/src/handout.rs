@@ -112,8 +112,8 @@ fn lock_file(tree: &Files, folder: &Path) -> Result<Vec<u8>> {
 
 /// Checks that the tree builds without warnings, and that each test names the part that is missing.
 fn check(root: &Path, folder: &Path) -> Result<()> {
-    // This must not be the target folder of the workspace, because cargo would confuse the crates of the two trees.
-    let target = std::path::absolute(cargo::target(root))?.join("handout-build");
+    // The two trees share the builds of their dependencies. Their own crates differ in version.
+    let target = std::path::absolute(cargo::target(root))?;
     let target = target.to_str().context("the target folder's name is not UTF-8")?;
     let env = [("CARGO_TARGET_DIR", target), ("RUSTDOCFLAGS", "-D warnings")];
     // The other crates are the same as in the workspace, where `make lint` checks them.

@@ -1,8 +1,8 @@
 //! `grade submit`: checks a student's work as it will be graded, and packs it.
 //!
-//! Graders use `raft/src` and `kvraft/src` only. So this command copies them over the tree as it was handed
-//! out, builds that, and runs every graded test once. Work that depends on a change elsewhere fails here, before
-//! it is graded.
+//! Graders use `raft/src` and `kvraft/src` only. So if anything else was changed, this command copies them over the
+//! tree as it was handed out. It then runs every graded test once. Work that depends on a change elsewhere fails
+//! here, before it is graded.
 
 use std::fmt::{self, Write as _};
 use std::fs;
@@ -41,21 +41,25 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     for (path, why) in &submission.ignored {
         print(&format!("ignored: {path}: {why}\n"));
     }
-    for (path, what) in changed_elsewhere(&pristine, &workspace::read(&root)?) {
+    let changes = changed_elsewhere(&pristine, &workspace::read(&root)?);
+    for (path, what) in &changes {
         print(&format!("ignored: {path}: {what}\n"));
     }
     for finding in scan::scan(&submission.files) {
         print(&format!("{finding}: graders may reject it\n"));
     }
 
-    let target = std::path::absolute(cargo::target(&root))?;
-    let folder = target.join("submit");
-    let copy = folder.join("tree");
-    workspace::write(&workspace::overlay(&pristine, &submission.files), &copy)?;
-    print("building your work in the tree as it was handed out\n");
-    let build = Build { root: copy };
-    // This must not be the student's target folder, because cargo would confuse the crates of the two trees.
-    let binary = build.tests_in(&folder.join("build")).map_err(|error| {
+    let binary = if changes.is_empty() && submission.ignored.is_empty() {
+        Build { root }.tests()
+    } else {
+        let folder = std::path::absolute(cargo::target(&root))?.join("submit");
+        let copy = folder.join("tree");
+        workspace::write(&workspace::overlay(&pristine, &submission.files), &copy)?;
+        print("building your work in the tree as it was handed out\n");
+        // This must not be the student's target folder, because cargo would confuse the crates of the two trees.
+        Build { root: copy }.tests_in(&folder.join("build"))
+    };
+    let binary = binary.map_err(|error| {
         if error.is::<CompileError>() { error.context("nothing was packed") } else { error }
     })?;
     print(&table(&run_graded(&binary)?)?);

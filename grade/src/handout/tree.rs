@@ -108,6 +108,9 @@ pub(super) fn hand_out(staff: &Files, reader: Reader) -> Result<Files> {
         tree.keys().filter_map(|path| path.strip_suffix("/Cargo.toml")).collect();
     let manifest = tree.get("Cargo.toml").context("there is no Cargo.toml")?;
     let manifest = with_members(&String::from_utf8_lossy(manifest), &folders)?;
+    // Without another version, cargo would confuse the crates of the two trees in a shared target folder.
+    let version = concat!("\nversion = \"", env!("CARGO_PKG_VERSION"));
+    let manifest = manifest.replacen(version, &format!("{version}+handout"), 1);
     tree.insert("Cargo.toml".to_owned(), manifest.into_bytes());
     Ok(tree)
 }

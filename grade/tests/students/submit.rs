@@ -15,6 +15,10 @@ fn work_is_checked_and_packed() {
     let write = |path: &str, contents: &str| fs::write(tree.join(path), contents).unwrap();
     let packed = || fs::read(tree.join("submission.tar.gz"));
 
+    // Without changes elsewhere, the student's own build is used.
+    assert!(graded(&tree, &["submit"]).contains("  raft 3B     2 of  2 pass\n"));
+    assert!(packed().is_ok() && !tree.join("target/submit").exists());
+
     // Changes elsewhere are ignored: the tests run as they were handed out.
     write("tests/lab/main.rs", "fn main() { panic!() }\n");
     write("raft/build.rs", "fn main() { panic!() }\n");
