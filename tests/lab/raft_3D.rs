@@ -137,8 +137,8 @@ fn miss_commands(
         come_back(cluster, victim);
         agree(cluster, 3);
         let installed = snapshots_installed(cluster, victim) > before;
-        if needs_snapshot && !installed && cluster.all_faults_applied() {
-            no_snapshot_installed(victim).raise();
+        if needs_snapshot && !installed {
+            cluster.fail_given_the_faults(no_snapshot_installed(victim));
         }
     }
 }

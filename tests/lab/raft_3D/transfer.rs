@@ -217,7 +217,7 @@ fn a_repeated_snapshot_changes_nothing() {
     });
 }
 
-/// Lets a follower apply entries without the leader's knowledge, which then sends a snapshot of the first of them.
+/// Makes the leader send a follower a snapshot of entries that the follower has already applied.
 fn send_a_snapshot_of_applied_entries(cluster: &Cluster) {
     let leader = cluster.expect_settled_leader();
     while !takes_snapshot_at(leader, agree(cluster, 3).next()) {}

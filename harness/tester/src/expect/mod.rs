@@ -13,6 +13,7 @@ use raftapi::{ServerId, Term};
 
 pub use self::agreement::{AGREEMENT, COMMIT, PROGRESS};
 use crate::cluster::Cluster;
+use crate::report::Failure;
 
 /// A generous election timeout: the unit in which tests wait, not the servers' own timeout.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
@@ -25,6 +26,13 @@ impl Cluster {
     /// If it did not happen, which is a bug in the test.
     pub fn assert_premise(&self, happened: bool, what: &str) {
         assert!(happened, "the test's premise does not hold: {what}");
+    }
+
+    /// Ends the run with a failure that presupposes all faults so far. Does nothing if shrinking has left one out.
+    pub fn fail_given_the_faults(&self, failure: Failure) {
+        if self.all_faults_applied() {
+            failure.raise()
+        }
     }
 
     fn states(&self) -> Vec<(ServerId, Term, bool)> {
