@@ -206,7 +206,8 @@ impl Test {
             report.hint = format!("{}: drop the guard before the call", warnings.remove(cause));
         }
         let attachment = failure.as_ref().and_then(|failure| failure.attachment.as_deref());
-        let coverage = measures.coverage.lock().as_ref().map(|coverage| coverage.by_name());
+        let coverage =
+            measures.coverage.lock().as_ref().map(|coverage| coverage.by_name().collect());
         Record {
             test: self.name.clone(),
             part: self.lab.part.to_owned(),

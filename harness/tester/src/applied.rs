@@ -24,7 +24,7 @@ pub struct Applied {
     promises: BTreeMap<EntryId, (Bytes, ServerId)>,
     /// The number of calls of `start`, and the commands of those that have not returned.
     calls: u64,
-    in_progress: BTreeMap<u64, Bytes>,
+    in_progress: Vec<(u64, Bytes)>,
     /// Commands whose `start` was cut short by a crash, so its result is unknown.
     unanswered: Vec<Bytes>,
     /// Applied entries that may come from a call of `start` that has not returned yet.
@@ -71,13 +71,19 @@ impl Applied {
     /// Records that `start` is about to be called with this command. Returns the number of the call.
     pub fn starting(&mut self, command: &Bytes) -> u64 {
         self.calls += 1;
-        self.in_progress.insert(self.calls, command.clone());
+        self.in_progress.push((self.calls, command.clone()));
         self.calls
+    }
+
+    /// Returns the command of a call of `start()` that has ended.
+    fn end_call(&mut self, call: u64) -> Option<Bytes> {
+        let place = self.in_progress.iter().position(|(other, _)| *other == call)?;
+        Some(self.in_progress.swap_remove(place).1)
     }
 
     /// Records that `start` returned an entry.
     pub fn accepted(&mut self, call: u64, by: ServerId, id: EntryId) -> Result<(), Failure> {
-        let Some(command) = self.in_progress.remove(&call) else { return Ok(()) };
+        let Some(command) = self.end_call(call) else { return Ok(()) };
         if let Some((earlier, server)) = self.promises.get(&id) {
             let [earlier, command] = [earlier, &command].map(show);
             return Err(Failure::safety("start() returned one entry for two commands")
@@ -100,13 +106,13 @@ impl Applied {
 
     /// Records that `start` refused the command, so that no server may apply it.
     pub fn refused(&mut self, call: u64) -> Result<(), Failure> {
-        let Some(command) = self.in_progress.remove(&call) else { return Ok(()) };
+        let Some(command) = self.end_call(call) else { return Ok(()) };
         self.explain(&command)
     }
 
     /// Records that the server crashed while `start` ran: it may have accepted the command.
     pub fn cut_short(&mut self, call: u64) {
-        if let Some(command) = self.in_progress.remove(&call) {
+        if let Some(command) = self.end_call(call) {
             self.unexplained.retain(|id| self.entries[place(id.index)].command != command);
             self.unanswered.push(command);
         }
@@ -115,7 +121,7 @@ impl Applied {
     /// Checks, after a call with this command has ended, that every applied entry with the command can
     /// still be explained by a call.
     fn explain(&self, command: &Bytes) -> Result<(), Failure> {
-        if self.in_progress.values().any(|other| other == command) {
+        if self.in_progress.iter().any(|(_, other)| other == command) {
             return Ok(());
         }
         let left = self.unexplained.iter().find(|id| self.at(id.index) == Some(command));
@@ -209,7 +215,7 @@ impl Applied {
             Some((promised, _)) if *promised == entry.command => {}
             Some((promised, server)) => return Err(promise_broken(id, promised, *server, entry)),
             None if self.unanswered.contains(&entry.command) => {}
-            None if self.in_progress.values().any(|started| *started == entry.command) => {
+            None if self.in_progress.iter().any(|(_, started)| *started == entry.command) => {
                 self.unexplained.push(id);
             }
             None => return Err(self.never_accepted(id)),

@@ -2,7 +2,6 @@
 //! a snapshot has not tested that, whatever its environment allowed. Records contain the coverage, and
 //! `grade sweep` adds it up.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::Ordering;
 
@@ -113,12 +112,13 @@ const IN_ANY_TEST: [Situation; 6] = [
 /// How often each situation has occurred. Situations that cannot occur in a story, or cannot be observed, are
 /// absent.
 #[derive(Debug)]
-pub struct Coverage(Mutex<BTreeMap<Situation, u64>>);
+pub struct Coverage(Mutex<[Option<u64>; Situation::ALL.len()]>);
 
 impl Coverage {
     /// Counts these situations.
     pub fn of(situations: &[Situation]) -> Coverage {
-        Coverage(Mutex::new(situations.iter().map(|what| (*what, 0)).collect()))
+        let count = |n| situations.contains(&Situation::ALL[n]).then_some(0);
+        Coverage(Mutex::new(std::array::from_fn(count)))
     }
 
     /// Counts all situations except these.
@@ -130,7 +130,9 @@ impl Coverage {
 
     /// Stops counting these situations, because they cannot be observed.
     pub fn cannot_count(&self, situations: &[Situation]) {
-        self.0.lock().retain(|what, _| !situations.contains(what));
+        for what in situations {
+            self.0.lock()[*what as usize] = None;
+        }
     }
 
     /// Counts one occurrence.
@@ -141,14 +143,14 @@ impl Coverage {
     /// Counts several occurrences.
     pub fn record(&self, what: Situation, times: u64) {
         let mut counts = self.0.lock();
-        if let Some(count) = counts.get_mut(&what) {
+        if let Some(count) = &mut counts[what as usize] {
             *count += times;
         }
     }
 
     /// Returns how often the situation has occurred; 0 if it is not counted.
     pub fn count(&self, what: Situation) -> u64 {
-        self.0.lock().get(&what).copied().unwrap_or(0)
+        self.0.lock()[what as usize].unwrap_or(0)
     }
 
     /// Counts the situations that the cluster's history shows.
@@ -187,8 +189,9 @@ impl Coverage {
     }
 
     /// Returns all counts by name, zeros included, for the record of the run.
-    pub fn by_name(&self) -> BTreeMap<String, u64> {
-        self.0.lock().iter().map(|(what, count)| (what.name().to_owned(), *count)).collect()
+    pub fn by_name(&self) -> impl Iterator<Item = (String, u64)> {
+        let counts = Situation::ALL.iter().zip(*self.0.lock());
+        counts.filter_map(|(what, count)| Some((what.name().to_owned(), count?)))
     }
 }
 
@@ -196,6 +199,6 @@ impl Coverage {
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("met")?;
-        self.0.lock().iter().try_for_each(|(what, count)| write!(f, " {}={count}", what.name()))
+        self.by_name().try_for_each(|(name, count)| write!(f, " {name}={count}"))
     }
 }

@@ -1,7 +1,6 @@
 //! Slow services, which receive nothing from the apply channel for a while. A Raft must not wait for its
 //! service, and must still deliver everything in order.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use labrt::sync::{Condvar, Mutex};
@@ -10,7 +9,7 @@ use raftapi::ServerId;
 /// The servers whose services are stalled, and whether a message has arrived for each service since.
 #[derive(Default)]
 pub(crate) struct Stalls {
-    servers: Mutex<BTreeMap<ServerId, bool>>,
+    servers: Mutex<Vec<(ServerId, bool)>>,
     changed: Condvar,
 }
 
@@ -18,14 +17,14 @@ impl Stalls {
     /// Begins a stall, or only appears to if `happens` is `false`: the story must not notice the difference.
     pub(crate) fn begin(stalls: &Arc<Stalls>, server: ServerId, happens: bool) -> Stall {
         if happens {
-            stalls.servers.lock().insert(server, false);
+            stalls.servers.lock().push((server, false));
         }
         Stall { stalls: Arc::clone(stalls), server }
     }
 
     pub(crate) fn wait(&self, server: ServerId) {
         let mut servers = self.servers.lock();
-        while let Some(waits) = servers.get_mut(&server) {
+        while let Some((_, waits)) = servers.iter_mut().find(|(stalled, _)| *stalled == server) {
             *waits = true;
             self.changed.wait(&mut servers);
         }
@@ -42,13 +41,13 @@ pub struct Stall {
 impl Stall {
     /// Returns whether a message has arrived for the service since the stall began.
     pub fn kept_it_waiting(&self) -> bool {
-        self.stalls.servers.lock().get(&self.server) == Some(&true)
+        self.stalls.servers.lock().contains(&(self.server, true))
     }
 }
 
 impl Drop for Stall {
     fn drop(&mut self) {
-        self.stalls.servers.lock().remove(&self.server);
+        self.stalls.servers.lock().retain(|(stalled, _)| *stalled != self.server);
         self.stalls.changed.notify_all();
     }
 }

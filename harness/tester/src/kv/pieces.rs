@@ -14,7 +14,8 @@ use linearize::{History, KvOp, KvOutput, Moment, Operation as Op};
 /// can be the cause.
 pub(super) fn find(history: &History, restored: bool) -> Option<(String, &'static str)> {
     let ops: Vec<&Op> = history.operations().map(|(_, op)| op).collect();
-    let keys: BTreeSet<&str> = ops.iter().map(|op| &**op.op.key()).collect();
+    let mut keys = BTreeSet::new();
+    keys.extend(ops.iter().map(|op| &**op.op.key()));
     let wrong = keys.into_iter().filter_map(|key| Key::of(key, &ops)?.first_anomaly(restored));
     let (_, found, hint) = wrong.min_by_key(|(at, ..)| *at)?;
     Some((found, hint))
@@ -64,14 +65,16 @@ impl<'a> Key<'a> {
                 _ => {}
             }
         }
-        let all: BTreeSet<&str> = here.iter().copied().filter(|piece| !piece.is_empty()).collect();
-        if all.iter().zip(all.iter().skip(1)).any(|(one, next)| next.starts_with(one)) {
+        let all = here.iter().filter(|piece| !piece.is_empty());
+        if all.clone().zip(all.skip(1)).any(|(one, next)| next.starts_with(one)) {
             return None;
         }
         foreign.retain(|piece, _| !here.contains(piece));
         let mut key = Key { appends, puts, foreign, gets: Vec::new() };
-        key.gets = gets.into_iter().filter_map(|op| key.get(op)).collect();
-        key.gets.sort_by_key(|get| get.returned);
+        for op in gets {
+            let Some(get) = key.get(op) else { continue };
+            key.gets.insert(key.gets.partition_point(|other| other.returned <= get.returned), get);
+        }
         Some(key)
     }
 
