@@ -6,7 +6,6 @@
 //! they do outside a run, and most other calls panic.
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
 use std::fs;
 use std::panic::{self, Location};
 use std::sync::Arc;
@@ -21,7 +20,7 @@ use crate::sim::{Failure, FailureKind};
 use crate::watchdog::Progress;
 
 /// The runs of this process, by the names of their threads.
-static RUNS: Mutex<BTreeMap<String, Arc<Progress>>> = Mutex::new(BTreeMap::new());
+static RUNS: Mutex<Vec<(String, Arc<Progress>)>> = Mutex::new(Vec::new());
 
 /// The prefix of the names of runs.
 const PREFIX: &str = "run ";
@@ -40,7 +39,7 @@ impl Registered {
     pub(crate) fn new(progress: &Arc<Progress>) -> Registered {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let name = format!("{PREFIX}{}", NEXT.fetch_add(1, Relaxed) % 10_000_000_000); // Linux keeps 15 bytes
-        RUNS.lock().insert(name.clone(), progress.clone());
+        RUNS.lock().push((name.clone(), progress.clone()));
         Registered { name, progress: progress.clone() }
     }
 
@@ -70,7 +69,7 @@ impl Registered {
 
 impl Drop for Registered {
     fn drop(&mut self) {
-        RUNS.lock().remove(&self.name);
+        RUNS.lock().retain(|(name, _)| *name != self.name);
     }
 }
 
@@ -93,7 +92,7 @@ pub(crate) fn end_this_thread() {
     };
     let Some(run) = RUN.with(|run| run.get_or_init(name).clone()) else { return };
     // If there is no entry, the run is over.
-    if let Some(run) = RUNS.lock().get(&run) {
+    if let Some((_, run)) = RUNS.lock().iter().find(|(name, _)| *name == run) {
         run.foreign_call.lock().get_or_insert_with(|| {
             let frames = hook::frames_of_lab_code();
             let place =

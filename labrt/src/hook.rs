@@ -101,6 +101,12 @@ fn note(info: &PanicHookInfo<'_>) -> Option<String> {
         kernel.last_panic = Some((message, task.clone()));
         if let Some(task) = kernel.current_mut() {
             task.unwinding = true;
+            if let Some(place) = task.just_woken_at().map(kernel::file_line) {
+                kernel.warnings.insert(format!(
+                    "the task that panicked had just waited on a condition variable, at {place}: unless that wait \
+                     is in a loop, its condition may be false"
+                ));
+            }
         }
         let now = seconds(Duration::from_nanos(kernel.now));
         task.map(|task| format!("[{now}] {task} panicked: {text}"))

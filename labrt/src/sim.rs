@@ -2,10 +2,10 @@
 
 use std::panic::{self, Location};
 use std::sync::Arc;
-use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
+use crossbeam_channel::RecvTimeoutError;
 use parking_lot::Mutex;
 
 use crate::backend::Job;
@@ -69,45 +69,36 @@ fn run_job(
     let progress = Arc::new(Progress::default());
     let registered = Registered::new(&progress);
     let mut watchdog = Watchdog::new(progress.clone(), config.patience);
-    let (done, finished) = mpsc::channel();
+    let (running, finished) = crossbeam_channel::bounded::<real::Never>(0);
     let on_one_thread = config.backend == Backend::Coroutines;
     let simulation = move || {
+        let _running = running;
         progress.attach();
         let mut end = Scheduler::run(Kernel::new(config, trace, progress), main, started_at);
         let result = end.failure.take().map_or(Ok(()), Err);
         let trace = end.trace.take().unwrap_or_default();
-        // The receiver is gone if the watchdog has aborted this run.
         let cpu = cpu_time().filter(|_| on_one_thread);
-        let _ = done.send((Outcome { result, report: end.into_report(), cpu }, trace));
+        (Outcome { result, report: end.into_report(), cpu }, trace)
     };
     let thread = thread::Builder::new()
         .name(registered.name.clone())
         .stack_size(4 << 20)
         .spawn(simulation)
         .expect("the system can start a thread");
-    loop {
-        match finished.recv_timeout(Duration::from_millis(250)) {
-            Ok((mut outcome, trace)) => {
-                let _ = thread.join(); // so that its thread-locals are gone when we return
-                let at = outcome.report.virtual_time;
-                if let Some(failure) = registered.failure(at, outcome.result.is_err()) {
-                    outcome.result = Err(failure);
-                }
-                return (outcome, trace);
-            }
-            Err(RecvTimeoutError::Timeout) => {
-                let Some(stuck) = watchdog.check() else { continue };
-                let failure = registered.failure(stuck.at, true).unwrap_or(stuck);
-                let outcome =
-                    Outcome { result: Err(failure), report: Summary::default(), cpu: None };
-                return (outcome, Trace::default());
-            }
-            Err(RecvTimeoutError::Disconnected) => {
-                let panic = thread.join().expect_err("it would have sent its outcome");
-                panic::resume_unwind(panic) // a bug in the scheduler itself
-            }
+    while let Err(RecvTimeoutError::Timeout) = finished.recv_timeout(Duration::from_millis(250)) {
+        if let Some(stuck) = watchdog.check() {
+            let failure = registered.failure(stuck.at, true).unwrap_or(stuck);
+            let outcome = Outcome { result: Err(failure), report: Summary::default(), cpu: None };
+            return (outcome, Trace::default());
         }
     }
+    // Only a bug in the scheduler itself makes the thread panic.
+    let (mut outcome, trace) = thread.join().unwrap_or_else(|panic| panic::resume_unwind(panic));
+    if let Some(failure) = registered.failure(outcome.report.virtual_time, outcome.result.is_err())
+    {
+        outcome.result = Err(failure);
+    }
+    (outcome, trace)
 }
 
 /// Runs `main` twice with the same seed and compares every step.

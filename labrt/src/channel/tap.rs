@@ -1,6 +1,6 @@
 //! Lets the harness observe messages received from channels created by lab code.
 
-use std::any::{Any, TypeId};
+use std::any::Any;
 use std::sync::Arc;
 
 use crate::kernel;
@@ -22,12 +22,11 @@ pub fn tap<T: 'static>(hear: impl Fn(&T) + Send + Sync + 'static) {
         return;
     }
     let tap: Tap<T> = Arc::new(hear);
-    let before = kernel::with(|kernel| kernel.taps.insert(TypeId::of::<T>(), Box::new(tap)));
-    drop(before); // only here, where the kernel is not borrowed
+    kernel::with(|kernel| kernel.taps.push(Box::new(tap)));
 }
 
 /// Returns the callback for a new channel of this message type.
 pub(super) fn of<T: 'static>() -> Option<Tap<T>> {
     let clone = |tap: &Box<dyn Any + Send>| tap.downcast_ref::<Tap<T>>().cloned();
-    kernel::try_with(|kernel| kernel.taps.get(&TypeId::of::<T>()).and_then(clone)).flatten()
+    kernel::try_with(|kernel| kernel.taps.iter().rev().find_map(clone)).flatten()
 }

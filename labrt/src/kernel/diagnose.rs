@@ -1,6 +1,6 @@
 //! Descriptions of failed runs: which task waits for what, and which one holds it.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
 use std::fmt::Write as _;
 use std::iter;
 use std::panic::Location;
@@ -36,9 +36,10 @@ impl Kernel {
 
     /// Describes each task on a line of its own: its identity, what it waits for, since when, and where.
     pub(crate) fn describe_tasks(&self) -> String {
-        let mut tasks = self.live_tasks();
         // List tasks that hold locks first: the others may be waiting for them.
-        tasks.sort_by_key(|&(_, slot)| self.task(slot).held.is_empty());
+        let (others, mut tasks): (Vec<_>, Vec<_>) =
+            self.live_tasks().into_iter().partition(|&(_, slot)| self.task(slot).held.is_empty());
+        tasks.extend(others);
         let mut text = String::new();
         for &(_, slot) in tasks.iter().take(LISTED) {
             let _ = write!(text, "\n  {} ", self.task_info(slot));
@@ -135,16 +136,19 @@ impl Kernel {
 
     /// Lists the source lines that spawned most of the tasks.
     fn places_of_tasks(&self) -> String {
-        let mut places: BTreeMap<(&str, u32), usize> = BTreeMap::new();
+        let mut places: Vec<(&Location<'_>, usize)> = Vec::new();
         for (_, slot) in self.live_tasks() {
             let at = self.task(slot).spawned_at;
-            *places.entry((at.file(), at.line())).or_default() += 1;
+            match places.iter_mut().find(|(place, _)| *place == at) {
+                Some((_, tasks)) => *tasks += 1,
+                None => places.push((at, 1)),
+            }
         }
-        let mut places: Vec<_> = places.into_iter().collect();
-        places.sort_by_key(|&(_, tasks)| std::cmp::Reverse(tasks));
         let mut text = String::new();
-        for ((file, line), tasks) in places.into_iter().take(5) {
-            let _ = write!(text, "\n  {file}:{line} ({tasks})");
+        for _ in 0..5 {
+            let Some(most) = (0..places.len()).min_by_key(|&n| Reverse(places[n].1)) else { break };
+            let (place, tasks) = places.remove(most);
+            let _ = write!(text, "\n  {} ({tasks})", file_line(place));
         }
         text
     }

@@ -13,9 +13,9 @@ mod timers;
 mod trace;
 mod waits;
 
-use std::any::{Any, TypeId};
+use std::any::Any;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ use crate::watchdog::Progress;
 pub(crate) use clock::{Rate, to_nanos};
 pub(crate) use diagnose::file_line;
 pub(crate) use nodes::{MAIN_NODE, NodeId};
-pub(crate) use tasks::{Held, State, Task, TaskRef};
+pub(crate) use tasks::{Held, State, Task, TaskRef, Waiting};
 pub(crate) use timers::EventFn;
 pub(crate) use trace::{Trace, TraceStep, TraceWhat};
 pub(crate) use waits::{Key, Kind};
@@ -131,8 +131,8 @@ pub(crate) struct Kernel {
     live: usize,
     /// Number of live condition variables and channels; see `live.rs`.
     pub(crate) waitables: usize,
-    /// Callbacks for received messages, by message type; see `channel/tap.rs`.
-    pub(crate) taps: BTreeMap<TypeId, Box<dyn Any + Send>>,
+    /// Callbacks for received messages. The last one of each type applies; see `channel/tap.rs`.
+    pub(crate) taps: Vec<Box<dyn Any + Send>>,
     pub(crate) failure: Option<Failure>,
     /// The latest panic, as recorded by the panic hook: the message with its source line, and the task. By the
     /// time the panic reaches the root of the task, the node on which it occurred is no longer known.
@@ -165,7 +165,7 @@ impl Kernel {
             spawned: 0,
             live: 0,
             waitables: 0,
-            taps: BTreeMap::new(),
+            taps: Vec::new(),
             failure: None,
             last_panic: None,
             kill_requests: Vec::new(),

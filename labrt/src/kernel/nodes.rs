@@ -1,6 +1,5 @@
 //! Nodes: their tasks, kills, pauses and clocks.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::clock::Rate;
@@ -108,7 +107,7 @@ impl Kernel {
     /// Marks every task that works for `node` to be unwound: its own tasks to their end, and visitors to the
     /// point where they entered. Returns their serial numbers and slots, oldest first.
     pub(crate) fn mark_for_unwind(&mut self, node: NodeId) -> Vec<(u64, u32)> {
-        let killed: BTreeMap<u64, u32> = (0..)
+        let mut killed: Vec<(u64, u32)> = (0..)
             .zip(&mut self.tasks)
             .filter(|(_, task)| task.state != State::Free)
             .filter_map(|(slot, task)| {
@@ -117,7 +116,8 @@ impl Kernel {
                 Some((task.serial, slot))
             })
             .collect();
-        killed.into_iter().collect()
+        killed.sort_unstable();
+        killed
     }
 
     /// Removes a task from all queues, so that it can unwind. A notification that it has not handled yet

@@ -1,6 +1,6 @@
 //! The policy of the scheduler: which task runs next, and where a running task is preempted.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use rand::RngExt as _;
 
@@ -20,7 +20,7 @@ enum Policy {
     /// The task of highest priority, see [`Schedule::Pct`].
     Pct {
         /// Numbers of the operations at which the running task gets the lowest priority.
-        changes: BTreeSet<u64>,
+        changes: Vec<u64>,
         operations: u64,
         /// The lowest priority given so far.
         lowest: u64,

@@ -46,6 +46,11 @@ pub(crate) struct Waiting {
     pub(crate) location: Option<&'static Location<'static>>,
 }
 
+impl Waiting {
+    pub(crate) const CONDVAR: &str = "a condition variable";
+    pub(crate) const RELOCK: &str = "a mutex, after a wait,";
+}
+
 pub(crate) struct Task {
     /// The number of the task, from 0 for the main task.
     pub(crate) serial: u64,
@@ -78,6 +83,13 @@ pub(crate) struct Task {
 impl Task {
     pub(crate) fn reference(&self, slot: u32) -> TaskRef {
         TaskRef { slot, epoch: self.epoch }
+    }
+
+    /// Returns where the task waited on a condition variable, if it has held the lock ever since.
+    pub(crate) fn just_woken_at(&self) -> Option<&'static Location<'static>> {
+        let is_condvar = [Waiting::CONDVAR, Waiting::RELOCK].contains(&self.wait.what);
+        let holds = |place: &&Location<'_>| self.held.iter().any(|held| held.taken_at == *place);
+        self.wait.location.filter(|place| is_condvar && holds(place))
     }
 
     /// Returns the node that the task currently works for.

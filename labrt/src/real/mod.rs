@@ -18,7 +18,7 @@ use crossbeam_channel::Sender;
 use parking_lot::Mutex;
 
 use crate::backend::{Job, Signal};
-use crate::kernel::{self, EventFn, MAIN_NODE, NodeId, to_nanos};
+use crate::kernel::{self, MAIN_NODE, NodeId, to_nanos};
 use crate::mode::{Mode, set_mode};
 use crate::node::Killed;
 use crate::outcome::seconds;
@@ -41,7 +41,7 @@ struct Run {
     /// All nodes, by [`NodeId`].
     nodes: Mutex<Vec<Arc<Node>>>,
     /// Sends events to the thread that runs them. `None` when the run is over.
-    events: Mutex<Option<Sender<(Instant, EventFn)>>>,
+    events: Mutex<Option<Sender<Parcel>>>,
     spawned: AtomicU64,
     live: AtomicUsize,
     failure: Mutex<Option<Failure>>,

@@ -1,20 +1,20 @@
 //! Events of the real engine. A thread runs them when they are due.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError};
 
-use super::{Context, Never, Run, fail_with_panic, with};
+use super::{Context, Never, Parcel, Run, fail_with_panic, with};
 use crate::kernel::{EventFn, MAIN_NODE};
 use crate::task::Unwinding;
 
 /// Starts the thread. Returns a channel that is disconnected when the thread has ended and dropped its events.
 pub(super) fn start(
     run: &Arc<Run>,
-    events: Receiver<(Instant, EventFn)>,
+    events: Receiver<Parcel>,
     spawned_at: &'static Location<'static>,
 ) -> Receiver<Never> {
     let (ended, wait) = crossbeam_channel::bounded(0);
@@ -34,20 +34,23 @@ pub(super) fn start(
     wait
 }
 
-fn run_events(events: &Receiver<(Instant, EventFn)>) {
-    // The number keeps events with equal times in the order in which they were submitted.
-    let mut waiting: BTreeMap<(Instant, u64), EventFn> = BTreeMap::new();
-    for number in 0.. {
-        let submitted = match waiting.first_key_value() {
+fn run_events(events: &Receiver<Parcel>) {
+    // By time, and then in the order in which they were submitted.
+    let mut waiting: VecDeque<(Instant, EventFn)> = VecDeque::new();
+    loop {
+        let submitted = match waiting.front() {
             // Even if this time has passed, an event that was submitted meanwhile may be due earlier.
-            Some(((at, _), _)) => events.recv_deadline(*at),
+            Some((at, _)) => events.recv_deadline(*at),
             None => events.recv().map_err(RecvTimeoutError::from),
         };
         match submitted {
-            Ok((at, event)) => _ = waiting.insert((at, number), event),
+            Ok(parcel) => {
+                let (due, event) = *parcel.downcast().expect("`after` has sent it");
+                waiting.insert(waiting.partition_point(|(at, _)| *at <= due), (due, event));
+            }
             Err(RecvTimeoutError::Disconnected) => return,
             Err(RecvTimeoutError::Timeout) => {
-                let (_, event) = waiting.pop_first().expect("its time has come");
+                let (_, event) = waiting.pop_front().expect("its time has come");
                 if let Err(payload) = panic::catch_unwind(AssertUnwindSafe(event))
                     && !payload.is::<Unwinding>()
                 {
@@ -63,6 +66,6 @@ pub(crate) fn after(delay: Duration, event: EventFn) {
     let events = with(|context| context.run.events.lock().clone());
     // An event beyond the range of `Instant` never runs.
     if let (Some(events), Some(due)) = (events, Instant::now().checked_add(delay)) {
-        let _ = events.send((due, event)); // its thread may have ended
+        let _ = events.send(Box::new((due, event))); // its thread may have ended
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, Sender};
 
 use super::MutexGuard;
-use crate::kernel::{self, Kernel, Key, Kind};
+use crate::kernel::{self, Kernel, Key, Kind, Waiting};
 use crate::live::Live;
 use crate::mode::{Mode, mode};
 use crate::observe;
@@ -167,7 +167,7 @@ impl Condvar {
         let real = self.begin_wait(guard.key());
         guard.unlock_to_wait();
         let timed_out = match &real {
-            None => park("a condition variable", &[self.key()], deadline) != Woken::Notified,
+            None => park(Waiting::CONDVAR, &[self.key()], deadline) != Woken::Notified,
             Some((waiter, notified)) => self.wait_real(waiter, notified, deadline),
         };
         guard.relock();

@@ -2,7 +2,7 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 
 use super::held;
-use crate::kernel::{Kernel, Key, Kind};
+use crate::kernel::{Kernel, Key, Kind, Waiting};
 use crate::mode::{Mode, mode};
 use crate::task::preemption_point;
 
@@ -124,7 +124,7 @@ impl<T: ?Sized> MutexGuard<'_, T> {
     /// Reacquires the lock after [`unlock_to_wait`](Self::unlock_to_wait).
     #[track_caller]
     pub(super) fn relock(&mut self) {
-        self.inner = Some(self.lock.take("a mutex, after a wait,"));
+        self.inner = Some(self.lock.take(Waiting::RELOCK));
     }
 }
 

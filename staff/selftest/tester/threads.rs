@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use labrpc::{Network, Service};
 use labrt::node::Node;
-use labrt::sync::Mutex;
+use labrt::sync::{Condvar, Mutex};
 use labrt::{channel, time};
 use labsystem::lab;
 use labtester::effort::Echo;
@@ -121,6 +121,29 @@ fn waiting_with_a_lock_of_std() {
         time::sleep(Duration::from_millis(1));
         drop(state.lock());
     });
+}
+
+/// Two tasks are woken for one entry, and the second does not check that it is still there.
+#[test]
+fn waiting_without_a_loop() {
+    let output = fails(lab("self", "a mistake"), &[], |cluster| {
+        let (server, shared) = (Node::new("S9"), Arc::new((Mutex::new(None), Condvar::new())));
+        for shared in [shared.clone(), shared.clone()] {
+            server.spawn(move || {
+                let mut entry = shared.0.lock();
+                if entry.is_none() {
+                    shared.1.wait(&mut entry);
+                }
+                entry.take().unwrap()
+            });
+        }
+        cluster.sleep(Duration::from_millis(1));
+        *shared.0.lock() = Some(1);
+        shared.1.notify_all();
+        cluster.sleep(Duration::from_millis(1));
+    });
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(printed.contains(&format!("waited on a condition variable, at {HERE}")), "{printed}");
 }
 
 /// The tasks that hold a lock come first, and the others are only counted.
