@@ -76,6 +76,7 @@ fn main() {
         ("random, by seed (the default)", (Schedule::Random, Preempt::BySeed)),
         ("PCT, 1 change", pct(1)),
         ("PCT, 3 changes", pct(3)),
+        ("POS", (Schedule::Pos, Preempt::BySeed)),
     ];
     let bugs: [(&str, fn()); 3] = [
         ("lost update", lost_update),

@@ -110,6 +110,10 @@ pub enum Schedule {
         /// Approximate number of lock and channel operations of a run.
         length: u64,
     },
+    /// Partial order sampling, in its basic form (POS; Yuan et al., CAV 2018). Every operation has a random priority,
+    /// and the pending operation with the highest runs. So an operation with a low priority waits for many others.
+    /// [`Config::preempt`] has no effect.
+    Pos,
 }
 
 /// The engine of a run.

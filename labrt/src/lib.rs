@@ -77,6 +77,7 @@ pub mod collections;
 mod config;
 pub mod event;
 mod foreign;
+mod gap;
 mod hook;
 mod kernel;
 mod live;

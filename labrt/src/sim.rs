@@ -12,6 +12,7 @@ use crate::backend::Job;
 pub use crate::channel::tap::tap;
 pub use crate::config::{Backend, Config, Engine, Fork, Preempt, Schedule};
 use crate::foreign::Registered;
+pub use crate::gap::{Gap, at_gaps};
 use crate::kernel::{self, Kernel, Trace};
 use crate::mode::{Mode, ask, mode};
 pub use crate::observe::observe;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::thread;
 
 use crate::backend::{self, Job, Signal};
+use crate::gap;
 use crate::kernel::{self, Kernel, Key, NodeId, State};
 use crate::mode::{Mode, mode};
 use crate::node::Killed;
@@ -137,14 +138,17 @@ pub(crate) fn preemption_point() {
         Mode::Simulated | Mode::Outside => {}
     }
     let location = Location::caller();
-    let (polls, preempted) = kernel::with(|kernel| {
+    let (polls, preempted, has_hook) = kernel::with(|kernel| {
         let polls = kernel.polls(location);
-        (polls, !polls && kernel.operation())
+        (polls, !polls && kernel.operation(), kernel.gap_hook.is_some())
     });
     if polls {
         end_this_task();
     } else if preempted {
         preempt();
+    }
+    if has_hook {
+        gap::offer(location);
     }
 }
 

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::foreign;
+use crate::gap;
 use crate::mode::{Mode, set_mode};
 use crate::rand::{BRANCH, mix};
 use crate::sim::{Config, Failure, FailureKind, Summary, TaskInfo};
@@ -133,6 +134,7 @@ pub(crate) struct Kernel {
     pub(crate) waitables: usize,
     /// Callbacks for received messages. The last one of each type applies; see `channel/tap.rs`.
     pub(crate) taps: Vec<Box<dyn Any + Send>>,
+    pub(crate) gap_hook: Option<gap::Hook>,
     pub(crate) failure: Option<Failure>,
     /// The latest panic, as recorded by the panic hook: the message with its source line, and the task. By the
     /// time the panic reaches the root of the task, the node on which it occurred is no longer known.
@@ -166,6 +168,7 @@ impl Kernel {
             live: 0,
             waitables: 0,
             taps: Vec::new(),
+            gap_hook: None,
             failure: None,
             last_panic: None,
             kill_requests: Vec::new(),

@@ -25,6 +25,8 @@ enum Policy {
         /// The lowest priority given so far.
         lowest: u64,
     },
+    /// The operation of highest priority, see [`Schedule::Pos`].
+    Pos,
 }
 
 /// Lowest priority of new tasks. Tasks that yield, or run at a change point, get a lower one.
@@ -36,6 +38,7 @@ impl Scheduling {
         let preempt_below = threshold(config);
         let policy = match config.schedule {
             Schedule::Random => Policy::Random { preempt_below },
+            Schedule::Pos => Policy::Pos,
             Schedule::Pct { changes, length } => Policy::Pct {
                 changes: (0..changes).map(|_| rng.random_range(0..length.max(1))).collect(),
                 operations: 0,
@@ -51,7 +54,7 @@ impl Scheduling {
 
     pub(super) fn priority(&mut self) -> u64 {
         match self.policy {
-            Policy::Pct { .. } => NEW + u64::from(self.rng.random::<u32>()),
+            Policy::Pct { .. } | Policy::Pos => NEW + u64::from(self.rng.random::<u32>()),
             Policy::Random { .. } => 0,
         }
     }
@@ -62,6 +65,7 @@ impl Scheduling {
                 *lowest -= 1;
                 *lowest
             }
+            Policy::Pos => self.priority(),
             Policy::Random { .. } => 0,
         }
     }
@@ -76,7 +80,7 @@ impl Scheduling {
             (0, _) => None,
             (1, _) => queue.pop_front(),
             (n, Policy::Random { .. }) => queue.swap_remove_back(self.rng.random_range(0..n)),
-            (_, Policy::Pct { .. }) => {
+            (_, Policy::Pct { .. } | Policy::Pos) => {
                 let (_, place) = (0..)
                     .zip(&*queue)
                     .map(|(place, next)| (priority_of(next, &priority), place))
@@ -99,6 +103,10 @@ impl Scheduling {
                     && !queue.is_empty()
                     && u64::from(self.rng.random::<u32>()) < *preempt_below;
                 (preempt, None)
+            }
+            Policy::Pos => {
+                let own = self.priority();
+                (queue.iter().any(|next| priority_of(next, &priority) > own), Some(own))
             }
             Policy::Pct { changes, operations, lowest } => {
                 let changed = changes.contains(operations).then(|| {

@@ -76,7 +76,9 @@ pub(crate) struct Task {
     /// Number of labrt calls since it last waited.
     pub(crate) calls: u32,
     pub(crate) held: Vec<Held>,
-    /// For [`crate::sim::Schedule::Pct`]: the task with the highest priority runs first.
+    /// Where it acquired the lock that it released last, unless it has waited since.
+    pub(crate) released: Option<&'static Location<'static>>,
+    /// Unless the schedule is random, the task with the highest priority runs first.
     pub(crate) priority: u64,
 }
 
@@ -142,6 +144,7 @@ impl Kernel {
             swallowed: 0,
             calls: 0,
             held,
+            released: None,
             priority: self.chooser.priority(),
         };
         match free {

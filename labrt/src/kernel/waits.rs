@@ -92,6 +92,7 @@ impl Kernel {
         task.state = State::Parked;
         task.timed_out = false;
         task.calls = 0;
+        task.released = None;
         task.wait.what = what;
         task.wait.since = now;
         task.wait.location = Some(location);

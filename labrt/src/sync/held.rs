@@ -104,7 +104,7 @@ pub(super) fn release(lock: Key, wake: fn(&mut Kernel, Key)) -> bool {
         if let Some(task) = kernel.current_mut()
             && let Some(place) = task.held.iter().rposition(|held| held.lock == lock)
         {
-            task.held.swap_remove(place);
+            task.released = Some(task.held.swap_remove(place).taken_at);
         }
         wake(kernel, lock);
         kernel.operation()

@@ -1,0 +1,78 @@
+//! Lets the harness preempt a task between two critical sections, where what it has just read can become stale.
+
+use std::panic::Location;
+use std::sync::Arc;
+
+use crate::kernel::{self, Kernel};
+use crate::task;
+
+/// The moment after a task has released its last lock, and before its next operation. It has not waited in between.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Gap {
+    /// Where the task acquired the lock that it has released.
+    pub after: &'static Location<'static>,
+    /// Where it is about to use a lock or a channel.
+    pub before: &'static Location<'static>,
+}
+
+pub(crate) struct Hook {
+    folder: &'static str,
+    call: Arc<dyn Fn(Gap) + Send + Sync>,
+}
+
+/// Calls `hook` at every [`Gap`] in source files whose path contains `folder`. The hook runs in the task, and may
+/// sleep. Does nothing outside a simulation.
+pub fn at_gaps(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static) {
+    let hook = Hook { folder, call: Arc::new(hook) };
+    let before = kernel::try_with(|kernel| kernel.gap_hook.replace(hook));
+    drop(before); // only here, where the kernel is not borrowed
+}
+
+/// Calls the hook if the operation at `before` ends a gap.
+#[cold]
+pub(crate) fn offer(before: &'static Location<'static>) {
+    let find = |kernel: &mut Kernel| {
+        let folder = kernel.gap_hook.as_ref()?.folder;
+        let task = kernel.current_mut().filter(|task| task.held.is_empty())?;
+        let inside = |place: &Location<'_>| place.file().contains(folder);
+        let after = task.released.take_if(|after| inside(after) && inside(before))?;
+        Some((Arc::clone(&kernel.gap_hook.as_ref()?.call), Gap { after, before }))
+    };
+    if let Some((hook, gap)) = kernel::with(find)
+        && !task::must_not_block()
+    {
+        hook(gap);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::{self, Config};
+    use crate::sync::Mutex;
+    use crate::time::{Duration, sleep};
+
+    #[test]
+    fn a_gap_has_no_lock_and_no_wait() {
+        let gaps = |folder, body: fn(&Mutex<()>)| {
+            let run = sim::run(Config::default(), move || {
+                at_gaps(folder, |_| sleep(Duration::from_secs(1)));
+                body(&Mutex::new(()));
+                sim::elapsed().as_secs()
+            });
+            run.result.unwrap()
+        };
+        let twice: fn(&Mutex<()>) = |lock| (0..2).for_each(|_| drop(lock.lock()));
+        assert_eq!((gaps("labrt/src", twice), gaps("raft/src", twice)), (1, 0));
+        let nested: fn(&Mutex<()>) = |outer| {
+            let (_guard, inner) = (outer.lock(), Mutex::new(()));
+            (0..2).for_each(|_| drop(inner.lock()));
+        };
+        let waiting: fn(&Mutex<()>) = |lock| {
+            drop(lock.lock());
+            sleep(Duration::from_millis(1));
+            drop(lock.lock());
+        };
+        assert_eq!((gaps("labrt/src", nested), gaps("labrt/src", waiting)), (0, 0));
+    }
+}
