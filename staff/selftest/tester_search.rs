@@ -33,6 +33,7 @@ fn toy(
             choices,
             chosen: here.map(|deviation| deviation.choice),
             state: state(number, &before),
+            cause: 0,
         }
     };
     (1..=points).map(point).collect()

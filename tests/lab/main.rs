@@ -5,6 +5,7 @@
 
 #![allow(missing_docs, reason = "tests are found by their paths")]
 
+mod hunt;
 #[expect(non_snake_case, reason = "`cargo test 4A` selects by the part's own name")]
 mod kvraft_4A;
 #[expect(non_snake_case, reason = "as above")]

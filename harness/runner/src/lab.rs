@@ -4,7 +4,6 @@ use std::any::type_name;
 use std::panic::Location;
 use std::sync::Arc;
 
-use labrecord::Seed;
 use labrpc::Conditions;
 use labrt::time::Duration;
 use labtester::checker::Measures;
@@ -28,10 +27,17 @@ pub struct Lab {
     pub(crate) no_locked_calls: bool,
     pub(crate) virtual_time_only: bool,
     /// Returns the setup for a seed, if the seed chooses it.
-    pub(crate) setup_of: Option<fn(System, Seed) -> Setup>,
-    /// The limits of systematic exploration, if the story is run repeatedly with forced choices.
-    pub(crate) limits: Option<Limits>,
+    pub(crate) setup_of: Option<fn(Setup, u64) -> Setup>,
+    pub(crate) method: Method,
     pub(crate) place: &'static Location<'static>,
+}
+
+/// How the runs of a test are chosen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Method {
+    Seeds,
+    Search(Limits),
+    Hunt,
 }
 
 impl Lab {
@@ -54,7 +60,7 @@ impl Lab {
             no_locked_calls: false,
             virtual_time_only: false,
             setup_of: None,
-            limits: None,
+            method: Method::Seeds,
             place: Location::caller(),
         }
     }
@@ -104,14 +110,19 @@ impl Lab {
         Lab { virtual_time_only: true, ..self }
     }
 
-    /// Lets the seed choose the setup of the cluster.
-    pub const fn setup_by_seed(self, setup_of: fn(System, Seed) -> Setup) -> Lab {
+    /// Lets the seed change the setup of the cluster.
+    pub const fn setup_by_seed(self, setup_of: fn(Setup, u64) -> Setup) -> Lab {
         Lab { setup_of: Some(setup_of), ..self }
     }
 
     /// Explores the choices of the first seed systematically, within these limits unless the environment sets others.
     pub const fn searched(self, limits: Limits) -> Lab {
-        Lab { limits: Some(limits), ..self }
+        Lab { method: Method::Search(limits), ..self }
+    }
+
+    /// Lets a [hunt](crate::hunt) choose seeds and force choices.
+    pub const fn hunted(self) -> Lab {
+        Lab { method: Method::Hunt, ..self.virtual_time_only() }
     }
 
     /// Adds `--ignored` to the command that repeats a run, because the test is marked `#[ignore]`.

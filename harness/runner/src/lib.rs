@@ -10,7 +10,7 @@
 //!
 //! - [`Lab`] declares a test: part, title, points, and a story. [`labtester`] has an example.
 //! - [`Settings`] holds the `LAB_` variables, and [`log`] prints a run in columns.
-//! - [`Replay`] describes a run that was shrunk, or found by [`search`].
+//! - [`Replay`] describes a run that was shrunk, or found by [`search`] or by a [`hunt`].
 //! - [`unwritten`] lists what students still have to write.
 //! - Out of scope: whatever happens at every step of a run (`labtester`). So this crate is compiled without
 //!   optimization.
@@ -19,6 +19,7 @@
 
 mod artefacts;
 mod failures;
+pub mod hunt;
 mod lab;
 mod lines;
 pub mod log;

@@ -13,7 +13,7 @@
 //!
 //! Lines may be in any order, and `#` begins a comment. Of each kind (`fault`, `command`, `message`), only
 //! what is listed happens; `all` stands for all of them. The names are those of [`labtester::choices`]. A
-//! `choice` is forced in a run of [`crate::search`]. `fails` is the title of the failure when the file was
+//! `choice` is forced in a run of [`crate::search`] or [`crate::hunt`]. `fails` is the title of the failure when the file was
 //! written; a replay does not depend on it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -84,9 +84,7 @@ fn what_is_accepted(key: &str) -> &'static str {
         "message" => {
             "a message is `all`, or a link, a kind and a number, such as `S1>S2 request 44`"
         }
-        "choice" => {
-            "a choice is the number of a point and lose, delay, deafen, crash or restart: `17 lose`"
-        }
+        "choice" => "a choice is the number of a point and what happens there, such as `17 lose`",
         _ => "a line begins with version, test, seed, fails, fault, command, message or choice",
     }
 }

@@ -12,6 +12,7 @@ use labtester::Recorder;
 use labtester::checker::Measures;
 use labtester::choices::{Choices, Happened, Subset};
 use labtester::cluster::{Cluster, ServiceKind};
+use labtester::forced::Forced;
 use labtester::report::{Failure, Report, Verdict};
 
 use crate::lab::Lab;
@@ -55,6 +56,11 @@ impl How {
             time_limit: None,
             fork: None,
         }
+    }
+
+    /// Returns how to run a test with these choices forced.
+    pub(crate) fn forcing(forced: Forced, settings: &Settings) -> How {
+        How { kept: Subset { forced, ..Subset::EVERYTHING }, ..How::usual(settings) }
     }
 
     /// Returns how to try a variation of a failed run: silently, and not for much longer.
@@ -164,6 +170,7 @@ impl Test {
             time_limit: Some(time_limit),
             engine: how.settings.engine,
             backend: how.settings.backend,
+            schedule: how.settings.schedule,
             quiet: how.quiet,
             fork: how.fork,
             ..Config::with_seed(seed.0)

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use labrecord::{About, Message, Record, Seed, effort_line, fail_line, pass_line};
-use labrt::sim::Engine;
+use labrt::sim::{Engine, Schedule};
 use labrt::time::Duration;
 use labtester::cluster::ServiceKind;
 use labtester::effort;
@@ -14,14 +14,15 @@ use labtester::report::{Attachment, Failure, Verdict};
 use parking_lot::Mutex;
 
 use crate::failures::LOCKED_CALL;
+use crate::lab::Method;
 use crate::progress::Progress;
 use crate::replay::Replay;
 use crate::run::{How, Run, Test};
-use crate::search::{self, Limits};
+use crate::search::{self, Found};
 use crate::settings::{Settings, Timelines};
 use crate::shrink::shrink;
 use crate::supervisor::Supervisor;
-use crate::{artefacts, log};
+use crate::{artefacts, hunt, log};
 
 impl Test {
     /// Runs the test as the environment requests, and panics if it fails.
@@ -55,7 +56,9 @@ impl Test {
         }
         let seeds: Vec<Seed> = match supervisor {
             Some(supervisor) => supervisor.order.seeds.clone(),
-            None if self.lab.limits.is_some() => settings.seeds_of(&self.name).take(1).collect(),
+            None if self.lab.method != Method::Seeds => {
+                settings.seeds_of(&self.name).take(1).collect()
+            }
             None => settings.seeds_of(&self.name).collect(),
         };
         let keep_going = supervisor.is_some_and(|supervisor| supervisor.order.keep_going);
@@ -68,7 +71,7 @@ impl Test {
                 let message = Message::Record(Box::new(record.clone()));
                 supervisor.send(&message).unwrap_or_else(|error| give_up(&error));
             }
-            self.print(&record);
+            self.print(&record, &settings);
             // A stuck task still occupies a core, which would distort the following runs.
             let ends_it = !keep_going || record.verdict == Verdict::Stuck;
             if record.verdict != Verdict::Pass && ends_it {
@@ -88,18 +91,26 @@ impl Test {
     }
 
     /// Returns this test with the setup for this seed.
-    fn set_up_for(&self, seed: Seed) -> Test {
+    pub(crate) fn set_up_for(&self, seed: Seed) -> Test {
         let mut test = self.clone();
         if let Some(setup_of) = self.lab.setup_of {
-            test.lab.setup = setup_of(self.lab.setup.system, seed);
+            test.lab.setup = setup_of(self.lab.setup, seed.0);
         }
         test
     }
 
     fn run_on(&self, seed: Seed, settings: &Settings) -> Record {
         let test = self.set_up_for(seed);
-        if let Some(limits) = self.lab.limits {
-            return test.explore(seed, settings, limits);
+        match self.lab.method {
+            Method::Search(limits) => {
+                return self.conclude(search::search(&test, seed, settings, limits), settings);
+            }
+            Method::Hunt => {
+                let found =
+                    hunt::hunt(self, seed, settings).unwrap_or_else(|error| give_up(&error));
+                return self.conclude(found, settings);
+            }
+            Method::Seeds => {}
         }
         let how = How::usual(settings);
         let run = test.run_alone(seed, &how);
@@ -112,25 +123,28 @@ impl Test {
         Record { shrunk: shrink(&test, seed, &how, &run), ..record }
     }
 
-    /// Explores the choices of a seed. The record is that of the run that failed, or of the one without forced
-    /// choices.
-    fn explore(&self, seed: Seed, settings: &Settings, usual: Limits) -> Record {
-        let limits = Limits {
-            runs: settings.search_runs.unwrap_or(usual.runs),
-            deviations: settings.deviations.unwrap_or(usual.deviations),
-        };
-        let found = search::search(self, seed, settings, limits);
-        let coverage = found.coverage();
-        let how = How { kept: found.kept(), ..How::usual(settings) };
-        let run = self.run_alone(seed, &how);
-        let which = if run.failure.is_some() {
-            format!("LAB_REPLAY={}", found.keep(self, seed, &run))
+    /// Returns the record of an exploration or a hunt: that of the run that failed, or of one without forced choices.
+    fn conclude(&self, Found { seed, forced, summary }: Found, settings: &Settings) -> Record {
+        let test = self.set_up_for(seed);
+        let how = How::forcing(forced, settings);
+        let run = test.run_alone(seed, &how);
+        let which = if let Some(failure) = &run.failure {
+            let replay = Replay {
+                test: self.name.clone(),
+                seed,
+                fails: failure.title.clone(),
+                kept: how.kept.clone(),
+            };
+            format!(
+                "LAB_REPLAY={}",
+                artefacts::replay(self, seed, &replay.with_points(&run.happened.points))
+            )
         } else {
-            log::print(&format!("{}: {coverage}\n", self.name));
+            log::print(&format!("{}: {summary}\n", self.name));
             format!("LAB_SEED={seed}")
         };
-        run.measures.notes.lock().push(coverage);
-        self.record(seed, &how, &run, &which)
+        run.measures.notes.lock().push(summary);
+        test.record(seed, &how, &run, &which)
     }
 
     fn replay(&self, file: &Path, settings: &Settings) {
@@ -148,7 +162,7 @@ impl Test {
         let run = test.run_alone(replay.seed, &how);
         let record = test.record(replay.seed, &how, &run, &which);
         keep(&record, settings);
-        self.print(&record);
+        self.print(&record, settings);
         if run.failure.is_some() {
             fail()
         }
@@ -175,7 +189,7 @@ impl Test {
         let Run { failure, signature, report, measures, .. } = run;
         let settings = &how.settings;
         let verdict = failure.as_ref().map_or(Verdict::Pass, |failure| failure.verdict);
-        let rerun = self.rerun(which, settings.engine);
+        let rerun = self.rerun(which, settings);
         let mut five_lines = failure.as_ref().map(|failure| failure.report(rerun));
         // Repeating such a run would take seconds again, or end differently.
         let repeats = failure.as_ref().is_none_or(Failure::repeats);
@@ -252,7 +266,7 @@ impl Test {
     }
 
     /// Prints everything that is known about a failed run.
-    fn print(&self, record: &Record) {
+    fn print(&self, record: &Record, settings: &Settings) {
         let line = |what: &str, text: &str| eprintln!("  {what:<10} {text}");
         if let Some(report) = &record.report {
             eprintln!("{report}");
@@ -277,7 +291,7 @@ impl Test {
         if let Some(shrunk) = &record.shrunk {
             line("shrunk", &shrunk.to_string());
             let which = format!("LAB_REPLAY={}", shrunk.replay);
-            line("replay", &self.rerun(&which, Engine::Simulated));
+            line("replay", &self.rerun(&which, settings));
         }
         // On one line, so that editors can turn it into a link.
         let (file, number) = (self.lab.place.file(), self.lab.place.line());
@@ -288,10 +302,15 @@ impl Test {
     /// another's.
     ///
     /// On the wall clock the seed determines only part of a run, so the repeated run may pass.
-    fn rerun(&self, which: &str, engine: Engine) -> String {
+    fn rerun(&self, which: &str, settings: &Settings) -> String {
         let ignored = if self.lab.ignored { " --ignored" } else { "" };
-        let clock = if engine == Engine::Real { "LAB_CLOCK=real " } else { "" };
-        format!("{clock}{which} cargo test {} -- --exact{ignored}", self.name)
+        let clock = if settings.engine == Engine::Real { "LAB_CLOCK=real " } else { "" };
+        let schedule = match settings.schedule {
+            Schedule::Random => "",
+            Schedule::Pct { .. } => "LAB_SCHEDULE=pct ",
+            Schedule::Pos => "LAB_SCHEDULE=pos ",
+        };
+        format!("{clock}{schedule}{which} cargo test {} -- --exact{ignored}", self.name)
     }
 }
 

@@ -8,10 +8,11 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use labrecord::Seed;
-use labrt::sim::{Backend, Engine};
+use labrt::sim::{Backend, Engine, Schedule};
 use labrt::time::Duration;
 use labtester::views::ViewUse;
 
+use crate::hunt::Guide;
 use crate::topics::Topics;
 
 /// How tests are run, as requested by the environment.
@@ -31,10 +32,18 @@ pub struct Settings {
     pub shrink: Option<Duration>,
     /// How long it may take to find out when a run was lost; `None` to skip that (`LAB_WHEN`).
     pub when: Option<Duration>,
-    /// The maximum number of runs of a systematic exploration; `None` for the test's own limit (`LAB_SEARCH`).
+    /// The maximum number of runs of an exploration or a hunt; `None` for the test's own limit (`LAB_SEARCH`).
     pub search_runs: Option<u64>,
     /// The maximum number of choices forced in such a run; `None` for the test's own limit (`LAB_DEVIATIONS`).
     pub deviations: Option<usize>,
+    /// How long a hunt lasts (`LAB_HUNT`).
+    pub hunt: Option<Duration>,
+    /// The folder in which hunts keep their corpus (`LAB_CORPUS`).
+    pub corpus: Option<PathBuf>,
+    /// What guides a hunt (`LAB_GUIDE`).
+    pub guide: Guide,
+    /// How the next task is picked (`LAB_SCHEDULE`).
+    pub schedule: Schedule,
     /// Which runs get a timeline (`LAB_TRACE`).
     pub timelines: Timelines,
     /// `true` if each seed is run twice and compared (`LAB_CHECK=determinism`).
@@ -75,6 +84,20 @@ pub struct LogSettings {
     /// The file to write to; `None` for the terminal.
     pub file: Option<PathBuf>,
 }
+
+const GUIDES: [(&str, Guide); 4] = [
+    ("both", Guide::Both),
+    ("coverage", Guide::Coverage),
+    ("lineage", Guide::Lineage),
+    ("none", Guide::None),
+];
+
+/// PCT gets a change point for every 2,000 operations, because runs differ widely in length.
+const SCHEDULES: [(&str, Schedule); 3] = [
+    ("random", Schedule::Random),
+    ("pct", Schedule::Pct { changes: 100, length: 200_000 }),
+    ("pos", Schedule::Pos),
+];
 
 struct Variables {
     /// Their values, by name. An empty value counts as not set.
@@ -249,6 +272,12 @@ impl Settings {
                 .map(NonZeroU64::get),
             deviations: variables
                 .parse("LAB_DEVIATIONS", "it takes the maximum number of forced choices")?,
+            hunt: variables
+                .parse::<NonZeroU64>("LAB_HUNT", "it takes a number of seconds")?
+                .map(|seconds| Duration::from_secs(seconds.get())),
+            corpus: variables.get("LAB_CORPUS").map(PathBuf::from),
+            guide: variables.choose("LAB_GUIDE", Guide::Both, &GUIDES)?,
+            schedule: variables.choose("LAB_SCHEDULE", Schedule::Random, &SCHEDULES)?,
             timelines,
             check_determinism,
             engine,

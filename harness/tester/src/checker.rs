@@ -118,9 +118,9 @@ impl Checker {
         });
     }
 
-    /// Like [`saw_view`](Self::saw_view), but as an observation ([`sim::observe`]), which is not a step of
+    /// Checks a view against the history, within an observation ([`sim::observe`]), which is not a step of
     /// the run. Does nothing while the history is locked.
-    pub(crate) fn observed_view(&self, server: ServerId, observed: Observation) {
+    pub fn observed_view(&self, server: ServerId, observed: Observation) {
         let now = sim::elapsed();
         let outcome = sim::observe(|| {
             let History { views, elections, applied } = &mut *self.history.lock();

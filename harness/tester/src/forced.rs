@@ -1,10 +1,11 @@
-//! The choices of systematic exploration, and the points at which they are offered.
+//! The choices of systematic exploration and of hunts, and the points at which they are offered.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
 use labrpc::MessageKind;
+use labrt::sim::Gap;
 use labrt::time::Duration;
 use raftapi::{EntryId, ServerId};
 use serde::de::IntoDeserializer as _;
@@ -32,6 +33,28 @@ pub enum Choice {
     Crash,
     /// The server crashes here, and restarts immediately.
     Restart,
+    /// The task sleeps until the messages in flight on a fast network have been handled.
+    Preempt,
+    /// The message is late, by a time that the seed chooses for its link.
+    Lag,
+    /// The server loses its messages to and from other servers, for a time that the seed chooses.
+    Isolate,
+    /// The server's service receives nothing, for a time that the seed chooses.
+    Stall,
+    /// A client gives its next command now.
+    Propose,
+    /// A majority is started from copies of its disks, and must have the entry that was just applied.
+    CheckDisks,
+}
+
+impl Choice {
+    /// All choices.
+    pub const ALL: [Choice; 11] = {
+        use Choice::{
+            CheckDisks, Crash, Deafen, Delay, Isolate, Lag, Lose, Preempt, Propose, Restart, Stall,
+        };
+        [Lose, Delay, Deafen, Crash, Restart, Preempt, Lag, Isolate, Stall, Propose, CheckDisks]
+    };
 }
 
 impl fmt::Display for Choice {
@@ -109,20 +132,42 @@ pub enum Trigger {
         /// The entry.
         id: EntryId,
     },
+    /// A task of a server is between two critical sections.
+    Gap {
+        /// The server.
+        server: ServerId,
+        /// The lines of its code.
+        gap: Gap,
+    },
+    /// A client's request to a leader, or the leader's reply, is about to leave.
+    Client {
+        /// A request or a reply.
+        kind: MessageKind,
+        /// The leader.
+        server: ServerId,
+    },
 }
 
 impl Trigger {
-    /// Returns the choices at this point, except the default that nothing happens. A leader has no election
-    /// timer that could fire before a request arrives.
-    pub fn choices(self, to_leader: bool) -> &'static [Choice] {
+    /// Returns the server that a fault at this event affects.
+    pub fn server(self) -> ServerId {
         match self {
-            Trigger::Message { kind: MessageKind::Request, .. } if !to_leader => {
-                &[Choice::Deafen, Choice::Lose, Choice::Delay]
-            }
-            Trigger::Message { .. } => &[Choice::Lose, Choice::Delay],
-            Trigger::Saved { .. } | Trigger::Answered { .. } | Trigger::Applied { .. } => {
-                &[Choice::Crash, Choice::Restart]
-            }
+            Trigger::Message { from: server, .. }
+            | Trigger::Saved { server, .. }
+            | Trigger::Answered { server, .. }
+            | Trigger::Applied { server, .. }
+            | Trigger::Gap { server, .. }
+            | Trigger::Client { server, .. } => server,
+        }
+    }
+
+    /// Returns the event without the numbers that depend on how far the run has come.
+    #[must_use]
+    pub fn unnumbered(self) -> Trigger {
+        match self {
+            Trigger::Saved { server, .. } => Trigger::Saved { server, times: 0 },
+            Trigger::Applied { server, .. } => Trigger::Applied { server, id: EntryId::default() },
+            _ => self,
         }
     }
 }
@@ -138,37 +183,60 @@ pub struct Point {
     pub choices: &'static [Choice],
     /// The choice that was forced, if any.
     pub chosen: Option<Choice>,
-    /// A hash of everything that can be observed of the cluster, and of the event.
+    /// A hash of the event and of the cluster: everything that can be observed, or in a hunt only its outline.
     pub state: u64,
+    /// The number of the point that this one directly follows from: the server's last save, or the last new message
+    /// that it received. It is 0 if there is none.
+    pub cause: u32,
 }
 
 /// Writes what happens there: `S2 crashes and restarts at change 3 of its disk`.
 impl fmt::Display for Point {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let short = |method: &'static str| method.rsplit_once('.').map_or(method, |(_, name)| name);
-        let (server, when) = match self.what {
+        let server = self.what.server();
+        let event = match self.what {
             Trigger::Message { kind, method, from, to } => {
-                write!(f, "{from}'s {} {kind} to {to} ", short(method))?;
-                return match self.chosen {
-                    Some(Choice::Lose) => f.write_str("is lost"),
-                    Some(Choice::Delay) => write!(f, "is late by {}", span(LATE)),
-                    Some(Choice::Deafen) => {
-                        write!(f, "is lost, and {to} receives no other request until it campaigns")
-                    }
-                    _ => f.write_str("leaves"),
-                };
+                format!("{from}'s {} {kind} to {to}", short(method))
             }
-            Trigger::Saved { server, times } => (server, format!("at change {times} of its disk")),
-            Trigger::Answered { server, caller, method } => {
-                (server, format!("when its reply to {} reaches {caller}", short(method)))
+            Trigger::Client { kind: MessageKind::Request, .. } => {
+                format!("a client's request to {server}")
             }
-            Trigger::Applied { server, id } => (server, format!("after it has applied {id}")),
+            Trigger::Client { .. } => format!("{server}'s reply to a client"),
+            Trigger::Saved { times, .. } => format!("at change {times} of its disk"),
+            Trigger::Answered { caller, method, .. } => {
+                format!("when its reply to {} reaches {caller}", short(method))
+            }
+            Trigger::Applied { id, .. } => format!("after it has applied {id}"),
+            Trigger::Gap { gap: Gap { after, before }, .. } => {
+                format!("between {after} and {before}")
+            }
         };
-        let does = match self.chosen {
-            Some(Choice::Crash) => "crashes",
-            Some(Choice::Restart) => "crashes and restarts",
-            _ => "keeps running",
+        let does = match (self.chosen, self.what) {
+            (Some(Choice::Lose), _) => return write!(f, "{event} is lost"),
+            (Some(Choice::Delay), _) => return write!(f, "{event} is late by {}", span(LATE)),
+            (Some(Choice::Lag), _) => return write!(f, "{event} is late"),
+            (Some(Choice::Propose), _) => return write!(f, "a command is given as {event} leaves"),
+            (Some(Choice::Deafen), Trigger::Message { to, .. }) => {
+                return write!(
+                    f,
+                    "{event} is lost, and {to} receives no other request until it campaigns"
+                );
+            }
+            (Some(Choice::Isolate), Trigger::Message { .. } | Trigger::Client { .. }) => {
+                return write!(f, "{server} is isolated after {event} has left");
+            }
+            (_, Trigger::Message { .. } | Trigger::Client { .. }) => {
+                return write!(f, "{event} leaves");
+            }
+            (Some(Choice::Crash), _) => " crashes",
+            (Some(Choice::Restart), _) => " crashes and restarts",
+            (Some(Choice::Isolate), _) => " is isolated",
+            (Some(Choice::Preempt), _) => " is preempted",
+            (Some(Choice::Stall), _) => "'s service stalls",
+            (Some(Choice::CheckDisks), _) => "'s peers have their disks checked",
+            _ => " keeps running",
         };
-        write!(f, "{server} {does} {when}")
+        write!(f, "{server}{does} {event}")
     }
 }

@@ -22,6 +22,7 @@ mod explain;
 mod explained;
 mod false_positives;
 mod matrix;
+mod methods;
 mod mutant;
 mod outcome;
 mod runs;
@@ -91,6 +92,8 @@ enum Command {
     Search,
     /// Record passing runs of correct servers and third-party Rafts. Their timelines must report no violation.
     FalsePositives,
+    /// Print the CPU time that each way of testing needs to find each bug.
+    Methods(methods::Comparison),
     /// Try every edit that cargo-mutants makes to a crate.
     CargoMutants {
         /// `raft` or `kvraft`.
@@ -176,6 +179,7 @@ fn run(options: &Options) -> Result<bool> {
             let correct = some("correct servers", |mutant| !mutant.is_buggy())?;
             false_positives::run(options, &correct, &sources)
         }
+        Command::Methods(ref comparison) => comparison.run(options, &chosen, &sources),
         _ => run_tests(options, &all, &chosen, &sources),
     }
 }

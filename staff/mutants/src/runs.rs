@@ -73,9 +73,14 @@ impl Tests {
 
     /// Returns a command that runs the tests with limited memory.
     pub(crate) fn command(&self) -> Command {
+        self.command_within("unlimited")
+    }
+
+    /// Like [`command`](Self::command), with a limit of CPU seconds as well.
+    pub(crate) fn command_within(&self, seconds: &str) -> Command {
         let program = self.binary.command();
         let mut command = Command::new("sh");
-        let script = format!("ulimit -v {MEMORY}; exec \"$0\" \"$@\"");
+        let script = format!("ulimit -v {MEMORY}; ulimit -t {seconds}; exec \"$0\" \"$@\"");
         command.env_clear().args(["-c", &script]).arg(program.get_program());
         if let Some(folder) = program.get_current_dir() {
             command.current_dir(folder);

@@ -3,5 +3,5 @@
 mod found;
 mod frontier;
 
-pub(crate) use found::{list, search};
+pub(crate) use found::{Found, list, search};
 pub use frontier::{Frontier, Level, Limits};

@@ -1,25 +1,27 @@
 //! Offers the choices of one run, and carries out those that are forced.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{Hash, Hasher as _};
 use std::sync::Arc;
 
 use labgob::Bytes;
 use labrpc::{Decision, MessageKind, NetEvent, NetEventKind, Outgoing};
 use labrt::channel::{self, Sender};
-use labrt::collections::FixedHasher;
-use labrt::sim;
+use labrt::node::Node;
+use labrt::rand::stream;
+use labrt::sim::{self, Gap};
 use labrt::time::{self, Duration};
 use labtester::cluster::{Cluster, WeakCluster};
+use labtester::coverage::Coverage;
 use labtester::forced::{Choice, LATE, Point, Trigger};
-use labtester::inspect::Observation;
 use labtester::nemesis::{self, server};
 use labtester::service::Hooks;
-use labtester::task;
-use labtester::topic;
+use labtester::{task, topic};
 use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
-use raftapi::{EntryId, FollowerView, LogIndex, Persister, RaftView, RoleView, ServerId};
+use raftapi::{EntryId, LogIndex, Persister, ServerId};
+
+use super::scope::{self, Scope};
+use super::state::{Message, Now, Server, hash_of};
+use crate::torture::durability::try_disks;
 
 /// The cluster is quiet if nothing new has happened for this long.
 const QUIET: Duration = Duration::from_millis(250);
@@ -30,57 +32,29 @@ const PATIENCE: Duration = Duration::from_secs(8);
 /// A deaf server that has not campaigned receives requests again after this time.
 const DEAF: Duration = Duration::from_secs(3);
 
+/// How long a preempted task sleeps: several round trips on a fast network.
+const PREEMPTED: Duration = Duration::from_millis(3);
+
 #[derive(Clone)]
 pub(super) struct Explorer {
+    scope: Scope,
     cluster: WeakCluster,
     now: Arc<Mutex<Now>>,
     /// The servers that have crashed, and whether each restarts immediately.
     crashed: Sender<(ServerId, Choice)>,
 }
 
-/// The current state of the run. Its lock is held only briefly, and never while a task waits.
-#[derive(Default)]
-struct Now {
-    over: bool,
-    points: u32,
-    /// When something new last happened.
-    news: Duration,
-    /// The last message of each kind on each link, as a hash.
-    last: BTreeMap<(ServerId, ServerId, MessageKind, &'static str), u64>,
-    /// New requests on each link to which no reply has been sent yet.
-    unanswered: BTreeSet<(ServerId, ServerId, &'static str)>,
-    /// The hash of the message that is being sent, if it is new.
-    leaving: Option<u64>,
-    /// The hashes of new messages in flight, by the numbers of their calls.
-    flying: BTreeMap<u64, u64>,
-    down: Option<ServerId>,
-    /// The number of commands that the story has given.
-    given: u32,
-    servers: Vec<Server>,
-}
-
-#[derive(Clone, Default)]
-struct Server {
-    /// A hash of its disk.
-    disk: u64,
-    /// How many times its disk has changed.
-    changes: u64,
-    /// Since when it has been deaf, if it is.
-    deaf: Option<Duration>,
-    /// A hash of its last view.
-    shown: u64,
-    /// The last entry that it has applied since its start.
-    applied: EntryId,
-    leads: bool,
-}
-
 impl Explorer {
     /// Creates an explorer, which offers choices from now on.
-    pub(super) fn begin(cluster: &Cluster) -> Explorer {
+    pub(super) fn begin(cluster: &Cluster, scope: Scope) -> Explorer {
         let (crashed, next) = channel::unbounded();
         let now = Now { servers: vec![Server::default(); cluster.len()], ..Now::default() };
-        let explorer =
-            Explorer { cluster: cluster.downgrade(), now: Arc::new(Mutex::new(now)), crashed };
+        let explorer = Explorer {
+            scope,
+            cluster: cluster.downgrade(),
+            now: Arc::new(Mutex::new(now)),
+            crashed,
+        };
         let (acting, on) = (explorer.clone(), cluster.clone());
         task::start("search", move || {
             for (victim, choice) in next {
@@ -95,6 +69,8 @@ impl Explorer {
             let saver = explorer.clone();
             cluster.persister(server).on_save(move |disk| saver.saves(server, disk));
         }
+        let preempting = explorer.clone();
+        sim::at_gaps("raft/src", move |gap| preempting.is_at(gap)); // also matches kvraft/src
         cluster.set_hooks(Box::new(explorer.clone()));
         explorer
     }
@@ -151,11 +127,11 @@ impl Explorer {
     fn sends(&self, message: &Outgoing<'_>) -> Decision {
         let Outgoing { kind, method, bytes, .. } = *message;
         let (Some(from), Some(to)) = (server(message.from), server(message.to)) else {
-            return Decision::Default;
+            return self.sends_for_client(message);
         };
         let hash = hash_of(bytes);
         let campaigns = kind == MessageKind::Request && method == "Raft.RequestVote";
-        let (news, is_deaf) = {
+        let (news, is_blocked) = {
             let mut now = self.now.lock();
             now.leaving = None;
             if now.over {
@@ -177,51 +153,60 @@ impl Explorer {
                 MessageKind::Reply => now.unanswered.remove(&(to, from, method)) || differs,
             };
             let is_deaf = kind == MessageKind::Request && now.servers[to.0].deaf.is_some();
-            (news && now.down != Some(to), is_deaf)
+            let is_isolated = |server: ServerId| now.servers[server.0].isolated_until > at;
+            (news && now.down != Some(to), is_deaf || is_isolated(from) || is_isolated(to))
         };
-        if is_deaf {
+        if is_blocked {
             return Decision::Lost;
         }
         if !news {
             return Decision::Default;
         }
-        let chosen = self.offer(Trigger::Message { kind, method, from, to });
-        let mut now = self.now.lock();
-        now.leaving = Some(hash);
-        match chosen {
-            Some(Choice::Lose) => Decision::Lost,
-            Some(Choice::Delay) => Decision::Late(LATE),
-            Some(Choice::Deafen) => {
-                now.servers[to.0].deaf = Some(sim::elapsed());
-                Decision::Lost
-            }
-            _ => Decision::Default,
-        }
+        let what = Trigger::Message { kind, method, from, to };
+        let decision = decide(what, self.offer(what));
+        let now = &mut *self.now.lock();
+        let (term, is_late) = (now.servers[from.0].term, matches!(decision, Decision::Late(_)));
+        now.leaving = Some(Message { hash, kind, to, point: now.points, term, is_late });
+        decision
+    }
+
+    /// Like [`sends`](Self::sends), between a client and a server. Only messages to and from leaders matter.
+    fn sends_for_client(&self, message: &Outgoing<'_>) -> Decision {
+        let leads = |server: &ServerId| self.now.lock().servers[server.0].leads;
+        let Some(server) = server(message.from).or(server(message.to)).filter(leads) else {
+            return Decision::Default;
+        };
+        let what = Trigger::Client { kind: message.kind, server };
+        decide(what, self.offer(what))
     }
 
     /// Keeps track of new messages in flight, and offers a choice when a new reply has arrived.
     fn sees(&self, event: &NetEvent<'_>) {
-        let was_new = {
+        let message = {
             let mut now = self.now.lock();
             match event.kind {
                 NetEventKind::RequestDuplicated
                 | NetEventKind::RequestLate
                 | NetEventKind::ReplyLate => return,
                 NetEventKind::RequestSent | NetEventKind::ReplySent => {
-                    if let Some(hash) = now.leaving.take() {
-                        now.flying.insert(event.call, hash);
+                    if let Some(message) = now.leaving.take() {
+                        now.flying.insert(event.call, message);
                     }
                     return;
                 }
-                _ => now.flying.remove(&event.call).is_some(),
+                _ => now.flying.remove(&event.call),
             }
         };
+        let Some(message) = message else { return };
+        if let NetEventKind::RequestDelivered | NetEventKind::ReplyDelivered = event.kind {
+            let receiver = &mut self.now.lock().servers[message.to.0];
+            (receiver.cause, receiver.received) = (message.point, Some(message));
+        }
         if event.kind == NetEventKind::ReplyDelivered
-            && was_new
             && let (Some(caller), Some(replier)) = (server(event.from), server(event.to))
         {
             let what = Trigger::Answered { server: replier, caller, method: event.method };
-            if let Some(choice) = self.offer(what) {
+            if let Some(choice @ (Choice::Crash | Choice::Restart)) = self.offer(what) {
                 self.crash_now(replier, choice);
             }
         }
@@ -229,6 +214,9 @@ impl Explorer {
 
     /// Offers a choice if a server has changed its disk. Runs in the task that saves.
     fn saves(&self, server: ServerId, disk: &Persister) {
+        if self.now.lock().over {
+            return;
+        }
         let hash = hash_of(&disk.read_raft_state()) ^ hash_of(&disk.read_snapshot()).rotate_left(1);
         let times = {
             let server = &mut self.now.lock().servers[server.0];
@@ -239,33 +227,68 @@ impl Explorer {
             server.changes += 1;
             server.changes
         };
-        if let Some(choice) = self.offer(Trigger::Saved { server, times }) {
+        if let Some(choice @ (Choice::Crash | Choice::Restart)) =
+            self.offer(Trigger::Saved { server, times })
+        {
             self.crash_here(server, choice);
         }
     }
 
-    /// Offers the choices at this point, and returns the forced one, if any.
+    /// Offers to preempt the running task, if something could happen to its server meanwhile.
+    fn is_at(&self, gap: Gap) {
+        let mut now = self.now.lock();
+        if now.over || now.news + PREEMPTED < sim::elapsed() {
+            return;
+        }
+        let Some(server) = server(&Node::current().name()) else { return };
+        let is_pending = |message: &Message| {
+            (message.to, message.kind, message.is_late) == (server, MessageKind::Request, false)
+        };
+        let matters = self.scope.is_hunt() || now.flying.values().any(is_pending);
+        if matters && !now.gaps.contains(&(server, gap)) {
+            now.gaps.push((server, gap));
+            drop(now);
+            if self.offer(Trigger::Gap { server, gap }).is_some() {
+                time::sleep(PREEMPTED);
+            }
+        }
+    }
+
+    /// Offers the choices at this point, and returns the forced one, if any. Carries it out unless it concerns the
+    /// running task or the message.
     fn offer(&self, what: Trigger) -> Option<Choice> {
         let cluster = self.cluster.upgrade()?;
-        let views = cluster.servers().map(|server| cluster.observe(server)).collect::<Vec<_>>();
         let mut now = self.now.lock();
         if now.over {
             return None;
         }
-        for (server, seen) in now.servers.iter_mut().zip(views) {
-            let Some(Observation { state, view, .. }) = seen else { continue };
-            server.leads = state.1;
-            server.shown = hash_of(&(state, view.as_ref().map(contents)));
-        }
+        self.scope.observe(&cluster, what, &mut now.servers);
         let at = sim::elapsed();
         now.points += 1;
-        now.news = at;
-        let to_leader = matches!(what, Trigger::Message { to, .. } if now.servers[to.0].leads);
-        let choices = what.choices(to_leader);
+        if !matches!(what, Trigger::Gap { .. }) {
+            now.news = at;
+            now.gaps.clear();
+        }
+        let choices = self.scope.choices(what, &now.servers);
         let chosen = cluster.choices().forced(now.points).filter(|choice| choices.contains(choice));
-        let state = now.state(what);
+        let state = if self.scope.is_hunt() { now.outline(what, at) } else { now.exact(what) };
+        let Now { servers, points, .. } = &mut *now;
+        let cause = match what {
+            Trigger::Saved { server, .. } | Trigger::Answered { caller: server, .. } => {
+                std::mem::replace(&mut servers[server.0].cause, *points)
+            }
+            _ => servers[what.server().0].cause,
+        };
+        match (chosen, what) {
+            (Some(Choice::Deafen), Trigger::Message { to, .. }) => servers[to.0].deaf = Some(at),
+            (Some(Choice::Isolate), _) => {
+                servers[what.server().0].isolated_until = at + scope::isolation(what)
+            }
+            (Some(Choice::Propose), _) => self.scope.propose(),
+            _ => {}
+        }
         drop(now);
-        let point = Point { at, what, choices, chosen, state };
+        let point = Point { at, what, choices, chosen, state, cause };
         if chosen.is_some() {
             tracing::info!(target: topic::FAULT, "{point}");
         }
@@ -299,52 +322,30 @@ impl Explorer {
 }
 
 impl Hooks for Explorer {
-    fn on_apply(&self, server: ServerId, id: EntryId, _command: &Bytes) {
+    fn on_apply(&self, server: ServerId, id: EntryId, command: &Bytes) {
         self.now.lock().servers[server.0].applied = id;
-        if let Some(choice) = self.offer(Trigger::Applied { server, id }) {
-            self.crash_here(server, choice);
+        let what = Trigger::Applied { server, id };
+        match self.offer(what) {
+            Some(choice @ (Choice::Crash | Choice::Restart)) => self.crash_here(server, choice),
+            Some(Choice::Stall) => time::sleep(scope::lag(what)),
+            Some(Choice::CheckDisks) => {
+                let Some(cluster) = self.cluster.upgrade() else { return };
+                try_disks(&cluster, &Coverage::of(&[]), server, id, command, stream("hunt/disks"));
+            }
+            _ => {}
         }
     }
 
-    fn takes_snapshot_at(&self, _server: ServerId, _index: LogIndex) -> bool {
-        false
+    fn takes_snapshot_at(&self, server: ServerId, index: LogIndex) -> bool {
+        index.0.is_multiple_of(scope::snapshot_interval(server))
     }
 }
 
-impl Now {
-    /// Returns a hash of everything that can be observed of the cluster, and of the event at which a choice
-    /// is offered.
-    fn state(&self, what: Trigger) -> u64 {
-        let of_server =
-            |server: &Server| (server.disk, server.shown, server.applied, server.deaf.is_some());
-        let servers: Vec<_> = self.servers.iter().map(of_server).collect();
-        let mut flying: Vec<u64> = self.flying.values().copied().collect();
-        flying.sort_unstable();
-        let (what, content) = match what {
-            Trigger::Message { kind, method, from, to } => {
-                (what, self.last.get(&(from, to, kind, method)))
-            }
-            Trigger::Saved { server, .. } => (Trigger::Saved { server, times: 0 }, None),
-            Trigger::Answered { .. } | Trigger::Applied { .. } => (what, None),
-        };
-        hash_of(&(servers, flying, self.down, self.given, what, content))
+fn decide(message: Trigger, chosen: Option<Choice>) -> Decision {
+    match chosen {
+        Some(Choice::Lose | Choice::Deafen) => Decision::Lost,
+        Some(Choice::Delay) => Decision::Late(LATE),
+        Some(Choice::Lag) => Decision::Late(scope::lag(message)),
+        _ => Decision::Default,
     }
-}
-
-fn contents(view: &RaftView) -> impl Hash {
-    let role = match view.role {
-        RoleView::Follower { leader } => (0, leader),
-        RoleView::Candidate => (1, None),
-        RoleView::Leader => (2, None),
-    };
-    let follower = |f: &FollowerView| (f.server, f.next_index, f.match_index);
-    let followers: Vec<_> = view.followers.iter().map(follower).collect();
-    let log = (view.last_included, &view.entries, view.commit_index, view.last_applied);
-    (role, view.voted_for, log, followers)
-}
-
-fn hash_of(value: &(impl Hash + ?Sized)) -> u64 {
-    let mut hasher = FixedHasher::default();
-    value.hash(&mut hasher);
-    hasher.finish()
 }

@@ -41,6 +41,9 @@
 //! the state is hidden.
 
 mod explorer;
+pub mod hunt;
+mod scope;
+mod state;
 mod story;
 
 pub use story::{Pace, commands};

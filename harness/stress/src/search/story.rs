@@ -5,6 +5,7 @@ use labtester::cluster::Cluster;
 use labtester::expect::PROGRESS;
 
 use super::explorer::Explorer;
+use super::scope::Scope;
 
 /// When commands are given.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,7 +22,7 @@ const TOGETHER: Duration = Duration::from_micros(300);
 /// Elects a leader, gives each command to the current leader, restarts servers that are down, and, once no
 /// more faults are injected, expects all servers to agree.
 pub fn commands(cluster: &Cluster, commands: u32, pace: Pace) {
-    let explorer = Explorer::begin(cluster);
+    let explorer = Explorer::begin(cluster, Scope::Search);
     for n in 0..commands {
         if n > 0 && pace == Pace::Together {
             cluster.sleep(TOGETHER);

@@ -30,7 +30,7 @@ const PROBE: &[u8] = b"torture: is anything lost?";
 
 /// Checks that a random majority, restarted from its disks, still has an applied entry. The majority excludes
 /// `server`, which has just applied the entry and so has it.
-pub(super) fn try_disks(
+pub(crate) fn try_disks(
     cluster: &Cluster,
     coverage: &Coverage,
     server: ServerId,

@@ -12,7 +12,7 @@
 //! - [`Coverage`](labtester::coverage::Coverage) counts the situations that occurred, for the record of the run.
 //! - `events.md` lists the events that expose bugs, the checks, and where each is implemented.
 
-mod durability;
+pub(crate) mod durability;
 pub(crate) mod effects;
 pub(crate) mod environment;
 pub(crate) mod injector;
@@ -33,12 +33,12 @@ const TIME_LIMIT: Duration = Duration::from_mins(4);
 /// Lets the seed choose the cluster of a test whose story is [`raft`].
 pub const fn raft_setup(lab: Lab) -> Lab {
     lab.time_limit(TIME_LIMIT)
-        .setup_by_seed(|system, seed| environment::setup(system, seed.0, environment::RAFT))
+        .setup_by_seed(|setup, seed| environment::setup(setup.system, seed, environment::RAFT))
 }
 
 /// Lets the seed choose the cluster of a test whose story is [`kv`].
 pub const fn kv_setup(lab: Lab) -> Lab {
     lab.kv(None)
         .time_limit(TIME_LIMIT)
-        .setup_by_seed(|system, seed| environment::setup(system, seed.0, environment::KV))
+        .setup_by_seed(|setup, seed| environment::setup(setup.system, seed, environment::KV))
 }

@@ -1,0 +1,151 @@
+//! What the explorer knows about a run, and two hashes of it: the exact state, and its outline.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{Hash, Hasher as _};
+
+use labrpc::MessageKind;
+use labrt::collections::FixedHasher;
+use labrt::sim::Gap;
+use labrt::time::Duration;
+use labtester::forced::Trigger;
+use raftapi::{EntryId, FollowerView, RaftView, RoleView, ServerId, Term};
+
+/// The current state of the run. Its lock is held only briefly, and never while a task waits.
+#[derive(Default)]
+pub(super) struct Now {
+    pub(super) over: bool,
+    pub(super) points: u32,
+    /// When something new last happened.
+    pub(super) news: Duration,
+    /// The gaps at which a choice has been offered since then.
+    pub(super) gaps: Vec<(ServerId, Gap)>,
+    /// The last message of each kind on each link, as a hash.
+    pub(super) last: BTreeMap<(ServerId, ServerId, MessageKind, &'static str), u64>,
+    /// New requests on each link to which no reply has been sent yet.
+    pub(super) unanswered: BTreeSet<(ServerId, ServerId, &'static str)>,
+    /// The message that is being sent, if it is new.
+    pub(super) leaving: Option<Message>,
+    /// New messages in flight, by the numbers of their calls.
+    pub(super) flying: BTreeMap<u64, Message>,
+    pub(super) down: Option<ServerId>,
+    /// The number of commands that the story has given.
+    pub(super) given: u32,
+    pub(super) servers: Vec<Server>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Message {
+    pub(super) hash: u64,
+    pub(super) kind: MessageKind,
+    pub(super) to: ServerId,
+    /// The point at which it left, and the term of its sender then.
+    pub(super) point: u32,
+    pub(super) term: Term,
+    pub(super) is_late: bool,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Server {
+    /// A hash of its disk.
+    pub(super) disk: u64,
+    /// How many times its disk has changed.
+    pub(super) changes: u64,
+    /// Since when it has been deaf, if it is.
+    pub(super) deaf: Option<Duration>,
+    pub(super) isolated_until: Duration,
+    /// What it last showed.
+    pub(super) term: Term,
+    pub(super) leads: bool,
+    pub(super) view: Option<RaftView>,
+    /// The last entry that it has applied since its start.
+    pub(super) applied: EntryId,
+    /// The point that its next step follows from.
+    pub(super) cause: u32,
+    /// The last new message that it has received since its start.
+    pub(super) received: Option<Message>,
+}
+
+impl Now {
+    /// Returns a hash of everything that can be observed of the cluster, and of the event.
+    pub(super) fn exact(&self, what: Trigger) -> u64 {
+        let of_server = |server: &Server| {
+            let shown = hash_of(&(server.term, server.leads, server.view.as_ref().map(contents)));
+            (server.disk, shown, server.applied, server.deaf.is_some())
+        };
+        let servers: Vec<_> = self.servers.iter().map(of_server).collect();
+        let flying = self.flying.values().fold(0, |sum, message| message.hash.wrapping_add(sum));
+        let content = match what {
+            Trigger::Message { kind, method, from, to } => self.last.get(&(from, to, kind, method)),
+            _ => None,
+        };
+        hash_of(&(servers, flying, self.down, self.given, what.unnumbered(), content))
+    }
+
+    /// Returns a hash of the event, of the servers that it involves, and of a few facts about the others. It has no
+    /// names, terms or indexes, only how they compare, so that there are few outlines and a new one means something.
+    pub(super) fn outline(&self, what: Trigger, at: Duration) -> u64 {
+        let (event, peer) = match what {
+            Trigger::Message { kind, method, to, .. } => (hash_of(&(kind, method)), Some(to)),
+            Trigger::Answered { caller, method, .. } => (hash_of(method), Some(caller)),
+            Trigger::Gap { gap, .. } => (hash_of(&(gap.after.line(), gap.before.line())), None),
+            Trigger::Saved { .. } => (0, None),
+            Trigger::Applied { .. } => (1, None),
+            Trigger::Client { kind, .. } => (2 + kind as u64, None),
+        };
+        let own = &self.servers[what.server().0];
+        let peer = peer.map(|peer| {
+            let peer = &self.servers[peer.0];
+            let (ours, theirs) = (own.last(), peer.last());
+            (
+                peer.outline(),
+                own.term.cmp(&peer.term),
+                ours.term.cmp(&theirs.term),
+                ours.index.cmp(&theirs.index),
+            )
+        });
+        let incoming = self.flying.values().filter(|message| message.to == what.server());
+        let others = (
+            self.servers.iter().any(|other| other.term > own.term),
+            self.down.is_some() || self.servers.iter().any(|other| other.isolated_until > at),
+            incoming.map(|message| message.term).max().map(|term| term.cmp(&own.term)),
+        );
+        hash_of(&(event, own.outline(), peer, others))
+    }
+}
+
+impl Server {
+    fn last(&self) -> EntryId {
+        self.view.as_ref().map_or(self.applied, RaftView::last)
+    }
+
+    fn outline(&self) -> impl Hash {
+        let last = self.last();
+        let shown = self.view.as_ref().map(|view| {
+            (
+                view.role == RoleView::Candidate,
+                view.commit_index < last.index,
+                view.entries.is_empty(),
+            )
+        });
+        let received = self.received.map(|message| (message.is_late, message.term < self.term));
+        (self.leads, last.term == self.term, shown, received)
+    }
+}
+
+fn contents(view: &RaftView) -> impl Hash {
+    let role = match view.role {
+        RoleView::Follower { leader } => (0, leader),
+        RoleView::Candidate => (1, None),
+        RoleView::Leader => (2, None),
+    };
+    let follower = |f: &FollowerView| (f.server, f.next_index, f.match_index);
+    let followers: Vec<_> = view.followers.iter().map(follower).collect();
+    let log = (view.last_included, &view.entries, view.commit_index, view.last_applied);
+    (role, view.voted_for, log, followers)
+}
+
+pub(super) fn hash_of(value: &(impl Hash + ?Sized)) -> u64 {
+    let mut hasher = FixedHasher::default();
+    value.hash(&mut hasher);
+    hasher.finish()
+}

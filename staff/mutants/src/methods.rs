@@ -1,0 +1,173 @@
+//! Compares the ways of finding bugs, by the CPU time until the first failure.
+
+use std::fs;
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use clap::ValueEnum;
+use grade::print::print;
+use labrecord::{Record, Seed, Verdict};
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike as _;
+
+use crate::Options;
+use crate::mutant::{Lab, Mutant};
+use crate::runs::Tests;
+use crate::sources::Sources;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Comparison {
+    /// The methods, separated by commas.
+    #[arg(value_delimiter = ',', default_value = "random,torture,scripts,search,hunt,spec")]
+    methods: Vec<Method>,
+    /// CPU seconds for each method and server.
+    #[arg(long, default_value_t = 2)]
+    seconds: u64,
+    /// The word from which the seeds are derived.
+    #[arg(long, default_value = "methods")]
+    seeds: String,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Method {
+    /// The graded tests of the server's lab, one seed after the other.
+    Random,
+    /// The graded tests, scheduled by PCT.
+    Pct,
+    /// The graded tests, scheduled by POS.
+    Pos,
+    /// The graded tests, with every run checked against the specification.
+    Spec,
+    Torture,
+    Scripts,
+    Search,
+    Hunt,
+    /// A hunt without lineage.
+    Coverage,
+    /// A hunt without any guidance.
+    Unguided,
+}
+
+impl Method {
+    /// Returns the filters and the variables of this method, or `None` if it does not apply to the lab.
+    fn applied_to(self, lab: Lab, tests: Tests) -> Option<(Vec<&'static str>, Tests)> {
+        let graded = vec![lab.tests()];
+        let hunt =
+            if lab == Lab::Raft { vec!["hunt::raft", "hunt::snapshots"] } else { vec!["hunt::kv"] };
+        Some(match (self, lab) {
+            (Method::Random, _) => (graded, tests),
+            (Method::Pct, _) => (graded, tests.with("LAB_SCHEDULE", "pct")),
+            (Method::Pos, _) => (graded, tests.with("LAB_SCHEDULE", "pos")),
+            (Method::Spec, Lab::Raft) => (graded, tests.with("LAB_SPEC", "yes")),
+            (Method::Torture, _) => (lab.stress_tests()[..1].to_vec(), tests),
+            (Method::Scripts, Lab::Raft) => (vec!["torture_directed::"], tests),
+            (Method::Search, Lab::Raft) => (vec!["search::"], tests),
+            (Method::Hunt, _) => (hunt, tests),
+            (Method::Coverage, _) => (hunt, tests.with("LAB_GUIDE", "coverage")),
+            (Method::Unguided, _) => (hunt, tests.with("LAB_GUIDE", "none")),
+            (Method::Spec | Method::Scripts | Method::Search, _) => return None,
+        })
+    }
+}
+
+impl Comparison {
+    /// Prints a line of CSV for each server. Returns true if nothing was found in a correct one.
+    pub(crate) fn run(
+        &self,
+        options: &Options,
+        mutants: &[&Mutant],
+        sources: &Sources,
+    ) -> Result<bool> {
+        let names: Vec<String> =
+            self.methods.iter().map(|method| format!("{method:?}").to_lowercase()).collect();
+        print(&format!("patch,{}\n", names.join(",")));
+        let mut good = true;
+        options.copy(sources, 0).build_each(mutants, |mutant, tests| {
+            let tests = tests
+                .with_context(|| mutant.id())?
+                .with("LAB_SEARCH", u64::MAX)
+                .with("LAB_TRACE", "never");
+            let mut cells = vec![mutant.id()];
+            for method in &self.methods {
+                let Some((filters, tests)) = method.applied_to(mutant.lab, tests.clone()) else {
+                    cells.push(String::new());
+                    continue;
+                };
+                cells.push(match self.first_failure(&tests, &filters)? {
+                    None => format!(">{}", self.seconds),
+                    Some((time, record)) => {
+                        if let Some(report) = record.report.filter(|_| !mutant.is_buggy()) {
+                            eprintln!("{} is correct, but: {report}", mutant.id());
+                            good = false;
+                        }
+                        format!("{:.2}", time.as_secs_f64())
+                    }
+                });
+            }
+            print(&(cells.join(",") + "\n"));
+            Ok(())
+        })?;
+        Ok(good)
+    }
+
+    /// Runs the tests on one seed after the other. Returns the first failure, and the CPU time up to it.
+    fn first_failure(&self, tests: &Tests, filters: &[&str]) -> Result<Option<(Duration, Record)>> {
+        let file = tests.binary.path.with_extension("jsonl");
+        let began = cpu_of_children()?;
+        let spent = || anyhow::Ok(cpu_of_children()?.saturating_sub(began));
+        for round in 0.. {
+            let left = self.seconds.saturating_sub(spent()?.as_secs());
+            if left == 0 {
+                break;
+            }
+            fs::write(&file, "")?;
+            let mut command = tests.command_within(&left.to_string());
+            command
+                .args(filters)
+                .arg("--test-threads=2")
+                .stdout(Stdio::null())
+                .stderr(Stdio::null());
+            command
+                .env("LAB_RECORDS", &file)
+                .env("LAB_SEED", Seed::derived(&self.seeds, round).to_string());
+            let mut child = command.spawn()?;
+            let mut read = 0;
+            loop {
+                let status = child.try_wait()?;
+                let text = fs::read_to_string(&file)?;
+                let records = text
+                    .lines()
+                    .skip(read)
+                    .map_while(|line| serde_json::from_str::<Record>(line).ok());
+                if let Some(failed) =
+                    records.inspect(|_| read += 1).find(|record| record.verdict != Verdict::Pass)
+                {
+                    let _ = child.kill();
+                    child.wait()?;
+                    return Ok(Some((spent()?, failed)));
+                }
+                match status.map(|status| status.code()) {
+                    Some(None) => return Ok(None), // killed at the limit
+                    Some(Some(code)) => {
+                        ensure!(code == 0 && read > 0, "{filters:?} did not run");
+                        break;
+                    }
+                    #[expect(
+                        clippy::disallowed_methods,
+                        reason = "no simulation runs in this process"
+                    )]
+                    None => std::thread::sleep(Duration::from_millis(10)),
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn cpu_of_children() -> Result<Duration> {
+    let usage = getrusage(UsageWho::RUSAGE_CHILDREN)?;
+    Ok(Duration::from_micros(
+        (usage.user_time() + usage.system_time()).num_microseconds().unsigned_abs(),
+    ))
+}
