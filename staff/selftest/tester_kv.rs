@@ -72,8 +72,8 @@ fn clerk_without_a_history(kv: &KvCluster) -> Clerk {
 fn a_check_that_is_cut_off_fails_the_test() {
     let phrases = ["6 operations after 2 steps"];
     expect_report(LAB, "the history could not be checked", &phrases, |kv| {
-        let clients: Vec<_> =
-            (0..5).map(|n| kv.client().begin(move |c| c.append("x", &n.to_string()))).collect();
+        // Unique values would be checked without a search.
+        let clients: Vec<_> = (0..5).map(|_| kv.client().begin(|c| c.append("x", "a"))).collect();
         clients.into_iter().for_each(labtester::kv::Begun::wait);
         kv.client().get("x");
         kv.expect_linearizable_within(Budget::of_steps(2));

@@ -1,6 +1,6 @@
 //! Finds the operation that cannot fit in an illegal history of one key, and the operations that it contradicts.
 //!
-//! Both are found by repeating the search on weaker histories, which demand less. Weakening a
+//! Both are found by repeating the check on weaker histories, which demand less. Weakening a
 //! linearizable history leaves it linearizable; so if a weaker history is still illegal, the demands
 //! that it lacks are not to blame.
 //!
@@ -11,9 +11,12 @@
 
 use std::sync::Arc;
 
+use crate::blocks::{MAX_CONFLICT, decide};
 use crate::check::{Budget, CheckResult, Orders, Violation};
+use crate::cutter::Cuts;
 use crate::history::OpId;
 use crate::search::{Found, Furthest, Item, Search};
+use crate::sort::{by_number, sort};
 use crate::survey::survey;
 
 /// Steps that an explanation may always take, even if the violation was found without a search, and
@@ -27,30 +30,42 @@ const MAX_STEPS: u64 = 200_000;
 const WORK_EACH: u64 = 256;
 /// Preparing a search costs one step for this many operations.
 const PREPARED: u64 = 16;
+/// A history with more operations than this is long: each check of a variant takes a noticeable time.
+const LONG: usize = 1 << 13;
+/// Maximum number of attempts to skip the bisection. Each either succeeds or finds an earlier conflict.
+const SHORTCUTS: usize = 12;
 
-/// Explains why `items`, the operations on `key`, have no valid order. `spent` is the cost of the search that found
-/// this out, and `from` is how far it got. If `impossible_at` is set, the operations up to that return are known to
-/// have no valid order. `others` are the orders of other keys.
+/// The operations on a key that have no valid order.
+pub(crate) struct Refuted<'a> {
+    pub key: Arc<str>,
+    pub items: Vec<Item<'a>>,
+    pub cuts: Option<Cuts>,
+    /// Items that have no valid order even if all others are weakened.
+    pub conflict: Vec<usize>,
+    /// How far the search got.
+    pub from: Furthest,
+}
+
+/// Explains a violation. `spent` is the cost of finding it, and `others` are the orders of other keys.
 pub(crate) fn find(
-    key: Arc<str>,
-    items: &[Item<'_>],
-    from: Furthest,
-    impossible_at: Option<u64>,
+    refuted: Refuted<'_>,
     others: Orders,
     spent: Budget,
     budget: Budget,
 ) -> CheckResult {
+    let Refuted { key, mut items, cuts, conflict, from } = refuted;
     let fewest = MIN_STEPS + MIN_STEPS_EACH * items.len() as u64;
     let steps = spent.steps.max(fewest).min(MAX_STEPS);
     let work = spent.work.max(steps * WORK_EACH).min(budget.work);
-    let mut blamer = Blamer { left: Budget { steps, work, ..budget } };
-    let (last, prefix, is_longest) = blamer.first_illegal_return(items, from, impossible_at);
-    let mut items = cut(items, last);
+    let mut blamer = Blamer { left: Budget { steps, work, ..budget }, cuts, conflict };
+    let (last, prefix, is_longest) = blamer.first_illegal_return(&items, from);
+    cut(&mut items, last);
     let culprit = items
         .iter()
         .position(|item| item.returned == Some(last))
         .expect("the last return of an illegal history is that of one of its operations");
     let contradicts = blamer.needed(&mut items, culprit);
+    confirm(&items);
     CheckResult::NotLinearizable(Box::new(Violation {
         key,
         operation: items[culprit].id,
@@ -63,27 +78,50 @@ pub(crate) fn find(
     }))
 }
 
-/// Searches variants of one history, until the budget is used up.
+/// Checks the weakened history again with the search, whose result does not depend on `cutter` and `blocks`. Gives up
+/// if the answers in it are too many or too long.
+fn confirm(items: &[Item<'_>]) {
+    let gets = items.iter().filter(|item| !item.is_open() && item.is_get());
+    let answers: String = gets.map(Item::text).collect();
+    if answers.len().saturating_mul(items.len()) > 1 << 30 {
+        return;
+    }
+    // A write that need not take effect, and is in no answer, cannot help.
+    let matters =
+        |item: &&Item<'_>| !item.is_open() || (!item.is_get() && answers.contains(item.text()));
+    let limit = Budget { work: MIN_STEPS * WORK_EACH, ..Budget::of_steps(MIN_STEPS) };
+    let found = Search::new(items.iter().filter(matters).copied().collect()).run(limit);
+    assert!(!matches!(found, Found::Order(_)), "a bug in `linearize`: its two methods disagree");
+}
+
+/// Checks variants of one history, until the budget is used up.
 struct Blamer {
     /// The remaining budget. Its memory is available to each search separately.
     left: Budget,
+    cuts: Option<Cuts>,
+    /// The conflict that ends first, among those found; empty if the search has refuted a shorter history.
+    conflict: Vec<usize>,
 }
 
 impl Blamer {
-    /// Runs a search with the remaining budget divided by `parts`.
-    fn ask(&mut self, mut items: Vec<Item<'_>>, parts: u64) -> Found {
+    /// Checks `items`. If that takes a search, it gets the remaining budget divided by `parts`.
+    fn ask(&mut self, items: &[Item<'_>], parts: u64) -> Found {
         if self.is_exhausted() {
             return Found::Undecided;
         }
         let limit =
             Budget { steps: self.left.steps / parts, work: self.left.work / parts, ..self.left };
-        let (impossible_at, work) = survey(&mut items);
-        let steps = items.len() as u64 / PREPARED;
-        self.left = self.left.minus(Budget { steps, work, bytes: 0 });
-        if impossible_at.is_some() {
-            return Found::Nothing;
+        let (mut found, mut work) = (decide(items, self.cuts.as_ref()), 0);
+        let mut size = items.len().min(LONG);
+        if matches!(found, Found::Undecided) {
+            found = survey(items, &mut work).map_or(found, Found::Conflict);
+            size = items.len();
         }
-        let mut search = Search::new(items);
+        self.left = self.left.minus(Budget { steps: size as u64 / PREPARED, work, bytes: 0 });
+        if !matches!(found, Found::Undecided) {
+            return found;
+        }
+        let mut search = Search::new(items.to_vec());
         let found = search.run(limit);
         self.left = self.left.minus(Budget { bytes: 0, ..search.used() });
         found
@@ -95,37 +133,60 @@ impl Blamer {
         &mut self,
         items: &[Item<'_>],
         from: Furthest,
-        impossible_at: Option<u64>,
     ) -> (u64, Vec<OpId>, bool) {
-        let mut returns: Vec<u64> = items.iter().filter_map(|item| item.returned).collect();
-        returns.sort_unstable();
-        // `from` explains the returns before number `low`; the history up to return number `high` is illegal.
-        let mut low = returns.partition_point(|&place| place < from.place);
-        let mut high = returns.len() - 1;
-        if let Some(place) = impossible_at {
-            high = high.min(returns.partition_point(|&other| other < place));
+        let end = |conflict: &[usize]| {
+            let returns = conflict.iter().filter_map(|&i| items[i].returned);
+            returns.max().expect("a history without returns is legal")
+        };
+        let mut shorter = items.to_vec();
+        // Usually everything before the end of the conflict is legal.
+        for _ in 0..SHORTCUTS {
+            let last = end(&self.conflict);
+            cut(&mut shorter, last - 1);
+            match decide(&shorter, self.cuts.as_ref()) {
+                Found::Order(order) => return (last, order, true),
+                Found::Conflict(conflict) => self.conflict = conflict,
+                _ => break,
+            }
         }
+        let mut returns: Vec<_> =
+            items.iter().filter_map(|item| Some(by_number(item.returned?, 0))).collect();
+        sort(&mut returns);
+        let number = |place| returns.partition_point(|&(other, ..)| other < place);
+        // `from` explains the returns before number `low`; the history up to return number `high` is illegal.
+        let (mut low, mut high) = (number(from.place), number(end(&self.conflict)));
         let mut prefix = from.order;
         let mut known_legal = low;
         while low < high {
             let middle = low.midpoint(high);
-            match self.ask(cut(items, returns[middle]), 4) {
+            items.clone_into(&mut shorter);
+            cut(&mut shorter, returns[middle].0);
+            match self.ask(&shorter, 4) {
                 Found::Order(order) => {
                     prefix = order;
                     low = middle + 1;
                     known_legal = low;
                 }
-                Found::Nothing => high = middle,
+                Found::Nothing => (high, self.conflict) = (middle, Vec::new()),
+                Found::Conflict(conflict) => {
+                    (high, self.conflict) = (number(end(&conflict)), conflict);
+                }
                 // Only a certain result may be reported, so look for a later return.
                 Found::Undecided => low = middle + 1,
             }
         }
-        (returns[high], prefix, known_legal == high)
+        (returns[high].0, prefix, known_legal == high)
     }
 
     /// Weakens all `items` that have returned, except `culprit` and those that are needed to keep the history
     /// illegal. Returns the needed ones.
     fn needed(&mut self, items: &mut [Item<'_>], culprit: usize) -> Vec<OpId> {
+        // Any small conflict will do in a long history; looking for the closest would take dozens of checks.
+        if items.len() > LONG && (1..=MAX_CONFLICT).contains(&self.conflict.len()) {
+            for i in (0..items.len()).filter(|i| !self.conflict.contains(i)) {
+                items[i] = items[i].open();
+            }
+        }
         let is_other = |(i, item): &(usize, Item<'_>)| *i != culprit && !item.is_open();
         let others: Vec<_> = items.iter().copied().enumerate().filter(is_other).collect();
         let mut needed = Vec::new();
@@ -163,7 +224,7 @@ impl Blamer {
             let middle = low.midpoint(high).max(high.saturating_sub(near));
             near = near.saturating_mul(2);
             demand(items, middle);
-            if matches!(self.ask(items.to_vec(), 16), Found::Nothing) {
+            if matches!(self.ask(items, 16), Found::Nothing | Found::Conflict(_)) {
                 low = middle;
             } else {
                 high = middle;
@@ -178,11 +239,10 @@ impl Blamer {
     }
 }
 
-/// Returns the history up to and including the event at `last`.
-fn cut<'a>(items: &[Item<'a>], last: u64) -> Vec<Item<'a>> {
-    items
-        .iter()
-        .filter(|item| item.call <= last)
-        .map(|item| if item.returned > Some(last) { item.open() } else { *item })
-        .collect()
+/// Removes the events after the one at `last`.
+fn cut(items: &mut Vec<Item<'_>>, last: u64) {
+    items.truncate(items.partition_point(|item| item.call <= last));
+    for item in items.iter_mut().filter(|item| item.returned > Some(last)) {
+        *item = item.open();
+    }
 }

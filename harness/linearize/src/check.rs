@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::blame;
+use crate::blame::{self, Refuted};
+use crate::blocks::decide;
+use crate::cutter::Cuts;
 use crate::history::{History, OpId};
 use crate::search::{Found, Furthest, Item, Search};
 use crate::survey::survey;
 
-/// Limits for a check. They count steps, comparisons and bytes, not time, so that the verdict is the same on every
-/// machine.
+/// Limits for the search. They count steps, comparisons and bytes, not time, so that the verdict is the same on every
+/// machine. Keys whose answers identify the writes need no search, and are decided with any budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
     /// Steps of the search, over all keys. A step tries one operation in one state, which takes about
@@ -146,21 +148,37 @@ pub fn check(history: &History, budget: Budget) -> CheckResult {
     let mut running = Vec::new();
     let mut orders = Orders::new();
     let mut spent = Budget::NOTHING;
-    for (key, mut items) in partitions(history) {
-        let (impossible_at, work) = survey(&mut items);
-        spent.work += work;
-        if impossible_at.is_some() {
-            let from = Furthest::default();
-            return blame::find(key, &items, from, impossible_at, orders, spent, budget);
+    let mut refuted = None;
+    for (key, ids) in partitions(history) {
+        let mut items = items(history, ids);
+        let cuts = Cuts::new(&items);
+        let conflict = match decide(&items, cuts.as_ref()) {
+            Found::Order(order) => {
+                orders.insert(key, order);
+                continue;
+            }
+            _ if refuted.is_some() => continue,
+            Found::Conflict(conflict) => Some(conflict),
+            _ => survey(&items, &mut spent.work),
+        };
+        if let Some(cuts) = &cuts {
+            cuts.rank(&mut items);
         }
-        let search = Search::new(items);
-        spent = spent.plus(search.used());
-        running.push((key, search));
+        if let Some(conflict) = conflict {
+            refuted = Some(Refuted { key, items, cuts, conflict, from: Furthest::default() });
+        } else {
+            let search = Search::new(items);
+            spent = spent.plus(search.used());
+            running.push((key, cuts, search));
+        }
+    }
+    if let Some(refuted) = refuted {
+        return blame::find(refuted, orders, spent, budget);
     }
     let mut slice = FIRST_SLICE;
     while !running.is_empty() {
         let mut rest = Vec::with_capacity(running.len());
-        for (key, mut search) in running {
+        for (key, cuts, mut search) in running {
             let before = search.used();
             let left = budget.minus(spent);
             let turn = Budget { steps: left.steps.min(slice), ..left };
@@ -171,12 +189,14 @@ pub fn check(history: &History, budget: Budget) -> CheckResult {
                     spent.bytes -= search.used().bytes;
                     orders.insert(key, order);
                 }
-                Found::Nothing => {
+                Found::Nothing | Found::Conflict(_) => {
                     drop(rest); // frees memory for the explanation
                     let (items, from) = search.stop();
-                    return blame::find(key, &items, from, None, orders, spent, budget);
+                    let conflict = (0..items.len()).collect();
+                    let refuted = Refuted { key, items, cuts, conflict, from };
+                    return blame::find(refuted, orders, spent, budget);
                 }
-                Found::Undecided => rest.push((key, search)),
+                Found::Undecided => rest.push((key, cuts, search)),
             }
         }
         running = rest;
@@ -191,14 +211,23 @@ pub fn check(history: &History, budget: Budget) -> CheckResult {
 }
 
 /// Returns the operations by key, in the order of their calls.
-fn partitions(history: &History) -> BTreeMap<Arc<str>, Vec<Item<'_>>> {
-    let mut partitions: BTreeMap<_, Vec<_>> = BTreeMap::new();
+fn partitions(history: &History) -> Orders {
+    let mut partitions = Orders::new();
     for (id, operation) in history.operations() {
-        let (returned, output) =
-            operation.returned().map(|(at, output)| (at.place, output)).unzip();
-        let (op, call) = (&operation.op, operation.called.place);
-        let item = Item { id, op, call, returned, output, rank: 0 };
-        partitions.entry(Arc::clone(op.key())).or_default().push(item);
+        match partitions.get_mut(&**operation.op.key()) {
+            Some(ids) => ids.push(id),
+            None => drop(partitions.insert(Arc::clone(operation.op.key()), vec![id])),
+        }
     }
     partitions
+}
+
+/// Returns these operations, except for gets that never returned.
+fn items(history: &History, ids: Vec<OpId>) -> Vec<Item<'_>> {
+    let items = ids.into_iter().map(|id| {
+        let (returned, output) =
+            history[id].returned().map(|(at, output)| (at.place, output)).unzip();
+        Item { id, op: &history[id].op, call: history[id].called.place, returned, output, rank: 0 }
+    });
+    items.filter(|item| !(item.is_open() && item.is_get())).collect()
 }

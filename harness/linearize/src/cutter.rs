@@ -1,209 +1,185 @@
-//! Cuts the answers to gets into a base (what was put last, or "" at first) and appended pieces. Most answers
-//! continue the previous one, so cutting many long answers takes about as much work as cutting the longest.
+//! Cuts the answers to gets into a base (what was put last, or "" at first) and appended pieces. The answers are
+//! sorted, so that a prefix is cut only once, however many answers share it.
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 
-use crate::survey::{Access, Operations, WORK};
+use crate::kv::{KvOp, KvOutput};
+use crate::search::Item;
+use crate::sort::{SortKey, by_text, sort};
+use crate::survey::WORK;
 
-/// The base of a value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Base {
-    /// Certainly the initial "", before any put.
-    Initial,
-    /// Certainly the value of this put.
-    Put(usize),
-    /// One of several, or unknown.
-    Several,
+/// Stands for a missing index in large tables, where an `Option` would double the size.
+pub(crate) const NONE: usize = usize::MAX;
+/// Maximum number of pieces that are searched for an equal one.
+const LOOK_BACK: usize = 1024;
+
+/// A prefix of an answer that the writes can produce, and one way in which they can.
+pub(crate) struct Value {
+    /// The equal writes of its last part, in [`Cuts::writes`].
+    pub writes: Range<usize>,
+    /// The value without its last piece; [`NONE`] if it is a base.
+    pub before: usize,
+    /// The value that is its base however it is cut, or [`NONE`].
+    pub base: usize,
+    /// The first place at which it can have been the value, however it is cut.
+    pub since: u64,
+    /// How often its last piece certainly occurs in `before`. Counted only if there are equal writes.
+    repeats: u32,
+    /// `true` if its last part is the same however it is cut.
+    pub is_only: bool,
 }
 
-/// What is known about a prefix of a text.
-#[derive(Clone, Copy)]
-struct Spot {
-    /// The first place at which it can have been the value; `u64::MAX` if there is none.
-    since: u64,
-    /// Its base. Meaningful only if it can have been the value.
-    base: Base,
-    /// Length without the last piece; the whole length if it is a base. Meaningful only if `base` is.
-    before: usize,
-    /// `true` if this is the only way to cut it.
-    is_only: bool,
+/// The answers of one key, cut into writes. This remains true if operations are weakened, or the last ones removed.
+#[derive(Default)]
+pub(crate) struct Cuts {
+    /// The place of the call and the index of each write; the index of the initial value is [`NONE`]. Equal writes
+    /// are adjacent, in the order of their calls.
+    pub writes: Vec<(u64, usize)>,
+    pub values: Vec<Value>,
+    /// For each item, the value that it returned; [`NONE`] if it has none, or one that cannot be cut.
+    pub answers: Vec<usize>,
+    /// `true` if each value has only one sequence of writes, and no append is empty.
+    pub is_unique: bool,
 }
 
-impl Spot {
-    const NEVER: Self = Self { since: u64::MAX, base: Base::Several, before: 0, is_only: false };
+/// The distinct texts that were put, or those that were appended.
+struct Words<'a> {
+    /// In order, each with the index of the longest other word that it begins with, or [`NONE`].
+    keys: Vec<SortKey<'a>>,
+    /// The writes of word `n` are `starts[n]..starts[n + 1]` in [`Cuts::writes`].
+    starts: Vec<usize>,
+}
 
-    /// Combines two ways to cut the same text.
-    fn or(self, other: Self) -> Self {
-        match (self.since, other.since) {
-            (u64::MAX, _) => other,
-            (_, u64::MAX) => self,
-            (a, b) => Self {
-                since: a.min(b),
-                base: if self.base == other.base { self.base } else { Base::Several },
-                before: self.before,
-                is_only: false,
-            },
+impl Cuts {
+    /// Cuts all answers. Returns `None` if that takes too long, because many words are prefixes of one another.
+    pub(crate) fn new(items: &[Item<'_>]) -> Option<Self> {
+        let mut cuts =
+            Self { answers: vec![NONE; items.len()], is_unique: true, ..Self::default() };
+        let (mut puts, mut appends, mut gets) = (vec![by_text(b"", NONE)], Vec::new(), Vec::new());
+        let mut left = WORK;
+        for (i, item) in items.iter().enumerate() {
+            let (kind, text) = match (item.op, item.output) {
+                (KvOp::Put(_, text), _) => (&mut puts, text),
+                (KvOp::Append(_, text), _) if !text.as_str().is_empty() => (&mut appends, text),
+                (KvOp::Get(_), Some(KvOutput::Value(text))) => (&mut gets, text),
+                _ => {
+                    cuts.is_unique = false;
+                    continue;
+                }
+            };
+            left += 16 * text.as_str().len();
+            kind.push(by_text(text.as_str().as_bytes(), i));
         }
+        sort(&mut puts[1..]);
+        sort(&mut appends);
+        sort(&mut gets);
+        let longest = appends.iter().map(|(_, text, _)| text.len()).max().unwrap_or(0);
+        let (bases, pieces) = (cuts.words(puts, items), cuts.words(appends, items));
+        // `spots[n]` is the value that consists of the first `n` bytes of `previous`.
+        let (mut previous, mut spots): (&[u8], _) = (b"", Vec::new());
+        for (_, text, get) in gets {
+            let known = spots.len().min(common(previous, text) + 1);
+            if known <= text.len() {
+                spots.truncate(known);
+                spots.resize(text.len() + 1, NONE);
+                left = left.checked_sub(cuts.extend(NONE, &bases, text, &mut spots, known))?;
+                for at in known.saturating_sub(longest)..text.len() {
+                    let (before, least) = (spots[at], known.saturating_sub(at));
+                    if before != NONE {
+                        let work =
+                            cuts.extend(before, &pieces, &text[at..], &mut spots[at..], least);
+                        left = left.checked_sub(work)?;
+                    }
+                }
+            }
+            cuts.answers[get] = spots[text.len()];
+            previous = text;
+        }
+        cuts.is_unique &= cuts.values.iter().all(|value| value.is_only && value.writes.len() == 1);
+        Some(cuts)
     }
-}
 
-/// Cuts answers. What is known about a prefix of one answer is kept for the next.
-pub(crate) struct Cutter<'a> {
-    bases: BTreeMap<&'a [u8], Spot>,
-    /// The places at which the appends of each piece were called, in order.
-    pieces: BTreeMap<&'a [u8], Vec<u64>>,
-    base_lengths: Vec<usize>,
-    piece_lengths: Vec<usize>,
-    text: &'a [u8],
-    /// `spots[n]` describes the first `n` bytes of `text`.
-    spots: Vec<Spot>,
-    /// Gets whose answers are prefixes of `text`: the answer's length, and the place of the return.
-    waiting: Vec<(usize, u64)>,
-    /// The first return of an answer that is impossible.
-    pub(crate) impossible_at: Option<u64>,
-    /// The rank of each piece that was seen, in the order in which they took effect.
-    pub(crate) ranks: BTreeMap<&'a [u8], usize>,
-    /// The number of comparisons that may still be made.
-    pub(crate) left: usize,
-}
-
-impl<'a> Cutter<'a> {
-    pub(crate) fn new(operations: &Operations<'a>) -> Self {
-        let whole = |len| Spot { since: 0, base: Base::Initial, before: len, is_only: true };
-        let mut bases = BTreeMap::from([(&b""[..], whole(0))]);
-        for (number, put) in operations.puts.iter().enumerate() {
-            bases
-                .entry(put.text)
-                // The same text was put before, or is the initial value.
-                .and_modify(|spot| spot.base = Base::Several)
-                .or_insert(Spot {
-                    since: put.call,
-                    base: Base::Put(number),
-                    ..whole(put.text.len())
-                });
+    /// Adds sorted writes, and returns their distinct texts.
+    fn words<'a>(&mut self, sorted: Vec<SortKey<'a>>, items: &[Item<'_>]) -> Words<'a> {
+        let (mut keys, mut starts) = (Vec::<SortKey<'_>>::new(), Vec::new());
+        for (head, text, item) in sorted {
+            if keys.last().is_none_or(|last| last.1 != text) {
+                let mut shorter = keys.len().checked_sub(1).unwrap_or(NONE);
+                while let Some(&(_, word, next)) = keys.get(shorter)
+                    && !text.starts_with(word)
+                {
+                    shorter = next;
+                }
+                keys.push((head, text, shorter));
+                starts.push(self.writes.len());
+            }
+            self.writes.push((items.get(item).map_or(0, |item| item.call), item));
         }
-        let mut pieces: BTreeMap<_, Vec<u64>> = BTreeMap::new();
-        for append in &operations.appends {
-            pieces.entry(append.text).or_default().push(append.call);
-        }
-        Self {
-            base_lengths: lengths(bases.keys()),
-            piece_lengths: lengths(pieces.keys()),
-            bases,
-            pieces,
-            text: b"",
-            spots: Vec::new(),
-            waiting: Vec::new(),
-            impossible_at: None,
-            ranks: BTreeMap::new(),
-            left: WORK,
-        }
+        starts.push(self.writes.len());
+        Words { keys, starts }
     }
 
-    /// Returns the base of the answer to `get`. Notes the answer if it is impossible.
-    pub(crate) fn cut(&mut self, get: &Access<'a>) -> Base {
-        if !self.text.starts_with(get.text) {
-            let same = if get.text.starts_with(self.text) {
-                self.text.len()
+    /// Continues the value `before` with each word of at least `least` bytes that `rest` begins with, and enters the
+    /// result in `spots` under the word's length. Returns the number of comparisons.
+    fn extend(
+        &mut self,
+        before: usize,
+        Words { keys, starts }: &Words<'_>,
+        rest: &[u8],
+        spots: &mut [usize],
+        least: usize,
+    ) -> usize {
+        // Every word that `rest` begins with is a prefix of the last word that is not greater than `rest`.
+        let key = by_text(rest, NONE);
+        let mut next = keys.partition_point(|word| *word <= key).checked_sub(1).unwrap_or(NONE);
+        let mut work = 0;
+        while let Some(&(_, text, shorter)) = keys.get(next)
+            && text.len() >= least
+        {
+            let writes = starts[next]..starts[next + 1];
+            next = shorter;
+            work += 1 + text.len().min(rest.len()) / 64;
+            if !rest.starts_with(text) {
+                continue;
+            }
+            let new = self.values.len();
+            let (base, since) = self.values.get(before).map_or((new, 0), |v| (v.base, v.since));
+            let repeats = if writes.len() > 1 { self.count(&writes, before) } else { 0 };
+            let write = self.writes[writes.clone()].get(repeats as usize);
+            let since = write.map_or(u64::MAX, |(call, _)| since.max(*call));
+            if let Some(other) = self.values.get_mut(spots[text.len()]) {
+                other.base = if other.base == base { base } else { NONE };
+                other.since = other.since.min(since);
+                other.is_only = false;
             } else {
-                self.finish();
-                self.text.iter().zip(get.text).take_while(|(a, b)| a == b).count()
-            };
-            self.spots.truncate(same + 1);
-            self.text = get.text;
+                spots[text.len()] = new;
+                self.values.push(Value { writes, before, base, since, repeats, is_only: true });
+            }
         }
-        while self.spots.len() <= get.text.len() {
-            let Some(spot) = self.next_spot() else {
-                // Too much work: the rest stays unknown.
-                self.text = &self.text[..self.spots.len().saturating_sub(1)];
-                return Base::Several;
-            };
-            self.spots.push(spot);
-        }
-        let spot = self.spots[get.text.len()];
-        if spot.since > get.returned {
-            self.note_impossible(get.returned);
-            return Base::Several;
-        }
-        self.waiting.push((get.text.len(), get.returned));
-        spot.base
+        work
     }
 
-    /// Notes the gets that need a piece more often than it was appended by then, and the ranks of the
-    /// pieces. Must be called before `text` is replaced by one that does not continue it.
-    pub(crate) fn finish(&mut self) {
-        let waiting = std::mem::take(&mut self.waiting);
-        let Some(&(longest, _)) = waiting.iter().max_by_key(|(len, _)| *len) else { return };
-        // The ends of the pieces of the longest answer.
-        let mut ends = Vec::new();
-        let mut end = longest;
-        while self.spots[end].before < end {
-            ends.push(end);
-            end = self.spots[end].before;
-        }
-        let Some(left) = self.left.checked_sub(ends.len()) else { return };
-        self.left = left;
-        let is_only = self.spots[longest].is_only;
-        // For each end, the place before which the text up to there cannot have been the value.
-        let mut since = BTreeMap::from([(end, 0)]);
-        let mut used: BTreeMap<&[u8], usize> = BTreeMap::new();
-        let mut latest = 0;
-        for (&end, rank) in ends.iter().rev().zip(self.ranks.len() + 1..) {
-            let piece = &self.text[self.spots[end].before..end];
-            self.ranks.entry(piece).or_insert(rank);
-            let number = used.entry(piece).or_default();
-            latest = latest.max(self.pieces[piece].get(*number).copied().unwrap_or(u64::MAX));
-            *number += 1;
-            since.insert(end, latest);
-        }
-        if is_only {
-            for (len, returned) in waiting {
-                if since.get(&len).is_some_and(|&since| since > returned) {
-                    self.note_impossible(returned);
+    /// Returns a lower bound on how often the text of `writes` occurs in a value.
+    fn count(&self, writes: &Range<usize>, value: usize) -> u32 {
+        let parts = std::iter::successors(self.values.get(value), |v| self.values.get(v.before));
+        let mut certain = parts.take(LOOK_BACK).take_while(|part| part.is_only);
+        certain.find(|part| part.writes == *writes).map_or(0, |part| part.repeats + 1)
+    }
+
+    /// Sets the ranks of appends to the order in which they appear in the answers.
+    pub(crate) fn rank(&self, items: &mut [Item<'_>]) {
+        for (rank, value) in (1..).zip(&self.values) {
+            let writes = &self.writes[value.writes.clone()];
+            if value.before != NONE && items[writes[0].1].rank == 0 {
+                for &(_, append) in writes {
+                    items[append].rank = rank;
                 }
             }
         }
     }
-
-    fn note_impossible(&mut self, place: u64) {
-        self.impossible_at = Some(self.impossible_at.map_or(place, |other| other.min(place)));
-    }
-
-    /// Returns what is known about the prefix that is one byte longer, or `None` if that takes too much work.
-    fn next_spot(&mut self) -> Option<Spot> {
-        let len = self.spots.len();
-        let mut spot = Spot::NEVER;
-        for &base in self.base_lengths.iter().take_while(|base| **base <= len) {
-            self.left = self.left.checked_sub(1)?;
-            if base == len {
-                self.left = self.left.checked_sub(len)?;
-                spot = self.bases.get(&self.text[..len]).copied().unwrap_or(spot);
-            }
-        }
-        for &length in self.piece_lengths.iter().take_while(|length| **length <= len) {
-            self.left = self.left.checked_sub(1)?;
-            let before = self.spots[len - length];
-            if before.since == u64::MAX {
-                continue;
-            }
-            self.left = self.left.checked_sub(length)?;
-            let piece = &self.text[len - length..len];
-            if let Some(first) = self.pieces.get(piece).and_then(|calls| calls.first()) {
-                spot = spot.or(Spot {
-                    since: before.since.max(*first),
-                    before: len - length,
-                    ..before
-                });
-            }
-        }
-        Some(spot)
-    }
 }
 
-/// Returns the lengths that occur, each once, the shortest first.
-fn lengths<'a>(texts: impl Iterator<Item = &'a &'a [u8]>) -> Vec<usize> {
-    let mut lengths: Vec<usize> = texts.map(|text| text.len()).collect();
-    lengths.sort_unstable();
-    lengths.dedup();
-    lengths
+/// Returns the length of the common prefix.
+fn common(a: &[u8], b: &[u8]) -> usize {
+    if b.starts_with(a) { a.len() } else { a.iter().zip(b).take_while(|(a, b)| a == b).count() }
 }

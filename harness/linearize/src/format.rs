@@ -23,6 +23,7 @@
 //! skipped.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::history::{History, Moment, OpId};
@@ -57,12 +58,13 @@ pub fn parse(text: &str) -> Result<History, ParseError> {
     Ok(history)
 }
 
-/// Adds the event in a line to `history`. `running` contains the operation that each process is executing.
+/// Adds the event in a line to `history`. `running` contains the operation that each process is executing, if
+/// any. It has the type of [`Orders`](crate::Orders), so that only one kind of map has to be compiled.
 fn parse_event(
     line: &str,
     default_time: Duration,
     history: &mut History,
-    running: &mut BTreeMap<String, OpId>,
+    running: &mut BTreeMap<Arc<str>, Vec<OpId>>,
 ) -> Result<(), String> {
     let fields = fields(line)?;
     let fields: Vec<&[String]> = fields.iter().map(Vec::as_slice).collect();
@@ -86,11 +88,13 @@ fn parse_event(
                 }
                 _ => return Err(format!("the operations are get, put and append, not {name:?}")),
             };
-            running.insert(process.clone(), history.call(process.as_str(), time, op));
+            let id = history.call(process.as_str(), time, op);
+            running.insert(process.as_str().into(), vec![id]);
         }
         "ok" => {
             let id = running
-                .remove(process)
+                .get_mut(process.as_str())
+                .and_then(Vec::pop)
                 .ok_or_else(|| format!("process {process} has no operation in progress"))?;
             let output = match (&history[id].op, name.as_str(), value) {
                 (KvOp::Get(_), "get", [value]) => KvOutput::value(value.as_str()),
@@ -141,7 +145,7 @@ fn parse_time(word: &str) -> Result<Duration, String> {
 
 /// Writes a history so that [`parse`] reads the same one back, with times to the nanosecond.
 pub fn write(history: &History) -> String {
-    let mut lines = BTreeMap::new();
+    let mut lines = vec![String::new(); 2 * history.len()];
     for (_, operation) in history.operations() {
         let client = word(&operation.client);
         let (name, words) = match &operation.op {
@@ -154,7 +158,9 @@ pub fn write(history: &History) -> String {
         let mut add = |at: Moment, event: &str, value: &str| {
             let seconds = format!("{:.9}", at.time.as_secs_f64());
             let seconds = seconds.trim_end_matches('0').trim_end_matches('.');
-            lines.insert(at.place, format!("{client}, {event}, {name}, {value}, {seconds}s\n"));
+            #[expect(clippy::cast_possible_truncation, reason = "it counts events in memory")]
+            let place = at.place as usize;
+            lines[place] = format!("{client}, {event}, {name}, {value}, {seconds}s\n");
         };
         add(operation.called, "invoke", &words);
         match operation.returned() {
@@ -164,7 +170,7 @@ pub fn write(history: &History) -> String {
         }
     }
     let head = "# process, invoke|ok, operation, value, time\n";
-    std::iter::once(head).chain(lines.values().map(String::as_str)).collect()
+    std::iter::once(head).chain(lines.iter().map(String::as_str)).collect()
 }
 
 /// Returns the word, quoted if necessary.

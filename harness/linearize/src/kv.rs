@@ -3,7 +3,7 @@
 use std::fmt::{self, Display};
 use std::sync::Arc;
 
-use crate::text::{Chain, Text};
+use crate::text::{Chain, Piece, Text};
 
 /// An operation of a key/value store in which every key has the value "" at first.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,8 +79,13 @@ impl Display for KvOutput {
 pub(crate) type State = Option<Chain>;
 
 /// Returns the state after `op`, or `None` if `op` would not answer `output` in `state`. If `output` is
-/// `None`, any answer is correct.
-pub(crate) fn step(state: &State, op: &KvOp, output: Option<&KvOutput>) -> Option<State> {
+/// `None`, any answer is correct. `piece` is what `op` writes.
+pub(crate) fn step(
+    state: &State,
+    op: &KvOp,
+    piece: &Piece,
+    output: Option<&KvOutput>,
+) -> Option<State> {
     let is_right = match (op, output) {
         (_, None) => true,
         (KvOp::Get(_), Some(KvOutput::Value(value))) => {
@@ -91,7 +96,7 @@ pub(crate) fn step(state: &State, op: &KvOp, output: Option<&KvOutput>) -> Optio
     };
     is_right.then(|| match op {
         KvOp::Get(_) => state.clone(),
-        KvOp::Put(_, value) => Some(Chain::default().append(value)),
-        KvOp::Append(_, value) => state.as_ref().map(|state| state.append(value)),
+        KvOp::Put(..) => Some(Chain::default().append(piece)),
+        KvOp::Append(..) => state.as_ref().map(|state| state.append(piece)),
     })
 }

@@ -51,13 +51,17 @@
 //!   `cargo run --release -p linearize --example check FILE` checks such a history.
 //! - Out of scope: objects other than key/value stores, clocks, and networks.
 //!
-//! # How it searches
+//! # How it checks
 //!
-//! The keys are searched separately, in turns, so that a violation in one is found even if another is hard. For
+//! If the writes to a key are unique, so that each answer can be cut into them in only one way (`cutter`), then
+//! `blocks` decides the key in O(n log n), however many operations overlap or never return. It decides many other keys
+//! as well. `blame` reduces a violation to a few operations, and has the search check these again.
+//!
+//! The other keys are searched separately, in turns, so that a violation in one is found even if another is hard. For
 //! each key, the algorithm of Wing and Gong tries the operations that may come next, and Lowe's cache keeps it
 //! from visiting a position (the set of operations done, and the value) twice. Five things are added:
 //!
-//! - Before the search, `survey` may recognize that no order can exist, or which one is likely.
+//! - Before the search, `survey` may recognize that the length of an answer is impossible.
 //! - Gets that fit are placed immediately; no alternative is tried, since postponing one never helps.
 //! - Operations that never returned are tried last, since most histories can be explained without them. A position
 //!   is skipped if it differs from a visited one only in that *more* of them were used. So histories with many such
@@ -68,6 +72,7 @@
 
 mod anomaly;
 mod blame;
+mod blocks;
 mod cache;
 mod check;
 mod cutter;
@@ -78,6 +83,7 @@ mod history;
 mod kv;
 mod list;
 mod search;
+mod sort;
 mod survey;
 mod text;
 

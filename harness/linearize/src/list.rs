@@ -1,6 +1,7 @@
 //! The calls and returns of the operations that have not taken effect, in the order in which they happened.
 
 use crate::search::Item;
+use crate::sort::{by_number, sort};
 
 /// A doubly linked list of events. Removed events keep their links, so that they can be restored.
 pub(crate) struct List {
@@ -26,22 +27,27 @@ pub(crate) struct Event {
 
 /// Returns the calls and returns of all operations, in the order in which they happened.
 pub(crate) fn events(items: &[Item<'_>]) -> Vec<Event> {
-    let mut events = Vec::with_capacity(items.len() * 2);
+    let mut keys = Vec::with_capacity(items.len() * 2);
     for (index, item) in items.iter().enumerate() {
-        events.push(Event { place: item.call, item: index, is_return: false });
-        events.extend(item.returned.map(|place| Event { place, item: index, is_return: true }));
+        keys.push(by_number(item.call, index));
+        keys.extend(item.returned.map(|place| by_number(place, index)));
     }
-    events.sort_by_key(|event| event.place);
-    events
+    sort(&mut keys);
+    let event = |place, item: usize| Event { place, item, is_return: place != items[item].call };
+    keys.iter().map(|&(place, _, item)| event(place, item)).collect()
 }
 
 impl List {
     pub(crate) fn new(items: &[Item<'_>]) -> Self {
-        let mut events = events(items);
+        let mut ranked = Vec::with_capacity(items.len() * 2);
         // The order of calls with no return between them makes no difference.
-        for calls in events.chunk_by_mut(|a, b| !a.is_return && !b.is_return) {
-            calls.sort_by_key(|event| items[event.item].rank);
+        for calls in events(items).chunk_by(|a, b| !a.is_return && !b.is_return) {
+            let key = |i: usize| by_number(items[calls[i].item].rank, i);
+            let mut keys: Vec<_> = (0..calls.len()).map(key).collect();
+            sort(&mut keys);
+            ranked.extend(keys.iter().map(|&(.., i)| calls[i]));
         }
+        let events = ranked;
         let mut call_of = vec![0; items.len()];
         let mut return_of = vec![None; items.len()];
         for (index, event) in events.iter().enumerate() {

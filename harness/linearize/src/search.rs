@@ -6,15 +6,14 @@
 //! of them fits, the operation that returns first cannot take effect in time, and the search
 //! backtracks.
 
-use std::collections::BTreeMap;
-
 use crate::cache::{Cache, mix};
 use crate::check::Budget;
 use crate::forecast::prune;
 use crate::history::OpId;
 use crate::kv::{KvOp, KvOutput, State, step};
 use crate::list::List;
-use crate::text::Chain;
+use crate::sort::sort;
+use crate::text::{Chain, Piece};
 
 /// An operation as the search sees it.
 #[derive(Clone, Copy)]
@@ -28,10 +27,10 @@ pub(crate) struct Item<'a> {
     /// Its answer; `None` if any answer is correct.
     pub output: Option<&'a KvOutput>,
     /// Of operations called with no return between them, those of lower rank are tried first.
-    pub rank: usize,
+    pub rank: u64,
 }
 
-impl Item<'_> {
+impl<'a> Item<'a> {
     /// Returns the same operation as if it had never returned.
     pub(crate) fn open(self) -> Self {
         Self { returned: None, output: None, ..self }
@@ -39,6 +38,20 @@ impl Item<'_> {
 
     pub(crate) fn is_open(&self) -> bool {
         self.returned.is_none()
+    }
+
+    pub(crate) fn is_get(&self) -> bool {
+        matches!(self.op, KvOp::Get(_))
+    }
+
+    /// Returns the text that the operation writes or reads; "" if there is none.
+    pub(crate) fn text(&self) -> &'a str {
+        match (self.op, self.output) {
+            (KvOp::Put(_, text) | KvOp::Append(_, text), _) | (_, Some(KvOutput::Value(text))) => {
+                text.as_str()
+            }
+            _ => "",
+        }
     }
 
     /// Returns the pass in which the operation is tried.
@@ -57,6 +70,8 @@ pub(crate) enum Found {
     Order(Vec<OpId>),
     /// There is no such order.
     Nothing,
+    /// There is no such order, even if only the items with these indexes had returned.
+    Conflict(Vec<usize>),
     /// The limit was reached before either was known.
     Undecided,
 }
@@ -73,6 +88,8 @@ pub(crate) struct Furthest {
 /// A search that can be stopped and continued.
 pub(crate) struct Search<'a> {
     items: Vec<Item<'a>>,
+    /// What each item writes.
+    pieces: Vec<Piece>,
     list: List,
     /// Bit of each item in `returned` or in `open`.
     bits: Vec<usize>,
@@ -115,7 +132,7 @@ impl<'a> Search<'a> {
     /// Creates a search. `items` must be in the order of their calls.
     pub(crate) fn new(mut items: Vec<Item<'a>>) -> Self {
         // A get that never returned can be left out: it would fit anywhere.
-        items.retain(|item| !(item.is_open() && matches!(item.op, KvOp::Get(_))));
+        items.retain(|item| !(item.is_open() && item.is_get()));
         let (mut returned, mut open) = (0, 0);
         let bits = items
             .iter()
@@ -131,6 +148,10 @@ impl<'a> Search<'a> {
             cursor: list.first(),
             list,
             bits,
+            pieces: items
+                .iter()
+                .map(|item| Piece::new(if item.is_get() { "" } else { item.text() }))
+                .collect(),
             twins: twins(&items),
             items,
             returned: vec![0; returned.div_ceil(64)],
@@ -207,7 +228,7 @@ impl<'a> Search<'a> {
     /// Lets the item take effect, if it can and if that leads to a new position. Returns whether it did.
     fn try_item(&mut self, item: usize) -> bool {
         let Item { op, output, .. } = self.items[item];
-        let Some(next) = step(&self.state, op, output) else { return false };
+        let Some(next) = step(&self.state, op, &self.pieces[item], output) else { return false };
         self.list.remove(item);
         self.flip(item);
         let mut work = 0;
@@ -297,15 +318,19 @@ impl<'a> Search<'a> {
 /// two can be exchanged; so the search need not try such orders.
 fn twins(items: &[Item<'_>]) -> Vec<Option<usize>> {
     let mut twins = vec![None; items.len()];
-    let mut latest = BTreeMap::new();
-    for (index, item) in items.iter().enumerate() {
-        let (is_put, text) = match item.op {
-            KvOp::Get(_) => continue, // it is placed as soon as it fits
-            KvOp::Put(_, text) => (true, text.as_str()),
-            KvOp::Append(_, text) => (false, text.as_str()),
-        };
-        let earlier = latest.insert((is_put, text, item.is_open()), index);
-        twins[index] = earlier.filter(|earlier| items[*earlier].returned <= item.returned);
+    let mut writes = Vec::new();
+    // A get is placed as soon as it fits.
+    for (index, item) in items.iter().enumerate().filter(|(_, item)| !item.is_get()) {
+        let kind = 2 * u64::from(matches!(item.op, KvOp::Put(..))) + u64::from(item.is_open());
+        writes.push((kind, item.text().as_bytes(), index));
+    }
+    sort(&mut writes);
+    for &[(kind, text, earlier), (next_kind, next_text, later)] in writes.array_windows() {
+        if (kind, text) == (next_kind, next_text)
+            && items[earlier].returned <= items[later].returned
+        {
+            twins[later] = Some(earlier);
+        }
     }
     twins
 }

@@ -30,37 +30,42 @@ fn plus(a: u64, b: u64) -> u64 {
 
 /// An immutable string that is cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Text(Arc<Content>);
-
-#[derive(PartialEq, Eq)]
-struct Content {
-    string: Box<str>,
-    /// The polynomial of the bytes.
-    hash: u64,
-    /// [`BASE`] to the power of the length: the factor for the hash of the text before this one.
-    shift: u64,
-}
+pub struct Text(Arc<str>);
 
 impl Text {
     /// Returns the string itself.
     pub fn as_str(&self) -> &str {
-        &self.0.string
+        &self.0
     }
 }
 
 impl<S: Into<Box<str>>> From<S> for Text {
     fn from(string: S) -> Self {
-        let string: Box<str> = string.into();
-        let (hash, shift) = string.bytes().fold((0, 1), |(hash, shift), byte| {
-            (plus(times(hash, BASE), u64::from(byte) + 1), times(shift, BASE))
-        });
-        Self(Arc::new(Content { string, hash, shift }))
+        Self(string.into().into())
     }
 }
 
 impl fmt::Debug for Text {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self.as_str(), f)
+    }
+}
+
+/// A text that is prepared for being appended to a [`Chain`].
+pub(crate) struct Piece {
+    text: Text,
+    /// The polynomial of the bytes.
+    hash: u64,
+    /// [`BASE`] to the power of the length: the factor for the hash of the text before this one.
+    shift: u64,
+}
+
+impl Piece {
+    pub(crate) fn new(text: &str) -> Self {
+        let (hash, shift) = text.bytes().fold((0, 1), |(hash, shift), byte| {
+            (plus(times(hash, BASE), u64::from(byte) + 1), times(shift, BASE))
+        });
+        Self { text: Text(text.into()), hash, shift }
     }
 }
 
@@ -86,11 +91,12 @@ impl Chain {
     pub(crate) const PIECE_BYTES: u64 = (size_of::<Link>() + 2 * size_of::<usize>()) as u64;
 
     /// Returns this string with `piece` at its end.
-    pub(crate) fn append(&self, piece: &Text) -> Self {
+    pub(crate) fn append(&self, piece: &Piece) -> Self {
+        let Piece { text: piece, hash, shift } = piece;
         if piece.as_str().is_empty() {
             return self.clone();
         }
-        let hash = plus(times(self.hash(), piece.0.shift), piece.0.hash);
+        let hash = plus(times(self.hash(), *shift), *hash);
         let len = self.len() + piece.as_str().len();
         Self(Some(Arc::new(Link { before: self.clone(), piece: piece.clone(), len, hash })))
     }
@@ -107,7 +113,9 @@ impl Chain {
 
     /// Returns `true` if the content is exactly `text`.
     pub(crate) fn is(&self, text: &Text) -> bool {
-        self.hash() == text.0.hash && *self == Self::default().append(text)
+        let mut versions =
+            std::iter::successors(Some(self), |chain| Some(&chain.0.as_ref()?.before));
+        self.len() == text.as_str().len() && versions.all(|chain| chain.may_begin(text))
     }
 
     /// Returns `false` if `text` certainly does not begin with this string.
@@ -169,10 +177,10 @@ impl Drop for Chain {
 
 #[cfg(test)]
 mod tests {
-    use super::{Chain, Text};
+    use super::{Chain, Piece, Text};
 
     fn chain(pieces: &[&str]) -> Chain {
-        pieces.iter().fold(Chain::default(), |chain, &piece| chain.append(&Text::from(piece)))
+        pieces.iter().fold(Chain::default(), |chain, &piece| chain.append(&Piece::new(piece)))
     }
 
     #[test]
@@ -193,7 +201,7 @@ mod tests {
 
     #[test]
     fn a_long_chain_is_freed_without_recursion() {
-        let piece = Text::from("x");
+        let piece = Piece::new("x");
         let long = (0..300_000).fold(Chain::default(), |chain, _| chain.append(&piece));
         assert_eq!(long.len(), 300_000);
         drop(long);

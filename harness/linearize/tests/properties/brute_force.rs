@@ -53,7 +53,8 @@ fn try_all(left: &mut Vec<&Operation>, store: &Store) -> bool {
     let Some(first_return) = returns.map(|(at, _)| at).min() else { return true };
     for i in 0..left.len() {
         let operation = left[i];
-        if operation.called > first_return {
+        let is_useless = matches!(operation.op, KvOp::Get(_)) && operation.returned().is_none();
+        if operation.called > first_return || is_useless {
             continue;
         }
         let mut next = store.clone();

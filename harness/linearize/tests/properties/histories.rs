@@ -85,6 +85,15 @@ pub(crate) fn of_all_kinds(turns: usize, wrong: u32) -> impl Strategy<Value = Hi
     ]
 }
 
+/// Generates histories of one key in which each write has its own letter. Wrong answers consist of the first letters.
+pub(crate) fn unique(turns: usize, wrong: u32) -> impl Strategy<Value = History> {
+    let kind = one_key(4, (2, FRESH), (3, FRESH), text("a|b|c|d", 0..=2));
+    histories(turns, wrong, kind)
+}
+
+/// A value that is replaced by a letter that was not written before.
+const FRESH: &str = "?";
+
 /// One turn of one client: it calls this operation if it is idle; otherwise its current one ends like this.
 type Turn = (usize, KvOp, Ending);
 
@@ -129,10 +138,16 @@ fn play(turns: Vec<Turn>) -> History {
     // The current operation of each client, with its answer if it has taken effect.
     let mut busy: BTreeMap<usize, (OpId, Option<KvOutput>)> = BTreeMap::new();
     let mut late: Vec<OpId> = Vec::new();
-    for ((client, op, ending), micros) in turns.into_iter().zip(1..) {
+    let mut letters = 'a'..;
+    for ((client, mut op, ending), micros) in turns.into_iter().zip(1..) {
         let time = Duration::from_micros(micros * 7);
         let id = match busy.remove(&client) {
             None => {
+                if let KvOp::Put(_, text) | KvOp::Append(_, text) = &mut op
+                    && text.as_str() == FRESH
+                {
+                    *text = letters.next().unwrap().to_string().into();
+                }
                 let id = history.call(format!("C{client}"), time, op);
                 busy.insert(client, (id, None));
                 continue;

@@ -8,7 +8,7 @@ mod histories;
 use std::cell::Cell;
 
 use brute_force::{Demand, before, demands, has_order, of_key, verify_order};
-use histories::{histories, of_all_kinds, two_keys};
+use histories::{histories, of_all_kinds, two_keys, unique};
 use linearize::{Budget, CheckResult, Completion, History, Violation, check, format};
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestCaseResult, TestRunner};
@@ -70,6 +70,26 @@ fn verdicts_agree_with_brute_force() {
         [yes, no, immediately, contradictions].map(|count| count.get());
     assert!(yes > 2000 && no > 2000 && contradictions > 100, "{yes} {no} {contradictions}");
     assert!(immediately * 5 > no * 2, "{immediately} of {no}");
+}
+
+#[test]
+fn unique_values_are_decided_without_a_search() {
+    let [yes, contradictions] = [const { Cell::new(0) }; 2];
+    for_each(4000, unique(18, 6), |history| {
+        let all = demands(&history);
+        match check(&history, Budget::of_steps(0)) {
+            CheckResult::Linearizable(mut proof) => {
+                bump(&yes);
+                let order = proof.orders.remove("x").unwrap_or_default();
+                verify_order(&all, &order).map_err(TestCaseError::fail)
+            }
+            CheckResult::NotLinearizable(violation) => {
+                blame_is_true(&all, &violation, &contradictions)
+            }
+            CheckResult::Unknown(_) => Err(TestCaseError::fail("it takes a search")),
+        }
+    });
+    assert!(yes.get() > 1000 && contradictions.get() > 50, "{yes:?} {contradictions:?}");
 }
 
 /// Checks that the reported operation is the first that cannot fit, that the prefix has the given order, and

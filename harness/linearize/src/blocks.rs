@@ -1,0 +1,181 @@
+//! Decides in O(n log n) whether the operations on one key have a valid order, if the answers identify the writes.
+//!
+//! A put, the appends that answers show after it, and the gets that returned these answers form a *block*. The
+//! answers fix the order within it, and no other write can come between. A write that no get saw is a block by itself.
+//!
+//! ```text
+//! [get → ""]  [put a, get → a, append b, append c, get → abc]  [append d]  [put e, get → e]
+//! ```
+//!
+//! Blocks are sorted by their first return or their last call, whichever is earlier. If that puts an operation
+//! before one that returned before its call, then either both are in one block, or each of their two blocks must
+//! precede the other; so no order is valid. This extends the zones of Gibbons and Korach ("Testing shared memories",
+//! 1997) to appends.
+
+use crate::cutter::{Cuts, NONE};
+use crate::history::OpId;
+use crate::kv::{KvOp, KvOutput};
+use crate::search::{Found, Item};
+use crate::sort::{by_number, sort};
+
+/// Maximum number of operations in a conflict that [`decide`] returns.
+pub(crate) const MAX_CONFLICT: usize = 6;
+
+/// How an answer is treated that several sequences of writes can produce.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reading {
+    /// One of them is assumed, with the latest of equal writes. An order is valid, but a conflict proves nothing.
+    Guess,
+    /// Only the unique writes in the part that it certainly ends with count.
+    /// A conflict is real, but an order proves nothing.
+    End,
+    /// Only the put that it certainly begins with counts, and appends are ignored. Again, only a conflict is real.
+    Base,
+}
+
+/// Returns an order or a conflict. May be undecided unless [`Cuts::is_unique`].
+pub(crate) fn decide(items: &[Item<'_>], cuts: Option<&Cuts>) -> Found {
+    let Some(cuts) = cuts else { return Found::Undecided };
+    for reading in [Reading::Guess, Reading::End, Reading::Base] {
+        let is_guess = reading == Reading::Guess;
+        match link(items, cuts, reading).and_then(|links| arrange(items, &links, reading)) {
+            Ok(order) if is_guess => return Found::Order(order),
+            Err(conflict) if !is_guess || cuts.is_unique => return Found::Conflict(conflict),
+            _ => {}
+        }
+    }
+    Found::Undecided
+}
+
+/// What the answers say about an operation. Each index may be [`NONE`].
+#[derive(Clone, Copy)]
+struct Link {
+    /// The value that this write produced.
+    value: usize,
+    /// The first get whose answer contains this write.
+    seen_by: usize,
+    /// The append that directly follows this write.
+    append: usize,
+    /// For a write, the last get that returned its value; for a get, the previous one that did.
+    get: usize,
+    /// `true` if this is the `append` of another write.
+    follows: bool,
+}
+
+/// Returns the links of all items followed by that of the initial value, or a conflict between answers.
+fn link(items: &[Item<'_>], cuts: &Cuts, reading: Reading) -> Result<Vec<Link>, Vec<usize>> {
+    let unseen = Link { value: NONE, seen_by: NONE, append: NONE, get: NONE, follows: false };
+    let mut links = vec![unseen; items.len() + 1];
+    for (get, item) in items.iter().enumerate() {
+        let Some(returned) = item.returned else { continue };
+        if !item.is_get() && item.output == Some(&KvOutput::Done) {
+            continue;
+        }
+        let answer = cuts.values.get(cuts.answers[get]).filter(|value| value.since < returned);
+        let Some(answer) = answer else { return Err(vec![get]) };
+        let mut at = if reading == Reading::Base { answer.base } else { cuts.answers[get] };
+        // Goes back through the writes of the answer, up to one that an earlier get saw.
+        let mut after = get;
+        while let Some(value) = cuts.values.get(at)
+            && (value.is_only || reading == Reading::Guess)
+        {
+            let writes = &cuts.writes[value.writes.clone()];
+            if writes.len() > 1 && reading != Reading::Guess {
+                (after, at) = (NONE, value.before);
+                continue;
+            }
+            let called = &writes[..writes.partition_point(|(call, _)| *call < returned)];
+            let Some(&(_, write)) = called.last() else { return Err(vec![get]) };
+            let write = if write == NONE { items.len() } else { write };
+            let known = links[write];
+            if after == get {
+                (links[get].get, links[write].get) = (known.get, get);
+            } else if after == NONE {
+                // One of several equal writes follows, so the block ends here.
+            } else if known.append == NONE {
+                (links[write].append, links[after].follows) = (after, true);
+            } else {
+                return Err(vec![get, links[known.append].seen_by]); // continued in two ways
+            }
+            if known.value == at {
+                break;
+            } else if known.value != NONE {
+                return Err(vec![get, known.seen_by]); // executed twice
+            }
+            (links[write].value, links[write].seen_by) = (at, get);
+            (after, at) = (write, value.before);
+        }
+    }
+    Ok(links)
+}
+
+/// Returns the order of the sorted blocks, or a conflict if it contradicts the order of calls and returns.
+fn arrange(items: &[Item<'_>], links: &[Link], reading: Reading) -> Result<Vec<OpId>, Vec<usize>> {
+    let returned = |i: usize| items[i].returned.unwrap_or(u64::MAX);
+    // Block `n` is `members[starts[n]..starts[n + 1]]`. Block 0 is that of the initial value.
+    let mut members = Vec::with_capacity(items.len());
+    add_followers(links, items.len(), &mut members);
+    let (mut starts, mut sorted) = (vec![0, members.len()], vec![by_number(0, 0)]);
+    for (first, (item, link)) in items.iter().zip(links).enumerate() {
+        let is_ignored = reading != Reading::Guess
+            && matches!(item.op, KvOp::Append(_, piece) if reading == Reading::Base || piece.as_str().is_empty());
+        if item.is_get() || link.follows || is_ignored || (item.is_open() && link.seen_by == NONE) {
+            continue;
+        }
+        let start = members.len();
+        members.push(first);
+        add_followers(links, first, &mut members);
+        let (mut first_return, mut last_call) = (u64::MAX, 0);
+        for &i in &members[start..] {
+            first_return = first_return.min(returned(i));
+            last_call = last_call.max(items[i].call);
+        }
+        sorted.push(by_number(first_return.min(last_call), sorted.len()));
+        starts.push(members.len());
+    }
+    sort(&mut sorted);
+
+    let block = |n: usize| &members[starts[n]..starts[n + 1]];
+    let called_after =
+        |n, other| block(n).iter().copied().find(|&i| items[i].call > returned(other));
+    // The operation that has to return for `i` to be in its block.
+    let witness = |i: usize| if links[i].seen_by == NONE { i } else { links[i].seen_by };
+    let (mut order, mut last_call) = (Vec::with_capacity(members.len()), 0);
+    for &(_, _, b) in &sorted {
+        for &early in block(b) {
+            if returned(early) < last_call {
+                let late = sorted.iter().find_map(|&(_, _, a)| Some((a, called_after(a, early)?)));
+                let (a, late) = late.expect("`last_call` is the call of a member");
+                let mut conflict = vec![early, witness(early), witness(late)];
+                if a != b && a != 0 {
+                    // These show that `b` precedes `a`. Three more show the opposite.
+                    let first =
+                        block(a).iter().copied().min_by_key(|&i| returned(i)).unwrap_or(late);
+                    let last = called_after(b, first).expect("`a` is sorted by its first return");
+                    conflict.extend([first, witness(first), witness(last)]);
+                }
+                return Err(conflict);
+            }
+            last_call = last_call.max(items[early].call);
+            order.push(items[early].id);
+        }
+    }
+    Ok(order)
+}
+
+/// Adds the operations that follow `write` in its block, in order.
+fn add_followers(links: &[Link], mut write: usize, members: &mut Vec<usize>) {
+    loop {
+        let (start, mut get) = (members.len(), links[write].get);
+        while get != NONE {
+            members.push(get);
+            get = links[get].get;
+        }
+        members[start..].reverse();
+        write = links[write].append;
+        if write == NONE {
+            return;
+        }
+        members.push(write);
+    }
+}
