@@ -55,7 +55,14 @@ impl Registered {
             std::thread::sleep(Duration::from_millis(1));
         }
         let message = self.progress.foreign_call.lock().take()?;
-        Some(Failure { kind: FailureKind::ForeignThread, at, task: None, message, payload: None })
+        Some(Failure {
+            kind: FailureKind::ForeignThread,
+            at,
+            task: None,
+            message,
+            payload: None,
+            tasks: Vec::new(),
+        })
     }
 
     fn has_threads(&self) -> bool {

@@ -49,6 +49,8 @@ pub struct LiveTask {
     pub at: Option<&'static Location<'static>>,
     /// `true` if the task will run again by itself: it is runnable, or waits with a timeout.
     pub will_run: bool,
+    /// The source lines at which it acquired the locks that it holds.
+    pub holds: Vec<&'static Location<'static>>,
 }
 
 /// The error returned when a node is dead, or is killed before the work is complete.

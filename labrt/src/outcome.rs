@@ -4,6 +4,7 @@ use std::panic::Location;
 use std::time::Duration;
 
 use crate::kernel;
+use crate::node::LiveTask;
 
 /// The outcome of a run.
 #[derive(Debug)]
@@ -44,6 +45,8 @@ pub struct Failure {
     pub message: String,
     /// The payload, if a task panicked.
     pub payload: Option<Box<dyn Any + Send>>,
+    /// The live tasks, if a simulation ended in a deadlock or at its time limit; otherwise empty.
+    pub tasks: Vec<LiveTask>,
 }
 
 /// The kinds of failures that end a run.

@@ -242,6 +242,7 @@ impl Watchdog {
             task,
             message,
             payload: None,
+            tasks: Vec::new(),
         })
     }
 }

@@ -200,7 +200,7 @@ impl Test {
 
     /// Returns the failure that ended the run early, and its signature.
     fn explain(&self, end: sim::Failure) -> (Failure, String) {
-        let sim::Failure { kind, at, task, message, payload } = end;
+        let sim::Failure { kind, at, task, message, payload, .. } = end;
         let failure = match payload.map(<Box<dyn Any + Send>>::downcast::<Failure>) {
             Some(Ok(failure)) => *failure,
             _ => failures::unforeseen(kind, at, task.as_ref(), &message, self.lab.time_limit),

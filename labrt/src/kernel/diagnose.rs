@@ -20,18 +20,45 @@ const LISTED: usize = 5;
 impl Kernel {
     /// Returns the tasks that live on a node, oldest first.
     pub(crate) fn tasks_of(&self, node: NodeId) -> Vec<LiveTask> {
-        let live = |(_, slot): (u64, u32)| {
-            let task = self.task(slot);
-            let waits = task.state == State::Parked;
-            LiveTask {
-                info: self.task_info(slot),
-                waits_for: waits.then_some(task.wait.what),
-                at: if waits { task.wait.location } else { None },
-                will_run: !waits || task.wait.has_deadline,
-            }
+        let slots = self.live_tasks().into_iter().map(|(_, slot)| slot);
+        let lives_here = |slot: &u32| self.task(*slot).nodes.first() == Some(&node);
+        slots.filter(lives_here).map(|slot| self.live_task(slot)).collect()
+    }
+
+    fn live_task(&self, slot: u32) -> LiveTask {
+        let task = self.task(slot);
+        let waits = task.state == State::Parked;
+        LiveTask {
+            info: self.task_info(slot),
+            waits_for: waits.then_some(task.wait.what),
+            at: if waits { task.wait.location } else { None },
+            will_run: !waits || task.wait.has_deadline,
+            holds: task.held.iter().map(|held| held.taken_at).collect(),
+        }
+    }
+
+    /// Fails the run, and lists its tasks. `wait` is what the running task was about to wait for, and where.
+    pub(crate) fn fail_with_tasks(
+        &mut self,
+        kind: FailureKind,
+        message: String,
+        wait: Option<(&'static str, &'static Location<'static>)>,
+    ) {
+        let live = |(_, slot)| match wait.filter(|_| self.current == Some(slot)) {
+            Some((what, at)) => LiveTask {
+                waits_for: Some(what),
+                at: Some(at),
+                will_run: false,
+                ..self.live_task(slot)
+            },
+            None => self.live_task(slot),
         };
-        let lives_here = |(_, slot): &(u64, u32)| self.task(*slot).nodes.first() == Some(&node);
-        self.live_tasks().into_iter().filter(lives_here).map(live).collect()
+        let tasks = self.live_tasks().into_iter().map(live).collect();
+        let is_first = self.failure.is_none();
+        self.fail(kind, message);
+        if let Some(failure) = self.failure.as_mut().filter(|_| is_first) {
+            failure.tasks = tasks;
+        }
     }
 
     /// Describes each task on a line of its own: its identity, what it waits for, since when, and where.
@@ -100,7 +127,7 @@ impl Kernel {
     /// Fails the run because every task waits and nothing will ever wake one.
     pub(crate) fn fail_deadlock(&mut self) {
         let message = format!("no task can ever run again:{}", self.describe_tasks());
-        self.fail(FailureKind::Deadlock, message);
+        self.fail_with_tasks(FailureKind::Deadlock, message, None);
     }
 
     pub(super) fn fail_time_limit(&mut self) {
@@ -111,7 +138,7 @@ impl Kernel {
             seconds(limit),
             self.describe_tasks()
         );
-        self.fail(FailureKind::TimeLimit, message);
+        self.fail_with_tasks(FailureKind::TimeLimit, message, None);
     }
 
     pub(super) fn fail_too_many_tasks(&mut self) {

@@ -318,7 +318,14 @@ impl Kernel {
     pub(crate) fn fail(&mut self, kind: FailureKind, message: String) {
         let task = self.current.map(|slot| self.task_info(slot));
         let at = Duration::from_nanos(self.now);
-        self.failure.get_or_insert(Failure { kind, at, task, message, payload: None });
+        self.failure.get_or_insert(Failure {
+            kind,
+            at,
+            task,
+            message,
+            payload: None,
+            tasks: Vec::new(),
+        });
     }
 
     /// Fails the run because the running task panicked. The payload is `None` while the task still unwinds.

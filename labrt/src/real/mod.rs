@@ -256,6 +256,7 @@ pub(crate) fn fail_with_panic(payload: Box<dyn Any + Send>) {
             task: Some(task),
             message,
             payload: Some(payload),
+            tasks: Vec::new(),
         });
         context.run.node(MAIN_NODE).mark_dead(); // `run` waits for that
     });
@@ -308,6 +309,7 @@ pub(crate) fn run(
                 run.live.load(SeqCst)
             ),
             payload: None,
+            tasks: Vec::new(),
         });
     }
     run.end_all(END_PATIENCE);

@@ -71,7 +71,8 @@ fn wait_for(lock: Key, what: &'static str) {
     let (trouble, event) =
         kernel::with(|kernel| (kernel.lock_trouble(lock, location), kernel.current.is_none()));
     if let Some(trouble) = trouble {
-        kernel::with(|kernel| kernel.fail(FailureKind::Deadlock, trouble));
+        let wait = Some((what, location));
+        kernel::with(|kernel| kernel.fail_with_tasks(FailureKind::Deadlock, trouble, wait));
         task::end_this_task();
     }
     assert!(!event, "an event must not block: {} waits for {what}", kernel::file_line(location));
