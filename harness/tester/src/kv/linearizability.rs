@@ -29,10 +29,16 @@ impl KvCluster {
                 let explanation = violation.explain(&history);
                 let took_snapshot = |server| self.persister(server).snapshots() > 0;
                 let has_restored = self.restarts() > 0 || self.servers().any(took_snapshot);
-                let (observed, hint) = match pieces::find(&history, has_restored) {
-                    Some((found, hint)) => (format!("{found}\n  {explanation}"), hint),
-                    None => (explanation, LOOK_AT),
-                };
+// The report begins with the operation that the timeline marks.
+let culprit = &history[violation.operation];
+let own = pieces::find(&history, &|op| op == culprit, has_restored);
+let (observed, hint) = if let Some((found, hint)) = own {
+    (format!("{found}\n  {explanation}"), hint)
+} else if let Some((found, hint)) = pieces::find(&history, &|_| true, has_restored) {
+    (format!("{explanation}\n  Another answer is wrong as well. {found}"), hint)
+} else {
+    (explanation, LOOK_AT)
+};
                 Failure::safety("what clients saw is not linearizable")
                     .expected(
                         "each operation appears to take effect once, at an instant between its call and its \

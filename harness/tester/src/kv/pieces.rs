@@ -9,13 +9,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use labrt::time::Duration;
 use linearize::{History, KvOp, KvOutput, Moment, Operation as Op};
 
-/// Explains the first answer whose pieces are wrong, and says where the cause usually is. Returns `None` if there is
-/// none, or pieces are not unique. `restored` is `false` if no server has restarted or taken a snapshot, so neither
-/// can be the cause.
-pub(super) fn find(history: &History, restored: bool) -> Option<(String, &'static str)> {
+/// Explains the first answer whose pieces are wrong, among the gets that are `wanted`, and says where the cause usually
+/// is. Returns `None` if there is none, or pieces are not unique. `restored` is `false` if no server has restarted or
+/// taken a snapshot, so neither can be the cause.
+pub(super) fn find(
+    history: &History,
+    wanted: &dyn Fn(&Op) -> bool,
+    restored: bool,
+) -> Option<(String, &'static str)> {
     let ops: Vec<&Op> = history.operations().map(|(_, op)| op).collect();
     let keys: BTreeSet<&str> = ops.iter().map(|op| &**op.op.key()).collect();
-    let wrong = keys.into_iter().filter_map(|key| Key::of(key, &ops)?.first_anomaly(restored));
+    let wrong =
+        keys.into_iter().filter_map(|key| Key::of(key, &ops)?.first_anomaly(wanted, restored));
     let (_, found, hint) = wrong.min_by_key(|(at, ..)| *at)?;
     Some((found, hint))
 }
@@ -92,8 +97,12 @@ impl<'a> Key<'a> {
     }
 
     /// Explains the first wrong answer: when it was returned, what is wrong with it, and where the cause usually is.
-    fn first_anomaly(&self, restored: bool) -> Option<(Moment, String, &'static str)> {
-        self.gets.iter().find_map(|get| {
+    fn first_anomaly(
+        &self,
+        wanted: &dyn Fn(&Op) -> bool,
+        restored: bool,
+    ) -> Option<(Moment, String, &'static str)> {
+        self.gets.iter().filter(|get| wanted(get.op)).find_map(|get| {
             let (what, hint) = self.anomaly(get, restored)?;
             let (client, key) = (&get.op.client, get.op.op.key());
             let (from, to) = (seconds(get.op.called.time), seconds(get.returned.time));

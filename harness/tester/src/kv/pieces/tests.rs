@@ -32,7 +32,7 @@ fn what_is_wrong_is_named() {
         (&["+a ", "?a ", "?", "?a "], "it is empty, but should contain `a `"),
         (&["+a ", "*b ", "?b "], "it contains `b `, which C1 wrote to key other"),
     ] {
-        let (says, _) = find(&after(steps), false).unwrap();
+        let (says, _) = find(&after(steps), &|_| true, false).unwrap();
         assert!(says.contains(expected), "{says}");
     }
 }
@@ -45,14 +45,20 @@ fn nothing_is_wrong_with_correct_answers_and_pieces_that_are_not_unique() {
         &["+a", "+a", "?aa"],
         &["+a", "+ab", "?ab"],
     ] {
-        assert_eq!(find(&after(steps), false), None);
+        assert_eq!(find(&after(steps), &|_| true, false), None);
     }
 }
 
 #[test]
 fn only_what_was_restored_is_blamed_on_snapshots() {
     let history = after(&["+a ", "?a ", "+b ", "?b "]);
-    let hint = |restored| find(&history, restored).unwrap().1;
+    let hint = |restored| find(&history, &|_| true, restored).unwrap().1;
     assert!(hint(true).contains("snapshot"), "{}", hint(true));
     assert!(hint(false).contains("is computed"), "{}", hint(false));
+}
+
+#[test]
+fn a_later_answer_is_explained_on_request() {
+    let (says, _) = find(&after(&["+a ", "?", "?a a "]), &|op| &*op.client == "C2", false).unwrap();
+    assert!(says.starts_with("C2 read key k") && says.contains("twice"), "{says}");
 }
