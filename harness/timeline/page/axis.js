@@ -24,6 +24,7 @@ class Axis {
   fold(folded) {
     this.folded = folded;
     this.folds = folded ? this.all : [];
+    this.knot = 1;
     this.knots = { t: [0], u: [0] };
     const knot = (t, u) => (this.knots.t.push(t), this.knots.u.push(u));
     let u = 0, t = 0;
@@ -48,10 +49,16 @@ class Axis {
   }
 
   between(value, from, to) {
-    const i = clamp(partition(from, (knot) => knot > value), 1, from.length - 1);
+    // Things are drawn in the order of time, so most values lie between the same knots as the previous one.
+    if (!(from[this.knot - 1] <= value && value < from[this.knot])) this.knot = knotAfter(from, value);
+    const i = this.knot;
     const length = from[i] - from[i - 1];
     return length > 0 ? to[i - 1] + ((value - from[i - 1]) / length) * (to[i] - to[i - 1]) : to[i];
   }
+}
+
+function knotAfter(knots, value) {
+  return clamp(partition(knots, (knot) => knot > value), 1, knots.length - 1);
 }
 
 /// The part of the run that is on screen.

@@ -6,9 +6,10 @@ const GRID = { cell: 25, rest: 200 };
 /// Makes the panel as wide as the longest log of the run needs, so that its width does not change with the cursor.
 function sizeLogs({ states }) {
   const known = states.tracks.filter((_, s) => states.isKnown(s));
-  const ends = known.flatMap((track) => track.memory).map(({ by }) => (by?.log ? by.log[0] + by.log[1].length : 0));
+  const longer = (most, { by }) => (by?.log ? Math.max(most, by.log[0] + by.log[1].length) : most);
+  const longest = known.reduce((most, track) => track.memory.reduce(longer, most), 4);
   $("logs").hidden = !known.length;
-  $("logs").style.flexBasis = `min(36%, ${GRID.rest + GRID.cell * ends.reduce((a, b) => Math.max(a, b), 4)}px)`;
+  $("logs").style.flexBasis = `min(36%, ${GRID.rest + GRID.cell * longest}px)`;
 }
 
 /// Returns how many indexes fit side by side, if none is larger than `top`.

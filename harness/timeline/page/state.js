@@ -39,16 +39,18 @@ function termAt(state, index) {
 /// The changes of each server's memory and disk, and the states between them.
 class States {
   constructor(run) {
-    this.tracks = [...Array(run.servers)].map(() => ({ memory: [], disk: [], life: [], frames: new Map(), saves: [], marks: [], locked: [] }));
+    this.tracks = [...Array(run.servers)].map(() => ({ memory: [], disk: [], life: [], frames: new Map(), saves: [], marks: [], locked: [], bands: [] }));
     run.events.forEach((event, i) => {
       const track = this.tracks[event.server];
       if (!track) return;
       const { what, at } = event;
       if (what === "started" || what === "crashed") {
         track.life.push({ at, up: what === "started", event: i });
+        changeBand(track, at, run.end, what === "started" ? emptyState() : null);
         if (what === "started") track.memory.push({ at, event: i, reset: true });
       } else if (what.state) {
         track.memory.push({ at, event: i, by: what.state });
+        changeBand(track, at, run.end, what.state);
         if (what.state.commit) track.marks.push({ at, event: i, kind: "commit", index: what.state.commit });
       } else if (what.saved) {
         track.saves.push({ at, event: i, bytes: what.saved.bytes });
@@ -63,7 +65,7 @@ class States {
       }
     });
     this.derived = new Set(run.derived ?? []);
-    this.bands = this.tracks.map((track) => bands(track, run.end));
+    this.bands = this.tracks.map((track) => track.bands);
   }
 
   /// Returns the state of a server's "memory" or "disk" after all events up to number `event`.
@@ -114,30 +116,12 @@ class States {
   }
 }
 
-/// Returns the periods in which the server had the same term and role, for the lanes.
-function bands(track, end) {
-  const list = [];
-  let now = null;
-  const close = (at) => {
-    if (now) list.push({ ...now, to: at });
-    now = null;
-  };
-  const entries = [...track.memory, ...track.life.filter((l) => !l.up).map((l) => ({ ...l, down: true }))]
-    .sort((a, b) => a.event - b.event);
-  let state = { term: 0, role: "follower" };
-  for (const entry of entries) {
-    if (entry.down) {
-      close(entry.at);
-      continue;
-    }
-    const next = entry.reset ? { term: 0, role: "follower" }
-      : { term: entry.by.term ?? state.term, role: entry.by.role ?? state.role };
-    if (!now || next.term !== state.term || next.role !== state.role) {
-      close(entry.at);
-      now = { from: entry.at, term: next.term, role: next.role };
-    }
-    state = next;
-  }
-  close(end);
-  return list;
+/// Updates a track's bands: the periods in which its server had the same term and role. `by` is null for a crash.
+function changeBand(track, at, end, by) {
+  const { band } = track;
+  const term = by?.term ?? band?.term ?? 0, role = by?.role ?? band?.role ?? "follower";
+  if (by && term === band?.term && role === band.role) return;
+  if (band) band.to = at;
+  track.band = by && { from: at, to: end, term, role };
+  if (by) track.bands.push(track.band);
 }
