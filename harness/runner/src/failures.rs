@@ -3,6 +3,7 @@
 use labrt::sim::{self, FailureKind, TaskInfo};
 use labrt::time::Duration;
 use labtester::kv::is_client;
+use labtester::nemesis::server;
 use labtester::report::{Failure, Verdict};
 use labtester::text::{at, span};
 use timeline::titles;
@@ -94,6 +95,7 @@ fn panicked(task: Option<&TaskInfo>, when: Duration, message: &str) -> Failure {
         (Verdict::Panic, "a server panicked")
     };
     Failure::new(verdict, title)
+        .servers(task.and_then(|task| server(&task.node)))
         .expected("no panic")
         .observed(format!("{}, {}: {what}", of(task), at(when)))
         .hint(place)

@@ -28,6 +28,12 @@ pub trait Recorder: Send + Sync {
     fn runs(&self, server: ServerId, node: &Node, raft: Arc<dyn RaftServer>) {}
     /// Records that a server is about to crash.
     fn crashes(&self, server: ServerId) {}
+    /// Records that the test calls a server's `kill`, without crashing it.
+    fn killed(&self, server: ServerId) {}
+    /// Records that the test pauses a server.
+    fn paused(&self, server: ServerId) {}
+    /// Records that a paused server continues.
+    fn resumed(&self, server: ServerId) {}
     /// Records what has changed in a server, if anything.
     fn look(&self, server: ServerId) {}
     /// Records that a link went up or down.
@@ -40,6 +46,8 @@ pub trait Recorder: Send + Sync {
     fn snapshot(&self, server: ServerId, index: LogIndex) {}
     /// Records that a server accepted a command.
     fn command(&self, server: ServerId, id: EntryId, command: &Bytes) {}
+    /// Records that a server refused a command.
+    fn refused(&self, server: ServerId) {}
     /// Records that the test expects something, until the result is dropped.
     #[must_use = "a check ends when this is dropped"]
     fn check(&self, what: &str) -> Box<dyn Any> {

@@ -1,6 +1,7 @@
 // Opens pages in headless Chromium and uses them as a student would: `node run.mjs <folder of pages>`.
 //
 // Each page is made by the timeline's own binary or by a test that failed; see `pages.sh`.
+// With PAINT=9, it only measures the first paint of 10,000 messages, nine times.
 
 import assert from "node:assert/strict";
 import { readdirSync, existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
@@ -330,16 +331,10 @@ const special = {
   "deadlock.html": {
     async "shows who holds which lock, and where it waits"(tab, name) {
       await open(tab, name);
-      const [applier, timer] = await tab.locator("#locks .holder:visible").allTextContents();
-      assert.match(applier, /S1 #6 'applier'.*raft.rs:208.*raft.rs:170.*raft.rs:210/);
-      assert.match(timer, /S1 #5 'timer'.*raft.rs:170.*raft.rs:208.*raft.rs:171/);
-      assert.match(await texts(tab), /'applier' waits at raft.src.raft.rs:210/);
-    },
-    async "understands labrt's current messages"(tab) {
-      for (const [name, locks] of Object.entries({ "self-lock": [1], "lock-cycle": [1, 1], "everybody-waits": [0, 0] })) {
-        const observed = readFileSync(new URL(`labrt/tests/messages/${name}.txt`, root), "utf8");
-        assert.deepEqual(await tab.evaluate((verdict) => blockedTasks(verdict).map((task) => task.holds.length), { observed }), locks);
-      }
+      const [timer, applier] = await tab.locator("#locks .holder:visible").allTextContents();
+      assert.match(applier, /S1 applier.*raft.rs:208.*a mutex.*raft.rs:210/);
+      assert.match(timer, /S1 timer.*raft.rs:170.*a mutex.*raft.rs:171/);
+      assert.match(await texts(tab), /applier waits at raft.src.raft.rs:210/);
     },
   },
   "derived.html": {
@@ -392,6 +387,15 @@ const figures = {
     for (const head of heads) assertApart([head, ...labels]);
   },
 };
+
+if (process.env.PAINT) {
+  const times = [];
+  while (times.length < Number(process.env.PAINT)) times.push(await firstPaint("long.html"));
+  times.sort((a, b) => a - b);
+  console.log(`CPU time until 10,000 messages are drawn: median ${times[times.length >> 1]} ms of ${times.join(", ")}`);
+  await browser.close();
+  process.exit(0);
+}
 
 let passed = 0, failed = 0;
 

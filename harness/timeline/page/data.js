@@ -12,7 +12,7 @@ class Recording {
     this.terms = new TermScale(this.states.bands.flat());
     this.outages = this.collectOutages();
     this.culprit = run.operations.find((op) => op.mark === "culprit");
-    this.blocked = blockedTasks(run.verdict);
+    this.blocked = run.verdict?.kind === "deadlock" ? waitingTasks(run).filter((task) => task.holds.length) : [];
     this.samples = (run.risk?.samples ?? []).filter((sample) => sample.runs > 0);
     this.jumps = run.risk?.jumps ?? [];
     this.moments = this.collect();
@@ -99,6 +99,7 @@ class Recording {
     this.run.events.forEach((event, i) => {
       const kind = kindOfEvent(event);
       if (kind === "link") return; // the row of faults summarizes them
+      if (kind === "killed" || kind === "paused" || kind === "resumed") return; // the test logs them as well
       moments.push(new Moment(this, event.at, event.server, kind, i));
     });
     for (const m of this.messages) {
@@ -131,12 +132,16 @@ class Recording {
 /// A period in which the same links were down. A link is a pair of servers: sender and receiver.
 class Outage {
   constructor(from, to, links, servers) {
-    Object.assign(this, { from, to, links, servers });
+    this.from = from;
+    this.to = to;
+    this.links = links;
+    this.servers = servers;
   }
 
   /// Returns whether a server cannot exchange messages with a majority.
   cutsOff(server) {
-    const unreachable = new Set(this.links.filter((link) => link.includes(server)).map(([a, b]) => (a === server ? b : a)));
+    const unreachable = new Set();
+    for (const link of this.links) if (link.includes(server)) unreachable.add(link[0] === server ? link[1] : link[0]);
     return 2 * unreachable.size >= this.servers;
   }
 
@@ -159,6 +164,7 @@ class Moment {
     this.message = message;
     this.call = message?.call;
     this.kind = kind;
+    this.i = 0; // its index, once the moments are sorted
     this.fault = kind === "crashed" || kind === "fault" || kind === "started" && at > 1000;
   }
 
@@ -184,6 +190,7 @@ function describe(event) {
   const what = event.what;
   if (what === "started") return event.at > 1000 ? "starts from its disk" : "starts";
   if (what === "crashed") return "crashes";
+  if (what === "refused") return "refuses a command, although it leads";
   if (what.state) return describeChange(what.state);
   if (what.applied) return `applies T${what.applied.term}:i${what.applied.index} ${what.applied.command}`;
   if (what.closed) return `holds its lock until ${seconds(what.closed.until)}`;

@@ -1,26 +1,14 @@
 // --- the tasks that were waiting when the run failed, and their locks ----------------------------------
 
-/// Returns the waiting tasks that a verdict names. labrt describes each on a line of its own.
-function blockedTasks(verdict) {
-  const tasks = (verdict?.observed ?? "").split("\n").flatMap((line) => {
-    const [, task, node, rest] = line.match(/task (#\d+.*?) \((\w+), spawned at .*?\) (.*)/) ?? [];
-    const wait = rest?.match(/^waits at (?<at>\S+) for (?<what>.*)/) ?? rest?.match(/^has waited for (?<what>.*) since .*?, at (?<at>[^,]*)/);
-    if (!wait) return [];
-    const holds = [...rest.matchAll(/holds(?: the lock|,) taken at ([^,]*)/g)].map(([, at]) => `the lock taken at ${at}`);
-    return [{ node, task, ...wait.groups, holds }];
-  });
-  // In a cycle, each task waits for a lock that the next one holds.
-  tasks.forEach(({ what }, i) => what.startsWith("the lock taken") && tasks[(i + 1) % tasks.length].holds.push(what));
-  return tasks;
+/// Returns the tasks that were waiting when the run ended. Those that hold locks come first.
+function waitingTasks(run) {
+  return [...run.waiting ?? []].sort((a, b) => b.holds.length - a.holds.length);
 }
 
 function drawLocks({ recording }) {
-  const { blocked, run } = recording;
-  const others = (run.waiting ?? []).map((task) => ({ ...task, node: recording.name(task.server), holds: [] }))
-    .filter(({ node, at }) => !blocked.some((task) => task.node === node && task.at === at));
   const table = make("table", "facts", make("tr", "", ...["task", "holds", "waits for", "at"].map((name) => make("th", "", name))));
-  for (const { node, task, holds, what, at } of [...blocked, ...others]) {
-    const cells = [`${node} ${task}`, holds.join(", "), what, at];
+  for (const { server, task, holds, what, at } of waitingTasks(recording.run)) {
+    const cells = [`S${server} ${task}`, holds.map((line) => `the lock taken at ${line}`).join(", "), what, at];
     table.append(make("tr", holds.length ? "holder" : "", ...cells.map((text) => make("td", "", text))));
   }
   $("locks").replaceChildren(table, make("p", "hint", "Tasks that were waiting when the run ended. An idle task normally waits for a condition variable or a message."));
@@ -30,7 +18,7 @@ function drawLocks({ recording }) {
 function drawHeldLocks(lanes, server, y) {
   const { c, view, recording } = lanes;
   const style = { colour: colours.bad, back: colours["bad-back"], rank: RANK.event };
-  const lines = recording.blocked.filter((task) => task.node === recording.name(server) && task.holds.length);
+  const lines = recording.blocked.filter((task) => task.server === server);
   if (lines.length) {
     const x = view.x(recording.run.verdict.at) - 8;
     const text = lines.map(({ task, at }) => `${task} waits at ${at}`).join("; ");

@@ -5,7 +5,7 @@ class App {
     this.recording = new Recording(run);
     this.story = story;
     this.otherRecording = other ? new Recording(other) : null;
-    const busy = Float64Array.from(this.recording.busyTimes().concat(this.otherRecording?.busyTimes() ?? [])).sort();
+    const busy = new Float64Array(this.recording.busyTimes().concat(this.otherRecording?.busyTimes() ?? [])).sort();
     const axis = new Axis(busy, Math.max(...this.allRecordings().map((r) => r.end)));
     this.view = new View(axis, LEFT);
     this.comparison = other ? new Comparison(this.recording, this.otherRecording) : null;
@@ -15,8 +15,7 @@ class App {
     this.moment = 0;
     this.exact = null;
     const wrong = story.findings.find((finding) => finding.server < run.servers); // not a client
-    const blocked = run.peers.slice(0, run.servers).indexOf(this.recording.blocked[0]?.node);
-    this.server = blocked >= 0 ? blocked : wrong?.server ?? story.subject.servers.at(-1) ?? 0;
+    this.server = this.recording.blocked[0]?.server ?? wrong?.server ?? story.subject.servers.at(-1) ?? 0;
     this.call = null;
     this.why = false;
     this.step = -1;
@@ -389,7 +388,7 @@ function drawMap(app) {
   const each = 22 / recording.servers;
   recording.states.bands.forEach((bands, s) => {
     for (const band of bands) {
-      const [a, b] = [Math.round(x(band.from)), Math.round(x(band.to))];
+      const a = Math.round(x(band.from)), b = Math.round(x(band.to));
       if (a === b) continue;
       c.globalAlpha = band.role === "leader" ? 1 : 0.3;
       c.fillStyle = recording.terms.colour(band.term);

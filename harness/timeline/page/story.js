@@ -40,7 +40,7 @@ function tellVerdict(app) {
   } else if (app.comparison) $("report").append(make("p", "", app.comparison.sentence));
   for (const id of ["go", "why"]) $(id).disabled = !verdict && !app.story.findings.length;
   $("lost").hidden = !app.recording.jumps.length;
-  document.querySelector("[data-tab=locks]").hidden = !verdict || !(app.recording.blocked.length || run.waiting?.length);
+  document.querySelector("[data-tab=locks]").hidden = !verdict || !run.waiting?.length;
   run.gaps.forEach((gap) => $("gaps").append(make("li", "", gap)));
 }
 

@@ -25,6 +25,7 @@ mod page;
 pub mod replay;
 pub mod risk;
 pub mod rules;
+mod table;
 pub mod why;
 pub mod words;
 

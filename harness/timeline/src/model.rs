@@ -84,6 +84,9 @@ pub struct Waiting {
     pub what: String,
     /// The line at which it waits.
     pub at: String,
+    /// The lines at which it acquired the locks that it holds.
+    #[serde(default)]
+    pub holds: Vec<String>,
 }
 
 /// Why a run failed: the five lines of its report, and the time.
@@ -143,6 +146,14 @@ pub enum EventKind {
     Started,
     /// A server crashed.
     Crashed,
+    /// The test called a server's `kill`, without crashing it.
+    Killed,
+    /// The test paused a server.
+    Paused,
+    /// A paused server continued.
+    Resumed,
+    /// A server refused a command, although `get_state` said that it was the leader.
+    Refused,
     /// The observed state of a server changed.
     State(Change),
     /// A server saved its state.

@@ -76,6 +76,7 @@ fn escape(text: &str) -> String {
 /// # Errors
 ///
 /// If this is not a page of a run.
+#[inline] // so that only its callers compile the deserializer, and tests of labs do not
 pub fn run_of_page(page: &str) -> serde_json::Result<Run> {
     #[derive(Deserialize)]
     struct Data {

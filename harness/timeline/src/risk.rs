@@ -7,10 +7,10 @@
 use std::cmp::Reverse;
 use std::fmt;
 use std::ops::Range;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::diagnosis;
 use crate::model::{Call, EventKind, Fate, Leg, Micros, Role, Run};
 use crate::rules::Finding;
 use crate::why::describe;
@@ -114,7 +114,7 @@ impl Risk {
 impl fmt::Display for Risk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(Jump { from, to, before, after, what }) = self.jumps.first() {
-            let (from, to) = (seconds(*from), seconds(*to));
+            let (from, to) = (diagnosis::at(*from), diagnosis::at(*to));
             return write!(f, "between {from} ({before} %) and {to} ({after} %): {what}");
         }
         let Some(first @ Sample { runs, failures, .. }) = self.samples.first() else {
@@ -123,10 +123,6 @@ impl fmt::Display for Risk {
         let when = if first.percent() + JUMP > 100 { "from the start" } else { "gradually" };
         write!(f, "{when}: with other random choices, {failures} of {runs} runs fail like this")
     }
-}
-
-fn seconds(at: Micros) -> String {
-    format!("{:.3} s", Duration::from_micros(at).as_secs_f64())
 }
 
 /// Describes the event in an interval that is most likely to matter.
@@ -191,7 +187,7 @@ fn timeout(run: &Run, within: &Range<Micros>) -> Option<String> {
     let resets =
         requests.filter_map(|call| call.request.arrived).chain(starts.map(|start| start.at));
     let reset = resets.filter(|at| *at < campaign.at).max()?;
-    let when = seconds(campaign.at);
+    let when = diagnosis::at(campaign.at);
     within
         .contains(&reset)
         .then(|| format!("S{server} picks the timeout after which it asks for votes, at {when}"))

@@ -66,8 +66,8 @@ impl Tape {
     }
 }
 
-/// How many logs are kept. Most of their entries are the same.
-const LOGS: usize = 200;
+/// How many logs are kept. Operations whose entries are only in later logs cannot be traced.
+const LOGS: usize = 2_000;
 
 impl Saves {
     fn keep_log(&mut self, server: ServerId) {

@@ -3,18 +3,19 @@
 use std::sync::Arc;
 
 use labrecord::EarlierViolation;
-use labrt::sim::{self, Backend, Config};
+use labrt::sim::{self, Backend, Config, FailureKind};
 use labrt::time::Duration;
 use labtester::Recorder;
 use labtester::report::{Attachment, Report, Verdict};
 use labtester::system::System;
+use labtester::task::is_testers;
 use raftapi::ServerId;
 use timeline::model::{Event, EventKind, micros};
 use timeline::risk::{Risk, Sample};
 use timeline::why::Story;
 use timeline::{Diagnosis, Run};
 
-use super::{Tape, TapeRecorder, disks, history, lines::Scribe};
+use super::{Tape, TapeRecorder, disks, history, lines::Scribe, waiting};
 use crate::lines::Lines;
 
 /// The run that is repeated, and how it ended.
@@ -94,6 +95,14 @@ fn record(
     run.seed.clone_from(&subject.seed);
     run.trace = format!("{:016x}", outcome.report.trace_hash);
     run.end = micros(outcome.report.virtual_time);
+    // Some of these tasks were gone by the time the recorder looked. Those of the tester can be part of a deadlock.
+    if let Some(end) = outcome.result.as_ref().err().filter(|end| !end.tasks.is_empty()) {
+        let tasks = end
+            .tasks
+            .iter()
+            .filter(|task| end.kind == FailureKind::Deadlock || !is_testers(&task.info));
+        run.waiting = tasks.filter_map(waiting).collect();
+    }
     for check in &mut run.checks {
         check.to = check.to.min(run.end);
     }

@@ -102,21 +102,25 @@ fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTre
 
 /// Returns the entries of each operation: those that contain what it writes, if no other operation writes the same.
 fn entries(history: &History, commands: &Commands) -> Entries {
-    let mut writes: BTreeMap<&str, Vec<OpId>> = BTreeMap::new();
+    let mut writes: BTreeMap<&[u8], Vec<OpId>> = BTreeMap::new();
     for (id, operation) in history.operations() {
         if let KvOp::Put(_, value) | KvOp::Append(_, value) = &operation.op
             && !value.as_str().is_empty()
         {
-            writes.entry(value.as_str()).or_default().push(id);
+            writes.entry(value.as_str().as_bytes()).or_default().push(id);
         }
     }
     let mut entries = Entries::new();
-    for (value, ids) in writes {
-        let [id] = ids[..] else { continue };
-        let value = value.as_bytes();
-        let has = |command: &[u8]| command.windows(value.len()).any(|part| part == value);
-        let found = commands.iter().filter(|(_, command)| has(command));
-        entries.insert(id, found.map(|(entry, _)| *entry).collect());
+    writes.retain(|_, ids| ids.len() == 1);
+    let lengths: BTreeSet<usize> = writes.keys().map(|value| value.len()).collect();
+    for (entry, command) in commands {
+        let parts = lengths.iter().flat_map(|length| command.windows(*length));
+        for ids in parts.filter_map(|part| writes.get(part)) {
+            let found = entries.entry(ids[0]).or_default();
+            if found.last() != Some(entry) {
+                found.push(*entry);
+            }
+        }
     }
     entries
 }

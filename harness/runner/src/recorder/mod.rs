@@ -81,6 +81,18 @@ impl Recorder for TapeRecorder {
         self.0.add(server, EventKind::Crashed);
     }
 
+    fn killed(&self, server: ServerId) {
+        self.0.add(server, EventKind::Killed);
+    }
+
+    fn paused(&self, server: ServerId) {
+        self.0.add(server, EventKind::Paused);
+    }
+
+    fn resumed(&self, server: ServerId) {
+        self.0.add(server, EventKind::Resumed);
+    }
+
     fn look(&self, server: ServerId) {
         self.0.look(server);
     }
@@ -108,6 +120,14 @@ impl Recorder for TapeRecorder {
         self.look(server);
         let (index, term) = (id.index.0, id.term.0);
         self.0.add(server, EventKind::Command { index, term, command: show(command) });
+    }
+
+    fn refused(&self, server: ServerId) {
+        let Some(raft) = self.0.views.lock().rafts[server.0].clone() else { return };
+        if sim::observe(|| raft.get_state()).is_some_and(|(_, leads)| leads) {
+            self.look(server);
+            self.0.add(server, EventKind::Refused);
+        }
     }
 
     fn check(&self, what: &str) -> Box<dyn Any> {
@@ -157,21 +177,10 @@ impl Tape {
 
     /// Records which tasks of the servers wait for others.
     fn look_at_tasks(&self) {
-        for (server, node) in self.nodes.lock().iter().enumerate() {
-            let tasks = node.as_ref().map(Node::tasks).unwrap_or_default();
-            let is_students = |task: &LiveTask| !task.will_run && !is_testers(&task.info);
-            let waiting = tasks.into_iter().filter(is_students).filter_map(|task| {
-                let place = |at: &Location<'_>| format!("{}:{}", at.file(), at.line());
-                let started = || format!("from {}", place(task.info.spawned_at));
-                Some(Waiting {
-                    server,
-                    task: task.info.name.clone().unwrap_or_else(started),
-                    what: task.waits_for?.to_owned(),
-                    at: place(task.at?),
-                })
-            });
-            self.run.lock().waiting.extend(waiting);
-        }
+        let tasks: Vec<LiveTask> =
+            self.nodes.lock().iter().flatten().flat_map(Node::tasks).collect();
+        self.run.lock().waiting =
+            tasks.iter().filter(|task| !is_testers(&task.info)).filter_map(waiting).collect();
     }
 
     fn look(&self, server: ServerId) {
@@ -194,4 +203,17 @@ impl Tape {
             self.add(server, what);
         }
     }
+}
+
+/// Describes a task, if it works for a server and waits without a timeout.
+fn waiting(task: &LiveTask) -> Option<Waiting> {
+    let place = |at: &Location<'_>| format!("{}:{}", at.file(), at.line());
+    let started = || format!("from {}", place(task.info.spawned_at));
+    Some(Waiting {
+        server: labtester::nemesis::server(&task.info.node)?.0,
+        task: task.info.name.clone().unwrap_or_else(started),
+        what: task.waits_for.filter(|_| !task.will_run)?.to_owned(),
+        at: place(task.at?),
+        holds: task.holds.iter().map(|at| place(at)).collect(),
+    })
 }

@@ -1,5 +1,6 @@
 //! The last observed state of each server, and what has changed since.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use labtester::system::RaftServer;
@@ -12,6 +13,8 @@ pub(super) struct Views {
     pub(super) seen: Vec<RaftView>,
     /// `true` if a server has returned no view.
     pub(super) hidden: bool,
+    /// Each server with the last indexes of the snapshots that were sent to it.
+    pub(super) offered: BTreeSet<(ServerId, LogIndex)>,
     /// Since when each server could not be observed.
     closed: Vec<Option<Micros>>,
     blocked: Vec<(ServerId, Micros, Micros)>,
@@ -26,6 +29,7 @@ impl Views {
             rafts: (0..servers).map(|_| None).collect(),
             seen: vec![RaftView::default(); servers],
             hidden: false,
+            offered: BTreeSet::new(),
             closed: vec![None; servers],
             blocked: Vec::new(),
         }
@@ -57,7 +61,11 @@ impl Views {
         let (Some(view), seen) = (view, &self.seen[server.0]) else { return Vec::new() };
         let (base, mut from) = (view.last_included, seen.last_applied);
         let mut given = Vec::new();
-        if base.index > from {
+        // Between two views, a server may apply entries and then take a snapshot of them.
+        let is_own = seen.last_included != base
+            && seen.term_at(base.index) == Some(base.term)
+            && !self.offered.contains(&(server, base.index));
+        if base.index > from && !is_own {
             from = base.index.min(view.last_applied);
             // A server that has just started has its snapshot from the disk.
             if *seen != RaftView::default() && from == base.index {
@@ -65,7 +73,8 @@ impl Views {
             }
         }
         for index in from.0 + 1..=view.last_applied.0 {
-            let Some(term) = view.term_at(LogIndex(index)) else { continue };
+            let term = view.term_at(LogIndex(index)).or(seen.term_at(LogIndex(index)));
+            let Some(term) = term else { continue };
             given.push(EventKind::Applied { index, term: term.0, command: String::new() });
         }
         given
@@ -132,3 +141,6 @@ fn log_difference(old: &RaftView, new: &RaftView) -> Option<(u64, Vec<u64>)> {
     let stays = usize::try_from(kept.0 - from.0).unwrap_or(usize::MAX);
     Some((kept.0, new.entries[stays..].iter().map(|term| term.0).collect()))
 }
+
+#[cfg(test)]
+mod tests;

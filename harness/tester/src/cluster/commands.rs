@@ -45,6 +45,9 @@ impl Cluster {
             });
             return None;
         };
+        if answer.is_err() {
+            self.recorder().refused(server);
+        }
         let excused = self.shared.hooks.get().is_some_and(|hooks| hooks.relaxes_deadlines());
         if took > PROMPT && !excused {
             let (took, now) = (span(took), at(labrt::sim::elapsed()));

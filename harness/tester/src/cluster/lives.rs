@@ -139,6 +139,7 @@ impl Cluster {
     pub fn kill_by_its_api(&self, server: ServerId) {
         if let Some(running) = self.running(server) {
             tracing::info!(target: topic::TEST, "{server} is killed");
+            self.recorder().killed(server);
             let _ = running.node.run(|| running.kill());
         }
     }

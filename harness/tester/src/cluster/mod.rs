@@ -263,7 +263,8 @@ impl Cluster {
         &self.shared.measures
     }
 
-    pub(crate) fn recorder(&self) -> &dyn Recorder {
+    /// Returns the recorder of this run.
+    pub fn recorder(&self) -> &dyn Recorder {
         &*self.shared.recorder
     }
 

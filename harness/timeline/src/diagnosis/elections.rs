@@ -80,12 +80,6 @@ const TIMEOUTS: Hint = Hint::new(
     "the heartbeat interval (5.2): even the shortest election timeout must be several \
      times as long",
 );
-const GIVES_UP: Hint = Hint::new(
-    Role::Leader,
-    Act::Stepdown,
-    "what makes a leader step down (5.1, Figure 4): only a newer term, not a follower \
-     that rejects entries in the same term",
-);
 const DIVIDED: Hint = Hint::new(
     Role::Candidate,
     Act::Timer,
@@ -102,7 +96,6 @@ pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
         .elected_and_silent(seen)
         .or_else(|| terms(seen))
         .or_else(|| votes.refused_without_reason(seen))
-        .or_else(|| votes.gave_up(seen))
         .or_else(|| votes.does_not_campaign(seen))
         .or_else(|| votes.divided(seen))
 }
@@ -347,43 +340,6 @@ impl<'a> Votes<'a> {
             at(began[0].0)
         );
         Some(Diagnosis { seen, hint: DIVIDED })
-    }
-
-    /// Finds leaders that received answers and learned of no newer term, but campaigned nevertheless.
-    fn gave_up(&self, seen: &Seen) -> Option<Diagnosis> {
-        let mut found = Vec::new();
-        for (&(term, server), asked) in &self.campaigns {
-            let began = asked[0].sent;
-            let led = |call: &&Exchange| call.from == server && call.method.leads();
-            let last = seen.calls.iter().filter(led).rfind(|call| call.sent < began);
-            let Some(last) = last.filter(|last| last.sent >= seen.from) else { continue };
-            let of = last.request.term.unwrap_or(0);
-            let learned = seen.learned(server).any(|(at, newer, _)| newer > of && at < began);
-            let lately = |at: Micros| (last.sent..began).contains(&at);
-            let mut answered = seen.calls.iter().filter(led).rev().filter_map(|call| {
-                Some((call.answered.filter(|at| lately(*at))?, call.to, call.reply.success))
-            });
-            if !learned
-                && of + 1 == term
-                && let Some(answer) = answered.next()
-            {
-                found.push((began, server, of, answer));
-            }
-        }
-        let &(began, server, term, (answered, by, success)) =
-            found.iter().max_by_key(|found| found.0)?;
-        if found.len() < OFTEN {
-            return None;
-        }
-        let reply = if success == Some(false) { "a rejection" } else { "a reply" };
-        let seen = format!(
-            "S{server} led T{term}, received {reply} from S{by} at {}, learned of no newer term, and \
-             still campaigned at {}; this happened {} times",
-            at(answered),
-            at(began),
-            found.len()
-        );
-        Some(Diagnosis { seen, hint: GIVES_UP })
     }
 
     fn does_not_campaign(&self, seen: &Seen) -> Option<Diagnosis> {

@@ -13,6 +13,8 @@ mod saves;
 mod seen;
 mod slow;
 
+use std::time::Duration;
+
 use labrecord::Verdict;
 
 use crate::model::{Micros, Role, Run};
@@ -94,7 +96,7 @@ pub mod titles {
 
 /// Formats a time as `3.210 s`.
 pub(crate) fn at(time: Micros) -> String {
-    format!("{}.{:03} s", time / 1_000_000, time / 1_000 % 1_000)
+    format!("{:.3} s", Duration::from_micros(time).as_secs_f64())
 }
 
 /// Formats a duration as `9.9 s` or `120 ms`.

@@ -29,17 +29,16 @@ const NEXT_INDEX: Hint = Hint::new(
     "what a leader does when a follower rejects AppendEntries (5.3): it decreases \
      nextIndex and retries",
 );
-const SENDS: Hint = Hint::new(
-    Role::Leader,
-    Act::Request,
-    "which entries a leader sends to a follower (Figure 2, Leaders): those from nextIndex \
-     on, and each rejection decreases nextIndex",
-);
 const HOLDS: Hint = Hint::new(
     Role::Follower,
     Act::Append,
     "what a follower compares with prevLogIndex and prevLogTerm (5.3, 7): the entry at \
      that index, which can be the last one in its snapshot",
+);
+const PREV_TERM: Hint = Hint::new(
+    Role::Leader,
+    Act::Request,
+    "how a server looks up the term at an index (7): for the last entry in its snapshot, it is lastIncludedTerm",
 );
 const NEEDS_SNAPSHOT: Hint = Hint::new(
     Role::Leader,
@@ -168,7 +167,6 @@ pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
         Pair::same_again,
         Pair::back_step_by_step,
         Pair::answers_nothing,
-        Pair::never_sent,
     ];
     patterns
         .iter()
@@ -386,26 +384,16 @@ impl<'a> Pair<'a> {
         let snapshot = self.seen.snapshot_of(leader).filter(|base| *base >= index);
         let accepted = before.iter().filter(|call| call.accepted()).map(|call| call.end());
         let accepted = accepted.filter(|end| (index..u64::MAX).contains(end)).max();
-        // The last accepted request ended before `index`, and no later entries were sent before these requests.
-        let jumped = before.iter().rposition(|call| call.accepted() && call.end() < index);
-        let jumped = jumped.and_then(|place| before[place..].split_first());
-        let jumped =
-            jumped.filter(|(first, later)| later.iter().all(|call| call.end() <= first.end()));
         let (more, hint) = if index == 0 {
             (String::new(), FIRST_ENTRY)
+        } else if term == 0 {
+            ("; no entry has term 0".to_owned(), PREV_TERM)
         } else if installed {
             (format!(", although it had received the snapshot up to i{index}"), AFTER_SNAPSHOT)
         } else if let Some(base) = snapshot {
             (format!("; S{leader} did not send its snapshot up to i{base}"), NEEDS_SNAPSHOT)
         } else if let Some(end) = accepted {
             (format!(", although its log had matched S{leader}'s up to i{end}"), HOLDS)
-        } else if let Some((first, _)) = jumped {
-            let answer = reply_text(first).map_or(String::new(), |text| format!(" ({text})"));
-            let more = format!(
-                "; the last request that it had accepted ended at i{}{answer}",
-                first.end()
-            );
-            (more, NEXT_FROM)
         } else {
             let same = self.calls.iter().filter(|call| call.request.prev == Some((index, term)));
             let last = same.copied().rfind(|call| call.refused()).and_then(reply_text);
@@ -464,27 +452,6 @@ impl<'a> Pair<'a> {
             at(arrived[0].sent)
         );
         Some(Diagnosis { seen, hint: HANDLERS })
-    }
-
-    /// Finds an entry that the follower lacks and is not sent, although it answers requests.
-    fn never_sent(&self) -> Option<Diagnosis> {
-        let Pair { seen, leader, term, follower, ref calls } = *self;
-        let (index, since) = seen.command(leader, term)?;
-        if seen.applied(follower) >= index || calls.iter().any(|call| call.end() >= index) {
-            return None;
-        }
-        let answered = calls.iter().filter(|call| call.answered.is_some_and(|t| t > since)).count();
-        let last = calls.iter().rfind(|call| call.method == Method::Append)?;
-        let (prev, _) = last.request.prev?;
-        (answered >= OFTEN).then(|| {
-            let seen = format!(
-                "S{leader} accepted a command as T{term}:i{index} at {}, but has not sent it to \
-                 S{follower}, which has replied to {answered} requests since; the last AppendEntries had \
-                 prevLogIndex {prev}",
-                at(since)
-            );
-            Diagnosis { seen, hint: SENDS }
-        })
     }
 
     fn not_applied(&self) -> Option<Diagnosis> {

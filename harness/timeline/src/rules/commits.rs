@@ -1,10 +1,10 @@
 //! Rules for servers that commit and apply entries.
 
-use std::collections::BTreeMap;
-
 use crate::model::{Micros, Role};
 use crate::replay::{Server, State};
+use crate::table::Table;
 
+use super::snapshots::Snapshots;
 use super::talk::{Message, Method, Way};
 use super::{Act, Context, Rule};
 
@@ -14,13 +14,13 @@ const COMMIT_LIMIT: Micros = 200_000;
 #[derive(Default)]
 pub(super) struct Commits {
     /// For each applied index: the entry's term, the command, and the first server that applied it.
-    applied: BTreeMap<u64, (u64, String, usize)>,
+    applied: Table<u64, (u64, String, usize)>,
     /// The index that each server applied last since it started.
-    last_applied: BTreeMap<usize, u64>,
+    last_applied: Table<usize, u64>,
     /// The highest index that a leader has committed.
     by_leaders: u64,
     /// For each leader, an index that it could commit but has not: the index, since when, and at which event.
-    idle: BTreeMap<usize, (u64, Micros, usize)>,
+    idle: Table<usize, (u64, Micros, usize)>,
 }
 
 impl Commits {
@@ -52,13 +52,35 @@ impl Commits {
             let text = format!("S{server} applies i{index} after i{last}");
             context.report(Rule::InOrder, Act::Apply, Some(index), text).term = term;
         }
-        let first = self.applied.entry(index);
-        let (of, other, by) = first.or_insert_with(|| (term, command.to_owned(), server));
+        let (of, other, by) = self.applied.or_insert(index, (term, command.to_owned(), server));
         if (*of, other.as_str()) != (term, command) {
             let text = format!(
                 "S{server} applies {command} of T{term} at i{index}, where S{by} applied {other} of T{of}"
             );
             context.report(Rule::StateMachineSafety, Act::Apply, Some(index), text).term = term;
+        }
+    }
+
+    /// Checks the term with which a leader names an entry that it has applied. A wrong one is harmless if it is meant to
+    /// be rejected, so this applies only to runs that failed.
+    pub(super) fn previous(&self, context: &mut Context, message: &Message, snapshots: &Snapshots) {
+        let Message { server, other, way, ref request, .. } = *message;
+        if way == Way::RequestLeaves
+            && context.run.verdict.is_some()
+            && let Some((index, sent)) = request.prev
+            && self.last_applied.get(&server) >= Some(&index)
+            && context.past.newest.get(&server) <= request.term.as_ref()
+            && let Some(term) = self.term_at(index).filter(|term| *term != sent)
+        {
+            let is_base = snapshots.one_ends_at(index);
+            let which = if is_base { ", the last one in a snapshot," } else { "" };
+            let text = format!(
+                "S{server} sends S{other} prevLogIndex {index} with prevLogTerm {sent}, but that entry{which} has T{term}"
+            );
+            // Only a view shows whether the snapshot was labelled correctly.
+            let act =
+                if is_base && !context.run.shows(server) { Act::Snapshot } else { Act::Request };
+            context.report(Rule::Consistency, act, Some(index), text);
         }
     }
 

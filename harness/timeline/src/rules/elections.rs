@@ -1,9 +1,10 @@
 //! Rules for voters, candidates and new leaders.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use crate::model::{Micros, Role};
 use crate::replay::State;
+use crate::table::Table;
 
 use super::talk::{Message, Method, Way};
 use super::{Act, Context, Rule, SOON};
@@ -18,12 +19,12 @@ const LED: Micros = 1_000_000;
 #[derive(Default)]
 pub(super) struct Elections {
     /// For each term and candidate, the servers that were seen to vote for it.
-    votes: BTreeMap<(u64, usize), BTreeSet<usize>>,
+    votes: Table<(u64, usize), BTreeSet<usize>>,
     /// Servers that have learned of a newer term and have not entered it: the term, when, at which event, and the
     /// text to report.
-    owes: BTreeMap<usize, (u64, Micros, usize, String)>,
+    owes: Table<usize, (u64, Micros, usize, String)>,
     /// When each server was last elected.
-    elected: BTreeMap<usize, Micros>,
+    elected: Table<usize, Micros>,
 }
 
 impl Elections {
@@ -81,7 +82,7 @@ impl Elections {
             );
             context.report(Rule::OneVote, Act::Term, None, text);
         }
-        let first = self.votes.entry((term, candidate)).or_default().insert(server);
+        let first = self.votes.or_default((term, candidate)).insert(server);
         let Some(rival) = context.past.replay.servers.get(candidate) else { return };
         let ((index, own), (last, theirs)) = (new.last(), rival.memory.last());
         if first
@@ -160,7 +161,7 @@ impl Elections {
                     let text =
                         format!("S{server} learns from S{other} of T{told}, but stays in T{term}");
                     let owed = (told, context.at, context.event, text);
-                    self.owes.entry(server).or_insert(owed);
+                    self.owes.or_insert(server, owed);
                 }
             }
             Way::RequestArrives => {}

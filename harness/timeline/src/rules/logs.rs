@@ -1,9 +1,9 @@
 //! Rules for followers that append entries, and for leaders, which only append to their logs.
 
-use std::collections::BTreeMap;
-
 use crate::model::{Change, EventKind, Role};
 use crate::replay::State;
+use crate::table::Table;
+use crate::titles;
 use crate::words::Entry;
 
 use super::talk::{Message, Method, Way, accepts};
@@ -12,13 +12,13 @@ use super::{Act, Context, Rule};
 #[derive(Default)]
 pub(super) struct Logs {
     /// For each entry, the term of the one before it.
-    before: BTreeMap<Entry, u64>,
+    before: Table<Entry, u64>,
     /// The last index that was sent to each server in each term; at first, the end of its own log.
-    sent: BTreeMap<(usize, u64), u64>,
+    sent: Table<(usize, u64), u64>,
     /// What was on each server's disk when it started, if that is known.
-    booted: BTreeMap<usize, State>,
+    booted: Table<usize, State>,
     /// The previous entry of the request that each server rejected last, and how many times in a row it did.
-    refused: BTreeMap<usize, (Entry, u32)>,
+    refused: Table<usize, (Entry, u32)>,
 }
 
 impl Logs {
@@ -45,7 +45,7 @@ impl Logs {
         let (server, new) = (context.server, context.memory());
         let Some((kept, terms)) = &change.log else { return };
         let leads = old.role == Role::Leader && new.role == Role::Leader && old.term == new.term;
-        if leads && *kept < old.last().0 && *kept >= new.base.0 {
+        if leads && *kept < old.last().0 && new.base == old.base {
             let text = format!("S{server} leads T{} and deletes its log after i{kept}", new.term);
             context.report(Rule::LeaderAppendOnly, Act::Append, Some(kept + 1), text);
         }
@@ -67,7 +67,7 @@ impl Logs {
         let mut previous = context.memory().term_at(kept);
         for (index, &term) in (kept + 1..).zip(terms) {
             let Some(last) = previous.replace(term) else { continue };
-            let before = *self.before.entry((index, term)).or_insert(last);
+            let before = *self.before.or_insert((index, term), last);
             let text = if last > term {
                 format!(
                     "S{server} holds T{term}:i{index} after T{last}:i{}: terms decrease along its log",
@@ -92,7 +92,7 @@ impl Logs {
         if message.way == Way::RequestArrives {
             // A long request is not recorded completely, so it may contain any number of entries.
             let end = message.request.end().unwrap_or(u64::MAX);
-            let sent = self.sent.entry((server, term)).or_insert(memory.last().0);
+            let sent = self.sent.or_insert((server, term), memory.last().0);
             *sent = (*sent).max(end);
         }
         let (Some(prev), Some(success)) =
@@ -131,7 +131,7 @@ impl Logs {
                 self.accepted(context, message, prev);
             }
         } else if memory.holds(prev.0, prev.1) {
-            let (last, times) = self.refused.entry(server).or_insert((prev, 0));
+            let (last, times) = self.refused.or_insert(server, (prev, 0));
             *times = if *last == prev { *times + 1 } else { 1 };
             *last = prev;
             let covered = prev.0 < memory.base.0;
@@ -233,5 +233,20 @@ pub(super) fn accepts_command(context: &mut Context, (index, term): Entry) {
             format!("S{server} accepts a command as T{term}:i{index}, but S{leader} leads T{term}");
         // Only leaders accept commands.
         context.report(Rule::ElectionSafety, Act::Start, Some(index), text).role = Role::Leader;
+    }
+}
+
+/// Reports a leader that refuses a command and never accepts one again, if that is why the run failed.
+pub(super) fn refuses_command(context: &mut Context) {
+    let (server, run) = (context.server, context.run);
+    let mut later = run.events[context.event..].iter().filter(|event| event.server == Some(server));
+    if run.verdict.as_ref().is_some_and(|verdict| verdict.title == titles::COMMAND_REFUSED)
+        && !later.any(|event| matches!(event.what, EventKind::Command { .. }))
+    {
+        let text = format!(
+            "S{server} leads T{}, but its start() refuses a command",
+            context.memory().term
+        );
+        context.report(Rule::Progress, Act::Start, None, text);
     }
 }

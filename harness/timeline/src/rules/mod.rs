@@ -17,12 +17,13 @@ mod spoken;
 pub(crate) mod talk;
 mod timers;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 
 use crate::model::{Change, Event, EventKind, Micros, Role, Run};
 use crate::replay::State;
+use crate::table::Table;
 use talk::{History, Message};
 
 /// A violation of the protocol.
@@ -175,9 +176,9 @@ pub fn findings(run: &Run) -> Vec<Finding> {
     checker.end(last);
     let mut found = checker.found;
     timers::excuse(run, &mut found);
-    let (mut known, mut counts) = (BTreeSet::new(), BTreeMap::new());
+    let (mut known, mut counts) = (BTreeSet::new(), Table::default());
     found.retain(|&Finding { server, rule, act, term, index, .. }| {
-        let count = counts.entry((server, rule)).or_insert(0);
+        let count = counts.or_insert((server, rule), 0);
         let is_new =
             known.insert((server, rule, act, term, index)) && *count < MAX_FINDINGS_PER_RULE;
         *count += usize::from(is_new);
@@ -226,7 +227,7 @@ impl RuleChecker<'_> {
             EventKind::Saved { .. } => {
                 let disk = self.past.replay.servers[server].disk.as_ref();
                 if disk.is_none_or(|disk| disk.last() != old.memory.last()) {
-                    self.past.unobserved.entry(server).or_insert(event.at);
+                    self.past.unobserved.or_insert(server, event.at);
                 }
             }
             _ => {}
@@ -287,6 +288,7 @@ impl RuleChecker<'_> {
                 self.timers.command(&context, *index);
                 logs::accepts_command(&mut context, (*index, *term));
             }
+            EventKind::Refused => logs::refuses_command(&mut context),
             _ => {}
         }
     }
@@ -310,6 +312,7 @@ impl RuleChecker<'_> {
             self.timers.message(&mut context, message);
             self.spoken.message(&mut context, message);
         }
+        self.commits.previous(&mut context, message, &self.snapshots);
         self.snapshots.message(&mut context, message);
         self.past.hear(message);
     }

@@ -1,9 +1,8 @@
 //! Rules for what leaders know about their followers.
 
-use std::collections::BTreeMap;
-
 use crate::model::{Micros, Role};
 use crate::replay::State;
+use crate::table::Table;
 
 use super::talk::{Message, Method, Way};
 use super::{Act, Context, Rule};
@@ -15,11 +14,11 @@ const SNAPSHOT_LIMIT: Micros = 1_500_000;
 #[derive(Default)]
 pub(super) struct Progress {
     /// Since when the follower has needed a snapshot and has not been sent one, and at which event.
-    starving: BTreeMap<(usize, usize), (Micros, usize)>,
+    starving: Table<(usize, usize), (Micros, usize)>,
     /// When the leader's indexes for the follower last changed.
-    changed: BTreeMap<(usize, usize), Micros>,
+    changed: Table<(usize, usize), Micros>,
     /// The term in which the follower last acknowledged a snapshot, and its last index.
-    installed: BTreeMap<(usize, usize), (u64, u64)>,
+    installed: Table<(usize, usize), (u64, u64)>,
 }
 
 impl Progress {
@@ -67,7 +66,7 @@ impl Progress {
         let answers = context.past.answered(server, other, lately);
         if next <= base && base > 0 && answers {
             let now = (context.at, context.event);
-            let (since, event) = *self.starving.entry(pair).or_insert(now);
+            let (since, event) = *self.starving.or_insert(pair, now);
             if since + SNAPSHOT_LIMIT < context.at {
                 let text = format!(
                     "S{server} leads T{term} but does not send its snapshot to S{other}, which lacks i{next}, although S{server}'s log begins after i{base}"

@@ -1,9 +1,8 @@
 //! Checks that servers save what their messages depend on (Figure 2, "Updated on stable storage before responding to
 //! RPCs").
 
-use std::collections::BTreeMap;
-
 use crate::model::Role;
+use crate::table::Table;
 use crate::words::Entry;
 
 use super::talk::{Message, Method, Way};
@@ -12,7 +11,7 @@ use super::{Act, Context, Rule};
 /// The state of each server when it last replied or asked for votes. It may lose later changes in a crash, because no
 /// other server relies on them.
 #[derive(Default)]
-pub(super) struct Promises(BTreeMap<usize, Promised>);
+pub(super) struct Promises(Table<usize, Promised>);
 
 struct Promised {
     term: u64,

@@ -1,11 +1,10 @@
 //! Rules for the snapshots of a server's own service, and for those of leaders (Figure 13).
 
-use std::collections::BTreeMap;
-
 use labrecord::Verdict;
 
 use crate::model::{EventKind, Micros, Role};
 use crate::replay::State;
+use crate::table::Table;
 
 use super::talk::{Message, Way};
 use super::{Act, Context, Rule, SOON};
@@ -26,11 +25,11 @@ struct Taken {
 #[derive(Default)]
 pub(super) struct Snapshots {
     /// The snapshot that each server was given last, until it has saved it.
-    taken: BTreeMap<usize, Taken>,
+    taken: Table<usize, Taken>,
     /// Size of the snapshot on each server's disk.
-    sizes: BTreeMap<usize, usize>,
+    sizes: Table<usize, usize>,
     /// The last index of each snapshot that any service has handed over, and the term of that entry.
-    ends: BTreeMap<u64, Option<u64>>,
+    ends: Table<u64, Option<u64>>,
 }
 
 impl Snapshots {
@@ -44,6 +43,10 @@ impl Snapshots {
         let base = offered.copied().unwrap_or(context.memory().base.0);
         self.taken.insert(server, Taken { at, event, index, base });
         self.ends.insert(index, term);
+    }
+
+    pub(super) fn one_ends_at(&self, index: u64) -> bool {
+        self.ends.contains_key(&index)
     }
 
     /// Checks the index and term with which a leader sends its snapshot.
@@ -118,6 +121,16 @@ impl Snapshots {
         if let Some(old) = old.filter(|old| old.term > disk.term && old.last() == disk.last()) {
             let text = format!("S{server} goes back from T{} to T{}", old.term, disk.term);
             context.report(Rule::OnlyForward, Act::Term, None, text).term = disk.term;
+        }
+        if let Some(vote) = old.filter(|old| old.term == disk.term).and_then(|old| old.vote)
+            && disk.vote.is_none()
+            && !same
+        {
+            let text = format!(
+                "S{server} saves a snapshot, and would now restart without its vote for S{vote} in T{}: the vote is not saved with a snapshot, or not read with one",
+                disk.term
+            );
+            context.report(Rule::Persistence, Act::Save, None, text);
         }
         let base = disk.base.0;
         if base > old.map_or(0, |old| old.base.0) && same {
@@ -206,8 +219,7 @@ pub(super) fn restarts(context: &mut Context) {
 pub(super) fn panics(context: &mut Context) -> Option<()> {
     let run = context.run;
     let verdict = run.verdict.as_ref().filter(|verdict| verdict.kind == Verdict::Panic)?;
-    let server =
-        (0..run.servers).find(|server| verdict.observed.contains(&format!("(S{server},")))?;
+    let server = *verdict.subject.servers.first()?;
     let mut own = run.events.iter().enumerate().filter(|(_, event)| event.server == Some(server));
     let (number, last) = own.rfind(|(_, event)| {
         event.at <= verdict.at

@@ -1,9 +1,10 @@
 //! Rules for servers without a view. They apply only to the messages of these servers, because their states are
 //! unknown.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use crate::model::{EventKind, Micros, Role};
+use crate::table::Table;
 use crate::words::Entry;
 
 use super::commits::miscounts;
@@ -15,15 +16,15 @@ use super::{Act, Context, Rule, SOON};
 /// What servers have told others.
 #[derive(Default)]
 pub(super) struct Spoken {
-    servers: BTreeMap<usize, Told>,
+    servers: Table<usize, Told>,
     /// The first server that sent entries or heartbeats as the leader of a term.
-    leaders: BTreeMap<u64, usize>,
+    leaders: Table<u64, usize>,
     /// The highest index that a majority has acknowledged to any leader.
     stored: u64,
     /// The term of the entry that was first applied at each index.
-    applied: BTreeMap<u64, u64>,
+    applied: Table<u64, u64>,
     /// The command for which `start` returned each entry, and when.
-    commands: BTreeMap<Entry, (String, Micros)>,
+    commands: Table<Entry, (String, Micros)>,
 }
 
 /// What a server has told others.
@@ -47,7 +48,7 @@ struct Told {
     saved: Micros,
     asked: Micros,
     /// The servers whose votes for it have arrived, by term.
-    voters: BTreeMap<u64, BTreeSet<usize>>,
+    voters: Table<u64, BTreeSet<usize>>,
     /// What it knows as the leader of its newest term.
     leads: Option<Leadership>,
     /// The highest index that it was told is committed, has applied, or may have committed as a leader.
@@ -61,7 +62,7 @@ struct Leadership {
     /// The commit index that it may announce.
     commit: u64,
     /// The last index that each follower has acknowledged.
-    matched: BTreeMap<usize, u64>,
+    matched: Table<usize, u64>,
 }
 
 impl Leadership {
@@ -75,7 +76,7 @@ impl Leadership {
 
 impl Spoken {
     pub(super) fn event(&mut self, context: &mut Context, what: &EventKind) {
-        let told = self.servers.entry(context.server).or_default();
+        let told = self.servers.or_default(context.server);
         match *what {
             EventKind::Started => {
                 told.starts += 1;
@@ -103,8 +104,8 @@ impl Spoken {
     /// Checks that a server that applies an entry can know that it is committed.
     fn commits(&mut self, context: &mut Context, (index, term): Entry) {
         let (server, majority) = (context.server, context.majority());
-        let told = self.servers.entry(server).or_default();
-        let first = *self.applied.entry(index).or_insert(term);
+        let told = self.servers.or_default(server);
+        let first = *self.applied.or_insert(index, term);
         let leads = told.leads.as_ref().filter(|leads| leads.term == term);
         let commits = format!("S{server} commits T{term}:i{index}");
         if index > self.stored {
@@ -170,7 +171,7 @@ impl Spoken {
     }
 
     pub(super) fn message(&mut self, context: &mut Context, message: &Message) {
-        let told = self.servers.entry(message.server).or_default();
+        let told = self.servers.or_default(message.server);
         let request = &message.request;
         let Some(term) = request.term else { return };
         // An outcome that is not understood may be a success.
@@ -203,7 +204,7 @@ impl Spoken {
             }
             (Way::ReplyArrives, Method::Vote) => {
                 if message.reply.granted != Some(false) {
-                    told.voters.entry(term).or_default().insert(message.other);
+                    told.voters.or_default(term).insert(message.other);
                     told.newest = told.newest.max((term, u64::MAX));
                 }
             }
@@ -211,7 +212,7 @@ impl Spoken {
                 if let Some(leads) =
                     told.leads.as_mut().filter(|leads| may_accept && leads.term == term)
                 {
-                    let matched = leads.matched.entry(message.other).or_default();
+                    let matched = leads.matched.or_default(message.other);
                     *matched = request.reach().max(*matched);
                     let stored = leads.stored_on(context.majority() - 1);
                     (self.stored, told.commit) = (self.stored.max(stored), told.commit.max(stored));
@@ -383,14 +384,14 @@ fn acknowledges(told: &mut Told, context: &mut Context, message: &Message) {
 
 fn leads(
     told: &mut Told,
-    leaders: &mut BTreeMap<u64, usize>,
+    leaders: &mut Table<u64, usize>,
     context: &mut Context,
     message: &Message,
 ) {
     let Some(term) = message.request.term else { return };
     let (server, majority) = (context.server, context.majority());
     if told.leads.as_ref().is_none_or(|leads| leads.term < term) {
-        let first = *leaders.entry(term).or_insert(server);
+        let first = *leaders.or_insert(term, server);
         if first != server {
             let text = format!("S{server} leads T{term}, which S{first} led");
             context.report(Rule::ElectionSafety, Act::Elected, None, text).term = term;
@@ -402,7 +403,7 @@ fn leads(
             );
             context.report(Rule::Majority, Act::Elected, None, text).term = term;
         }
-        told.leads = Some(Leadership { term, commit: told.commit, matched: BTreeMap::new() });
+        told.leads = Some(Leadership { term, commit: told.commit, matched: Table::default() });
     }
     let Some(leads) = told.leads.as_mut().filter(|leads| leads.term == term) else { return };
     let Some(commit) = message.request.commit.filter(|commit| *commit > leads.commit) else {

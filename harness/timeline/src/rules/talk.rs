@@ -1,11 +1,12 @@
 //! The messages between servers, and what is known from them and from observed states.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::rc::Rc;
 
 use crate::model::{Call, Leg, Micros, Role, Run};
 use crate::replay::{Replay, State};
+use crate::table::Table;
 use crate::words::Words;
 
 /// A message that leaves its sender or reaches its receiver.
@@ -111,11 +112,14 @@ pub(crate) fn are_understood(run: &Run, messages: &[Message]) -> bool {
 
 /// Returns the calls between servers, as they were at the time `until`.
 pub(crate) fn calls(run: &Run, until: Micros) -> Vec<Exchange> {
-    let mut known: BTreeMap<usize, Rc<Words>> = BTreeMap::new();
+    let mut known: Vec<Option<Rc<Words>>> = vec![None; run.contents.len()];
     let mut words = |leg: &Leg| {
         let Some(content) = leg.content else { return Rc::default() };
-        let read = || Rc::new(run.contents.get(content).map(|t| Words::of(t)).unwrap_or_default());
-        Rc::clone(known.entry(content).or_insert_with(read))
+        let read = || Rc::new(Words::of(&run.contents[content]));
+        known
+            .get_mut(content)
+            .map(|words| Rc::clone(words.get_or_insert_with(read)))
+            .unwrap_or_default()
     };
     let by_then = |at: &Micros| *at <= until;
     let mut calls = Vec::new();
@@ -175,31 +179,31 @@ pub(crate) fn messages(run: &Run) -> Vec<Message> {
 pub(crate) struct History {
     pub(crate) replay: Replay,
     /// The first server that was observed to lead each term.
-    pub(crate) leaders: BTreeMap<u64, usize>,
+    pub(crate) leaders: Table<u64, usize>,
     /// For each committed index: the entry's term, the server that committed it, and in which term.
-    pub(crate) committed: BTreeMap<u64, (u64, usize, u64)>,
+    pub(crate) committed: Table<u64, (u64, usize, u64)>,
     /// Each term with the servers that asked for votes in it.
     pub(crate) asked: BTreeSet<(u64, usize)>,
     /// The newest term that each server was told of, and the highest index of any snapshot that it was sent.
-    pub(crate) newest: BTreeMap<usize, u64>,
-    pub(crate) offered: BTreeMap<usize, u64>,
+    pub(crate) newest: Table<usize, u64>,
+    pub(crate) offered: Table<usize, u64>,
     /// For each leader and its term, the last success that arrived for a request of an earlier term.
-    pub(crate) outdated: BTreeMap<(usize, u64), Rc<Words>>,
+    pub(crate) outdated: Table<(usize, u64), Rc<Words>>,
     /// The servers that have saved a state that has not been observed yet, because their lock is held, and since when.
-    pub(crate) unobserved: BTreeMap<usize, Micros>,
+    pub(crate) unobserved: Table<usize, Micros>,
     /// When each server was first observed in its term.
-    pub(crate) entered: BTreeMap<usize, Micros>,
+    pub(crate) entered: Table<usize, Micros>,
     /// When each server last received a request from the leader of its term, and from which server.
-    pub(crate) led: BTreeMap<usize, (Micros, usize)>,
+    pub(crate) led: Table<usize, (Micros, usize)>,
     /// When each server last received entries or a snapshot, and when it last received a snapshot.
-    pub(crate) fed: BTreeMap<usize, Micros>,
-    pub(crate) installs: BTreeMap<usize, Micros>,
+    pub(crate) fed: Table<usize, Micros>,
+    pub(crate) installs: Table<usize, Micros>,
     /// When each server last granted its vote, and to which candidate.
-    pub(crate) granted: BTreeMap<usize, (Micros, usize)>,
+    pub(crate) granted: Table<usize, (Micros, usize)>,
     /// Each leader, a follower, and when the follower's reply to a request of the current term arrived.
     answered: BTreeSet<(usize, usize, Micros)>,
     /// Requests from leaders that have arrived and have not been answered yet, each with its receiver.
-    pub(crate) open: BTreeMap<usize, usize>,
+    pub(crate) open: Table<usize, usize>,
 }
 
 impl History {
@@ -217,11 +221,11 @@ impl History {
             self.entered.insert(server, at);
         }
         if new.role == Role::Leader {
-            self.leaders.entry(new.term).or_insert(server);
+            self.leaders.or_insert(new.term, server);
         }
         for index in new.committed_since(old) {
             if let Some(term) = new.term_at(index) {
-                self.committed.entry(index).or_insert((term, server, new.term));
+                self.committed.or_insert(index, (term, server, new.term));
             }
         }
     }
@@ -235,8 +239,8 @@ impl History {
     pub(crate) fn hear(&mut self, message: &Message) {
         let Message { at, way, server, other, method, ref request, ref reply, call, .. } = *message;
         let term = self.replay.servers[server].memory.term;
-        let raise = |map: &mut BTreeMap<usize, u64>, to: Option<u64>| {
-            let known = map.entry(server).or_default();
+        let raise = |map: &mut Table<usize, u64>, to: Option<u64>| {
+            let known = map.or_default(server);
             *known = to.unwrap_or(0).max(*known);
         };
         if way == Way::RequestArrives {

@@ -3,12 +3,13 @@
 //! A server's timers cannot be observed, but there are bounds for them: no Raft course uses election timeouts
 //! that are shorter than [`SHORTEST`] or longer than [`LONGEST`].
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use labrecord::Verdict;
 
 use crate::model::{EventKind, Micros, Role, Run};
 use crate::replay::State;
+use crate::table::Table;
 
 use super::elections::LATELY;
 use super::talk::{Message, Method, Way};
@@ -58,7 +59,7 @@ pub(super) struct Timers {
     checked: Vec<bool>,
     servers: Vec<Server>,
     /// The last server that campaigned in each term, and when.
-    campaigns: BTreeMap<u64, (Micros, usize)>,
+    campaigns: Table<u64, (Micros, usize)>,
     /// Split votes in a row: time, event, server, term, and a description.
     divided: Vec<(Micros, usize, usize, u64, String)>,
 }
@@ -81,7 +82,7 @@ struct Server {
     elected: Option<Micros>,
     /// If it is a new leader that has sent nothing yet: since when, and at which event.
     silent: Option<(Micros, usize)>,
-    spoken: BTreeMap<usize, Spoken>,
+    spoken: Table<usize, Spoken>,
     /// A command that it has accepted and not sent yet: when, at which event, and its index.
     waiting: Option<(Micros, usize, u64)>,
     /// The last index in its last request with entries.
@@ -144,7 +145,7 @@ impl Timers {
                 .map(|server| run.shows(server) || (slow && is_understood))
                 .collect(),
             servers: vec![Server::default(); run.servers],
-            campaigns: BTreeMap::new(),
+            campaigns: Table::default(),
             divided: Vec::new(),
         }
     }
@@ -400,20 +401,16 @@ impl Timers {
 pub(super) fn excuse(run: &Run, found: &mut Vec<Finding>) {
     for event in &run.events {
         match &event.what {
-            EventKind::Test(text) if text.ends_with(" is killed") => {
-                found.retain(|found| found.at < event.at);
-            }
-            EventKind::Fault(text)
-                if text.ends_with(" is paused") || text.ends_with(" resumes") =>
-            {
-                found.retain(|found| {
-                    !(matches!(
-                        found.rule,
-                        Rule::Elections | Rule::Speech | Rule::Progress | Rule::Locks
-                    ) && found.at.abs_diff(event.at) < LONGEST
-                        && text.starts_with(&format!("S{} ", found.server)))
-                });
-            }
+            EventKind::Killed => found.retain(|found| found.at < event.at),
+            EventKind::Paused | EventKind::Resumed => found.retain(|found| {
+                let is_timed = matches!(
+                    found.rule,
+                    Rule::Elections | Rule::Speech | Rule::Progress | Rule::Locks
+                );
+                !(is_timed
+                    && event.server == Some(found.server)
+                    && found.at.abs_diff(event.at) < LONGEST)
+            }),
             _ => {}
         }
     }

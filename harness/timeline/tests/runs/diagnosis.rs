@@ -96,21 +96,6 @@ fn next_index_that_is_wrong() {
     );
     // A leader may step back with each refusal.
     assert_eq!(steps(1_000).fails(Liveness, "no agreement", S + 200_000), None);
-    // A follower acknowledges the end of its own log.
-    let mut script = Script::of(3);
-    script.append(S, 1, (4, 0), r#"{"term":3,"success":true,"last":34}"#);
-    for step in 1..20 {
-        script.append(S + step * 100_000, 1, (14, 1), NO);
-    }
-    // An earlier request with more entries did not arrive.
-    let text = r#"{"term":3,"prev":{"term":1,"index":4},"entries":[{"term":3},{"term":3},{"term":3},{"term":3},{"term":3},{"term":3},{"term":3},{"term":3},{"term":3},{"term":3}]}"#;
-    script.lost(S / 2, (0, 1), APPEND, text);
-    script.is(
-        3 * S,
-        "S0 sent 18 AppendEntries with prevLogIndex 14 and prevLogTerm 1 to S1 in 1.7 s, and S1 rejected \
-         them; the last request that it had accepted ended at i4 ({\"term\":3,\"success\":true,\"last\":34})",
-        "how a leader computes nextIndex and matchIndex",
-    );
 }
 
 #[test]
@@ -152,24 +137,6 @@ fn snapshots_that_are_not_sent_or_sent_again() {
 }
 
 #[test]
-fn a_leader_that_steps_down_when_it_is_refused() {
-    let mut script = Script::of(3);
-    for term in 3..7 {
-        let at = (term - 2) * S;
-        let request = format!(r#"{{"term":{term},"prev":{{"term":1,"index":9}},"entries":[]}}"#);
-        let reply = format!(r#"{{"term":{term},"success":false}}"#);
-        script.call(at, (0, 1), APPEND, [&request, &reply]);
-        script.vote(at + 500_000, (0, 1), term + 1, false);
-    }
-    script.is(
-        7 * S,
-        "S0 led T6, received a rejection from S1 at 4.000 s, learned of no newer term, and still \
-         campaigned at 4.500 s; this happened 4 times",
-        "what makes a leader step down",
-    );
-}
-
-#[test]
 fn an_entry_that_a_majority_holds_and_that_is_not_committed() {
     let mut script = Script::of(3);
     script.event(S, 0, EventKind::Command { index: 5, term: 3, command: "x".to_owned() });
@@ -207,7 +174,7 @@ fn committed_entries_that_are_not_applied() {
     let mut woken_too_early = commits(1);
     let what = "a condition variable".to_owned();
     let (task, at) = ("applier".to_owned(), "raft/src/raft.rs:204".to_owned());
-    woken_too_early.0.waiting.push(Waiting { server: 0, task, what, at });
+    woken_too_early.0.waiting.push(Waiting { server: 0, task, what, at, holds: vec![] });
     woken_too_early.is(
         3 * S,
         "S0, the leader, has sent leaderCommit 5 since 1.000 s, but has applied its log only up to i0; its \

@@ -4,6 +4,7 @@
 
 mod diagnosis;
 mod rules;
+mod violations;
 
 use timeline::Run;
 use timeline::model::{Call, Event, EventKind, Fate, Leg, Micros};

@@ -385,8 +385,7 @@ fn a_server_is_not_blamed_for_what_the_test_does() {
         .event(2_100, 1, EventKind::Started)
         .state(2_101, 1, votes(1, 0))
         .breaks([]);
-    for excuse in [EventKind::Test("S0 is killed".into()), EventKind::Fault("S0 is paused".into())]
-    {
+    for excuse in [EventKind::Killed, EventKind::Paused, EventKind::Resumed] {
         elected().event(2_000, 0, excuse).state(2_100, 0, role(Role::Follower)).breaks([]);
     }
 }

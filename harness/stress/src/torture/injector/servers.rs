@@ -63,6 +63,7 @@ impl FaultInjector {
             };
             if let Some(node) = node {
                 tracing::info!(target: topic::FAULT, "{victim} is paused");
+                self.cluster.recorder().paused(victim);
                 if !Fault::Pause.is_dead() {
                     node.pause();
                 }
@@ -70,6 +71,7 @@ impl FaultInjector {
                 self.sleep(up_to(every.length, dice));
                 self.shared.effects.count_pause(Situation::Pauses, since, victim);
                 tracing::info!(target: topic::FAULT, "{victim} resumes");
+                self.cluster.recorder().resumed(victim);
                 node.resume();
             }
             self.shared.gates.lock()[victim.0].is_closed = false;

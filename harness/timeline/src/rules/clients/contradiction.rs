@@ -40,7 +40,7 @@ impl<'a> Clients<'a> {
             let over = |op: &&Operation| op.to.is_some_and(|to| to <= culprit.from) && !op.reads;
             let against: Vec<&Operation> = marked(Mark::Against).collect();
             missing = against.into_iter().filter(over).collect();
-            missing.truncate(usize::from(missing.len() == 1));
+            missing.truncate(usize::from(missing.len() == 1 && !shows(culprit, missing[0])));
             if missing.is_empty() {
                 (missing, twice) = self.compare(culprit, answer);
             }
@@ -80,15 +80,18 @@ impl<'a> Clients<'a> {
         let mut writes: Vec<_> =
             writes.filter(|op| !op.reads && !self.committed(op).is_empty()).collect();
         writes.sort_by_cached_key(|op| self.committed(op)[0]);
-        let has =
-            |op: &Operation| op.call.split('"').nth(1).is_none_or(|part| value.contains(part));
+        let has = |op: &Operation| shows(get, op);
         let is_over = |op: &Operation| op.to.is_some_and(|to| to <= get.from);
         let put =
             writes.iter().rposition(|op| op.call.starts_with("put") && (is_over(op) || has(op)));
         let mut missing = writes.split_off(put.unwrap_or(0));
         writes.retain(|op| has(op) && self.committed(op).len() > 1);
-        // A long answer is not recorded completely.
-        missing.retain(|op| writes.is_empty() && value.ends_with('"') && is_over(op) && !has(op));
+        // Only the beginning of a long answer is recorded, which is where the first write belongs.
+        if !value.ends_with('"') {
+            missing.truncate(1);
+            missing.retain(|op| op.call.ends_with('"'));
+        }
+        missing.retain(|op| writes.is_empty() && is_over(op) && !has(op));
         (missing, writes)
     }
 
@@ -117,6 +120,9 @@ impl<'a> Clients<'a> {
             return; // the retry of a write that was done before
         }
         let Answer { server, came, left, .. } = answer;
+        // A retry may be answered from the entry of an earlier attempt.
+        let attempts = self.of(operation).into_iter().filter(|call| call.to == server);
+        let came = attempts.filter_map(|call| call.request.arrived).min().unwrap_or(came);
         let others = self.run.calls.iter().filter(|call| {
             let back = call.reply.as_ref().and_then(|reply| reply.arrived);
             call.from == server
@@ -247,27 +253,36 @@ impl<'a> Clients<'a> {
         };
         let Answer { server, left, .. } = answer;
         let name = name(entry);
-        let covered = self.covered(server, entry.0, left);
-        if let Some((at, taker)) = self.taken_at(entry.0).filter(|_| covered.is_some()) {
-            let text = format!(
-                "S{taker} takes a snapshot up to {name}, which lacks the effect of that entry: \u{201c}{call}\u{201d} of {client}"
-            );
-            return self.add(at, taker, Act::Snapshot, Some(entry.0), text);
-        }
-        if let Some((at, act, base)) = covered {
+        if let Some((at, act, base)) = self.covered(server, entry.0, left) {
             let does = if act == Act::Restart { "starts from" } else { "installs" };
             let text = format!(
                 "S{server} {does} a snapshot up to i{base}, but lacks the effect of {name}: \u{201c}{call}\u{201d} of {client}"
             );
             return self.add(at, server, act, Some(entry.0), text);
         }
-        if let Some(at) = self.applied_by(server, entry, left) {
+        let Some(at) = self.applied_by(server, entry, left) else { return };
+        // A snapshot that is saved after later entries were applied may contain a part of their effects.
+        if let Some((.., base)) = self.covered(server, 1, at)
+            && let Some((saved, taker)) = self.taken_at(base)
+            && self.applied_by(taker, entry, saved).is_some()
+        {
+            let text = format!(
+                "S{taker} completes a snapshot up to i{base} after it has applied {name}, \u{201c}{call}\u{201d} of {client}; restored from such a snapshot, S{server} skips that entry"
+            );
+            self.add(saved, taker, Act::Snapshot, Some(entry.0), text);
+        } else {
             let text = format!(
                 "S{server} applies {name}, \u{201c}{call}\u{201d} of {client}, but does not execute it"
             );
             self.add(at, server, Act::Execute, Some(entry.0), text);
         }
     }
+}
+
+/// Returns `true` if the recorded answer of a get contains the value of a write.
+fn shows(get: &Operation, write: &Operation) -> bool {
+    let value = get.answer.as_deref().unwrap_or_default();
+    write.call.split('"').nth(1).is_none_or(|part| value.contains(part))
 }
 
 fn name((index, term): (u64, u64)) -> String {

@@ -7,10 +7,13 @@
 mod contradiction;
 mod slow;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use crate::model::{Call, EventKind, FailureReport, Micros, Operation, Run};
+use labrecord::Verdict;
+
+use crate::model::{Call, EventKind, Micros, Operation, Run};
 use crate::replay::{Replay, Server};
+use crate::table::Table;
 use crate::words::plain;
 
 use super::{Act, Finding, Rule};
@@ -22,14 +25,13 @@ pub(super) fn findings(run: &Run) -> Vec<Finding> {
     };
     let mut clients = Clients::new(run);
     clients.identities();
-    if verdict.kind == labrecord::Verdict::Budget {
-        clients.sizes(verdict);
-    }
-    if verdict.kind == labrecord::Verdict::Safety {
-        clients.contradiction();
-    } else {
-        clients.slow();
-        clients.wasteful();
+    match (verdict.kind, verdict.subject.servers.first()) {
+        (Verdict::Budget, Some(&server)) => clients.sizes(server, verdict.at),
+        (Verdict::Safety, _) => clients.contradiction(),
+        _ => {
+            clients.slow();
+            clients.wasteful();
+        }
     }
     clients.found
 }
@@ -47,7 +49,7 @@ struct Answer<'a> {
 struct Clients<'a> {
     run: &'a Run,
     /// The calls of each client, in the order of their requests.
-    calls: BTreeMap<usize, Vec<&'a Call>>,
+    calls: Table<usize, Vec<&'a Call>>,
     /// The contents of replies after which clients asked again.
     refusals: BTreeSet<&'a str>,
     found: Vec<Finding>,
@@ -55,9 +57,9 @@ struct Clients<'a> {
 
 impl<'a> Clients<'a> {
     fn new(run: &'a Run) -> Clients<'a> {
-        let mut calls: BTreeMap<usize, Vec<&Call>> = BTreeMap::new();
+        let mut calls: Table<usize, Vec<&Call>> = Table::default();
         for call in run.calls.iter().filter(|c| c.from >= run.servers && c.to < run.servers) {
-            calls.entry(call.from).or_default().push(call);
+            calls.or_default(call.from).push(call);
         }
         let mut clients = Clients { run, calls, refusals: BTreeSet::new(), found: Vec::new() };
         let repeated = run.operations.iter().flat_map(|operation| {
@@ -117,9 +119,8 @@ impl<'a> Clients<'a> {
     }
 
     /// Reports the last save of the server whose log or snapshots exceed a limit.
-    fn sizes(&mut self, verdict: &FailureReport) {
-        let Some(&server) = verdict.subject.servers.first() else { return };
-        let saves = self.run.events.iter().filter(|event| event.at <= verdict.at);
+    fn sizes(&mut self, server: usize, until: Micros) {
+        let saves = self.run.events.iter().filter(|event| event.at <= until);
         let last = saves.rev().find_map(|event| match event.what {
             EventKind::Saved { bytes, snapshot, .. } if event.server == Some(server) => {
                 Some((event.at, bytes, snapshot))
@@ -138,11 +139,11 @@ impl<'a> Clients<'a> {
 
     /// Reports clients that have the same id, and retries that differ from the first attempt.
     fn identities(&mut self) {
-        let mut known: BTreeMap<String, usize> = BTreeMap::new();
+        let mut known: Table<String, usize> = Table::default();
         let doubles = self.calls.iter().filter_map(|(client, calls)| {
             calls.iter().find_map(|call| {
                 let id = self.text(call.request.content).and_then(identity)?;
-                let first = *known.entry(id.clone()).or_insert(*client);
+                let first = *known.or_insert(id.clone(), *client);
                 (first != *client).then_some((call.request.sent, *client, first, id))
             })
         });

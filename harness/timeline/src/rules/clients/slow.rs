@@ -1,8 +1,7 @@
 //! Servers that answer late or never, and clients that keep asking a server that cannot help.
 
-use std::collections::BTreeMap;
-
 use crate::model::{Call, Event, EventKind, Micros};
+use crate::table::Table;
 
 use super::super::Act;
 use super::super::timers::ms;
@@ -29,7 +28,7 @@ impl Clients<'_> {
     pub(super) fn slow(&mut self) {
         let end = self.run.verdict.as_ref().map_or(self.run.end, |verdict| verdict.at);
         let mut late: Vec<(Micros, usize, String)> = Vec::new();
-        let mut again: BTreeMap<(usize, usize, &str), usize> = BTreeMap::new();
+        let mut again: Table<(usize, usize, &str), usize> = Table::default();
         for call in self.calls.values().flatten() {
             let Some(came) = call.request.arrived else { continue };
             let left = call.reply.as_ref().map_or(end, |reply| reply.sent);
@@ -80,7 +79,7 @@ impl Clients<'_> {
             if applied.is_some()
                 && let Some(text) = self.reply(call).filter(|text| self.refusals.contains(text))
             {
-                let times = again.entry((call.from, server, text)).or_default();
+                let times = again.or_default((call.from, server, text));
                 *times += 1;
                 if *times == 3 {
                     let text = format!(
@@ -98,7 +97,7 @@ impl Clients<'_> {
 
     pub(super) fn wasteful(&mut self) {
         let mut found = Vec::new();
-        for (client, calls) in &self.calls {
+        for (client, calls) in self.calls.iter() {
             let name = &self.run.peers[*client];
             let mut sticky = 0;
             for pair in calls.windows(2) {
