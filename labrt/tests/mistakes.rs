@@ -48,6 +48,19 @@ fn without_numbers(text: &str) -> String {
     without(&without(text, "labrt/tests/mistakes.rs:", "mistakes.rs"), "for 0.", "for some")
 }
 
+#[test]
+fn a_deadlock_lists_its_tasks_and_their_locks() {
+    let line = line!();
+    let outcome = run(Config::with_seed(0), || {
+        let mutex = Mutex::new(());
+        let _first = mutex.lock();
+        let _second = mutex.lock();
+    });
+    let task = &outcome.result.expect_err("a deadlock").tasks[0];
+    let lines: Vec<u32> = task.holds.iter().chain(&task.at).map(|at| at.line() - line).collect();
+    assert_eq!((task.waits_for, task.will_run, lines), (Some("a mutex"), false, vec![3, 4]));
+}
+
 /// Each of these mistakes ends the run with a message that explains it.
 #[test]
 fn mistakes_are_explained() {

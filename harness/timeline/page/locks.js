@@ -1,14 +1,19 @@
 // --- the tasks that were waiting when the run failed, and their locks ----------------------------------
 
-/// Returns the tasks that were waiting when the run ended. Those that hold locks come first.
+/// Returns the tasks that were waiting when the run ended, with a count for equal ones. Those that hold locks come first.
 function waitingTasks(run) {
-  return [...run.waiting ?? []].sort((a, b) => b.holds.length - a.holds.length);
+  const tasks = new Map();
+  for (const task of run.waiting ?? []) {
+    const key = JSON.stringify(task);
+    tasks.set(key, { ...task, count: (tasks.get(key)?.count ?? 0) + 1 });
+  }
+  return [...tasks.values()].sort((a, b) => b.holds.length - a.holds.length);
 }
 
 function drawLocks({ recording }) {
   const table = make("table", "facts", make("tr", "", ...["task", "holds", "waits for", "at"].map((name) => make("th", "", name))));
-  for (const { server, task, holds, what, at } of waitingTasks(recording.run)) {
-    const cells = [`S${server} ${task}`, holds.map((line) => `the lock taken at ${line}`).join(", "), what, at];
+  for (const { server, task, count, holds, what, at } of waitingTasks(recording.run)) {
+    const cells = [`S${server} ${task}${count > 1 ? ` ×${count}` : ""}`, holds.map((line) => `the lock taken at ${line}`).join(", "), what, at];
     table.append(make("tr", holds.length ? "holder" : "", ...cells.map((text) => make("td", "", text))));
   }
   $("locks").replaceChildren(table, make("p", "hint", "Tasks that were waiting when the run ended. An idle task normally waits for a condition variable or a message."));

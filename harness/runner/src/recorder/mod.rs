@@ -214,6 +214,11 @@ fn waiting(task: &LiveTask) -> Option<Waiting> {
         task: task.info.name.clone().unwrap_or_else(started),
         what: task.waits_for.filter(|_| !task.will_run)?.to_owned(),
         at: place(task.at?),
-        holds: task.holds.iter().map(|at| place(at)).collect(),
+        holds: task
+            .holds
+            .iter()
+            .filter(|at| !at.file().starts_with("harness"))
+            .map(|at| place(at))
+            .collect(),
     })
 }
