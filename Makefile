@@ -120,7 +120,7 @@ pictures: ## update the pictures of timelines in the book (needs node and Chromi
 	cd harness/timeline/browser && npm install --no-audit --no-fund --silent
 	cargo build -q -p timeline
 	mkdir -p target/pictures
-	for page in figure-8 vote-lost-in-a-crash; do \
+	for page in figure-8 vote-lost-in-a-crash stale-read; do \
 	    target/debug/timeline harness/timeline/browser/runs/$$page.json --html target/pictures/$$page.html; \
 	done
 	node harness/timeline/browser/pictures.mjs target/pictures book/figures/reading

@@ -15,6 +15,7 @@ const SHOTS = [
   { name: "vote-lost", page: "vote-lost-in-a-crash", keys: ["w", "v"], step: "S2 replies to S0 before it has saved its vote for S0 in T9" },
   { name: "figure-8", page: "figure-8", keys: ["v", "w"] },
   { name: "figure-8-dark", page: "figure-8", keys: ["v", "w"], scheme: "dark" },
+  { name: "stale-read", page: "stale-read", keys: ["v", "w"], step: "S2 answers" },
 ];
 
 const browser = await chromium.launch({
