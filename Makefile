@@ -53,6 +53,9 @@ compare: ## check that no buggy server is found later than staff/mutants/MATRIX.
 explain: ## check that reports of buggy servers point at the bug: make explain ONLY=R50
 	$(MUTANTS) explain
 
+spec: ## check that the specification refuses the runs that `make explain` has recorded
+	$(MUTANTS) spec
+
 false-positives: RUNS := 1
 false-positives: ## check that timelines report no violation of correct servers: make false-positives ONLY=C02 RUNS=2
 	$(MUTANTS) --runs $(RUNS) false-positives

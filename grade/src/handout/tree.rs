@@ -10,7 +10,7 @@ use crate::submission::has_extension;
 use crate::workspace::{self, Files, LAB_CRATES};
 
 /// Files and folders that are handed out. A new file must be added here if students need it.
-const HANDED_OUT: [&str; 32] = [
+const HANDED_OUT: [&str; 33] = [
     ".config/",
     ".gitignore",
     ".vscode/",
@@ -35,6 +35,7 @@ const HANDED_OUT: [&str; 32] = [
     "tests/Cargo.toml",
     "harness/record/",
     "harness/runner/",
+    "harness/spec/",
     "harness/stress/",
     "harness/system/",
     "harness/tester/",

@@ -1,5 +1,5 @@
-//! Checks that timelines report no violation for correct servers. Every graded test is recorded, with `Raft::view` and
-//! without it.
+//! Checks that timelines report no violation for correct servers, and that the specification refuses none of their
+//! steps. Every graded test is recorded, with `Raft::view` and without it.
 
 use std::fs;
 
@@ -61,6 +61,9 @@ fn record(
                 let run = timeline::run_of_page(&fs::read_to_string(&page)?)?;
                 let _ = fs::remove_file(&page);
                 runs += 1;
+                if let Some(refusal) = labspec::check(&run).refusal {
+                    found.push(format!("{test} {}, view {view}: {refusal}", record.seed));
+                }
                 for finding in Story::of(&run).findings {
                     found.push(format!("{test} {}, view {view}: {}", record.seed, finding.text));
                 }

@@ -27,6 +27,7 @@ mod outcome;
 mod runs;
 mod search;
 mod sources;
+mod spec;
 mod summary;
 mod switches;
 mod table;
@@ -87,6 +88,8 @@ enum Command {
     Compare,
     /// Check whether the timelines of failures point at the bug, and write EXPLAINED.md.
     Explain,
+    /// Check the runs that `explain` has recorded against the formal specification of Raft.
+    Spec,
     /// Run systematic exploration on the Rafts, with at most `--runs` runs each.
     Search,
     /// Record passing runs of correct servers and third-party Rafts. Their timelines must report no violation.
@@ -168,6 +171,9 @@ fn run(options: &Options) -> Result<bool> {
     match options.command {
         Command::Explain => {
             explain::run(options, &some("buggy servers", Mutant::is_buggy)?, &sources)
+        }
+        Command::Spec => {
+            spec::run(options, &some("safety or persistence bugs of 3A to 3C", spec::covers)?)
         }
         Command::Search => {
             search::run(options, &some("Rafts", |mutant| mutant.lab == Lab::Raft)?, &sources)

@@ -1,0 +1,118 @@
+//! `Timeout`, `UpdateTerm`, `RequestVote`, `HandleRequestVoteRequest` and `BecomeLeader`.
+
+use timeline::model::Role;
+use timeline::replay::State;
+
+use crate::conjunct::Conjunct::{
+    Elected, HeardTerm, IsCandidate, NewerTerm, NextTerm, NotVoted, OwnLastEntry, VoteLogOk,
+    VoteRecorded, VoteTerm,
+};
+use crate::conjunct::Enabled;
+use crate::messages::{Kind, Message};
+use crate::restart::Promise;
+use crate::server::{Permitted, Server, step};
+
+impl Server<'_> {
+    /// Only `UpdateTerm` and `Timeout` change `currentTerm`.
+    pub(crate) fn change_term(&self, new: &State) -> Permitted {
+        let (old, term) = (self.seen.term, new.term);
+        let is_known = |term| term == old || self.heard.contains(&term);
+        let enabled = if term < old {
+            Err(NewerTerm)
+        } else if new.role == Role::Follower && new.vote != Some(self.me) {
+            HeardTerm.requires(is_known(term))
+        } else {
+            NextTerm.requires(is_known(term) || is_known(term - 1))
+        };
+        step(enabled, format_args!("goes from T{old} to T{term}"))
+    }
+
+    /// Within a term, only `HandleRequestVoteRequest` changes `votedFor`.
+    pub(crate) fn change_vote(&mut self, new: &State) -> Permitted {
+        let term = new.term;
+        if let Some(j) = new.vote {
+            return step(self.vote(term, j), format_args!("votes for S{j} in T{term}"));
+        }
+        let enabled = VoteRecorded.requires(!self.voted_for.contains_key(&term));
+        step(enabled, format_args!("forgets its vote in T{term}"))
+    }
+
+    /// `Timeout` makes a candidate, and `BecomeLeader` a leader.
+    ///
+    /// Extensions: a server may step down at any time, and may call itself a candidate while it asks for pre-votes.
+    pub(crate) fn change_role(&self, new: &State) -> Permitted {
+        let (old, term) = (&self.seen, new.term);
+        let may_campaign = old.term < term || old.role == Role::Candidate || self.pre_votes;
+        match new.role {
+            _ if old.term == term && old.role == new.role => Ok(()),
+            Role::Follower => Ok(()),
+            Role::Candidate => {
+                step(NextTerm.requires(may_campaign), format_args!("campaigns, still in T{term}"))
+            }
+            Role::Leader => {
+                let (votes, all) = (self.votes(term, new.vote == Some(self.me)), self.servers);
+                let enabled =
+                    IsCandidate.requires(may_campaign).and(Elected.requires(votes * 2 > all));
+                step(enabled, format_args!("leads T{term} with {votes} of {all} votes"))
+            }
+        }
+    }
+
+    /// Returns `true` if `BecomeLeader` may have been enabled in `term`.
+    pub(crate) fn may_lead(&self, term: u64) -> bool {
+        let has_own = self.voted_for.get(&term).is_none_or(|j| *j == self.me);
+        self.votes(term, has_own) * 2 > self.servers
+    }
+
+    fn votes(&self, term: u64, has_own: bool) -> usize {
+        let grants =
+            |j: &usize| *j == self.me && has_own || self.votes_granted.contains(&(term, *j));
+        (0..self.servers).filter(grants).count()
+    }
+
+    /// `RequestVote`.
+    pub(crate) fn request_vote(&mut self, m: &Message<'_>) -> Permitted {
+        let term = m.term;
+        self.heard.insert(term);
+        if let Some(last @ (index, of)) = m.last() {
+            let before = self.seen_until(term.saturating_sub(1));
+            let enabled = OwnLastEntry.requires(self.may_hold(before, u64::MAX, last));
+            step(enabled, format_args!("asks for votes in T{term} with T{of}:i{index}"))?;
+        }
+        let vote = self.voted_for.get(&term).copied();
+        let enabled = self.promise(Promise { term, vote, entry: (0, 0) });
+        step(enabled, format_args!("asks for votes in T{term}, which a crash would undo"))
+    }
+
+    /// The response of `HandleRequestVoteRequest` that grants the vote.
+    pub(crate) fn grant(&mut self, m: &Message<'_>, is_current: bool) -> Permitted {
+        let (term, j) = (m.term, m.call.from);
+        let enabled = VoteTerm.requires(is_current).and(self.vote(term, j));
+        step(enabled, format_args!("votes for S{j} in T{term}"))?;
+        let enabled = self.promise(Promise { term, vote: Some(j), entry: (0, 0) });
+        step(enabled, format_args!("grants S{j} its vote in T{term}, which a crash would undo"))
+    }
+
+    /// `grant` in `HandleRequestVoteRequest`.
+    ///
+    /// Extension: a vote for the server itself, or for the leader of the term, needs no request.
+    fn vote(&mut self, term: u64, j: usize) -> Enabled {
+        if let Some(voted) = self.voted_for.insert(term, j) {
+            return NotVoted.requires(voted == j);
+        }
+        if j == self.me {
+            return Ok(());
+        }
+        let before = self.seen_until(term);
+        let (len, last_term) = before.last();
+        self.receive(VoteTerm, &|m| {
+            (m.call.from == j && m.term == term).then(|| match (m.kind, m.last()) {
+                (Kind::Vote, Some((index, of))) => {
+                    let log_ok = of > last_term || of == last_term && index >= len;
+                    VoteLogOk.requires(log_ok || self.remove_entry(before, term, len).is_ok())
+                }
+                _ => Ok(()),
+            })
+        })
+    }
+}

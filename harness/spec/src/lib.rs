@@ -1,0 +1,67 @@
+//! Checks each step of a recorded run against the formal specification of Raft.
+//!
+//! ```text
+//!          ┌─ messages that arrive ───▶ what a server may act on ─┐
+//!   Run ───┼─ changes of its view ──┬─────────────────────────────┴─▶ is an action enabled? ─no─▶ Refusal
+//!          └─ messages that leave ──┘
+//! ```
+//!
+//! Adapted from [`raft.tla`](https://github.com/ongardie/raft.tla), copyright 2014 Diego Ongaro, licensed under
+//! [CC BY 4.0](https://creativecommons.org/licenses/by/4.0/). This crate's README lists the changes, which comments
+//! here call *extensions*.
+//!
+//! - [`check`] walks through a run, and [`Conjunct`] lists what can be false at a step.
+//! - `messages` reads the calls of a run, and `server` has the variables of one server.
+//! - `elections`, `replication` and `restart` have the actions.
+//! - Out of scope: time, progress, the contents of commands, and what is applied.
+
+mod conjunct;
+mod elections;
+mod messages;
+mod replication;
+mod restart;
+mod server;
+mod walk;
+
+use std::fmt;
+use std::time::Duration;
+
+pub use conjunct::Conjunct;
+pub use walk::check;
+
+/// The result of checking a run.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Outcome {
+    /// The first step that the specification does not permit.
+    pub refusal: Option<Refusal>,
+    /// The number of steps that were checked: starts, changes of a view, and messages sent.
+    pub steps: u64,
+    /// What could not be checked, and why. Each completes "the specification did not check".
+    pub unchecked: Vec<String>,
+}
+
+/// A step that the specification does not permit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Refusal {
+    /// The virtual time at which it was observed.
+    pub at: Duration,
+    /// The server that took it.
+    pub server: usize,
+    /// What the server did, such as `votes for S2 in T4`.
+    pub step: String,
+    /// What is false in the action that comes nearest.
+    pub conjunct: Conjunct,
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Refusal { at, server, step, conjunct } = self;
+        let (action, formula) = (conjunct.action(), conjunct.formula());
+        write!(f, "at {:.3} s: S{server} {step}; ", at.as_secs_f64())?;
+        write!(f, "the specification permits no such step; ")?;
+        write!(f, "the nearest is {action}, where `{formula}` is false")
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,83 @@
+//! `Restart`, which leaves `currentTerm`, `votedFor` and `log` unchanged.
+//!
+//! Extension: a server may lose changes that no other server relies on. Since `Restart` is always enabled, the rest
+//! must be on its disk whenever a message leaves, whether or not the server then crashes.
+
+use timeline::replay::State;
+use timeline::words::Entry;
+
+use crate::conjunct::Conjunct::{KeepsLog, KeepsTerm, KeepsVote, NewerTerm, Stored};
+use crate::conjunct::Enabled;
+use crate::server::{Permitted, Server, holds, step};
+
+/// What a server's messages of one term say about its state.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Promise {
+    pub(crate) term: u64,
+    pub(crate) vote: Option<usize>,
+    /// The last entry that it has acknowledged.
+    pub(crate) entry: Entry,
+}
+
+impl Promise {
+    fn survives(&self, disk: &State) -> Enabled {
+        if disk.term > self.term {
+            return Ok(());
+        }
+        KeepsTerm.requires(disk.term == self.term)?;
+        KeepsVote.requires(self.vote.is_none() || disk.vote == self.vote)?;
+        KeepsLog.requires(holds(disk, self.entry))
+    }
+
+    /// Checks that a later view in the same term has the entries that were acknowledged.
+    pub(crate) fn is_remembered(&self, view: &State) -> Permitted {
+        let (index, term) = self.entry;
+        let enabled = Stored.requires(view.term != self.term || holds(view, self.entry));
+        step(enabled, format_args!("lacks T{term}:i{index}, which it has acknowledged"))
+    }
+}
+
+impl Server<'_> {
+    /// Records what a message says, and checks that it would survive a restart.
+    pub(crate) fn promise(&mut self, new: Promise) -> Enabled {
+        let old = &mut self.promise;
+        if new.term > old.term {
+            *old = new;
+        } else if new.term == old.term {
+            (old.vote, old.entry) = (old.vote.or(new.vote), old.entry.max(new.entry));
+        }
+        self.disk.as_ref().map_or(Ok(()), |disk| new.survives(disk))
+    }
+
+    /// A response that promises only its term.
+    pub(crate) fn reply(&mut self, term: u64) -> Permitted {
+        let enabled = self.promise(Promise { term, ..Promise::default() });
+        step(enabled, format_args!("replies in T{term}, which a crash would undo"))
+    }
+
+    /// Records a save, which also shows a value that `currentTerm` has had.
+    pub(crate) fn save(&mut self, disk: Option<State>) -> Permitted {
+        let old = std::mem::replace(&mut self.disk, disk).map_or(0, |old| old.term);
+        let new = self.disk.as_ref().map_or(old, |new| new.term);
+        step(NewerTerm.requires(new >= old), format_args!("saves T{new} after T{old}"))
+    }
+
+    /// Forgets what `Restart` resets.
+    pub(crate) fn crash(&mut self) {
+        self.earlier.clear();
+        self.voted_for.clear();
+        self.votes_granted.clear();
+        self.match_index.clear();
+    }
+
+    /// Checks the state in which the server starts. Extension: `commitIndex` may survive.
+    pub(crate) fn restart(&mut self, state: &State) -> Permitted {
+        self.seen = state.clone();
+        if let Some(j) = state.vote {
+            self.voted_for.insert(state.term, j);
+        }
+        let (term, (index, of)) = (state.term, state.last());
+        let enabled = self.promise.survives(state);
+        step(enabled, format_args!("restarts in T{term} with a log up to T{of}:i{index}"))
+    }
+}

@@ -1,0 +1,263 @@
+//! Puts the events and messages of a run in order, and passes each to its server.
+
+use std::time::Duration;
+
+use timeline::Run;
+use timeline::model::{Change, EventKind, Micros, Role};
+use timeline::replay::{Replay, State};
+use timeline::words::Words;
+
+use crate::messages::{self, Kind, Message};
+use crate::server::{Permitted, Server};
+use crate::{Outcome, Refusal};
+
+/// Checks a run up to the first step that the specification does not permit.
+pub fn check(run: &Run) -> Outcome {
+    let words: Vec<Words> = run.contents.iter().map(|text| Words::of(text)).collect();
+    let messages = messages::read(run, &words);
+    match messages.and_then(|messages| trust_views(run, &messages).map(|()| messages)) {
+        Ok(messages) => Walk::new(run, &messages).finish(),
+        Err(why) => Outcome { unchecked: vec![format!("any step: {why}")], ..Outcome::default() },
+    }
+}
+
+/// Returns an error if the views do not show the variables of the specification.
+fn trust_views(run: &Run, messages: &[Message<'_>]) -> Result<(), String> {
+    let shows = |fits: &dyn Fn(&Change) -> bool| {
+        run.events
+            .iter()
+            .any(|event| matches!(&event.what, EventKind::State(change) if fits(change)))
+    };
+    let first = messages.iter().filter(|m| m.kind == Kind::Vote).map(|m| m.term).min();
+    let why = if !run.derived.is_empty() {
+        "returns None, or shows no log"
+    } else if first.is_some() && !shows(&|change| change.vote.is_some()) {
+        "shows no votes"
+    } else if !shows(&|change| {
+        change.term == first && (change.role.is_some() || change.vote.is_some())
+    }) {
+        "does not show a first election with the term of its messages"
+    } else {
+        return Ok(());
+    };
+    Err(format!("Raft::view {why}"))
+}
+
+/// The order within one microsecond is not recorded. This order permits the most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Moment {
+    RequestArrives,
+    ResponseArrives,
+    Event,
+    RequestLeaves,
+    ResponseLeaves,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Life {
+    Down,
+    /// It has started from a disk that is unknown, and has not been observed yet.
+    Unobserved,
+    Since(Micros),
+}
+
+struct Walk<'a> {
+    run: &'a Run,
+    messages: &'a [Message<'a>],
+    replay: Replay,
+    servers: Vec<Server<'a>>,
+    lives: Vec<Life>,
+    /// `false` if nothing is ever saved, as before part 3C.
+    saves: bool,
+    /// For each message, the receiver's term when it first arrived.
+    arrived_in: Vec<Option<u64>>,
+    /// For each message, `mmatchIndex` of its response.
+    matched: Vec<Option<u64>>,
+    outcome: Outcome,
+}
+
+impl<'a> Walk<'a> {
+    fn new(run: &'a Run, messages: &'a [Message<'a>]) -> Walk<'a> {
+        let servers = run.servers;
+        let pre_votes = messages.iter().any(|m| m.kind == Kind::PreVote);
+        let nothing = Some(Change::default());
+        let saves = run
+            .events
+            .iter()
+            .any(|event| matches!(&event.what, EventKind::Saved { disk, .. } if *disk != nothing));
+        let server = |me| {
+            let (disk, answered) = (saves.then(State::default), vec![0; servers]);
+            Server { me, servers, pre_votes, answered, disk, ..Server::default() }
+        };
+        Walk {
+            run,
+            messages,
+            replay: Replay::new(servers),
+            servers: (0..servers).map(server).collect(),
+            lives: vec![Life::Down; servers],
+            saves,
+            arrived_in: vec![None; messages.len()],
+            matched: vec![None; messages.len()],
+            outcome: Outcome::default(),
+        }
+    }
+
+    fn finish(mut self) -> Outcome {
+        if !self.messages.iter().all(Message::is_complete) {
+            self.skips("all fields of messages: some are missing, or too long to record");
+        }
+        if !self.saves {
+            self.skips("what is saved before a message leaves: nothing is saved");
+        }
+        for (at, moment, nth, server) in self.moments() {
+            if let Err((conjunct, step)) = self.take(at, moment, nth, server) {
+                let at = Duration::from_micros(at);
+                self.outcome.refusal = Some(Refusal { at, server, step, conjunct });
+                break;
+            }
+        }
+        self.outcome
+    }
+
+    fn skips(&mut self, what: &str) {
+        if !self.outcome.unchecked.iter().any(|known| known == what) {
+            self.outcome.unchecked.push(what.to_owned());
+        }
+    }
+
+    /// Returns what happens, in order: when, what, the index of the event or message, and on which server.
+    fn moments(&self) -> Vec<(Micros, Moment, usize, usize)> {
+        let mut all = Vec::new();
+        for (nth, event) in self.run.events.iter().enumerate() {
+            if let Some(server) = event.server.filter(|server| *server < self.run.servers) {
+                all.push((event.at, Moment::Event, nth, server));
+            }
+        }
+        for (nth, Message { call, .. }) in self.messages.iter().enumerate() {
+            all.push((call.request.sent, Moment::RequestLeaves, nth, call.from));
+            for at in call.request.arrived.iter().chain(&call.copies) {
+                all.push((*at, Moment::RequestArrives, nth, call.to));
+            }
+            let Some(reply) = &call.reply else { continue };
+            all.push((reply.sent, Moment::ResponseLeaves, nth, call.to));
+            if let Some(at) = reply.arrived {
+                all.push((at, Moment::ResponseArrives, nth, call.from));
+            }
+        }
+        all.sort_unstable();
+        all
+    }
+
+    fn take(&mut self, at: Micros, moment: Moment, nth: usize, i: usize) -> Permitted {
+        // A message that leaves in the instant of a restart may be from the life before.
+        let is_up = matches!(self.lives[i], Life::Since(start) if start < at);
+        match moment {
+            Moment::Event => return self.event(nth, i),
+            Moment::RequestArrives => self.request_arrives(nth, is_up),
+            Moment::ResponseArrives => self.response_arrives(nth),
+            _ if !is_up => {}
+            Moment::RequestLeaves => return self.request_leaves(nth),
+            Moment::ResponseLeaves => return self.response_leaves(nth),
+        }
+        Ok(())
+    }
+
+    fn event(&mut self, nth: usize, i: usize) -> Permitted {
+        let event = &self.run.events[nth];
+        self.replay.step(event);
+        let (server, life) = (&mut self.servers[i], &mut self.lives[i]);
+        let recorded = &self.replay.servers[i];
+        match (&event.what, *life) {
+            (EventKind::Crashed, _) => *life = Life::Down,
+            (EventKind::Started, _) => {
+                server.crash();
+                *life = Life::Unobserved;
+                if server.disk.is_some() || !self.saves {
+                    *life = Life::Since(event.at);
+                    self.outcome.steps += 1;
+                    return server.restart(&server.disk.clone().unwrap_or_default());
+                }
+            }
+            (EventKind::State(_), Life::Unobserved) => {
+                *life = Life::Since(event.at);
+                self.outcome.steps += 1;
+                return server.restart(&recorded.memory);
+            }
+            (EventKind::State(_), Life::Since(_)) => {
+                self.outcome.steps += 1;
+                return server.observe(&recorded.memory);
+            }
+            // What a dying server saves does not reach its next life.
+            (EventKind::Saved { .. }, Life::Down) => server.disk = None,
+            (EventKind::Saved { .. }, _) if self.saves => {
+                // A disk is read by starting a server from it. One that has campaigned no longer shows the disk.
+                server.save(recorded.disk.clone().filter(|disk| disk.role == Role::Follower))?;
+                if server.disk.is_none() {
+                    self.skips("all saves: some could not be read");
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn request_leaves(&mut self, nth: usize) -> Permitted {
+        let m = &self.messages[nth];
+        let server = &mut self.servers[m.call.from];
+        self.outcome.steps += 1;
+        match m.kind {
+            // Extension: a pre-vote changes no variable, except for the terms that it spreads.
+            Kind::PreVote => Ok(()),
+            Kind::Vote => server.request_vote(m),
+            Kind::Append | Kind::Install => server.append_entries(m),
+        }
+    }
+
+    fn request_arrives(&mut self, nth: usize, is_up: bool) {
+        let m = &self.messages[nth];
+        let server = &mut self.servers[m.call.to];
+        server.heard.insert(m.term);
+        if m.kind != Kind::PreVote {
+            server.requests.push(m);
+        }
+        self.arrived_in[nth].get_or_insert(if is_up { server.seen.term } else { 0 });
+    }
+
+    fn response_leaves(&mut self, nth: usize) -> Permitted {
+        let m = &self.messages[nth];
+        if matches!(m.kind, Kind::Append | Kind::Install) {
+            let leader = self.servers[m.call.from].seen_until(m.term);
+            self.matched[nth] = Some(self.servers[m.call.to].match_index_for(m, leader));
+        }
+        let server = &mut self.servers[m.call.to];
+        let is_current = !m.is_outdated() && self.arrived_in[nth] <= Some(m.term);
+        self.outcome.steps += 1;
+        match (m.kind, m.succeeds()) {
+            (Kind::PreVote, _) => Ok(()),
+            (Kind::Vote, Some(true)) => server.grant(m, is_current),
+            (Kind::Append, Some(true)) => server.accept(m, is_current),
+            // Extension: any request may be rejected, which is no worse than `DropMessage`.
+            _ => server.reply(m.response_term()),
+        }
+    }
+
+    /// `HandleRequestVoteResponse` and `HandleAppendEntriesResponse`. Their results are kept by term, which has the
+    /// effect of `DropStaleResponse`.
+    fn response_arrives(&mut self, nth: usize) {
+        let m = &self.messages[nth];
+        let (server, j) = (&mut self.servers[m.call.from], m.call.to);
+        server.heard.insert(m.response_term());
+        match m.kind {
+            Kind::Vote if m.succeeds() != Some(false) => {
+                server.votes_granted.insert((m.term, j));
+            }
+            Kind::Append | Kind::Install if !m.is_outdated() => {
+                // A response that took no time has not left yet, in the order of `Moment`.
+                let index = self.matched[nth].unwrap_or(u64::MAX).max(server.matched(m.term, j));
+                server.match_index.insert((m.term, j), index);
+                server.answered[j] = m.term;
+            }
+            _ => {}
+        }
+    }
+}
