@@ -152,6 +152,7 @@ pub fn no_record(about: &About, seed: Seed, why: &str) -> Record {
         environment: None,
         coverage: BTreeMap::new(),
         earlier: None,
+        spec: None,
         lost: None,
         shrunk: None,
         budgets: BTreeMap::new(),

@@ -123,6 +123,9 @@ pub struct Record {
     /// The first violation in the timeline of the run, if it came before the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier: Option<EarlierViolation>,
+    /// The first step of a failed run that the formal specification of Raft does not permit, in words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spec: Option<String>,
     /// When the run was lost, in words, if that was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<String>,

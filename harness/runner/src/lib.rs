@@ -31,6 +31,7 @@ pub mod search;
 mod seeds;
 mod settings;
 mod shrink;
+mod spec;
 mod supervisor;
 mod topics;
 pub mod unwritten;

@@ -18,7 +18,7 @@ use crate::lab::Lab;
 use crate::recorder::{self, Drawing, Failed, Subject};
 use crate::repeat::GRACE;
 use crate::settings::Settings;
-use crate::{failures, log, unwritten, when};
+use crate::{failures, log, spec, unwritten, when};
 
 pub(crate) type Story = Arc<dyn Fn(&Cluster, &Arc<Measures>) + Send + Sync>;
 
@@ -129,7 +129,9 @@ impl Test {
                 (Some(failure), Some(signature), sim::Summary::default())
             }
         };
-        Run { failure, signature, ended, report, measures, happened: choices.happened(), wall, cpu }
+        let happened = choices.happened();
+        let run = Run { failure, signature, ended, report, measures, happened, wall, cpu };
+        spec::enforce(self, seed, how, run)
     }
 
     /// Repeats the run with a recorder, and draws its timeline. `failed` is the report of the run, if it failed.
@@ -156,7 +158,7 @@ impl Test {
         recorder::draw(&config, &subject, body)
     }
 
-    fn config(&self, seed: Seed, how: &How) -> Config {
+    pub(crate) fn config(&self, seed: Seed, how: &How) -> Config {
         let own_limit = self.lab.time_limit;
         let time_limit = how.time_limit.map_or(own_limit, |limit| limit.min(own_limit));
         Config {
@@ -171,7 +173,7 @@ impl Test {
     }
 
     /// Returns the function that the main task runs.
-    fn body(
+    pub(crate) fn body(
         &self,
         measures: &Arc<Measures>,
         choices: &Arc<Choices>,

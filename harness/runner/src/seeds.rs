@@ -21,7 +21,7 @@ use crate::search::{self, Limits};
 use crate::settings::{Settings, Timelines};
 use crate::shrink::shrink;
 use crate::supervisor::Supervisor;
-use crate::{artefacts, log};
+use crate::{artefacts, log, spec};
 
 impl Test {
     /// Runs the test as the environment requests, and panics if it fails.
@@ -82,6 +82,7 @@ impl Test {
         }
         progress.passed();
         log::print(&pass_line(&records));
+        spec::print_unchecked(&records);
         if let Some(line) = effort_line(records.iter().filter_map(|record| record.cpu)) {
             log::print(&format!("  {line}\n"));
         }
@@ -152,7 +153,9 @@ impl Test {
         if run.failure.is_some() {
             fail()
         }
-        log::print(&pass_line(&[record]));
+        let records = [record];
+        log::print(&pass_line(&records));
+        spec::print_unchecked(&records);
     }
 
     /// Runs the test once. On the wall clock, and while runs are logged, no other test runs at the same time.
@@ -175,7 +178,8 @@ impl Test {
         let Run { failure, signature, report, measures, .. } = run;
         let settings = &how.settings;
         let verdict = failure.as_ref().map_or(Verdict::Pass, |failure| failure.verdict);
-        let rerun = self.rerun(which, settings.engine);
+        let which = format!("{}{which}", spec::variable(signature.as_deref()));
+        let rerun = self.rerun(&which, settings.engine);
         let mut five_lines = failure.as_ref().map(|failure| failure.report(rerun));
         // Repeating such a run would take seconds again, or end differently.
         let repeats = failure.as_ref().is_none_or(Failure::repeats);
@@ -187,12 +191,13 @@ impl Test {
         };
         let timeline = (is_drawn && settings.engine == Engine::Simulated)
             .then(|| self.draw(seed, how, run, five_lines.clone()));
-        let (mut page, mut earlier, mut lost) = (None, None, None);
+        let (mut page, mut earlier, mut spec, mut lost) = (None, None, None, None);
         if let Some(timeline) = timeline {
             if let (Some(report), Some(diagnosis)) = (&mut five_lines, timeline.diagnosis) {
                 diagnosis.add_to(&mut report.observed, &mut report.hint);
             }
             earlier = timeline.earlier;
+            spec = timeline.spec;
             lost = timeline.risk.map(|risk| risk.to_string());
             // The page of a replay is stored beside that of the whole run, so it needs another name.
             let ending =
@@ -233,6 +238,7 @@ impl Test {
             .concat(),
             artefacts: artefacts::write(&self.name, seed, attachment.into_iter().chain(&page)),
             earlier,
+            spec,
             lost,
             environment: measures.environment.lock().clone(),
             coverage: coverage.unwrap_or_default(),
@@ -259,6 +265,9 @@ impl Test {
         if let Some(violation) = &record.earlier {
             line("earlier", &violation.to_string());
         }
+        if let Some(refusal) = &record.spec {
+            line("spec", refusal);
+        }
         if let Some(lost) = &record.lost {
             line("lost", lost);
         }
@@ -275,7 +284,8 @@ impl Test {
         }
         if let Some(shrunk) = &record.shrunk {
             line("shrunk", &shrunk.to_string());
-            let which = format!("LAB_REPLAY={}", shrunk.replay);
+            let spec = spec::variable(record.signature.as_deref());
+            let which = format!("{spec}LAB_REPLAY={}", shrunk.replay);
             line("replay", &self.rerun(&which, Engine::Simulated));
         }
         // On one line, so that editors can turn it into a link.

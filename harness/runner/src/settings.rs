@@ -45,6 +45,8 @@ pub struct Settings {
     pub backend: Backend,
     /// How much of `Raft::view` the tester uses (`LAB_VIEW`).
     pub view: ViewUse,
+    /// `true` if every run is checked against the formal specification of Raft (`LAB_SPEC=yes`).
+    pub spec: bool,
 }
 
 /// The seeds on which a test runs.
@@ -193,6 +195,10 @@ impl Settings {
             let why = "no two runs on the wall clock are the same";
             return Err(not_understood("LAB_CHECK", "determinism", why));
         }
+        let spec = variables.choose("LAB_SPEC", false, &[("yes", true), ("no", false)])?;
+        if spec && engine == Engine::Real {
+            return Err(not_understood("LAB_SPEC", "yes", "only simulated runs are recorded"));
+        }
         let supervised = variables.choose("LAB_SUPERVISOR", false, &[("stdin", true)])?;
         let replay = variables.get("LAB_REPLAY");
         if let (Some(_), Some(seed)) = (replay, variables.get("LAB_SEED")) {
@@ -253,6 +259,7 @@ impl Settings {
             check_determinism,
             engine,
             backend,
+            spec,
             view: variables.choose(
                 "LAB_VIEW",
                 ViewUse::All,

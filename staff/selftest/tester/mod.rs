@@ -6,6 +6,7 @@ mod logs;
 mod replays;
 mod reports;
 mod settings;
+mod spec;
 mod threads;
 mod views;
 

@@ -16,6 +16,7 @@ use timeline::{Diagnosis, Run};
 
 use super::{Tape, TapeRecorder, disks, history, lines::Scribe};
 use crate::lines::Lines;
+use crate::spec;
 
 /// The run that is repeated, and how it ended.
 pub(crate) struct Subject<'a> {
@@ -41,6 +42,7 @@ pub(crate) struct Drawing {
     pub(crate) page: Attachment,
     pub(crate) diagnosis: Option<Diagnosis>,
     pub(crate) earlier: Option<EarlierViolation>,
+    pub(crate) spec: Option<String>,
     pub(crate) risk: Option<Risk>,
 }
 
@@ -59,7 +61,13 @@ pub(crate) fn draw(
     run.risk = Risk::of(&run, &story.findings, subject.samples.clone());
     let text = timeline::page(&run, &story);
     let page = Attachment { what: "timeline", ending: "html", text };
-    Drawing { page, diagnosis, earlier: earlier(&run, &story), risk: run.risk }
+    Drawing {
+        page,
+        diagnosis,
+        earlier: earlier(&run, &story),
+        spec: spec::line(&run),
+        risk: run.risk,
+    }
 }
 
 /// Returns the first violation, unless it came after the failure.
@@ -71,7 +79,8 @@ fn earlier(run: &Run, story: &Story) -> Option<EarlierViolation> {
     })
 }
 
-fn record(
+/// Repeats the run `body` with a recorder.
+pub(crate) fn record(
     config: &Config,
     subject: &Subject<'_>,
     body: impl FnOnce(Arc<dyn Recorder>) + Send + 'static,

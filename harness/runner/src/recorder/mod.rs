@@ -30,7 +30,7 @@ use timeline::Run;
 use timeline::model::{Check, Event, EventKind, Waiting, micros};
 
 use disks::Saves;
-pub(crate) use draw::{Drawing, Failed, Subject, draw};
+pub(crate) use draw::{Drawing, Failed, Subject, draw, record};
 use messages::Calls;
 use views::Views;
 
