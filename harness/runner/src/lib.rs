@@ -32,6 +32,7 @@ pub mod search;
 mod seeds;
 mod settings;
 mod shrink;
+mod spec;
 mod supervisor;
 mod topics;
 pub mod unwritten;
