@@ -6,6 +6,7 @@
 use std::fmt;
 use std::panic::Location;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::kernel::{self, NodeId};
 use crate::mode::{Mode, act, ask, mode};
@@ -165,6 +166,11 @@ impl Node {
     /// Resumes a paused node.
     pub fn resume(&self) {
         act(|| real::node(self.id).set_paused(false), |kernel| kernel.resume_node(self.id));
+    }
+
+    /// Returns the virtual time at which its last pause ended; `None` if none has, and outside a simulation.
+    pub fn resumed_at(&self) -> Option<Duration> {
+        ask(|| None, |kernel| kernel.resumed_at(self.id)).map(Duration::from_nanos)
     }
 
     /// Sets the rate of the node's clock, relative to virtual time. Waits that have already begun are not affected.

@@ -5,6 +5,7 @@
 //! The timeline of a failed run, which is recorded in full, may show an earlier one.
 
 use labrpc::{NetEvent, NetEventKind, Network};
+use labrt::node::Node;
 use labrt::sim;
 use labrt::time::Duration;
 use parking_lot::Mutex;
@@ -14,7 +15,7 @@ use crate::applied::Applied;
 use crate::checker::History;
 use crate::cluster::Cluster;
 use crate::elections::Elections;
-use crate::following::Following;
+use crate::following::{Following, SHORTEST_TIMEOUT};
 use crate::nemesis::server;
 use crate::report::Failure;
 use crate::views::{self, Seen, Views};
@@ -118,7 +119,11 @@ fn followed(
             "Raft.AppendEntries" | "Raft.InstallSnapshot",
         ) => following.is_busy(to, event.at),
         (NetEventKind::RequestSent, "Raft.RequestVote") => {
-            return following.campaigns(from, state(from).map(|(term, _)| term), event.at);
+            // If the tester has held the server up, it may have decided to campaign before it answered its leader.
+            let was_paused =
+                Node::current().resumed_at().is_some_and(|at| event.at < at + SHORTEST_TIMEOUT);
+            let state = state(from).filter(|_| !was_paused && !cluster.relaxes_deadlines());
+            return following.campaigns(from, state.map(|(term, _)| term), event.at);
         }
         _ => {}
     }

@@ -21,6 +21,8 @@ pub(crate) struct NodeState {
     pub(super) rate: Rate,
     alive: bool,
     paused: bool,
+    /// When its last pause ended.
+    resumed: Option<u64>,
     /// Tasks that could run if the node were not paused.
     stalled: Vec<u32>,
 }
@@ -34,6 +36,7 @@ impl NodeState {
             rate: Rate::TRUE,
             alive: true,
             paused: false,
+            resumed: None,
             stalled: Vec::new(),
         }
     }
@@ -85,7 +88,9 @@ impl Kernel {
     }
 
     pub(crate) fn resume_node(&mut self, node: NodeId) {
-        self.nodes[node.0].paused = false;
+        if std::mem::take(&mut self.nodes[node.0].paused) {
+            self.nodes[node.0].resumed = Some(self.now);
+        }
         let stalled = std::mem::take(&mut self.nodes[node.0].stalled);
         self.queue.extend(stalled.into_iter().map(Runnable::Task));
     }
@@ -98,6 +103,10 @@ impl Kernel {
             node.stalled.push(slot);
         }
         node.paused
+    }
+
+    pub(crate) fn resumed_at(&self, node: NodeId) -> Option<u64> {
+        self.nodes[node.0].resumed
     }
 
     pub(crate) fn is_paused(&self, node: NodeId) -> bool {

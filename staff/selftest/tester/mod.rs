@@ -3,6 +3,7 @@
 mod failing;
 mod histories;
 mod logs;
+mod regressions;
 mod replays;
 mod reports;
 mod settings;

@@ -48,8 +48,7 @@ impl Cluster {
         if answer.is_err() {
             self.recorder().refused(server);
         }
-        let excused = self.shared.hooks.get().is_some_and(|hooks| hooks.relaxes_deadlines());
-        if took > PROMPT && !excused {
+        if took > PROMPT && !self.relaxes_deadlines() {
             let (took, now) = (span(took), at(labrt::sim::elapsed()));
             Failure::liveness("start() blocked")
                 .expected(format!(

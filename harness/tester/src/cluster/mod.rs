@@ -258,6 +258,10 @@ impl Cluster {
         assert!(self.shared.hooks.set(hooks).is_ok(), "hooks can only be set once");
     }
 
+    pub(crate) fn relaxes_deadlines(&self) -> bool {
+        self.shared.hooks.get().is_some_and(|hooks| hooks.relaxes_deadlines())
+    }
+
     /// Returns the counters of the run.
     pub fn measures(&self) -> &Arc<Measures> {
         &self.shared.measures
