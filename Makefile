@@ -25,6 +25,10 @@ lint: ## check format, clippy and rustdoc; warnings are errors
 sweep: ## run graded tests on many seeds: make sweep RUNS=1000 ONLY=3A
 	$(GRADE) sweep --fresh --runs $(RUNS) $(ONLY)
 
+hunt: TIME := 1m
+hunt: ## steer faults towards rare states: make hunt TIME=10m ONLY=raft (or snapshots, kv)
+	$(GRADE) sweep --hunt --fresh --time $(TIME) $(ONLY)
+
 soak: ## run all graded tests and stress tests 100,000 times (half an hour on two cores)
 	$(GRADE) sweep --runs 1300 3A 3B 3C 3D
 	$(GRADE) sweep --runs 250 4A 4B
@@ -63,6 +67,9 @@ false-positives: ## check that timelines report no violation of correct servers:
 search: RUNS := 10000
 search: ## run systematic exploration on buggy Rafts: make search ONLY=R50,R80 RUNS=10000
 	$(MUTANTS) --runs $(RUNS) search
+
+methods: ## print how soon each way of testing finds each bug: make methods ONLY=R26 METHODS="hunt,torture --seconds 9"
+	$(MUTANTS) methods $(METHODS)
 
 CRATE ?= raft
 cargo-mutants: ## run the tests on every mutant that cargo-mutants generates: make cargo-mutants CRATE=kvraft

@@ -54,6 +54,11 @@ pub struct Options {
     /// Append a line of JSON for each run to this file, with its seed, environment and fault coverage.
     #[arg(long)]
     log: Option<PathBuf>,
+    /// Hunt instead: steer faults towards rare states, for --time [default: 1m]. TESTS are `raft`, `snapshots` and `kv`.
+    /// A hunt continues from the corpus in FOLDER [default: target/hunt].
+    #[arg(long, value_name = "FOLDER", num_args = 0..=1, require_equals = true, default_missing_value = "target/hunt")]
+    #[arg(conflicts_with_all = ["runs", "jobs", "until_fail", "shard", "out", "log"])]
+    hunt: Option<PathBuf>,
 }
 
 /// Default number of seeds for each test.
@@ -93,6 +98,9 @@ impl Options {
 }
 
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
+    if let Some(corpus) = &options.hunt {
+        return hunt(options, root, corpus);
+    }
     let shard = options.shard()?;
     let stop = stop_at_signals()?;
     ensure!(options.runs != Some(0), "--runs must be at least 1");
@@ -163,6 +171,33 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         write(&sweep, out)?;
     }
     Ok(if sweep.failures() > 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+/// Runs hunts side by side. They print their own progress and reports.
+fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
+    const HUNTS: [&str; 3] = ["raft", "snapshots", "kv"];
+    for test in &options.tests {
+        ensure!(
+            HUNTS.contains(&test.as_str()),
+            "`{test}` is not a hunt; there are {}",
+            HUNTS.join(", ")
+        );
+    }
+    let chosen = HUNTS
+        .iter()
+        .filter(|hunt| options.tests.is_empty() || options.tests.iter().any(|test| test == *hunt));
+    let seed = options.fresh_word(Shard::WHOLE)?.map(|word| Seed::derived(&word, 0));
+    let seconds = options.time.map_or(60, |time| time.as_secs().max(1));
+    let mut command = Build { root: workspace::find(root)? }.tests()?.command();
+    command.args(chosen.map(|hunt| format!("hunt::{hunt}"))).args([
+        "--exact",
+        "--nocapture",
+        "--test-threads=3",
+    ]);
+    command.env("LAB_HUNT", seconds.to_string()).env("LAB_CORPUS", corpus);
+    command.envs(seed.map(|seed| ("LAB_SEED", seed.to_string())));
+    eprintln!("hunting for {seconds} s; each hunt ends at its first failure");
+    Ok(if command.status()?.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Divides a sweep into chunks of one test and some of its seeds. Tests take turns, so that a sweep that is cut short

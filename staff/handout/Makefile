@@ -20,6 +20,10 @@ lint: ## check format and clippy, and find code that graders reject, for example
 sweep: ## run every test on many seeds: make sweep PART=3B RUNS=1000
 	$(GRADE) sweep $(PART) --fresh --runs $(RUNS)
 
+hunt: TIME := 1m
+hunt: ## steer faults towards rare states: make hunt TIME=10m ONLY=raft (or snapshots, kv)
+	$(GRADE) sweep --hunt --fresh --time $(TIME) $(ONLY)
+
 doctor: ## check whether this machine can run the lab
 	$(GRADE) doctor
 
@@ -32,4 +36,4 @@ book: ## build the lab book in both languages: target/book/index.html (needs mdB
 doc: ## open the documentation of the lab's crates in a browser
 	cargo doc --open --no-deps -p raft -p kvraft -p raftapi -p labrt -p labrpc -p labgob
 
-.PHONY: help $(PARTS) lint sweep doctor submit book doc
+.PHONY: help $(PARTS) lint sweep hunt doctor submit book doc

@@ -125,9 +125,13 @@ impl Test {
     }
 
     /// Returns the record of an exploration or a hunt: that of the run that failed, or of one without forced choices.
-    fn conclude(&self, Found { seed, forced, summary }: Found, settings: &Settings) -> Record {
+    fn conclude(
+        &self,
+        Found { seed, forced, spec, summary }: Found,
+        settings: &Settings,
+    ) -> Record {
         let test = self.set_up_for(seed);
-        let how = How::forcing(forced, settings);
+        let how = How::forcing(forced, &Settings { spec, ..settings.clone() });
         let run = test.run_alone(seed, &how);
         let which = if let Some(failure) = &run.failure {
             let replay = Replay {
@@ -259,7 +263,8 @@ impl Test {
             coverage: coverage.unwrap_or_default(),
             shrunk: None,
             budgets: measures.budgets.lock().clone(),
-            cpu: self.cpu(run),
+            // Offering choices costs more than the servers do.
+            cpu: self.cpu(run).filter(|_| self.lab.method == Method::Seeds),
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod failing;
 mod histories;
+mod hunts;
 mod logs;
 mod regressions;
 mod replays;

@@ -9,7 +9,7 @@ use labrt::collections::HashMap;
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use labtester::forced::{Choice, Point};
-use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
 
 use super::input::Input;
 
@@ -22,7 +22,7 @@ pub(super) struct Corpus {
     /// The position of each state in `states`, by its hash.
     positions: HashMap<u64, usize>,
     /// Runs of an earlier hunt. They are repeated before they are used, because the servers may have changed.
-    inherited: Vec<Input>,
+    pub(super) inherited: Vec<Input>,
 }
 
 struct State {
@@ -39,27 +39,29 @@ impl Corpus {
         self.states.len()
     }
 
-    pub(super) fn add(&mut self, input: Input, points: &[Point]) {
-        let input = Rc::new(input);
+    /// Adds the states of a run, and returns how many of them are new.
+    pub(super) fn add(&mut self, input: Input, points: &[Point]) -> u32 {
+        let (input, mut new) = (Rc::new(input), 0);
         for (point, &Point { at, choices, state, .. }) in (1..).zip(points) {
             let reached =
                 |visits| State { visits, input: Rc::clone(&input), point, at, offered: choices };
             let position = *self.positions.entry(state).or_insert(self.states.len());
             match self.states.get_mut(position) {
-                None => self.states.push(reached(1)),
+                None => {
+                    self.states.push(reached(1));
+                    new += 1;
+                }
                 // The earlier a state is reached, the more can happen after it.
                 Some(known) if at < known.at => *known = reached(known.visits + 1),
                 Some(known) => known.visits += 1,
             }
         }
+        new
     }
 
-    /// Returns the next run, or `None` if the corpus is empty.
-    pub(super) fn next(&mut self, dice: &mut Rng) -> Option<Input> {
-        if self.states.is_empty() || !self.inherited.is_empty() {
-            return self.inherited.pop();
-        }
-        let some = (0..TOURNAMENT).map(|_| &self.states[dice.random_range(0..self.states.len())]);
+    /// Returns a run that goes on from a rare state, or `None` if the corpus is empty.
+    pub(super) fn child(&self, dice: &mut Rng) -> Option<Input> {
+        let some = (0..TOURNAMENT).filter_map(|_| self.states.choose(dice));
         let rare = some.min_by_key(|state| state.visits)?;
         Some(rare.input.child(rare.point, rare.offered, dice))
     }

@@ -25,10 +25,6 @@ impl Lineage {
         Some(Input { seed: self.seed, forced })
     }
 
-    pub(super) fn has_single_faults_left(&self) -> bool {
-        self.frontier.exhausted() < Some(1)
-    }
-
     /// Records the points of the run that [`next`](Self::next) returned.
     pub(super) fn met(&mut self, input: &Input, points: &[Point]) {
         let commit = points.iter().position(|point| matches!(point.what, Trigger::Applied { .. }));

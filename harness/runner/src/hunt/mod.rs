@@ -12,6 +12,7 @@
 //! and on the corpus that it starts with, not on the number of cores.
 
 mod corpus;
+mod hunter;
 mod input;
 mod lineage;
 mod shrink;
@@ -22,14 +23,13 @@ use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use labrecord::Seed;
-use labrt::rand::{Rng, Stream};
+use labtester::cluster::ServiceKind;
 use labtester::forced::{Forced, Point};
-use rand::RngExt as _;
 
 use self::corpus::Corpus;
+use self::hunter::Hunter;
 use self::input::Input;
-use self::lineage::Lineage;
-use crate::repeat::{in_parallel, now, workers};
+use crate::repeat::now;
 use crate::run::{How, Run, Test};
 use crate::search::Found;
 use crate::settings::Settings;
@@ -49,86 +49,17 @@ pub enum Guide {
 }
 
 /// The number of runs, unless the environment sets a limit.
-const RUNS: u64 = 300;
+const RUNS: u64 = 200;
 
-/// The number of runs that are chosen together, and can run in parallel.
-const BATCH: usize = 12;
+/// After this many runs, the latest one that reached a new state is checked against the specification, which needs a
+/// recording.
+const SPEC_INTERVAL: u64 = 60;
 
 /// How often the corpus is saved, and progress is printed on a terminal.
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// What a hunt has learned, and how it chooses runs. Nothing here depends on a cluster.
-struct Hunter {
-    dice: Rng,
-    guide: Guide,
-    corpus: Corpus,
-    lineage: Lineage,
-    runs: u64,
-}
-
 /// The points of a run, and the kind of its failure.
 type Tried = (Vec<Point>, Option<String>);
-
-impl Hunter {
-    fn new(seed: Seed, guide: Guide, corpus: Corpus) -> Hunter {
-        Hunter {
-            dice: Stream::new(seed.0, "hunt").rng(),
-            guide,
-            corpus,
-            lineage: Lineage::new(seed),
-            runs: 0,
-        }
-    }
-
-    /// Makes a batch of runs, and returns the first that fails.
-    fn step(&mut self, run: &(impl Fn(&Input) -> Tried + Sync)) -> Option<Input> {
-        if let Guide::Both | Guide::Lineage = self.guide
-            && let Some(input) = self.lineage.next()
-        {
-            let outcome = run(&input);
-            self.lineage.met(&input, &outcome.0);
-            let failed = self.learn(input, &outcome);
-            if failed.is_some() || self.lineage.has_single_faults_left() {
-                return failed;
-            }
-        }
-        let inputs: Vec<Input> = (0..BATCH).map(|_| self.choose()).collect();
-        let chunks = inputs.chunks(BATCH.div_ceil(workers()));
-        let outcomes: Vec<Vec<Tried>> = in_parallel(chunks, |chunk| {
-            // Runs that get stuck take seconds each, so the first failure is the last run.
-            let mut failed = false;
-            chunk
-                .iter()
-                .map_while(|input| {
-                    (!failed).then(|| run(input)).inspect(|outcome| failed = outcome.1.is_some())
-                })
-                .collect()
-        });
-        inputs
-            .into_iter()
-            .zip(outcomes.iter().flatten())
-            .find_map(|(input, outcome)| self.learn(input, outcome))
-    }
-
-    fn choose(&mut self) -> Input {
-        let dice = &mut self.dice;
-        let is_guided =
-            matches!(self.guide, Guide::Both | Guide::Coverage) && dice.random_bool(0.8);
-        let child = if is_guided { self.corpus.next(dice) } else { None };
-        child.unwrap_or_else(|| Input::random(dice))
-    }
-
-    /// Adds a run to the corpus, or returns it if it failed.
-    fn learn(&mut self, input: Input, (points, failure): &Tried) -> Option<Input> {
-        self.runs += 1;
-        let input = Input::of(input.seed, points);
-        if failure.is_some() {
-            return Some(input);
-        }
-        self.corpus.add(input, points);
-        None
-    }
-}
 
 /// Hunts until a run fails, or a limit of the settings is reached. The error is about the file of the corpus.
 pub(crate) fn hunt(test: &Test, seed: Seed, settings: &Settings) -> Result<Found, String> {
@@ -136,12 +67,13 @@ pub(crate) fn hunt(test: &Test, seed: Seed, settings: &Settings) -> Result<Found
     let file = settings.corpus.as_ref().map(|folder| artefacts::place(folder).join(name));
     let corpus = file.as_deref().map(Corpus::read).transpose()?.unwrap_or_default();
     let save = |corpus: &Corpus| file.as_ref().map_or(Ok(()), |file| corpus.write(file));
-    let run = |input: &Input| -> Run {
+    let run = |input: &Input, spec: bool| -> Run {
+        let settings = &Settings { spec, ..settings.clone() };
         let how = How { quiet: true, ..How::forcing(input.forced.clone(), settings) };
         test.set_up_for(input.seed).run(input.seed, &how)
     };
-    let outcome = |input: &Input| {
-        let run = run(input);
+    let outcome = |input: &Input, spec| {
+        let run = run(input, spec);
         (run.happened.points, run.signature)
     };
 
@@ -153,11 +85,18 @@ pub(crate) fn hunt(test: &Test, seed: Seed, settings: &Settings) -> Result<Found
         format!("{} runs, {} states, {seconds:.1} s", hunter.runs, hunter.corpus.states())
     };
     let (mut hunter, mut failed) = (Hunter::new(seed, settings.guide, corpus), None);
+    let is_raft = matches!(test.lab.setup.service, ServiceKind::Tester { .. });
+    let (mut spec, mut checked) = (settings.spec, 0);
     while failed.is_none()
         && hunter.runs < most
         && settings.hunt.is_none_or(|time| began.elapsed() < time)
     {
-        failed = hunter.step(&outcome);
+        failed = hunter.step(&|input| outcome(input, spec));
+        if failed.is_none() && is_raft && hunter.runs >= checked + SPEC_INTERVAL {
+            checked = hunter.runs;
+            failed = hunter.novel.take().filter(|input| run(input, true).failure.is_some());
+            spec |= failed.is_some();
+        }
         if saved.elapsed() > INTERVAL {
             saved = now();
             save(&hunter.corpus)?;
@@ -169,11 +108,11 @@ pub(crate) fn hunt(test: &Test, seed: Seed, settings: &Settings) -> Result<Found
     save(&hunter.corpus)?;
     let summary = describe(&hunter);
     let Some(mut input) = failed else {
-        return Ok(Found { seed, forced: Forced::new(), summary });
+        return Ok(Found { seed, forced: Forced::new(), spec, summary });
     };
     let summary = format!("found after {summary}, with {} forced choices", input.forced.len());
-    if let Some(limit) = settings.shrink.filter(|_| run(&input).is_worth_analysing()) {
-        input = shrink::shrink(input, outcome, now() + limit);
+    if let Some(limit) = settings.shrink.filter(|_| run(&input, spec).is_worth_analysing()) {
+        input = shrink::shrink(input, |input| outcome(input, spec), now() + limit);
     }
-    Ok(Found { seed: input.seed, forced: input.forced, summary })
+    Ok(Found { seed: input.seed, forced: input.forced, spec, summary })
 }

@@ -16,6 +16,8 @@ use crate::settings::Settings;
 pub(crate) struct Found {
     pub(crate) seed: Seed,
     pub(crate) forced: Forced,
+    /// `true` if the run must be checked against the specification.
+    pub(crate) spec: bool,
     pub(crate) summary: String,
 }
 
@@ -41,7 +43,7 @@ pub(crate) fn search(test: &Test, seed: Seed, settings: &Settings, usual: Limits
         }
     }
     let summary = summary(&walk, failed.as_ref(), began.elapsed().as_secs_f64());
-    Found { seed, forced: failed.unwrap_or_default(), summary }
+    Found { seed, forced: failed.unwrap_or_default(), spec: settings.spec, summary }
 }
 
 /// Describes the choices that were forced. Returns an empty list if there were none.

@@ -69,8 +69,10 @@ impl Explorer {
             let saver = explorer.clone();
             cluster.persister(server).on_save(move |disk| saver.saves(server, disk));
         }
-        let preempting = explorer.clone();
-        sim::at_gaps("raft/src", move |gap| preempting.is_at(gap)); // also matches kvraft/src
+        if !matches!(explorer.scope, Scope::Search { preempts: false }) {
+            let preempting = explorer.clone();
+            sim::at_gaps("raft/src", move |gap| preempting.is_at(gap)); // also matches kvraft/src
+        }
         cluster.set_hooks(Box::new(explorer.clone()));
         explorer
     }
@@ -282,7 +284,7 @@ impl Explorer {
         match (chosen, what) {
             (Some(Choice::Deafen), Trigger::Message { to, .. }) => servers[to.0].deaf = Some(at),
             (Some(Choice::Isolate), _) => {
-                servers[what.server().0].isolated_until = at + scope::isolation(what)
+                servers[what.server().0].isolated_until = at + scope::isolation(what);
             }
             (Some(Choice::Propose), _) => self.scope.propose(),
             _ => {}

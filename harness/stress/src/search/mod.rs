@@ -24,10 +24,13 @@
 //! - *Deafen* stands for an election timer that fires first: the receiver of the request gets no more
 //!   requests until it asks for votes, for at most 3 s. In an asynchronous system the adversary controls
 //!   time, but the tester cannot set a student's timer.
+//! - With [`Pace::Together`], a task that is between two critical sections while a new request to its server is in
+//!   flight is a point as well. It can be preempted until the request has been handled.
+//! - A [`hunt`] uses the same points with more choices, and does not try all combinations.
 //!
 //! # Limitations
 //!
-//! The schedule of tasks, message delays below a second, and election timeouts are those of the seed. So
+//! The rest of the schedule, message delays below a second, and election timeouts are those of the seed. So
 //! the exploration does not choose which server is elected first, which matters little, since the servers
 //! are alike. Messages are not duplicated (except that the caller of a late message may send it again).
 //! Servers are not paused, clocks are accurate, and two servers are never down together for more than an

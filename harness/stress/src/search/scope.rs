@@ -20,7 +20,7 @@ use super::state::{Server, hash_of};
 #[derive(Clone)]
 pub(super) enum Scope {
     /// Few choices, because all combinations are tried.
-    Search,
+    Search { preempts: bool },
     /// All choices. A message on the channel asks a client for a command.
     Hunt(Sender<()>),
 }

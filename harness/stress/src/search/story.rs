@@ -12,7 +12,7 @@ use super::scope::Scope;
 pub enum Pace {
     /// Each command is given after the effects of the previous one, perhaps to another leader.
     OneByOne,
-    /// Each command is given while messages about the previous one are still in flight.
+    /// Each command is given while messages about the previous one are still in flight. Tasks can be preempted.
     Together,
 }
 
@@ -22,7 +22,7 @@ const TOGETHER: Duration = Duration::from_micros(300);
 /// Elects a leader, gives each command to the current leader, restarts servers that are down, and, once no
 /// more faults are injected, expects all servers to agree.
 pub fn commands(cluster: &Cluster, commands: u32, pace: Pace) {
-    let explorer = Explorer::begin(cluster, Scope::Search);
+    let explorer = Explorer::begin(cluster, Scope::Search { preempts: pace == Pace::Together });
     for n in 0..commands {
         if n > 0 && pace == Pace::Together {
             cluster.sleep(TOGETHER);
