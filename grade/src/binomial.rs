@@ -26,7 +26,7 @@ pub fn any_failure(n: u64, p: f64) -> f64 {
 }
 
 /// Returns the probability of at most `k` failures in `n` runs that each fail with probability `p`.
-fn at_most(k: u64, n: u64, p: f64) -> f64 {
+pub(crate) fn at_most(k: u64, n: u64, p: f64) -> f64 {
     // Each term follows from the previous one. Logarithms avoid an underflow of the first.
     let mut log_term = n as f64 * (-p).ln_1p();
     let mut sum = log_term.exp();

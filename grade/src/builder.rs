@@ -1,31 +1,40 @@
-//! Builds submissions, one after the other, in one copy of the workspace.
+//! Builds submissions.
+//!
+//! The unmodified workspace is built once. Each submission gets a copy of it, target folder included, in which cargo
+//! builds only the student's crates and the two that depend on them. The copy is deleted afterwards, so no build can
+//! see or change anything of another.
 
 use std::env;
 use std::ffi::OsStr;
-use std::fs::{self, File, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use labrecord::About;
-use nix::unistd::geteuid;
 
 use crate::cargo::{self, Build};
 use crate::confine::Sandbox;
 use crate::policy::Limits;
+use crate::process::{self, End};
+use crate::scratch::{self, Binary, Scratch};
 use crate::submission::Submission;
-use crate::suite::TestBinary;
-use crate::workspace::{self, Files, LAB_CRATES};
-use crate::{hash, process};
+use crate::workspace::{self, Files, LAB_CRATES, SKELETON};
+
+/// A build may take this many times its CPU limit in wall time.
+const WALL_PER_CPU: u64 = 4;
 
 pub(crate) struct Builder {
-    pristine: Files,
-    build: Build,
+    root: PathBuf,
+    /// The files that a submission is laid over: the workspace, with the skeleton in place of the solution.
+    base: Files,
+    /// The folder for copies and binaries.
+    work: PathBuf,
     sandbox: Sandbox,
-    /// The test binary of the unmodified workspace.
-    pub(crate) own: TestBinary,
-    /// The graded tests and the stress tests in it.
+    own: PathBuf,
+    /// The graded tests and the stress tests.
     pub(crate) suite: Vec<About>,
     /// Prevents other gradings from building here.
     _lock: File,
@@ -35,20 +44,27 @@ impl Builder {
     /// Builds the unmodified workspace. Submissions then compile quickly, and the tests are known even if no
     /// submission compiles.
     pub(crate) fn open(root: &Path, pristine: Files, limits: &Limits) -> Result<Builder> {
-        fs::create_dir_all(root.join("target/tmp")).with_context(|| root.display().to_string())?;
+        let tmp = root.join("target/tmp");
+        fs::create_dir_all(&tmp).with_context(|| root.display().to_string())?;
         let lock = File::create(root.join("target/grade.lock"))?;
         lock.lock()?;
+        let work = root.join("target/work");
+        for folder in [&work, &tmp] {
+            // What a killed grading has left.
+            let _ = fs::remove_dir_all(folder);
+            scratch::create_folder(folder, 0o700)?;
+        }
         let pristine = hardened(pristine)?;
         workspace::write(&pristine, root)?;
         let build = Build { root: root.to_owned() };
         let mut cargo = build.command();
         cargo.arg("--locked").env_remove("CARGO_TARGET_DIR");
-        let _phase = crate::print::phase(cargo::BUILDING, None);
+        configure(&mut cargo, root);
         let own = build.run(cargo).context("the workspace itself")?;
         let suite = process::describe(own.command(), &own.graded_and_stress()?)?;
         let cargo_home =
             home_of("CARGO_HOME", ".cargo").context("cargo's home folder is unknown")?;
-        let mut read = vec![root.to_owned(), cargo_home, sysroot()?];
+        let mut read = vec![cargo_home, sysroot()?];
         read.extend(home_of("RUSTUP_HOME", ".rustup"));
         read.extend(["/usr", "/bin", "/etc", "/proc", "/dev", "/sys/fs/cgroup"].map(PathBuf::from));
         let sandbox = Sandbox {
@@ -58,24 +74,68 @@ impl Builder {
             processes: 4096,
             uid: None,
             read,
-            write: vec![root.join("target")],
+            write: Vec::new(),
         };
-        Ok(Builder { pristine, build, sandbox, own, suite, _lock: lock })
+        // Otherwise a compile error could quote the solution of a lab that was not handed in.
+        let skeleton = Submission::read(&root.join(SKELETON)).unwrap_or_default();
+        let base = workspace::overlay(&pristine, &skeleton.files);
+        Ok(Builder { root: build.root, base, work, sandbox, own: own.path, suite, _lock: lock })
     }
 
-    /// Builds a submission offline.
-    pub(crate) fn build(&self, submission: &Submission) -> Result<TestBinary> {
-        workspace::write(&workspace::overlay(&self.pristine, &submission.files), &self.build.root)?;
-        let cargo = which(&cargo::program())?;
-        let mut command = self.sandbox.command(&cargo)?;
-        command.args(cargo::ARGUMENTS).arg("--frozen").current_dir(&self.build.root);
+    /// Returns the test binary of the unmodified workspace.
+    pub(crate) fn own(&self) -> Result<Binary> {
+        Binary::take(&self.own, &self.work)
+    }
+
+    /// Builds a submission offline. The error is a [`cargo::CompileError`] if its sources are to blame.
+    pub(crate) fn build(&self, submission: &Submission, stop: &AtomicBool) -> Result<Binary> {
+        let copy = Scratch::new(&self.work)?;
+        let (root, target) = (&copy.0, copy.0.join("target"));
+        scratch::copy(&self.root, root, &[&self.work, &self.own])?;
+        workspace::write(&workspace::overlay(&self.base, &submission.files), root)?;
+        // Cargo compares times. If the clock were behind that of the first build, the solution would be graded.
+        for entry in fs::read_dir(target.join("debug/.fingerprint"))? {
+            let entry = entry?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            if name.rsplit_once('-').is_some_and(|(package, _)| LAB_CRATES.contains(&package)) {
+                fs::remove_dir_all(entry.path())?;
+            }
+        }
+        let mut sandbox = self.sandbox.clone();
+        sandbox.read.push(root.clone());
+        sandbox.write.push(target.clone());
+        let mut command = sandbox.command(&which(&cargo::program())?)?;
+        command.args(cargo::ARGUMENTS).args(["--frozen", "--jobs=1"]).current_dir(root);
         for name in ["PATH", "HOME", "CARGO_HOME", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN"] {
             if let Some(value) = env::var_os(name) {
                 command.env(name, value);
             }
         }
-        command.env("TMPDIR", self.build.root.join("target/tmp"));
-        self.build.run(command)
+        configure(&mut command, root);
+        let (stdout, stderr) = (root.join("cargo.out"), root.join("cargo.err"));
+        command.stdout(File::create(&stdout)?).stderr(File::create(&stderr)?);
+        let wall = Duration::from_secs(sandbox.cpu_seconds.saturating_mul(WALL_PER_CPU));
+        let limits = process::Limits { wall, print: 0, stop };
+        let status = match process::run(command, &limits)? {
+            End::Ended(status) => status,
+            end => bail!("the build did not end: {}", end.words(&limits)),
+        };
+        let output = Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? };
+        Binary::take(&Build { root: root.clone() }.result(&output)?.path, &self.work)
+    }
+}
+
+/// Sets what the first build and those of submissions must have in common, so that cargo reuses its results.
+fn configure(cargo: &mut Command, root: &Path) {
+    cargo
+        .env("TMPDIR", root.join("target/tmp"))
+        .env("CARGO_INCREMENTAL", "0")
+        .env_remove("RUSTFLAGS");
+    // These crates are built once and run thousands of times. Reports need no debug information to name a line.
+    for lab in LAB_CRATES {
+        for setting in ["codegen-units=1", "debug=false"] {
+            cargo.arg(format!("--config=profile.dev.package.{lab}.{setting}"));
+        }
     }
 }
 
@@ -112,31 +172,4 @@ fn which(program: &OsStr) -> Result<PathBuf> {
     let found =
         env::split_paths(&path).map(|folder| folder.join(program)).find(|path| path.is_file());
     found.with_context(|| format!("{} is not on the PATH", program.display()))
-}
-
-/// A copy of a test binary that can be run but not read. It is deleted when this is dropped.
-pub(crate) struct Binary {
-    folder: PathBuf,
-    pub(crate) path: PathBuf,
-}
-
-impl Binary {
-    /// Copies a binary out of the folder in which the next submission will be built.
-    pub(crate) fn take(built: &TestBinary) -> Result<Binary> {
-        let folder = env::temp_dir().join(format!("grade-{}", hash::secret()?));
-        fs::create_dir(&folder).with_context(|| folder.display().to_string())?;
-        let binary = Binary { path: folder.join("lab"), folder };
-        fs::copy(&built.path, &binary.path).with_context(|| built.path.display().to_string())?;
-        // If `grade` is not root, the binary runs as its owner, who must not read it either.
-        let mode = if geteuid().is_root() { 0o711 } else { 0o111 };
-        fs::set_permissions(&binary.path, Permissions::from_mode(mode))?;
-        fs::set_permissions(&binary.folder, Permissions::from_mode(0o711))?;
-        Ok(binary)
-    }
-}
-
-impl Drop for Binary {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.folder);
-    }
 }

@@ -3,7 +3,7 @@
 use std::env;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
@@ -57,7 +57,11 @@ impl Build {
     /// Runs a cargo command that has the arguments of [`Build::command`]. The error is a [`CompileError`] if the
     /// tests do not compile.
     pub fn run(&self, mut cargo: Command) -> Result<TestBinary> {
-        let output = cargo.output().context("cargo cannot be run")?;
+        self.result(&cargo.output().context("cargo cannot be run")?)
+    }
+
+    /// Returns the result of such a command.
+    pub(crate) fn result(&self, output: &Output) -> Result<TestBinary> {
         // If a signal killed cargo, the sources are not to blame.
         ensure!(output.status.code().is_some(), "cargo was killed: {}", output.status);
         let messages: Vec<Value> = String::from_utf8_lossy(&output.stdout)
@@ -67,10 +71,14 @@ impl Build {
         if !output.status.success() {
             let errors = messages.iter().map(|message| &message["message"]);
             let errors = errors.filter(|message| message["level"] == "error");
-            let mut text: String = errors.filter_map(|error| error["rendered"].as_str()).collect();
+            let mut text: String =
+                errors.clone().filter_map(|error| error["rendered"].as_str()).collect();
             if text.is_empty() {
                 text = String::from_utf8_lossy(&output.stderr).into_owned();
             }
+            // The errors of a full disk, or of a compiler that was killed, have no place in the sources.
+            let is_in_sources = errors.into_iter().any(|error| error["spans"][0].is_object());
+            ensure!(is_in_sources, "the build failed:\n{}", text.trim_end());
             return Err(CompileError(text.trim_end().to_owned()).into());
         }
         let tests = messages.iter().find(|message| message["target"]["name"] == "lab");

@@ -126,6 +126,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
         let users = || fs::read_link("/proc/self/ns/user").ok();
         let before = users();
         system::isolate();
+        system::end_with_parent();
         // This is the first process of the namespace: when it ends, the kernel kills all others in it.
         let mut inside = Command::new(this_program()?);
         inside.args(["confine", "--inside"]);
@@ -135,11 +136,13 @@ pub fn run(options: &Options) -> Result<ExitCode> {
         inside.args(env::args_os().skip(2));
         let status = inside.status()?;
         // The first process of a namespace cannot kill itself with a signal, so it returns the signal's number.
-        if let Some(signal) = status.code().and_then(|code| Signal::try_from(code - 128).ok()) {
+        if let Ok(signal) = Signal::try_from(i32::from(code(status)) - 128) {
+            setrlimit(Resource::RLIMIT_CORE, 0, 0)?;
             raise(signal)?;
         }
         return Ok(ExitCode::from(code(status)));
     }
+    system::end_with_parent();
     let (program, arguments) = options.command.split_first().context("no program to run")?;
     let Sandbox { cpu_seconds, memory_mib, file_mib, processes, uid, read, write } =
         serde_json::from_str(sandbox)?;
@@ -150,13 +153,15 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     }
     for (resource, limit) in [
         (Resource::RLIMIT_CORE, 0),
-        (Resource::RLIMIT_CPU, cpu_seconds),
         (Resource::RLIMIT_FSIZE, file_mib << 20),
         (Resource::RLIMIT_NOFILE, 1024),
         (Resource::RLIMIT_AS, memory_mib << 20),
     ] {
         setrlimit(resource, limit, limit).with_context(|| format!("{resource:?}"))?;
     }
+    // The lower limit sends SIGXCPU, which can be told from the SIGKILL of a machine that is out of memory.
+    setrlimit(Resource::RLIMIT_CPU, cpu_seconds, cpu_seconds.saturating_add(1))
+        .context("RLIMIT_CPU")?;
     // This limit counts all processes of a user. Without a separate user, these include the grader's own programs.
     if uid.is_some() || options.own_users {
         setrlimit(Resource::RLIMIT_NPROC, processes, processes).context("RLIMIT_NPROC")?;
@@ -191,6 +196,11 @@ mod system {
     pub(super) fn isolate() -> bool {
         let flags = CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWIPC;
         unshare(flags).or_else(|_| unshare(flags | CloneFlags::CLONE_NEWUSER)).is_ok()
+    }
+
+    /// Has this process killed when its parent ends, so that the sandbox does not outlive a grader that is killed.
+    pub(super) fn end_with_parent() {
+        let _ = nix::sys::prctl::set_pdeathsig(super::Signal::SIGKILL);
     }
 
     /// Restricts this process: it can execute `run`, read and execute libraries and the paths in `read`, and also
@@ -228,6 +238,8 @@ mod system {
     pub(super) fn isolate() -> bool {
         false
     }
+
+    pub(super) fn end_with_parent() {}
 
     pub(super) fn restrict_files(
         _run: Option<&Path>,

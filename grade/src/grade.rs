@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::io;
 
 use labrecord::{Record, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::binomial::upper_bound;
 use crate::confine::Confinement;
-use crate::policy::Terms;
+use crate::policy::{Detail, Terms};
 use crate::scan::Finding;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -36,20 +37,36 @@ pub enum Problem {
     /// The scan found code that the policy rejects.
     Rejected(String),
     Uncompiled(String),
+    /// The grader or its machine failed. The text is for staff.
+    Grader(String),
 }
 
 impl Problem {
+    /// Returns the problem of a submission that cannot be read. Errors of the operating system are not the student's.
+    pub(crate) fn unreadable(error: &anyhow::Error) -> Problem {
+        let mut causes = error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>());
+        let text = format!("{error:#}");
+        if causes.any(|cause| cause.raw_os_error().is_some()) {
+            Problem::Grader(text)
+        } else {
+            Problem::Unreadable(text)
+        }
+    }
+
     pub fn title(&self) -> &'static str {
         match self {
             Problem::Unreadable(_) => "not a submission",
             Problem::Rejected(_) => "rejected",
             Problem::Uncompiled(_) => "does not compile",
+            Problem::Grader(_) => "the grader failed",
         }
     }
 
     pub fn text(&self) -> &str {
-        let (Problem::Unreadable(text) | Problem::Rejected(text) | Problem::Uncompiled(text)) =
-            self;
+        let (Problem::Unreadable(text)
+        | Problem::Rejected(text)
+        | Problem::Uncompiled(text)
+        | Problem::Grader(text)) = self;
         text
     }
 }
@@ -64,6 +81,10 @@ pub struct TestGrade {
     pub forged: Option<String>,
     /// The end of the output of the last process that ended early.
     pub printed: String,
+    /// How the grader or its machine failed during the test.
+    pub disturbed: Option<String>,
+    /// The full report of the first failure, if its run was repeated for a replay.
+    pub analysis: Option<String>,
 }
 
 impl Grade {
@@ -75,10 +96,32 @@ impl Grade {
         self.tests.iter().map(|test| test.terms.points).sum()
     }
 
-    /// Returns true if the tester itself failed in some run, which is not the student's fault.
+    /// Returns true if the grader or the tester failed, which is not the student's fault.
     pub fn needs_staff(&self) -> bool {
-        let mut records = self.tests.iter().flat_map(|test| &test.records);
-        records.any(|record| record.verdict == Verdict::Tester)
+        matches!(self.problem, Some(Problem::Grader(_)))
+            || self.tests.iter().any(|test| test.trouble().is_some())
+    }
+
+    /// Discards the results that need staff, so that they are tried again.
+    pub(crate) fn reopen(&mut self) {
+        if self.needs_staff() {
+            (self.complete, self.problem) = (false, None);
+        }
+        for test in self.tests.iter_mut().filter(|test| test.trouble().is_some()) {
+            *test = TestGrade::new(test.terms.clone());
+        }
+    }
+
+    /// Returns what the student must know about the whole submission, if anything.
+    pub fn notice(&self) -> String {
+        match &self.problem {
+            _ if self.needs_staff() => {
+                "The grader failed, so this score is not final. Please tell the staff.".to_owned()
+            }
+            Some(problem) => format!("{}\n\n{}", problem.title(), problem.text()),
+            None if !self.tests.iter().any(TestGrade::is_left) => String::new(),
+            None => "The grading ended before all tests were run.".to_owned(),
+        }
     }
 
     pub fn parts(&self) -> impl Iterator<Item = (&str, &[TestGrade])> {
@@ -97,6 +140,8 @@ impl TestGrade {
             records: Vec::new(),
             forged: None,
             printed: String::new(),
+            disturbed: None,
+            analysis: None,
         }
     }
 
@@ -124,16 +169,45 @@ impl TestGrade {
         self.records.iter().find(|record| record.verdict != Verdict::Pass)
     }
 
+    /// Returns how the grader or the tester failed in this test, if one did.
+    pub fn trouble(&self) -> Option<&str> {
+        let tester = self.records.iter().any(|record| record.verdict == Verdict::Tester);
+        let trouble = self.disturbed.as_deref().or(tester.then_some("the tester itself failed"));
+        trouble.filter(|_| self.forged.is_none())
+    }
+
+    /// Returns `true` if a run was stuck, or was stopped at the limit on wall time or CPU time.
+    pub fn timed_out(&self) -> bool {
+        let is_limit = |why: &String| why.ends_with("of wall time") || why.ends_with("SIGXCPU");
+        self.records.iter().any(|record| match record.verdict {
+            Verdict::Missing => record.signature.as_ref().is_some_and(is_limit),
+            verdict => verdict == Verdict::Stuck,
+        })
+    }
+
+    /// Returns the first failure, if the student may see all of it, and if repeating it can show more.
+    pub(crate) fn failure_to_analyse(&self) -> Option<&Record> {
+        use Verdict::{Budget, Deadlock, Liveness, Panic, Safety};
+        let is_shown = !self.terms.hidden && self.terms.detail == Detail::Everything;
+        let is_valid = self.forged.is_none() && self.trouble().is_none();
+        let failed = self.first_failure().filter(|_| is_shown && is_valid)?;
+        matches!(failed.verdict, Safety | Liveness | Budget | Panic | Deadlock).then_some(failed)
+    }
+
     /// Describes the result for the student.
     pub fn text(&self) -> String {
         if let Some(why) = &self.skipped {
             return why.clone();
         }
         if !self.graded {
-            return "not run: grading ended before its turn".to_owned();
+            return "not finished: the grading ended before this test did".to_owned();
         }
-        if let Some(what) = &self.forged {
-            return format!("invalid: the submission forged results ({what})");
+        if self.forged.is_some() {
+            // What it sent is for staff only, because the description can contain a seed.
+            return "invalid: the submission forged results".to_owned();
+        }
+        if let Some(trouble) = self.trouble() {
+            return format!("needs staff: {trouble}");
         }
         let (passed, seeds) = (self.passed(), self.terms.seeds);
         let mut text = format!("{passed} of {seeds} seeds passed");
@@ -141,8 +215,17 @@ impl TestGrade {
             let bound = 100.0 * upper_bound(0, seeds);
             let _ = write!(text, ": at 95 % confidence, fewer than {bound:.1} % of runs fail");
         }
+        if let left @ 1.. = seeds.saturating_sub(self.records.len() as u64) {
+            let _ = write!(text, "; {left} were not run, because they could not earn points");
+        }
         if let Some(report) = self.first_failure().and_then(|record| record.report.as_ref()) {
-            let _ = write!(text, "\n\n{report}");
+            let _ = match (self.terms.detail, &self.analysis) {
+                (Detail::Rule, _) => {
+                    write!(text, "\n\n{}\n  expected   {}", report.title, report.expected)
+                }
+                (Detail::Everything, Some(analysis)) => write!(text, "\n\n{analysis}"),
+                _ => write!(text, "\n\n{report}"),
+            };
         }
         text
     }

@@ -1,41 +1,43 @@
-//! Grades submissions one after the other.
+//! Grades submissions side by side.
 //!
 //! ```text
-//!   submission ──scan──▶ overlay on the pristine workspace ──build──▶ binary ──▶ tests ──▶ outputs
-//!                        one folder, one warm target                  copied      in parallel, rewritten
-//!                        (one after the other)                                    after each test
+//!                                        ┌─▶ test ─┐
+//!   submission ──▶ read, scan and build ─┼─▶ test ─┼─▶ replays ──▶ gradebook
+//!                                        └─▶ test ─┘
 //! ```
 //!
-//! While the tests of one submission run, the next one is built.
+//! Each worker takes a test if one is waiting, and otherwise the next submission. So at most one submission for each
+//! worker is under way, and a single submission still uses all workers.
 
-use std::fmt::Write as _;
+use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc;
-use std::thread;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail, ensure};
-use labrecord::{Seed, Verdict};
-use nix::unistd::geteuid;
+use anyhow::{Context as _, Result, bail};
+use labrecord::Verdict;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use crate::builder::{Binary, Builder};
+use crate::builder::Builder;
 use crate::cargo::CompileError;
+use crate::class::Entry;
+use crate::class::gradebook::Gradebook;
+use crate::class::progress::Progress;
 use crate::confine::Confinement;
+use crate::examiner::Examiner;
 use crate::grade::{Grade, Problem, TestGrade};
-use crate::outputs::{self, classroom50, csv, gradescope, junit};
-use crate::policy::{Action, Policy, Terms};
-use crate::print::{phase, print};
-use crate::process::Limits;
-use crate::run::Options;
+use crate::outputs::{self, Formats};
+use crate::policy::{Action, Detail, Policy, Terms};
 use crate::scan::{self, Finding};
+use crate::scratch::Binary;
 use crate::submission::Submission;
-use crate::trial::{Notes, Trial};
 use crate::{hash, parallel};
+
+/// How often results are saved while tests run. `grade.json` is too large to write after each test.
+const CHECKPOINT: Duration = Duration::from_secs(20);
 
 /// What all submissions of a grading have in common. Saved as OUT/grading.json.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -47,24 +49,30 @@ pub(crate) struct Grading {
 }
 
 pub(crate) struct Grader<'a> {
-    pub(crate) options: &'a Options,
     pub(crate) out: PathBuf,
-    pub(crate) grading: Grading,
+    pub(crate) formats: Formats,
+    pub(crate) grading: &'a Grading,
     pub(crate) builder: Builder,
+    pub(crate) examiner: Examiner<'a>,
     pub(crate) terms: Vec<Terms>,
     pub(crate) confinement: Confinement,
-    /// The submission's identity in Classroom 50, if Classroom 50 started this process.
-    pub(crate) identity: Option<Value>,
-    pub(crate) jobs: usize,
-    pub(crate) stop: &'a AtomicBool,
+    pub(crate) gradebook: Mutex<Gradebook>,
+    pub(crate) progress: Progress,
 }
 
-/// A submission after scan and build.
-struct Ready {
+enum Task<'a> {
+    Prepare(&'a Entry),
+    Test(Arc<(Binary, Mutex<Underway>)>, usize),
+}
+
+/// A submission whose tests are running.
+struct Underway {
     grade: Grade,
-    /// `None` if no test is left to run.
-    binary: Option<Binary>,
-    began: Instant,
+    /// Number of tests that have not ended.
+    left: usize,
+    /// When `grade.seconds` was last updated.
+    counted: Instant,
+    next_checkpoint: Instant,
 }
 
 impl Grader<'_> {
@@ -72,78 +80,88 @@ impl Grader<'_> {
     /// submission would have one either. The test need not pass: on Gradescope, the workspace only has the skeleton.
     pub(crate) fn try_sandbox(&self) -> Result<()> {
         let first = self.terms.first().context("there is no graded test")?;
-        let binary = Binary::take(&self.builder.own)?;
-        let tried = self.run_test(&binary, &Terms { seeds: 1, ..first.clone() }, 0)?;
-        if let Some(record) = tried.records.iter().find(|record| record.verdict == Verdict::Missing)
-        {
-            let why = record.report.as_ref().map_or("", |report| &report.observed);
+        let tried = self.examiner.test(&self.builder.own()?, &Terms { seeds: 1, ..first.clone() });
+        let missing = tried.records.iter().find(|record| record.verdict == Verdict::Missing);
+        let why = missing.and_then(|record| Some(&record.report.as_ref()?.observed));
+        if let Some(why) = why.or(tried.disturbed.as_ref()) {
             bail!("no test can be run in the sandbox of this machine: {why}\n{}", tried.printed);
         }
         Ok(())
     }
 
-    pub(crate) fn grade_all(&self) -> Result<Vec<Grade>> {
-        let (send, receive) = mpsc::sync_channel(0);
-        thread::scope(|scope| {
-            scope.spawn(move || {
-                for path in &self.options.submissions {
-                    let ready = self.prepare(path);
-                    let failed = ready.is_err();
-                    if self.is_stopped() || send.send(ready).is_err() || failed {
-                        return;
-                    }
-                }
-            });
-            let bar = phase("grading submissions", Some(self.options.submissions.len()));
-            let mut grades = Vec::new();
-            for ready in receive {
-                let grade = self.test(ready?)?;
-                print(&line(&grade));
-                bar.inc(1);
-                grades.push(grade);
-                outputs::write(&self.out.join("grades.csv"), &csv::table(&grades)?)?;
-            }
-            ensure!(!grades.is_empty(), "stopped before anything was graded");
-            Ok(grades)
-        })
+    /// Grades submissions. It fails only if results cannot be written.
+    pub(crate) fn grade_all(&self, entries: &[&Entry], jobs: usize) -> Result<()> {
+        self.gradebook.lock().write(&self.out)?;
+        let tasks = entries.iter().map(|entry| Task::Prepare(entry));
+        parallel::depth_first(jobs, tasks, |task| match task {
+            Task::Prepare(entry) => self.prepare(entry),
+            Task::Test(shared, n) => self.test(&shared.0, &shared.1, n).map(|()| Vec::new()),
+        })?;
+        self.gradebook.lock().write(&self.out)
     }
 
     fn is_stopped(&self) -> bool {
-        self.stop.load(Ordering::Relaxed)
+        self.examiner.stop.load(Ordering::Relaxed)
     }
 
-    fn prepare(&self, path: &Path) -> Result<Ready> {
+    /// Scans and builds a submission, and returns the tests that are left to run.
+    fn prepare<'a>(&self, entry: &Entry) -> Result<Vec<Task<'a>>> {
         let began = Instant::now();
-        let mut grade = Grade {
-            submission: Submission::name_of(path)?,
-            confinement: self.confinement,
-            leaderboard: self.grading.policy.leaderboard,
-            tests: self.terms.iter().cloned().map(TestGrade::new).collect(),
-            ..Grade::default()
-        };
-        let binary = match Submission::read(path) {
+        let submission = Submission::read(&entry.path);
+        let mut grade = self.resume(entry, submission.as_ref().ok())?;
+        let binary = match submission {
+            _ if grade.complete || self.is_stopped() => None,
             Ok(submission) => self.build(&submission, &mut grade)?,
             Err(error) => {
-                grade.problem = Some(Problem::Unreadable(format!("{error:#}")));
+                grade.problem = Some(Problem::unreadable(&error));
                 None
             }
         };
-        Ok(Ready { grade, binary, began })
+        let left: Vec<usize> =
+            (0..grade.tests.len()).filter(|n| grade.tests[*n].is_left()).collect();
+        match binary {
+            Some(binary) if !left.is_empty() => {
+                self.progress.stage(&entry.name, "testing");
+                let underway =
+                    Underway { grade, left: left.len(), counted: began, next_checkpoint: began };
+                let shared = Arc::new((binary, Mutex::new(underway)));
+                Ok(left.into_iter().map(|n| Task::Test(Arc::clone(&shared), n)).collect())
+            }
+            _ => self.finish(&mut grade, binary.as_ref()).map(|()| Vec::new()),
+        }
     }
 
-    /// Scans and builds a submission, unless an earlier run has completed its grade.
+    /// Returns the grade that an earlier run has left, without the results that need staff, or else an empty grade.
+    fn resume(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {
+        let policy = &self.grading.policy;
+        let mut terms = self.terms.clone();
+        if policy.detailed_submissions.is_some_and(|first| entry.earlier >= first) {
+            for terms in &mut terms {
+                terms.detail = Detail::Rule;
+            }
+        }
+        let files = submission.map(|submission| hash::of_files(&submission.files));
+        let key = hash::of_parts([&*serde_json::to_vec(&(self.grading, &terms, files))?]);
+        let folder = self.out.join(&entry.name);
+        if let Ok(mut kept) = outputs::read::<Grade>(&folder.join("grade.json"))
+            && kept.key == key
+        {
+            kept.reopen();
+            return Ok(kept);
+        }
+        // Replays of other work under the same name.
+        let _ = fs::remove_dir_all(folder.join(outputs::FEEDBACK));
+        Ok(Grade {
+            submission: entry.name.clone(),
+            key,
+            confinement: self.confinement,
+            leaderboard: policy.leaderboard,
+            tests: terms.into_iter().map(TestGrade::new).collect(),
+            ..Grade::default()
+        })
+    }
+
     fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Option<Binary>> {
-        let grading = serde_json::to_vec(&self.grading)?;
-        let terms = serde_json::to_vec(&self.terms)?;
-        let files = hash::of_files(&submission.files);
-        grade.key = hash::of_parts([&*grading, &*terms, files.as_bytes()]);
-        let kept = outputs::read(&self.out.join(&grade.submission).join("grade.json"));
-        if let Some(kept) = kept.ok().filter(|kept: &Grade| kept.key == grade.key) {
-            *grade = kept;
-        }
-        if grade.complete {
-            return Ok(None);
-        }
         grade.ignored = submission.ignored.clone();
         let policy = &self.grading.policy;
         let findings = scan::scan(&submission.files).into_iter();
@@ -160,115 +178,75 @@ impl Grader<'_> {
                 test.skipped = Some(format!("{lab}/src was not handed in"));
             }
         }
-        let built = match self.builder.build(submission) {
-            Ok(built) => built,
-            Err(error) => {
-                let CompileError(text) = error.downcast()?;
-                grade.problem = Some(Problem::Uncompiled(text));
-                return Ok(None);
-            }
+        self.save(grade)?;
+        self.progress.stage(&grade.submission, "building");
+        let build = || self.builder.build(submission, self.examiner.stop);
+        let again = |error: anyhow::Error| {
+            if error.is::<CompileError>() || self.is_stopped() { Err(error) } else { build() }
         };
-        Binary::take(&built).map(Some)
+        grade.problem = match build().or_else(again).map_err(anyhow::Error::downcast) {
+            Ok(binary) => return Ok(Some(binary)),
+            Err(Ok(CompileError(text))) => Some(Problem::Uncompiled(text)),
+            Err(Err(_)) if self.is_stopped() => None,
+            Err(Err(error)) => Some(Problem::Grader(format!("{error:#}"))),
+        };
+        Ok(None)
     }
 
-    /// Runs the tests that have not been run yet, and writes the outputs after each.
-    fn test(&self, ready: Ready) -> Result<Grade> {
-        let Ready { mut grade, binary, began } = ready;
-        let before = grade.seconds;
-        let save = |grade: &mut Grade| {
-            if !grade.complete {
-                grade.seconds = before + began.elapsed().as_secs_f64();
-            }
-            grade.complete = grade.problem.is_some() || !grade.tests.iter().any(TestGrade::is_left);
-            self.write(grade)
-        };
-        save(&mut grade)?;
-        let Some(binary) = binary else { return Ok(grade) };
-        let tests = grade.tests.clone().into_iter().enumerate();
-        let left: Vec<_> = tests.filter(|(_, test)| test.is_left()).collect();
-        let bar = phase(&format!("testing {}", grade.submission), Some(left.len()));
-        let shared = Mutex::new(grade);
-        parallel::each(self.jobs, left, |slot, (n, test)| {
-            if self.is_stopped() {
-                return Ok(());
-            }
-            let graded = self.run_test(&binary, &test.terms, slot)?;
-            // A test that was stopped does not count as run.
-            if self.is_stopped() {
-                return Ok(());
-            }
-            let mut grade = shared.lock();
-            bar.inc(1);
+    fn test(&self, binary: &Binary, underway: &Mutex<Underway>, n: usize) -> Result<()> {
+        let terms = underway.lock().grade.tests[n].terms.clone();
+        let graded = self.examiner.test(binary, &terms);
+        let Underway { grade, left, counted, next_checkpoint } = &mut *underway.lock();
+        // A test that was stopped does not count as run.
+        let counts = !self.is_stopped();
+        if counts {
             grade.tests[n] = graded;
-            save(&mut grade)
-        })?;
-        Ok(shared.into_inner())
+        }
+        grade.seconds += counted.elapsed().as_secs_f64();
+        *counted = Instant::now();
+        *left -= 1;
+        if counts && counted >= next_checkpoint {
+            *next_checkpoint = *counted + CHECKPOINT;
+            self.save(grade)?;
+        } else if counts && self.formats.names_a_file() {
+            // A platform may kill this process at any time, and then uses what it finds.
+            self.formats.write(grade, &self.out.join(&grade.submission))?;
+        }
+        if *left == 0 { self.finish(grade, Some(binary)) } else { Ok(()) }
     }
 
-    fn run_test(&self, binary: &Binary, terms: &Terms, slot: u32) -> Result<TestGrade> {
-        let policy = &self.grading.policy.limits;
-        let seed = |n| hash::seed(&self.grading.secret, &terms.about.test, n);
-        let seeds: Vec<Seed> = (0..terms.seeds).map(seed).collect();
-        let limits = Limits {
-            wall: Duration::from_secs(policy.wall_seconds.saturating_mul(terms.seeds)),
-            print: policy.print_mib << 20,
-            stop: self.stop,
-        };
-        let trial = Trial { about: &terms.about, seeds: &seeds, check_determinism: false, limits };
-        // Tests that run at the same time are different users, so that they cannot reach each other.
-        let uid = geteuid().is_root().then_some(64_000 + slot);
-        let sandbox = policy.sandbox(terms.seeds, uid);
-        let mut records = Vec::new();
-        let Notes { forged, printed } =
-            trial.run(|| sandbox.command(&binary.path), |record| records.push(record))?;
-        Ok(TestGrade { graded: true, records, forged, printed, ..TestGrade::new(terms.clone()) })
+    fn finish(&self, grade: &mut Grade, binary: Option<&Binary>) -> Result<()> {
+        if let Some(binary) = binary {
+            self.analyse(grade, binary)?;
+        }
+        grade.complete = grade.problem.is_some() || !grade.tests.iter().any(TestGrade::is_left);
+        self.save(grade)?;
+        self.progress.done(grade);
+        let mut gradebook = self.gradebook.lock();
+        gradebook.enter(grade);
+        if self.is_stopped() { Ok(()) } else { gradebook.write(&self.out) }
     }
 
-    fn write(&self, grade: &Grade) -> Result<()> {
-        let folder = self.out.join(&grade.submission);
-        fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
-        let options = self.options;
-        let put = |name: &str, also: Option<&PathBuf>, text: &str| {
-            also.map_or(Ok(()), |file| outputs::write(file, text))?;
-            outputs::write(&folder.join(name), text)
-        };
-        put("grade.json", None, &(serde_json::to_string(grade)? + "\n"))?;
-        put("results.json", options.gradescope.as_ref(), &gradescope::results(grade)?)?;
-        put("junit.xml", options.junit.as_ref(), &junit::report(grade)?)?;
-        if let Some(identity) = &self.identity {
-            let text = classroom50::results(grade, identity)?;
-            put("result.json", options.classroom50.as_ref(), &text)?;
+    /// Writes replays and timelines of the first failures that differ, if the student may see them.
+    fn analyse(&self, grade: &mut Grade, binary: &Binary) -> Result<()> {
+        let folder = self.out.join(&grade.submission).join(outputs::FEEDBACK);
+        let mut seen = BTreeSet::new();
+        for test in &mut grade.tests {
+            if let Some(failed) = test.failure_to_analyse()
+                && seen.len() < self.grading.policy.replays
+                && seen.insert(failed.signature.clone())
+                && !self.is_stopped()
+            {
+                self.progress.stage(&grade.submission, &format!("replaying {}", failed.test));
+                test.analysis = self.examiner.analyse(binary, failed, &folder)?;
+            }
         }
         Ok(())
     }
-}
 
-fn line(grade: &Grade) -> String {
-    let part = |(part, tests): (&str, &[TestGrade])| {
-        let score: f64 = tests.iter().map(TestGrade::score).sum();
-        format!("  {part} {}", outputs::rounded(score))
-    };
-    let mut text = format!(
-        "{:<20} {:>6} of {}",
-        grade.submission,
-        outputs::rounded(grade.score()),
-        outputs::rounded(grade.max_score())
-    );
-    match &grade.problem {
-        Some(problem) => {
-            let first = problem.text().lines().next().unwrap_or_default();
-            let _ = write!(text, "  {}: {first}", problem.title());
-        }
-        None => text.extend(grade.parts().map(part)),
+    fn save(&self, grade: &Grade) -> Result<()> {
+        let folder = self.out.join(&grade.submission);
+        self.formats.write(grade, &folder)?;
+        outputs::write(&folder.join("grade.json"), &(serde_json::to_string(grade)? + "\n"))
     }
-    if !grade.findings.is_empty() {
-        let _ = write!(text, "  (findings: {})", grade.findings.len());
-    }
-    if grade.needs_staff() {
-        text.push_str("  (needs staff: the tester itself failed)");
-    }
-    if !grade.complete {
-        text.push_str("  (not complete)");
-    }
-    text + "\n"
 }

@@ -11,6 +11,7 @@
 //! - [`cargo`], [`suite`]: the test binary, and the tests in it.
 //! - [`process`], [`trial`]: run tests in child processes, and collect their records.
 //! - [`confine`], [`scan`]: the sandbox, and the search for code that could cheat.
+//! - [`class`]: who handed in what, late days, the gradebook and its summary.
 //! - One module for each command; `grade --help` lists them.
 //! - Out of scope: what a test checks (`labtester`), and what a record is (`labrecord`). No other crate of the
 //!   workspace is linked, so this program works even if a student's Raft does not compile.
@@ -26,15 +27,19 @@ pub mod archive;
 pub mod binomial;
 mod builder;
 pub mod cargo;
+pub mod class;
 pub mod confine;
 pub mod coverage;
+pub mod diff;
 pub mod doctor;
+mod examiner;
 #[cfg(test)]
 mod fixtures;
 pub mod grade;
 mod grader;
 pub mod handout;
 pub mod hash;
+pub mod luck;
 pub mod merge;
 pub mod outputs;
 pub mod parallel;
@@ -43,11 +48,14 @@ pub mod print;
 pub mod process;
 pub mod run;
 pub mod scan;
+mod scratch;
 pub mod shard;
+pub mod similar;
 pub mod submission;
 pub mod submit;
 pub mod suite;
 pub mod sweep;
 pub mod tally;
 pub mod trial;
+mod user;
 pub mod workspace;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use grade::{confine, doctor, handout, merge, run, scan, submit, sweep};
+use grade::{confine, diff, doctor, handout, luck, merge, run, scan, similar, submit, sweep};
 
 /// Sweep many seeds, compute scores, and grade submissions that may cheat.
 #[derive(Debug, Parser)]
@@ -23,7 +23,10 @@ enum Command {
     Handout(handout::Options),
     Sweep(sweep::Options),
     Merge(merge::Options),
-    Run(run::Options),
+    Run(Box<run::Options>),
+    Diff(diff::Options),
+    Similar(similar::Options),
+    Luck(luck::Options),
     /// Check the toolchain, the machine, its speed, and whether runs repeat.
     Doctor,
     #[command(hide = true)]
@@ -40,6 +43,9 @@ fn main() -> ExitCode {
         Command::Sweep(options) => sweep::run(&options, &root),
         Command::Merge(options) => merge::run(&options),
         Command::Run(options) => run::run(&options, &root),
+        Command::Diff(options) => diff::run(&options),
+        Command::Similar(options) => similar::run(&options, &root),
+        Command::Luck(options) => luck::run(&options, &root),
         Command::Doctor => doctor::run(&root),
         Command::Confine(options) => confine::run(&options),
         Command::Submit(options) => submit::run(&options, &root),

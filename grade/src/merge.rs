@@ -1,25 +1,29 @@
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 
-use crate::outputs;
+use crate::class::gradebook::Gradebook;
+use crate::grader::Grading;
 use crate::print::print;
-use crate::sweep;
 use crate::tally::Sweep;
+use crate::{outputs, scratch, sweep, workspace};
 
-/// Merge the shards of a sweep, and print its table.
+/// Merge the shards of a sweep or of a grading, and print the result.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The files that `grade sweep --shard .. --out FILE` wrote.
+    /// The files that `grade sweep --shard .. --out FILE` wrote, or the folders of `grade run --shard ..`.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Write the merged result to this file.
+    /// Write the merged result to this file or folder.
     #[arg(long, short)]
     out: Option<PathBuf>,
 }
 
 pub fn run(options: &Options) -> Result<ExitCode> {
+    if options.files.iter().any(|path| path.is_dir()) {
+        return gradings(&options.files, options.out.as_ref().context("gradings need --out")?);
+    }
     let mut whole: Option<Sweep> = None;
     for file in &options.files {
         let part: Sweep = outputs::read(file)?;
@@ -42,5 +46,37 @@ pub fn run(options: &Options) -> Result<ExitCode> {
         sweep::write(&whole, out)?;
     }
     let good = whole.failures() == 0 && missing.is_empty() && !whole.cut_short;
+    Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
+    let grading_of = |folder: &Path| outputs::read::<Grading>(&folder.join("grading.json"));
+    let grading = grading_of(&shards[0])?;
+    let is_free = grading_of(out).ok().is_none_or(|there| there == grading);
+    ensure!(is_free, "{} belongs to another grading", out.display());
+    let mut whole = Gradebook::read(&shards[0])?.unmarked();
+    let mut graded = Vec::new();
+    for shard in shards {
+        let name = shard.display();
+        ensure!(
+            workspace::resolved(shard)? != workspace::resolved(out)?,
+            "--out is the shard {name}"
+        );
+        ensure!(grading_of(shard)? == grading, "{name} has other sources, policy or secret");
+        let part = Gradebook::read(shard)?;
+        whole.merge(&part).with_context(|| name.to_string())?;
+        graded.extend(
+            part.rows.into_iter().filter_map(|row| row.marks.map(|_| (shard, row.submission))),
+        );
+    }
+    // It contains the secret.
+    scratch::create_folder(out, 0o700)?;
+    std::fs::copy(shards[0].join("grading.json"), out.join("grading.json"))?;
+    for (shard, name) in graded {
+        scratch::copy(&shard.join(&name), &out.join(&name), &[])?;
+    }
+    whole.write(out)?;
+    print(&whole.summary()?);
+    let good = whole.rows.iter().all(|row| whole.score(row).is_some());
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

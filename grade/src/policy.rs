@@ -1,5 +1,8 @@
 //! The grading policy: `grade.toml`.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -8,6 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 use labrecord::About;
 use serde::{Deserialize, Serialize};
 
+use crate::class::late::{Counts, Late};
 use crate::confine::Sandbox;
 use crate::scan::{Finding, Kind};
 use crate::suite;
@@ -17,7 +21,16 @@ use crate::suite;
 #[serde(default, deny_unknown_fields)]
 pub struct Policy {
     pub seeds: u64,
+    /// The least number of seeds for each test after the deadline.
+    pub final_seeds: Option<u64>,
     pub curve: Curve,
+    pub detail: Detail,
+    /// After this number of submissions, a student sees only [`Detail::Rule`].
+    pub detailed_submissions: Option<usize>,
+    /// Number of failures of a submission that get a replay and a timeline.
+    pub replays: usize,
+    pub counts: Counts,
+    pub late: Option<Late>,
     /// Exceptions for parts, such as `3A`.
     pub parts: BTreeMap<String, Exceptions>,
     /// Exceptions for tests, such as `"raft_3A::re_election"`.
@@ -38,6 +51,19 @@ pub struct Exceptions {
     pub curve: Option<Curve>,
     /// `true` if the results are hidden from students. By default, only modules such as `raft_3A_hidden` are hidden.
     pub hidden: Option<bool>,
+    pub detail: Option<Detail>,
+}
+
+/// What a student sees of a test that fails.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Detail {
+    /// The rule that was broken, without the seed.
+    Rule,
+    /// The five lines of the report.
+    Report,
+    /// Also the analysis of the run, its replay and its timeline.
+    Everything,
 }
 
 /// Converts the share of seeds that passed to a share of the points.
@@ -92,6 +118,7 @@ pub struct Terms {
     pub seeds: u64,
     pub curve: Curve,
     pub hidden: bool,
+    pub detail: Detail,
 }
 
 fn one() -> f64 {
@@ -102,7 +129,13 @@ impl Default for Policy {
     fn default() -> Policy {
         Policy {
             seeds: 20,
+            final_seeds: None,
             curve: Curve::All,
+            detail: Detail::Everything,
+            detailed_submissions: None,
+            replays: 3,
+            counts: Counts::Last,
+            late: None,
             parts: BTreeMap::new(),
             tests: BTreeMap::new(),
             limits: Limits::default(),
@@ -172,6 +205,22 @@ impl Curve {
 }
 
 impl Policy {
+    /// Reads `file`, or else the policy of the workspace at `root`, if it has one.
+    pub fn find(file: Option<&Path>, root: &Path) -> Result<Policy> {
+        let usual = Some(root.join("grade.toml")).filter(|usual| usual.exists());
+        file.or(usual.as_deref()).map_or_else(|| Ok(Policy::default()), Policy::read)
+    }
+
+    /// Returns the policy for the grading after the deadline.
+    #[must_use]
+    pub fn after_deadline(mut self) -> Policy {
+        let exceptions = self.parts.values_mut().chain(self.tests.values_mut());
+        for seeds in exceptions.filter_map(|one| one.seeds.as_mut()).chain([&mut self.seeds]) {
+            *seeds = self.final_seeds.unwrap_or(0).max(*seeds);
+        }
+        self
+    }
+
     pub fn read(file: &Path) -> Result<Policy> {
         let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
         Policy::parse(&text).with_context(|| file.display().to_string())
@@ -188,6 +237,8 @@ impl Policy {
             ensure!(*seeds != Some(0), "seeds must be at least 1");
             curve.map_or(Ok(()), Curve::check)?;
         }
+        let percent = policy.late.as_ref().map_or(0.0, |late| late.percent_per_day);
+        ensure!((0.0..=100.0).contains(&percent), "`percent_per_day` must be from 0 to 100");
         Ok(policy)
     }
 
@@ -233,124 +284,12 @@ impl Policy {
             seeds: test.seeds.or(part.seeds).unwrap_or(self.seeds),
             curve: test.curve.or(part.curve).unwrap_or(self.curve),
             hidden: test.hidden.or(part.hidden).unwrap_or_else(|| suite::is_hidden(&about.test)),
+            detail: test.detail.or(part.detail).unwrap_or(self.detail),
         }
     }
 
     /// Returns what to do about a finding [default: reject].
     pub fn action(&self, finding: &Finding) -> Action {
         self.scan.get(&finding.kind).copied().unwrap_or(Action::Reject)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::fixtures::about;
-
-    fn terms(policy: &str) -> Result<Vec<Terms>> {
-        let suite = [
-            about("raft_3A::a", 5),
-            about("raft_3A::b", 10),
-            about("raft_3B_hidden::c", 20),
-            about("torture::d", 0),
-            about("torture::e", 0),
-        ];
-        Policy::parse(policy).unwrap().terms(&suite)
-    }
-
-    #[track_caller]
-    fn near(a: f64, b: f64) {
-        assert!((a - b).abs() < 1e-9, "{a} is not {b}");
-    }
-
-    #[test]
-    fn curves() {
-        near(Curve::All.share(20, 20), 1.0);
-        near(Curve::All.share(19, 20), 0.0);
-        near(Curve::Threshold(0.9).share(18, 20), 1.0);
-        near(Curve::Threshold(0.9).share(17, 20), 0.0);
-        // The policy of a real course with 400 runs: half a percent for each run above 200, and a bonus.
-        let half = Curve::Slope { from: 0.5, power: 1.0 };
-        near(half.share(300, 400), 0.5);
-        near(half.share(100, 400), 0.0);
-        let bonus = Curve::Slope { from: 0.95, power: 2.0 };
-        near(bonus.share(390, 400), 0.25);
-        near(bonus.share(400, 400), 1.0);
-        for curve in [Curve::All, Curve::Threshold(0.5), half, bonus] {
-            near(curve.share(0, 0), 0.0);
-        }
-    }
-
-    #[test]
-    fn tests_override_parts_and_parts_the_default() {
-        let terms = terms(
-            "seeds = 7
-             curve = { threshold = 0.9 }
-             [parts.3A]
-             hidden = true
-             [tests.'raft_3A::b']
-             seeds = 9
-             hidden = false
-             curve = { slope = { from = 0.5 } }",
-        )
-        .unwrap();
-        let seeds: Vec<u64> = terms.iter().map(|terms| terms.seeds).collect();
-        assert_eq!(seeds, [7, 9, 7, 7, 7]);
-        let hidden: Vec<bool> = terms.iter().map(|terms| terms.hidden).collect();
-        assert_eq!(hidden, [true, false, true, false, false]);
-        assert_eq!(terms[1].curve, Curve::Slope { from: 0.5, power: 1.0 });
-    }
-
-    #[test]
-    fn tests_share_the_points_of_their_part() {
-        for (policy, points) in [
-            ("", [5.0, 10.0, 20.0, 0.0, 0.0]),
-            ("[parts.3A]\npoints = 30", [10.0, 20.0, 20.0, 0.0, 0.0]),
-            ("[parts.torture]\npoints = 10", [5.0, 10.0, 20.0, 5.0, 5.0]),
-            ("[tests.'torture::e']\npoints = 10", [5.0, 10.0, 20.0, 0.0, 10.0]),
-            (
-                "[parts.3A]\npoints = 40\n[tests.'raft_3A::a']\npoints = 10",
-                [10.0, 30.0, 20.0, 0.0, 0.0],
-            ),
-        ] {
-            let terms = terms(policy).unwrap();
-            terms.iter().zip(points).for_each(|(terms, points)| near(terms.points, points));
-        }
-        for policy in [
-            "[parts.3A]\npoints = 5\n[tests.'raft_3A::a']\npoints = 10",
-            "[parts.3B]\npoints = 5\n[tests.'raft_3B_hidden::c']\npoints = 3",
-        ] {
-            let error = terms(policy).unwrap_err().to_string();
-            assert!(error.contains("do not add up"), "{error}");
-        }
-    }
-
-    #[test]
-    fn invalid_policies_are_refused() {
-        for text in [
-            "seed = 3",
-            "seeds = 0",
-            "curve = 'linear'",
-            "curve = { threshold = 1.5 }",
-            "curve = { slope = { from = 1.0 } }",
-            "[parts.3A]\npoint = 3",
-            "[parts.3A]\npoints = -3",
-            "[scan]\nstatics = 'flag'",
-            "[limits]\nmemory = 3",
-        ] {
-            assert!(Policy::parse(text).is_err(), "{text}");
-        }
-        let error = terms("[parts.9Z]").unwrap_err();
-        assert_eq!(error.to_string(), "the policy names part 9Z, which does not exist");
-    }
-
-    /// grade.toml in the workspace states the defaults.
-    #[test]
-    fn the_policy_of_the_workspace_is_the_default() {
-        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../grade.toml");
-        let policy = Policy::read(&file).unwrap();
-        let scan = policy.scan.values().all(|action| *action == Action::Reject);
-        assert!(scan && policy.scan.len() == 6, "{:?}", policy.scan);
-        assert_eq!(Policy { scan: BTreeMap::new(), ..policy }, Policy::default());
     }
 }

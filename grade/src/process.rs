@@ -51,6 +51,12 @@ pub enum End {
 }
 
 impl End {
+    /// Returns `true` if the process was killed by a signal that neither its own code nor a limit causes.
+    pub(crate) fn is_from_outside(&self) -> bool {
+        let outside = [Signal::SIGKILL, Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP];
+        matches!(self, End::Ended(status) if outside.iter().any(|one| status.signal() == Some(*one as i32)))
+    }
+
     /// Describes the end in a few words, without numbers that differ between runs.
     pub fn words(&self, limits: &Limits) -> String {
         match self {
@@ -165,6 +171,20 @@ pub(crate) fn supervise(
     drop(process);
     let printed = String::from_utf8_lossy(&printed.lock().end).into_owned();
     Ok((end, printed))
+}
+
+/// Runs a process that takes no order, until it ends or has to be killed. Its output is not counted.
+pub(crate) fn run(mut command: Command, limits: &Limits) -> Result<End> {
+    let mut process = Process(command.stdin(Stdio::null()).process_group(0).spawn()?);
+    let began = Instant::now();
+    loop {
+        match process.0.try_wait()? {
+            Some(status) => return Ok(End::Ended(status)),
+            None if began.elapsed() >= limits.wall => return Ok(End::OutOfTime),
+            None if limits.stop.load(Ordering::Relaxed) => return Ok(End::Stopped),
+            None => thread::sleep(POLL),
+        }
+    }
 }
 
 /// A running process. It is killed, with its process group, when this is dropped.

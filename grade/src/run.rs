@@ -1,20 +1,31 @@
-use std::collections::BTreeSet;
-use std::env;
-use std::fs::{self, Permissions};
 use std::num::NonZeroUsize;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime};
+use std::{env, fs, thread};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use parking_lot::Mutex;
 
 use crate::builder::Builder;
+use crate::class::gradebook::{Gradebook, Marks};
+use crate::class::late::{Counts, Time};
+use crate::class::metadata::Metadata;
+use crate::class::progress::Progress;
+use crate::class::{Class, Entry};
+use crate::examiner::Examiner;
 use crate::grader::{Grader, Grading};
-use crate::outputs::{self, classroom50};
+use crate::outputs::{self, Formats, classroom50};
 use crate::policy::{Policy, Terms};
-use crate::submission::Submission;
+use crate::print::{phase, print};
+use crate::shard::Shard;
 use crate::workspace::{self, resolved};
-use crate::{confine, hash, parallel, suite, sweep};
+use crate::{cargo, confine, hash, parallel, scratch, suite, sweep};
+
+/// PrairieLearn discards the results of a grader that takes more than 600 s.
+const PRAIRIELEARN_TIME: Duration = Duration::from_secs(570);
 
 /// Grade submissions: build each in a pristine workspace, run the tests on secret seeds in a sandbox, and
 /// write the grades.
@@ -22,12 +33,25 @@ use crate::{confine, hash, parallel, suite, sweep};
 /// An interrupted grading resumes where it stopped.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Folders with `raft/src` and optionally `kvraft/src`, or archives made by `grade submit`.
+    /// Folders with `raft/src` and optionally `kvraft/src`, archives made by `grade submit`, or a folder of these
+    /// for each student. The names in exports of Canvas and Moodle are understood.
     #[arg(required = true)]
-    pub(crate) submissions: Vec<PathBuf>,
+    submissions: Vec<PathBuf>,
     /// The folder for the grades: grades.csv, and a folder for each submission.
-    #[arg(long, short)]
-    out: PathBuf,
+    #[arg(long, short, required_unless_present = "list")]
+    out: Option<PathBuf>,
+    /// A CSV file with the column `student`, and optionally `alias` and `extra_days`.
+    #[arg(long)]
+    roster: Option<PathBuf>,
+    /// A CSV file with the columns `submission` and `time`: when each was handed in.
+    #[arg(long)]
+    times: Option<PathBuf>,
+    /// Only list the submissions and their students, in the format of --times.
+    #[arg(long)]
+    list: bool,
+    /// This is the grading after the deadline: use the policy's `final_seeds`.
+    #[arg(long = "final")]
+    is_final: bool,
     /// Parts or tests, such as 3A or `raft_3A::re_election` [default: all].
     #[arg(long, value_delimiter = ',')]
     tests: Vec<String>,
@@ -44,48 +68,65 @@ pub struct Options {
     /// The folder to build in. It can be reused to make later gradings faster [default: OUT/build].
     #[arg(long)]
     build: Option<PathBuf>,
-    /// Number of tests to run at the same time [default: number of cores].
+    /// Number of builds and tests to run at the same time [default: number of cores].
     #[arg(long, short)]
     jobs: Option<NonZeroUsize>,
-    /// Also write Gradescope's results.json to this file. This option and the next two need exactly one submission.
+    /// Grade only this part of the class, such as 3/8, for `grade merge`. The environment can select it, as for
+    /// `grade sweep`. All shards need the same submissions and secret, and each its own --out.
     #[arg(long)]
-    pub(crate) gradescope: Option<PathBuf>,
-    /// Also write Classroom 50's result.json to this file.
+    shard: Option<Shard>,
+    /// Stop after this time, such as 9m, and keep the results so far [default: 570s with --prairielearn].
+    #[arg(long, value_parser = humantime::parse_duration)]
+    time: Option<Duration>,
+    /// Print only the summary, warnings and errors.
+    #[arg(long, short)]
+    quiet: bool,
+    #[command(flatten)]
+    formats: Formats,
+    /// Gradescope's `submission_metadata.json`, for the number of earlier submissions and the deadline.
     #[arg(long)]
-    pub(crate) classroom50: Option<PathBuf>,
-    /// Also write JUnit XML to this file.
-    #[arg(long)]
-    pub(crate) junit: Option<PathBuf>,
+    metadata: Option<PathBuf>,
 }
 
 /// Grades submissions. One that cannot be graded is not an error: its grade contains the reason.
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
-    let single = [&options.gradescope, &options.classroom50, &options.junit];
-    ensure!(
-        options.submissions.len() == 1 || single.iter().all(|file| file.is_none()),
-        "--gradescope, --classroom50 and --junit need exactly one submission"
-    );
-    let stop = sweep::stop_at_signals()?;
-    let root = workspace::find(root)?;
-    let usual_policy = root.join("grade.toml");
-    let policy = match &options.policy {
-        Some(file) => Policy::read(file)?,
-        None if usual_policy.exists() => Policy::read(&usual_policy)?,
-        None => Policy::default(),
+    let mut class =
+        Class::find(&options.submissions, options.roster.as_deref(), options.times.as_deref())?;
+    let Some(out) = options.out.as_ref().filter(|_| !options.list) else {
+        print(&class.list()?);
+        return Ok(ExitCode::SUCCESS);
     };
-    let out = resolved(&options.out)?;
+    ensure!(
+        class.entries.len() == 1 || (!options.formats.names_a_file() && options.metadata.is_none()),
+        "--gradescope, --junit and similar options need exactly one submission"
+    );
+    let (shard, stop) = (options.shard()?, options.stop()?);
+    let root = workspace::find(root)?;
+    let mut policy = Policy::find(options.policy.as_deref(), &root)?;
+    let metadata: Option<Metadata> = options.metadata.as_deref().map(outputs::read).transpose()?;
+    if let Some(metadata) = &metadata {
+        class.entries[0].earlier = metadata.earlier();
+        class.entries[0].time = Some(metadata.created_at);
+    }
+    if options.is_final || metadata.is_some_and(|one| one.is_closed(Time(SystemTime::now()))) {
+        policy = policy.after_deadline();
+    }
+    let out = resolved(out)?;
     let build =
         options.build.as_ref().map_or_else(|| Ok(out.join("build")), |path| resolved(path))?;
     check_places(&root, &out, &build, &options.submissions)?;
-    fs::create_dir_all(&out).with_context(|| out.display().to_string())?;
     // It contains the secret.
-    fs::set_permissions(&out, Permissions::from_mode(0o700))?;
+    scratch::create_folder(&out, 0o700)?;
 
-    let pristine = workspace::read(&root)?;
-    let grading = options.grading(&out.join("grading.json"), hash::of_files(&pristine), policy)?;
-    let builder = Builder::open(&build, pristine, &grading.policy.limits)?;
+    let mut pristine = workspace::read(&root)?;
+    // The policy is compared by itself, because some of it may change when a grading resumes.
+    pristine.remove("grade.toml");
+    let grading = options.grading(&out.join("grading.json"), hash::of_files(&pristine), &policy)?;
+    let building = (!options.quiet).then(|| phase(cargo::BUILDING, None));
+    let builder = Builder::open(&build, pristine, &policy.limits)?;
+    drop(building);
     let tests = suite::select(&builder.suite, &options.tests)?;
-    let mut terms = grading.policy.terms(&builder.suite)?;
+    let mut terms = policy.terms(&builder.suite)?;
     // Stress tests are graded if the policy gives them points.
     let has_points = |terms: &Terms| options.tests.is_empty() && terms.points > 0.0;
     terms.retain(|terms| tests.contains(&terms.about) || has_points(terms));
@@ -93,29 +134,30 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     for what in confinement.missing() {
         eprintln!("not available on this machine: {what}");
     }
-    let identity =
-        classroom50::identity(|name| env::var(name).ok(), || commit_time(&options.submissions[0]))?;
-    ensure!(
-        identity.is_some() || options.classroom50.is_none(),
-        "--classroom50, but CLASSROOM is not set"
-    );
-    let jobs = parallel::jobs(options.jobs);
-    let grader =
-        Grader { options, out, grading, builder, terms, confinement, identity, jobs, stop: &stop };
+    let entries = (0..).zip(&class.entries).filter(|(n, _)| shard.has(*n));
+    let entries: Vec<&Entry> = entries.map(|(_, entry)| entry).collect();
+    let grader = Grader {
+        out,
+        formats: options.formats()?,
+        grading: &grading,
+        builder,
+        examiner: Examiner { secret: &grading.secret, limits: &policy.limits, stop: &stop },
+        gradebook: Mutex::new(Gradebook::new(&class, &terms, &policy)),
+        terms,
+        confinement,
+        progress: Progress::new(entries.len(), options.quiet),
+    };
     grader.try_sandbox()?;
-    let good = grader.grade_all()?.iter().all(|grade| grade.complete && !grade.needs_staff());
+    grader.grade_all(&entries, parallel::jobs(options.jobs))?;
+    let gradebook = grader.gradebook.into_inner();
+    print(&format!("\n{}", gradebook.summary()?));
+    let good = gradebook.rows.iter().filter_map(|row| row.marks.as_ref()).all(Marks::is_final);
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Checks that submissions and results are outside the workspace, and that submissions have different names.
+/// Checks that submissions and results are outside the workspace.
 fn check_places(root: &Path, out: &Path, build: &Path, submissions: &[PathBuf]) -> Result<()> {
     let target = root.join("target");
-    let mut names = BTreeSet::from(["build".to_owned()]);
-    for path in submissions {
-        let name = Submission::name_of(path)?;
-        let is_new = names.insert(name.clone());
-        ensure!(is_new, "{}: two submissions are named `{name}`", path.display());
-    }
     let submissions: Vec<PathBuf> =
         submissions.iter().map(|path| resolved(path)).collect::<Result<_, _>>()?;
     let inside = |path: &&Path| path.starts_with(root) && !path.starts_with(&target);
@@ -130,9 +172,50 @@ fn check_places(root: &Path, out: &Path, build: &Path, submissions: &[PathBuf]) 
 }
 
 impl Options {
+    fn shard(&self) -> Result<Shard> {
+        let shard = match self.shard {
+            Some(shard) => shard,
+            None => Shard::from_environment(|name| env::var(name).ok())?
+                .map_or(Shard::WHOLE, |(shard, _)| shard),
+        };
+        ensure!(
+            shard == Shard::WHOLE || self.secret.is_some() || self.secret_file.is_some(),
+            "shard {shard} needs the same seeds as the others: use --secret-file"
+        );
+        Ok(shard)
+    }
+
+    /// Returns a flag that a signal or the time limit sets.
+    fn stop(&self) -> Result<Arc<AtomicBool>> {
+        let stop = sweep::stop_at_signals()?;
+        if let Some(time) =
+            self.time.or(self.formats.prairielearn.as_ref().map(|_| PRAIRIELEARN_TIME))
+        {
+            let stop = Arc::clone(&stop);
+            thread::spawn(move || {
+                thread::sleep(time);
+                stop.store(true, Ordering::Relaxed);
+            });
+        }
+        Ok(stop)
+    }
+
+    fn formats(&self) -> Result<Formats> {
+        let mut formats = self.formats.clone();
+        formats.identity = classroom50::identity(
+            |name| env::var(name).ok(),
+            || commit_time(&self.submissions[0]),
+        )?;
+        ensure!(
+            formats.identity.is_some() || formats.classroom50.is_none(),
+            "--classroom50, but CLASSROOM is not set"
+        );
+        Ok(formats)
+    }
+
     /// Returns what all submissions have in common, and writes it to `file`. If `file` exists, this run resumes that
     /// grading.
-    fn grading(&self, file: &Path, sources: String, policy: Policy) -> Result<Grading> {
+    fn grading(&self, file: &Path, sources: String, policy: &Policy) -> Result<Grading> {
         let before: Option<Grading> = file.exists().then(|| outputs::read(file)).transpose()?;
         let secret = match (&self.secret_file, &self.secret, &before) {
             (Some(file), ..) => {
@@ -143,6 +226,9 @@ impl Options {
             (None, None, Some(before)) => before.secret.clone(),
             (None, None, None) => hash::secret()?,
         };
+        ensure!(!secret.is_empty(), "the secret is empty");
+        // These two apply to finished grades, so they can change without a test being run again.
+        let policy = Policy { late: None, counts: Counts::default(), ..policy.clone() };
         let grading = Grading { secret, sources, policy };
         ensure!(
             before.is_none_or(|before| before == grading),

@@ -129,8 +129,7 @@ pub fn scan(files: &Files) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut parsed = Vec::new();
     for (file, contents) in files {
-        let text = std::str::from_utf8(contents).ok();
-        match text.and_then(|text| text.parse::<TokenStream>().ok()) {
+        match tokens(contents) {
             Some(tokens) => parsed.push((file, tokens)),
             None => findings.push(Finding {
                 file: file.clone(),
@@ -153,6 +152,19 @@ pub fn scan(files: &Files) -> Vec<Finding> {
     findings.sort();
     findings.dedup();
     findings
+}
+
+/// Splits a file into tokens. Returns `None` if it is not Rust, or if its brackets are nested so deeply that reading
+/// them could overflow the grader's stack.
+pub(crate) fn tokens(source: &[u8]) -> Option<TokenStream> {
+    fn fits(tokens: TokenStream, depth: usize) -> bool {
+        tokens.into_iter().all(|token| match token {
+            TokenTree::Group(group) => depth > 0 && fits(group.stream(), depth - 1),
+            _ => true,
+        })
+    }
+    let tokens: TokenStream = std::str::from_utf8(source).ok()?.parse().ok()?;
+    fits(tokens.clone(), 128).then_some(tokens)
 }
 
 struct Scanner<'a> {

@@ -1,4 +1,4 @@
-//! Divides a sweep between machines.
+//! Divides a sweep or a class between machines.
 
 use std::fmt;
 use std::str::FromStr;

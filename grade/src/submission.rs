@@ -18,21 +18,10 @@ pub struct Submission {
     pub ignored: BTreeMap<String, String>,
 }
 
-const ARCHIVES: [&str; 2] = [".tar.gz", ".tgz"];
-
 /// Largest total size of the files, in bytes.
 pub const MAX_BYTES: usize = 1 << 20;
 
 impl Submission {
-    /// Returns the name of the submission at a path: that of its folder or archive, without the extension.
-    pub fn name_of(path: &Path) -> Result<String> {
-        let absolute = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-        let name = absolute.file_name().and_then(|name| name.to_str());
-        let name = name.with_context(|| format!("{} has no name", path.display()))?;
-        let stem = ARCHIVES.iter().find_map(|kind| name.strip_suffix(kind));
-        Ok(stem.unwrap_or(name).to_owned())
-    }
-
     /// Reads a folder, such as a whole workspace, or an archive that `grade submit` packed. It must have a
     /// `raft/src/lib.rs`, and its sources must not exceed [`MAX_BYTES`] in total.
     pub fn read(path: &Path) -> Result<Submission> {
@@ -133,7 +122,6 @@ mod tests {
         let packed = archive::pack(&work).unwrap();
         assert!(archive::unpack(&packed[..packed.len() / 2]).is_err());
         fs::write(&file, packed).unwrap();
-        assert_eq!(Submission::name_of(&file).unwrap(), "ada");
         let unpacked = Submission::read(&file).unwrap();
         assert_eq!(unpacked.files, submission.files);
         assert!(unpacked.ignored.contains_key("tests/lab/main.rs"));

@@ -33,6 +33,8 @@ pub struct Notes {
     pub forged: Option<String>,
     /// The end of the output of the last process that ended without a record.
     pub printed: String,
+    /// How a process ended for which the servers are not to blame: it was killed from outside, or its test never began.
+    pub disturbed: Option<String>,
 }
 
 impl Trial<'_> {
@@ -45,15 +47,30 @@ impl Trial<'_> {
         command: impl Fn() -> Result<Command>,
         mut record: impl FnMut(Record),
     ) -> Result<Notes> {
+        self.run_while(command, |next| {
+            record(next);
+            true
+        })
+    }
+
+    /// Like [`run`](Self::run), but starts no further process after `record` has returned `false`.
+    pub(crate) fn run_while(
+        &self,
+        command: impl Fn() -> Result<Command>,
+        mut record: impl FnMut(Record) -> bool,
+    ) -> Result<Notes> {
         let Trial { about, mut seeds, check_determinism, limits } = *self;
         let tests = slice::from_ref(&about.test);
         let deadline = Instant::now() + limits.wall;
         let mut notes = Notes::default();
-        while !seeds.is_empty() && !limits.stop.load(Ordering::Relaxed) {
+        let mut go_on = true;
+        while go_on && !seeds.is_empty() && !limits.stop.load(Ordering::Relaxed) {
             let wall = deadline.saturating_duration_since(Instant::now());
             let rest = Limits { wall, ..limits };
-            let (mut received, mut stuck) = (0, false);
+            let (mut received, mut stuck, mut begun) = (0, false, false);
             let receive = |message| {
+                // The tester describes the test before it starts a server.
+                begun = true;
                 let Message::Record(next) = message else { return Ok(()) };
                 let Some(expected) = seeds.get(received) else {
                     return Err("more records than were requested".to_owned());
@@ -66,7 +83,7 @@ impl Trial<'_> {
                 }
                 received += 1;
                 stuck = next.verdict == Verdict::Stuck;
-                record(*next);
+                go_on &= record(*next);
                 Ok(())
             };
             let (end, printed) =
@@ -77,6 +94,9 @@ impl Trial<'_> {
                 // After a stuck task the tester ends its process.
                 End::Ended(_) if stuck || seeds.is_empty() => continue,
                 End::Forged(what) => notes.forged = Some(what.clone()),
+                End::Ended(_) if !begun || end.is_from_outside() => {
+                    notes.disturbed = Some(end.words(&limits));
+                }
                 _ => {}
             }
             notes.printed = printed;
@@ -84,7 +104,7 @@ impl Trial<'_> {
             let lost = if over { seeds.len() } else { seeds.len().min(1) };
             // A time limit is reported as that of the whole trial, not as what was left for the last process.
             let why = end.words(&limits);
-            seeds[..lost].iter().for_each(|seed| record(no_record(about, *seed, &why)));
+            seeds[..lost].iter().for_each(|seed| go_on &= record(no_record(about, *seed, &why)));
             seeds = &seeds[lost..];
         }
         Ok(notes)

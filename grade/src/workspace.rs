@@ -13,6 +13,9 @@ pub type Files = BTreeMap<String, Vec<u8>>;
 /// The crates whose `src` folders students write.
 pub const LAB_CRATES: [&str; 2] = ["raft", "kvraft"];
 
+/// The folder of the staff's workspace with the sources that students start from.
+pub(crate) const SKELETON: &str = "staff/handout/";
+
 /// Folders at the top of a workspace that are not sources.
 const SKIPPED: [&str; 2] = ["target", ".git"];
 

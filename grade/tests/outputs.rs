@@ -2,9 +2,10 @@
 
 use std::fs;
 
+use grade::class::gradebook::{Gradebook, Marks, Row};
 use grade::grade::{Grade, Problem, TestGrade};
-use grade::outputs::{classroom50, csv, gradescope, junit};
-use grade::policy::{Curve, Terms};
+use grade::outputs::{classroom50, csv, gradescope, junit, prairielearn, report};
+use grade::policy::{Curve, Detail, Terms};
 use grade::scan::{Finding, Kind};
 use grade::trial::no_record;
 use labrecord::{About, Record, Seed, Verdict};
@@ -30,7 +31,7 @@ fn test(about: About, passed: u64, hidden: bool, curve: Curve) -> TestGrade {
     });
     let records = records.collect();
     let points = f64::from(about.points);
-    let terms = Terms { about, points, seeds, curve, hidden };
+    let terms = Terms { about, points, seeds, curve, hidden, detail: Detail::Report };
     TestGrade { graded: true, records, ..TestGrade::new(terms) }
 }
 
@@ -102,16 +103,29 @@ fn output_files_equal_the_samples() {
     let mut formula = grade();
     formula.submission = "=cmd(\"x\"),1".to_owned();
     formula.tests[1].records[3].verdict = Verdict::Tester;
+    let row = |grade: Grade| Row {
+        marks: Some(Marks::of(&grade)),
+        submission: grade.submission,
+        student: String::new(),
+        time: None,
+    };
+    let book = Gradebook {
+        tests: grade().tests.into_iter().map(|test| test.terms).collect(),
+        rows: [grade(), rejected(), formula].map(row).into(),
+        ..Gradebook::default()
+    };
     for (file, text) in [
         ("results.json", gradescope::results(&grade())),
         ("result.json", classroom50::results(&grade(), &identity)),
         ("junit.xml", junit::report(&grade())),
-        ("grades.csv", csv::table(&[grade(), rejected(), formula])),
+        ("grades.csv", csv::submissions(&book)),
+        ("prairielearn.json", prairielearn::results(&grade())),
+        ("report.txt", report::text(&grade())),
     ] {
         let text = text.unwrap().replace("\r\n", "\n");
         assert_eq!(text, fs::read_to_string(format!("tests/outputs/{file}")).unwrap(), "{file}");
-        // Students can read these two files.
-        let hides = ["result.json", "junit.xml"].contains(&file);
+        // Students can read all other files.
+        let hides = !["results.json", "grades.csv"].contains(&file);
         assert_eq!(text.contains("raft_3B::c"), !hides, "{file}");
     }
 }
@@ -134,8 +148,10 @@ fn results_begin_with_what_concerns_the_whole_submission() {
     assert_eq!(results(&perfect())["leaderboard"][0], first);
     let mut unsure = perfect();
     unsure.tests[0].records[0].verdict = Verdict::Tester;
-    let said = "The tester itself failed in some run. Please tell the staff.";
+    let said = "The grader failed, so this score is not final. Please tell the staff.";
     assert_eq!(results(&unsure)["output"], said);
+    let ungraded: Value = serde_json::from_str(&prairielearn::results(&unsure).unwrap()).unwrap();
+    assert_eq!(ungraded, json!({ "gradable": false, "message": said }));
     assert_eq!(results(&rejected())["output"], format!("rejected\n\n{NASTY}"));
     let junit = junit::report(&rejected()).unwrap();
     assert!(junit.contains(r#"tests="5" skipped="0" failures="0" errors="5">"#), "{junit}");

@@ -61,7 +61,7 @@ fn a_class_of_four() {
     fs::write(folder.join("dora/raft/src/lib.rs"), "pub const WORKS: bool = 1;\n").unwrap();
     fs::write(folder.join("policy.toml"), "seeds = 2\n[parts.3A]\npoints = 30\n").unwrap();
     let out = folder.join("out");
-    let options = ["run", "--out", "../out", "--tests", "3A,agrees,4A"];
+    let options = ["run", "--out", "../out", "--tests", "3A,agrees,4A", "--jobs", "1"];
     let class = ["../ada", "../bob", "../carl", "../dora"];
     let run = |policy: &'static str| [&options[..], &["--policy", policy], &class].concat();
 
@@ -71,7 +71,10 @@ fn a_class_of_four() {
     assert_eq!(bob.tests[2].skipped.as_deref(), Some("kvraft/src was not handed in"));
     assert_eq!(carl.problem.unwrap().text(), "there is no raft/src/lib.rs in it");
     assert!(dora.problem.unwrap().text().contains("mismatched types"));
-    assert!(carl.complete && printed.lines().count() == 4, "{printed}");
+    assert!(
+        carl.complete && printed.contains("\n4 of 4 submissions have a score: mean 22.5"),
+        "{printed}"
+    );
     // All submissions have the same seeds, which are unpredictable.
     let seeds = |grade: &Grade| grade.tests[0].records.iter().map(|r| r.seed).collect::<Vec<_>>();
     assert_eq!(seeds(&ada), seeds(&bob));
@@ -95,12 +98,13 @@ fn invalid_arguments_are_named() {
     workspace::write(&sources(&toy, &["raft"]), &ada).unwrap();
     let ada = ada.to_str().unwrap();
     let inside = "/graded is inside the workspace: use a folder outside, or below its target/";
-    let single = "--gradescope, --classroom50 and --junit need exactly one submission";
+    let single = "--gradescope, --junit and similar options need exactly one submission";
     let none = "/none: No such file or directory (os error 2)";
     for (arguments, said) in [
         (vec!["run", ada, "--out", "graded"], inside),
         (vec!["run", ada, "--out", "target/../none/../graded"], inside),
-        (vec!["run", ada, ada, "--out", "/tmp/x"], "/ada: two submissions are named `ada`"),
+        (vec!["run", ada, ada, "--out", "/tmp/x"], "/ada: two submissions are named `ada@ada`"),
+        (vec!["run", ada, "--out", "/tmp/x", "--shard", "1/2"], "use --secret-file"),
         (vec!["run", ada, ".", "--out", "/tmp/x", "--junit", "/tmp/x.xml"], single),
         (vec!["run", ada, "--out", "/tmp/x", "--policy", "/none"], none),
         (vec!["sweep", "9Z"], "no graded test and no stress test matches `9Z`"),
@@ -158,7 +162,10 @@ fn an_interrupted_grading_resumes() {
     assert!(half.tests[0].is_clean() && !half.tests[1].graded && !half.complete);
     let written: serde_json::Value = outputs::read(&folder.join("results.json")).unwrap();
     assert_eq!(written["tests"][0]["score"].as_f64(), Some(half.tests[0].terms.points));
-    assert_eq!(written["tests"][1]["output"], "not run: grading ended before its turn");
+    assert_eq!(
+        written["tests"][1]["output"],
+        "not finished: the grading ended before this test did"
+    );
 
     graded(&workspace, &arguments);
     let whole = read_grade(&folder.join("out"), "ada");

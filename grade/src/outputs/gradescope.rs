@@ -22,25 +22,18 @@ pub fn results(grade: &Grade) -> Result<String> {
             "visibility": if terms.hidden { "hidden" } else { "visible" },
         })
     };
-    let output = match &grade.problem {
-        Some(problem) => format!("{}\n\n{}", problem.title(), problem.text()),
-        None if grade.needs_staff() => {
-            "The tester itself failed in some run. Please tell the staff.".to_owned()
-        }
-        None if grade.complete => String::new(),
-        None => "The grading ended before all tests were run.".to_owned(),
-    };
     let parts = shown(grade);
     let tests = parts.flat_map(|(part, tests)| tests.into_iter().map(move |one| test(part, one)));
     let mut results = json!({
         "execution_time": rounded(grade.seconds),
-        "output": output,
+        "output": grade.notice(),
         "output_format": "text",
         "stdout_visibility": "hidden",
         "tests": tests.collect::<Vec<Value>>(),
         // Shown to staff only.
         "extra_data": {
             "findings": grade.findings.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            "needs_staff": grade.needs_staff(),
             "ignored": grade.ignored,
             "confinement": grade.confinement,
         },

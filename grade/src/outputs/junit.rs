@@ -8,7 +8,7 @@ use labrecord::Verdict;
 use super::{Shown, shown};
 use crate::grade::{Grade, TestGrade};
 
-/// Formats a grade. A test that did not run is an error, not a failure.
+/// Formats a grade. A test that did not run, or that needs staff, is an error, not a failure.
 pub fn report(grade: &Grade) -> Result<String> {
     let name = attribute(&format!("raftlab: {}", grade.submission));
     let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
@@ -45,7 +45,7 @@ pub fn report(grade: &Grade) -> Result<String> {
 
 /// Returns the name of the element that describes the problem, or `None` if every seed passed.
 fn element(test: &TestGrade) -> Option<&'static str> {
-    let name = if test.graded { "failure" } else { "error" };
+    let name = if test.graded && test.trouble().is_none() { "failure" } else { "error" };
     (!test.is_clean()).then_some(name)
 }
 
@@ -63,7 +63,7 @@ fn attribute(value: &str) -> String {
 }
 
 /// Escapes text, and drops the characters that XML 1.0 forbids.
-fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     let mut escaped = String::new();
     for c in text.chars() {
         match c {

@@ -4,14 +4,65 @@ pub mod classroom50;
 pub mod csv;
 pub mod gradescope;
 pub mod junit;
+pub mod prairielearn;
+pub mod report;
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::grade::{Grade, TestGrade};
+
+/// The folder, in that of a submission's results, with everything that its student may see.
+pub(crate) const FEEDBACK: &str = "feedback";
+
+/// Further places for the results of a single submission.
+#[derive(Debug, Clone, clap::Args)]
+#[command(next_help_heading = "For a single submission")]
+pub(crate) struct Formats {
+    /// Also write Gradescope's results.json to this file.
+    #[arg(long)]
+    gradescope: Option<PathBuf>,
+    /// Also write Classroom 50's result.json to this file.
+    #[arg(long)]
+    pub(crate) classroom50: Option<PathBuf>,
+    /// Also write PrairieLearn's results.json to this file.
+    #[arg(long)]
+    pub(crate) prairielearn: Option<PathBuf>,
+    /// Also write JUnit XML to this file.
+    #[arg(long)]
+    junit: Option<PathBuf>,
+    /// The submission's identity in Classroom 50, if Classroom 50 started this process.
+    #[arg(skip)]
+    pub(crate) identity: Option<Value>,
+}
+
+impl Formats {
+    pub(crate) fn names_a_file(&self) -> bool {
+        [&self.gradescope, &self.classroom50, &self.prairielearn, &self.junit]
+            .iter()
+            .any(|file| file.is_some())
+    }
+
+    /// Writes a grade to `folder` in every format.
+    pub(crate) fn write(&self, grade: &Grade, folder: &Path) -> Result<()> {
+        let feedback = folder.join(FEEDBACK);
+        fs::create_dir_all(&feedback).with_context(|| folder.display().to_string())?;
+        let put = |name: &str, also: &Option<PathBuf>, text: String| {
+            also.iter().chain([&folder.join(name)]).try_for_each(|file| write(file, &text))
+        };
+        put("results.json", &self.gradescope, gradescope::results(grade)?)?;
+        put("prairielearn.json", &self.prairielearn, prairielearn::results(grade)?)?;
+        put("junit.xml", &self.junit, junit::report(grade)?)?;
+        if let Some(identity) = &self.identity {
+            put("result.json", &self.classroom50, classroom50::results(grade, identity)?)?;
+        }
+        write(&feedback.join("report.txt"), &report::text(grade)?)
+    }
+}
 
 /// Writes a file atomically: readers see the old or the new text, never half of it.
 pub fn write(file: &Path, text: &str) -> Result<()> {
@@ -20,6 +71,7 @@ pub fn write(file: &Path, text: &str) -> Result<()> {
     let new = file.with_file_name(name);
     fs::write(&new, text)
         .and_then(|()| fs::rename(&new, file))
+        .inspect_err(|_| drop(fs::remove_file(&new)))
         .with_context(|| file.display().to_string())
 }
 

@@ -127,3 +127,9 @@ fn honest_submissions_pass() {
         assert_eq!(scan(&files), [], "{folder}");
     }
 }
+
+#[test]
+fn deep_nesting_does_not_crash_the_grader() {
+    let findings = found(&("(".repeat(50_000) + &")".repeat(50_000)));
+    assert_eq!(findings, [(Kind::Unreadable, "the file".to_owned())]);
+}

@@ -18,7 +18,7 @@ no record of the run
             <failure message="3 of 4 seeds" type="missing"></failure>
         </testcase>
         <testcase name="raft_3B::d" classname="lab" time="0.000">
-            <error message="0 of 4 seeds" type="missing">not run: grading ended before its turn</error>
+            <error message="0 of 4 seeds" type="missing">not finished: the grading ended before this test did</error>
         </testcase>
     </testsuite>
     <testsuite name="4A" tests="1" skipped="0" failures="0" errors="1">

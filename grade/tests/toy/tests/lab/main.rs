@@ -1,14 +1,16 @@
 //! Replaces the graded tests where it does not matter what they check. It answers a supervisor as the tester does
 //! (`labrecord::Order`), and depends only on `std`.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::time::Duration;
 use std::{env, process, thread};
 
-/// Name, crate, part, and points of each test.
-const TESTS: [(&str, &str, &str, u32); 5] = [
+/// Name, crate, part, and points of a test.
+type Test = (&'static str, &'static str, &'static str, u32);
+
+const TESTS: [Test; 5] = [
     ("raft_3A::elects", "raft", "3A", 5),
     ("raft_3B::agrees", "raft", "3B", 10),
     ("raft_3B::slow", "raft", "3B", 10),
@@ -19,6 +21,37 @@ const TESTS: [(&str, &str, &str, u32); 5] = [
 /// The third seed of `raft_3B::agrees`, on which the process ends without a record.
 const ENDS: &str = "0xa7d1647c";
 
+/// Returns the verdict on a run of a submission that `WORKS`, unless its `raft` has a function with this name.
+#[allow(dead_code)]
+fn verdict(_test: &str, _seed: u64) -> &'static str {
+    "pass"
+}
+
+fn about((test, _, part, points): Test) -> String {
+    format!(r#""test":"{test}","part":"{part}","title":"a toy","points":{points}"#)
+}
+
+fn record(test: Test, seed: &str) -> String {
+    use raft::*;
+    let works = if test.1 == "raft" { WORKS } else { kvraft::WORKS };
+    let number = u64::from_str_radix(&seed[2..], 16).expect("a seed");
+    let verdict = if works { verdict(test.0, number) } else { "safety" };
+    let report = format!(
+        r#""signature":"{verdict} in {}","report":{{"title":"{verdict}","expected":"the rule",
+        "observed":"the details","hint":"","rerun":"LAB_SEED={seed}"}},"#,
+        test.0
+    );
+    format!(
+        r#"{{{},{}"seed":"{seed}","verdict":"{verdict}","virtual_seconds":{length}.5,
+        "wall_seconds":0.001,"servers":3,"rpcs":1,"bytes":1,"commands":1,"switches":1,"trace":"",
+        "warnings":[],"artefacts":{{}},"environment":"3 servers","coverage":{{"leaders":{length}}}}}"#,
+        about(test),
+        if verdict == "pass" { "" } else { &report },
+        length = seed.len(),
+    )
+    .replace('\n', "")
+}
+
 fn main() {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let has = |argument: &str| arguments.iter().any(|given| given == argument);
@@ -26,6 +59,12 @@ fn main() {
         let tests = TESTS.iter().filter(|_| !has("--ignored"));
         tests.for_each(|(test, ..)| println!("{test}: test"));
         return;
+    }
+    let mut tests = TESTS.into_iter().filter(|(test, ..)| has(test));
+    if let (Ok(seed), Ok(records)) = (env::var("LAB_SEED"), env::var("LAB_RECORDS")) {
+        let test = tests.next().expect("a test");
+        fs::write(format!("target/lab/{}-{seed}.replay", test.0.replace("::", ".")), &seed).expect("a replay");
+        return fs::write(records, record(test, &seed)).expect("a record");
     }
     let mut order = String::new();
     io::stdin().read_line(&mut order).expect("an order");
@@ -39,26 +78,16 @@ fn main() {
         socket.write_all(format!("{token} {json}\n").as_bytes()).expect("somebody listens");
     };
 
-    for (test, lab, part, points) in TESTS.into_iter().filter(|(test, ..)| has(test)) {
-        let about = format!(r#""test":"{test}","part":"{part}","title":"a toy","points":{points}"#);
-        if seeds.is_empty() {
-            answer(format!(r#"{{"about":{{{about},"lab":"{lab}"}}}}"#));
-        }
+    for test in tests {
+        answer(format!(r#"{{"about":{{{},"lab":"{}"}}}}"#, about(test), test.1));
         for seed in seeds.split(',').filter(|seed| !seed.is_empty()) {
             if seed.trim_matches('"') == ENDS {
                 process::exit(1);
             }
-            if test.ends_with("slow") {
+            if test.0.ends_with("slow") {
                 thread::sleep(Duration::from_millis(5));
             }
-            let passes = if lab == "raft" { raft::WORKS } else { kvraft::WORKS };
-            let verdict = if passes { "pass" } else { "safety" };
-            answer(format!(
-                r#"{{"record":{{{about},"seed":{seed},"verdict":"{verdict}","virtual_seconds":{length}.5,
-                "wall_seconds":0.001,"servers":3,"rpcs":1,"bytes":1,"commands":1,"switches":1,"trace":"",
-                "warnings":[],"artefacts":{{}},"environment":"3 servers","coverage":{{"leaders":{length}}}}}}}"#,
-                length = seed.len(),
-            ).replace('\n', ""));
+            answer(format!(r#"{{"record":{}}}"#, record(test, seed.trim_matches('"'))));
         }
     }
 }

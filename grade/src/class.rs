@@ -1,0 +1,122 @@
+//! A class: who handed in what and when, and what each student gets for it.
+//!
+//! ```text
+//!   paths ──names──▶ entries ──grader──▶ gradebook ──┬──────────▶ grades.csv, summary
+//!   roster.csv, times.csv ──┘                        └──late────▶ students.csv
+//! ```
+
+pub mod gradebook;
+pub mod late;
+pub(crate) mod metadata;
+mod names;
+pub(crate) mod progress;
+mod summary;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use self::late::Time;
+
+/// One submission of one student.
+#[derive(Debug, Clone)]
+pub(crate) struct Entry {
+    /// The name of the submission, and of its folder of results.
+    pub(crate) name: String,
+    pub(crate) student: String,
+    /// Other names by which a roster may know the student.
+    aliases: Vec<String>,
+    pub(crate) path: PathBuf,
+    pub(crate) time: Option<Time>,
+    /// Number of earlier submissions of the student.
+    pub(crate) earlier: usize,
+}
+
+#[derive(Debug)]
+pub(crate) struct Class {
+    /// By student, then by time, then by name.
+    pub(crate) entries: Vec<Entry>,
+    /// The students on the roster, each with the days by which the deadline is extended.
+    pub(crate) roster: BTreeMap<String, u64>,
+}
+
+/// A line of `roster.csv`.
+#[derive(Deserialize)]
+struct Enrolled {
+    student: String,
+    alias: Option<String>,
+    extra_days: Option<u64>,
+}
+
+/// A line of `times.csv`.
+#[derive(Deserialize)]
+struct Received {
+    submission: String,
+    time: Option<Time>,
+}
+
+impl Class {
+    pub(crate) fn find(
+        paths: &[PathBuf],
+        roster: Option<&Path>,
+        times: Option<&Path>,
+    ) -> Result<Class> {
+        let mut entries = names::entries(paths)?;
+        let mut enrolled = BTreeMap::new();
+        let mut renamed = BTreeMap::new();
+        for Enrolled { student, alias, extra_days } in lines(roster)? {
+            let key = alias.as_ref().unwrap_or(&student);
+            let own = entries.iter().filter(|one| one.student == *key || one.aliases.contains(key));
+            let mut owners = own.map(|entry| entry.student.clone());
+            if let Some(owner) = owners.next() {
+                ensure!(
+                    owners.all(|other| other == owner),
+                    "`{key}` in the roster matches several students"
+                );
+                let before = renamed.insert(owner.clone(), student.clone());
+                ensure!(before.is_none(), "several lines of the roster match `{owner}`");
+            }
+            let before = enrolled.insert(student.clone(), extra_days.unwrap_or(0));
+            ensure!(before.is_none(), "`{student}` is in the roster twice");
+        }
+        for entry in &mut entries {
+            if let Some(student) = renamed.get(&entry.student) {
+                entry.student.clone_from(student);
+            }
+        }
+        for Received { submission, time } in lines(times)? {
+            if let Some(entry) = entries.iter_mut().find(|entry| entry.name == submission) {
+                entry.time = time;
+            }
+        }
+        // Shorter names first, so that `ada@9` comes before `ada@10`.
+        entries
+            .sort_by_key(|one| (one.student.clone(), one.time, one.name.len(), one.name.clone()));
+        for own in entries.chunk_by_mut(|a, b| a.student == b.student) {
+            own.iter_mut().enumerate().for_each(|(n, entry)| entry.earlier = n);
+        }
+        Ok(Class { entries, roster: enrolled })
+    }
+
+    /// Lists the submissions in the format of `times.csv`.
+    pub(crate) fn list(&self) -> Result<String> {
+        let mut writer = csv::Writer::from_writer(Vec::new());
+        writer.write_record(["submission", "student", "time"])?;
+        for entry in &self.entries {
+            writer.serialize((&entry.name, &entry.student, entry.time))?;
+        }
+        Ok(String::from_utf8(writer.into_inner()?)?)
+    }
+}
+
+fn lines<T: DeserializeOwned>(file: Option<&Path>) -> Result<Vec<T>> {
+    let Some(file) = file else { return Ok(Vec::new()) };
+    let reader = csv::ReaderBuilder::new().trim(csv::Trim::All).from_path(file);
+    let lines = reader.and_then(|reader| reader.into_deserialize().collect());
+    lines.with_context(|| file.display().to_string())
+}

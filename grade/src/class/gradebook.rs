@@ -1,0 +1,183 @@
+//! The scores of a class. They contain no measured time, so equal gradings give equal files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use anyhow::{Result, ensure};
+use serde::{Deserialize, Serialize};
+
+use super::Class;
+use super::late::{Counts, Late, Time};
+use crate::grade::{Grade, TestGrade};
+use crate::outputs::{self, csv};
+use crate::policy::{Policy, Terms};
+
+/// Saved as OUT/gradebook.json.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Gradebook {
+    pub tests: Vec<Terms>,
+    pub counts: Counts,
+    pub late: Option<Late>,
+    /// The students on the roster, each with the days by which the deadline is extended.
+    pub roster: BTreeMap<String, u64>,
+    /// All submissions of the class, including those of other shards. Those of a student are in the order of time.
+    pub rows: Vec<Row>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Row {
+    pub submission: String,
+    pub student: String,
+    pub time: Option<Time>,
+    /// `None` before its turn.
+    pub marks: Option<Marks>,
+}
+
+/// A [`Grade`] without its records and reports.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Marks {
+    pub complete: bool,
+    pub problem: Option<String>,
+    pub findings: usize,
+    pub needs_staff: bool,
+    pub timed_out: bool,
+    /// For each test, the number of seeds that passed; `None` if it has no result.
+    pub passed: Vec<Option<u64>>,
+}
+
+/// What a student gets.
+#[derive(Debug)]
+pub struct Standing<'a> {
+    pub student: &'a str,
+    /// The submission that counts.
+    pub row: Option<&'a Row>,
+    pub days_late: u64,
+    /// The score after the deduction; `None` until all submissions that could count have a score.
+    pub score: Option<f64>,
+    pub notes: Vec<&'static str>,
+}
+
+impl Marks {
+    pub fn of(grade: &Grade) -> Marks {
+        let passed =
+            |test: &TestGrade| (test.graded && test.trouble().is_none()).then(|| test.passed());
+        Marks {
+            complete: grade.complete,
+            problem: grade.problem.as_ref().map(|problem| problem.title().to_owned()),
+            findings: grade.findings.len(),
+            needs_staff: grade.needs_staff(),
+            timed_out: grade.tests.iter().any(TestGrade::timed_out),
+            passed: grade.tests.iter().map(passed).collect(),
+        }
+    }
+
+    pub fn is_final(&self) -> bool {
+        self.complete && !self.needs_staff
+    }
+}
+
+impl Gradebook {
+    pub(crate) fn new(class: &Class, tests: &[Terms], policy: &Policy) -> Gradebook {
+        let rows = class.entries.iter().map(|entry| Row {
+            submission: entry.name.clone(),
+            student: entry.student.clone(),
+            time: entry.time,
+            marks: None,
+        });
+        Gradebook {
+            tests: tests.to_vec(),
+            counts: policy.counts,
+            late: policy.late.clone(),
+            roster: class.roster.clone(),
+            rows: rows.collect(),
+        }
+    }
+
+    pub fn read(folder: &Path) -> Result<Gradebook> {
+        outputs::read(&folder.join("gradebook.json"))
+    }
+
+    pub(crate) fn write(&self, folder: &Path) -> Result<()> {
+        outputs::write(&folder.join("gradebook.json"), &(serde_json::to_string(self)? + "\n"))?;
+        outputs::write(&folder.join("grades.csv"), &csv::submissions(self)?)?;
+        outputs::write(&folder.join("students.csv"), &csv::students(self)?)?;
+        outputs::write(&folder.join("summary.txt"), &self.summary()?)
+    }
+
+    pub(crate) fn enter(&mut self, grade: &Grade) {
+        if let Some(row) = self.rows.iter_mut().find(|row| row.submission == grade.submission) {
+            row.marks = Some(Marks::of(grade));
+        }
+    }
+
+    /// Adds the marks of another shard.
+    pub(crate) fn merge(&mut self, other: &Gradebook) -> Result<()> {
+        ensure!(self.unmarked() == other.unmarked(), "the shards have different tests or classes");
+        for (mine, theirs) in self.rows.iter_mut().zip(&other.rows) {
+            if theirs.marks.is_some() {
+                ensure!(mine.marks.is_none(), "{} is in two shards", mine.submission);
+                mine.marks.clone_from(&theirs.marks);
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn unmarked(&self) -> Gradebook {
+        let mut book = self.clone();
+        book.rows.iter_mut().for_each(|row| row.marks = None);
+        book
+    }
+
+    pub fn max_score(&self) -> f64 {
+        self.tests.iter().map(|terms| terms.points).sum()
+    }
+
+    /// Returns the points of a submission in the `n`-th test, or `None` if they are not known yet.
+    pub fn points(&self, row: &Row, n: usize) -> Option<f64> {
+        let (marks, terms) = (row.marks.as_ref()?, &self.tests[n]);
+        let passed = marks.passed[n].or(marks.is_final().then_some(0))?;
+        Some(terms.points * terms.curve.share(passed, terms.seeds))
+    }
+
+    pub fn score(&self, row: &Row) -> Option<f64> {
+        (0..self.tests.len()).map(|n| self.points(row, n)).sum()
+    }
+
+    /// Returns the standing of each student who is on the roster or has handed something in.
+    pub fn standings(&self) -> Vec<Standing<'_>> {
+        let students = self.roster.keys().chain(self.rows.iter().map(|row| &row.student));
+        let students: BTreeSet<&String> = students.collect();
+        students.into_iter().map(|student| self.standing(student)).collect()
+    }
+
+    fn standing<'a>(&'a self, student: &'a str) -> Standing<'a> {
+        let own: Vec<&Row> = self.rows.iter().filter(|row| row.student == student).collect();
+        let extra_days = self.roster.get(student).copied();
+        let days = |row: &Row| match (&self.late, row.time) {
+            (Some(late), Some(time)) => late.days(time, extra_days.unwrap_or(0)),
+            _ => 0,
+        };
+        let worth = |row: &Row| {
+            Some(self.score(row)? * self.late.as_ref().map_or(1.0, |late| late.share(days(row))))
+        };
+        // A submission without a score could turn out to be the best.
+        let at_most = |row: &Row| worth(row).unwrap_or(f64::INFINITY);
+        let row = match self.counts {
+            Counts::Last => own.last().copied(),
+            Counts::Best => {
+                own.iter().copied().rev().max_by(|a, b| at_most(a).total_cmp(&at_most(b)))
+            }
+        };
+        let score = row.map_or(Some(0.0), worth);
+        let time_matters = self.late.is_some() || (self.counts == Counts::Last && own.len() > 1);
+        let notes = [
+            (own.is_empty(), "nothing handed in"),
+            (score.is_none(), "no score yet"),
+            (extra_days.is_none() && !self.roster.is_empty(), "not on the roster"),
+            (time_matters && own.iter().any(|row| row.time.is_none()), "time unknown"),
+        ];
+        let notes =
+            notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect();
+        Standing { student, row, days_late: row.map_or(0, days), score, notes }
+    }
+}

@@ -1,0 +1,73 @@
+//! What late work is worth, and which of a student's submissions counts.
+
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context as _, Result};
+use serde::{Deserialize, Serialize};
+
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+
+/// The table `[late]` of `grade.toml`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Late {
+    pub due: Time,
+    /// Number of late days that cost nothing.
+    #[serde(default)]
+    pub free_days: u64,
+    /// The share of its score that a submission loses for each further day.
+    pub percent_per_day: f64,
+}
+
+impl Late {
+    /// Returns the number of days that have begun since the deadline, which is extended by `extra_days`.
+    pub fn days(&self, time: Time, extra_days: u64) -> u64 {
+        let after = time.0.duration_since(self.due.0).unwrap_or_default();
+        after.as_secs().div_ceil(DAY_SECONDS).saturating_sub(extra_days)
+    }
+
+    /// Returns the share of its score that a submission keeps.
+    pub fn share(&self, days: u64) -> f64 {
+        (1.0 - days.saturating_sub(self.free_days) as f64 * self.percent_per_day / 100.0).max(0.0)
+    }
+}
+
+/// Which of a student's submissions counts.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Counts {
+    #[default]
+    Last,
+    /// The one with the highest score after the deduction for late days.
+    Best,
+}
+
+/// An instant, written as in RFC 3339: `2026-11-25T23:59:00-05:00`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Time(pub SystemTime);
+
+impl TryFrom<String> for Time {
+    type Error = anyhow::Error;
+
+    fn try_from(text: String) -> Result<Time> {
+        // humantime reads only UTC.
+        let with_offset = || {
+            let (local, offset) = text.split_at_checked(text.len().checked_sub(6)?)?;
+            let local = humantime::parse_rfc3339(&format!("{local}Z")).ok()?;
+            let (hours, minutes) = offset.strip_prefix(['+', '-'])?.split_once(':')?;
+            let by =
+                Duration::from_mins(hours.parse::<u64>().ok()? * 60 + minutes.parse::<u64>().ok()?);
+            Some(if offset.starts_with('+') { local - by } else { local + by })
+        };
+        let time = with_offset().or_else(|| humantime::parse_rfc3339(&text).ok());
+        time.map(Time)
+            .with_context(|| format!("`{text}` is not a time such as 2026-11-25T23:59:00-05:00"))
+    }
+}
+
+impl From<Time> for String {
+    fn from(time: Time) -> String {
+        humantime::format_rfc3339(time.0).to_string()
+    }
+}

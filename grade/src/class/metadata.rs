@@ -1,0 +1,50 @@
+//! Gradescope's `submission_metadata.json`.
+
+use serde::Deserialize;
+
+use super::late::Time;
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Metadata {
+    pub(crate) created_at: Time,
+    assignment: Dates,
+    #[serde(default)]
+    users: Vec<User>,
+    #[serde(default)]
+    previous_submissions: Vec<Previous>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Dates {
+    due_date: Option<Time>,
+    late_due_date: Option<Time>,
+}
+
+#[derive(Debug, Deserialize)]
+struct User {
+    /// The dates for this student, who may have an extension.
+    assignment: Option<Dates>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Previous {
+    submission_time: Time,
+    autograder_error: Option<bool>,
+}
+
+impl Metadata {
+    /// Returns the number of earlier submissions, without those on which the grader failed.
+    pub(crate) fn earlier(&self) -> usize {
+        let graded =
+            self.previous_submissions.iter().filter(|one| one.autograder_error != Some(true));
+        graded.filter(|one| one.submission_time < self.created_at).count()
+    }
+
+    /// Returns `true` if these students can hand in nothing more.
+    pub(crate) fn is_closed(&self, now: Time) -> bool {
+        let own = self.users.iter().filter_map(|user| user.assignment.as_ref());
+        let dates =
+            own.chain([&self.assignment]).flat_map(|dates| [dates.due_date, dates.late_due_date]);
+        dates.flatten().max().is_some_and(|last| now > last)
+    }
+}

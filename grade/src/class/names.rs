@@ -1,0 +1,107 @@
+//! Finds submissions, and their students, by the names of files and folders. `grade/CLASS.md` lists the layouts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::Entry;
+use crate::workspace::resolved;
+
+/// Files and folders that are beside the folders of the submissions' results.
+const RESERVED: [&str; 6] =
+    ["build", "grading.json", "gradebook.json", "grades.csv", "students.csv", "summary.txt"];
+
+/// Returns the submissions at these paths. One is named after its student; if a student has several, `@` and a label
+/// follow.
+pub(super) fn entries(paths: &[PathBuf]) -> Result<Vec<Entry>> {
+    let absolute = |path: &PathBuf| {
+        path.metadata().and_then(|_| resolved(path)).with_context(|| path.display().to_string())
+    };
+    let paths: Vec<PathBuf> = paths.iter().map(absolute).collect::<Result<_>>()?;
+    let mut by_student: BTreeMap<String, Vec<Entry>> = BTreeMap::new();
+    for path in &paths {
+        let is_shared = stem(path) == "submission"
+            || paths.iter().any(|other| other != path && other.file_name() == path.file_name());
+        let named = path.parent().filter(|_| is_shared && path.is_file()).unwrap_or(path);
+        let (student, aliases) = owner(&stem(named));
+        let is_allowed =
+            !student.starts_with('.') && !student.is_empty() && !RESERVED.contains(&&*student);
+        ensure!(is_allowed, "{}: a student cannot be named `{student}`", path.display());
+        for path in submissions_at(path)? {
+            let (name, student, aliases) = (student.clone(), student.clone(), aliases.clone());
+            let entry = Entry { name, student, aliases, path, time: None, earlier: 0 };
+            by_student.entry(entry.student.clone()).or_default().push(entry);
+        }
+    }
+    for entry in by_student.values_mut().filter(|own| own.len() > 1).flatten() {
+        entry.name = format!("{}@{}", entry.student, label(&entry.path));
+    }
+    let entries: Vec<Entry> = by_student.into_values().flatten().collect();
+    let mut names = BTreeSet::new();
+    for Entry { name, path, .. } in &entries {
+        ensure!(names.insert(name), "{}: two submissions are named `{name}`", path.display());
+    }
+    Ok(entries)
+}
+
+/// Returns the archives and workspaces in a student's folder, or else the path itself.
+fn submissions_at(path: &Path) -> Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    if path.is_dir() && !path.join("raft/src").exists() {
+        for child in fs::read_dir(path).with_context(|| path.display().to_string())? {
+            let child = child?;
+            // This type is that of a link itself, which could lead to another student's work.
+            let (kind, path) = (child.file_type()?, child.path());
+            let is_packed =
+                path.extension().is_some_and(|ending| ending == "gz" || ending == "tgz");
+            let is_work =
+                (kind.is_file() && is_packed) || (kind.is_dir() && path.join("raft/src").exists());
+            if is_work && !stem(&path).starts_with('.') {
+                found.push(path);
+            }
+        }
+    }
+    Ok(if found.is_empty() { vec![path.to_owned()] } else { found })
+}
+
+fn stem(path: &Path) -> String {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    [".tar.gz", ".tgz"].iter().find_map(|kind| name.strip_suffix(kind)).unwrap_or(&name).to_owned()
+}
+
+/// Returns what tells a student's submissions apart. Students choose it, so it is made short and plain.
+fn label(path: &Path) -> String {
+    let stem = stem(path);
+    let label = canvas(&stem).map_or(&*stem, |(_, _, upload)| upload);
+    let plain = |c: char| if c.is_alphanumeric() || "-.".contains(c) { c } else { '_' };
+    label.chars().take(40).map(plain).collect()
+}
+
+/// Returns the student that a name stands for, and the student's aliases.
+fn owner(name: &str) -> (String, Vec<String>) {
+    // Canvas comes first, because students choose the end of a name, and could make it look like one of Moodle's.
+    match canvas(name).map(|(name, id, _)| (name, id)).or_else(|| moodle(name)) {
+        Some((name, id)) => (format!("{name}_{id}"), vec![name.to_owned(), id.to_owned()]),
+        None => (name.to_owned(), Vec::new()),
+    }
+}
+
+/// Splits `lovelaceada_LATE_1815_90210_submission` into the student's name and id, and the id of the upload.
+fn canvas(name: &str) -> Option<(&str, &str, &str)> {
+    let mut parts = name.split('_');
+    let name = parts.next()?;
+    let id = parts.find(|part| !part.eq_ignore_ascii_case("late"))?;
+    let (upload, _file) = (parts.next()?, parts.next()?);
+    (is_number(id) && is_number(upload)).then_some((name, id, upload))
+}
+
+/// Splits `Ada Lovelace_1815_assignsubmission_file` into the student's name and id.
+fn moodle(name: &str) -> Option<(&str, &str)> {
+    name.split_once("_assignsubmission_file")?.0.rsplit_once('_')
+}
+
+fn is_number(text: &str) -> bool {
+    text.parse::<u64>().is_ok()
+}

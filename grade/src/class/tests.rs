@@ -1,0 +1,180 @@
+use std::os::unix::fs::symlink;
+use std::{env, fs};
+
+use serde_json::json;
+
+use super::gradebook::{Gradebook, Marks, Row};
+use super::metadata::Metadata;
+use super::*;
+use crate::fixtures::about;
+use crate::outputs::csv::students;
+use crate::policy::Policy;
+use crate::scratch::Scratch;
+use crate::workspace;
+
+fn time(text: &str) -> Time {
+    text.to_owned().try_into().unwrap()
+}
+
+/// Creates empty files, and lists the class. The part of each path before `|` is what `grade run` is given.
+fn listed(paths: &[&str], roster: &str) -> Result<String> {
+    let folder = Scratch::new(&env::temp_dir())?;
+    let files = paths.iter().map(|path| (path.replace('|', "/"), Vec::new()));
+    workspace::write(&files.collect(), &folder.0)?;
+    let file = folder.0.join("roster.csv");
+    fs::write(&file, format!("student,alias,email\n{roster}"))?;
+    let mut given: Vec<_> =
+        paths.iter().map(|path| folder.0.join(path.split('|').next().unwrap())).collect();
+    given.dedup();
+    let entries = Class::find(&given, Some(&file), None)?.entries.into_iter();
+    Ok(entries.map(|one| format!("{}={}", one.name, one.student)).collect::<Vec<_>>().join(" "))
+}
+
+#[test]
+fn students_are_recognized_in_each_layout() {
+    for (paths, expected) in [
+        (&["ada|raft/src/lib.rs", "bob.tar.gz"][..], "ada=ada bob=bob"),
+        (
+            &["ada|submission.tar.gz", "bob|ada.tar.gz", "carl|lab/raft/src/lib.rs"],
+            "ada=ada bob=bob carl=carl",
+        ),
+        (&["ada/lab3.tgz", "bob/lab3.tgz", "carl/submission.tar.gz"], "ada=ada bob=bob carl=carl"),
+        (&["ada|10.tar.gz", "ada|9.tar.gz", "ada|notes.txt"], "ada@9=ada ada@10=ada"),
+        (
+            &["ada_18_900_submission.tar.gz", "ada_LATE_18_901_submission.tar-1.gz"],
+            "ada_18@900=ada_18 ada_18@901=ada_18",
+        ),
+        (&["eve_6_900_18_assignsubmission_file.tar.gz"], "eve_6=eve_6"),
+        (
+            &["A L_18_assignsubmission_file_|x.tar.gz", "B_7_assignsubmission_file_x.tar.gz"],
+            "A L_18=A L_18 B_7=B_7",
+        ),
+    ] {
+        assert_eq!(listed(paths, "").unwrap(), expected);
+    }
+    for name in ["...tar.gz", "build.tar.gz", "grades.csv.tgz"] {
+        assert!(listed(&[name], "").unwrap_err().to_string().contains("cannot be named"), "{name}");
+    }
+}
+
+#[test]
+fn the_roster_names_students_and_namesakes_are_not_confused() {
+    let paths = ["liwei_1_900_a.tar.gz", "liwei_2_901_a.tar.gz"];
+    assert_eq!(listed(&paths, "wl1,1,\nwl2,2,\n").unwrap(), "liwei_1=wl1 liwei_2=wl2");
+    let error = listed(&paths, "wl1,liwei,\n").unwrap_err().to_string();
+    assert_eq!(error, "`liwei` in the roster matches several students");
+}
+
+#[test]
+fn links_in_a_students_folder_are_not_submissions() {
+    let folder = Scratch::new(&env::temp_dir()).unwrap();
+    let files =
+        crate::fixtures::files([("ada/raft/src/lib.rs", ""), ("bob.tgz", ""), ("eve/notes", "")]);
+    workspace::write(&files, &folder.0).unwrap();
+    symlink("../ada", folder.0.join("eve/mine")).unwrap();
+    symlink("../bob.tgz", folder.0.join("eve/mine.tgz")).unwrap();
+    let entries = names::entries(&[folder.0.join("eve")]).unwrap();
+    assert!(entries.len() == 1 && entries[0].path.ends_with("eve"), "{entries:?}");
+}
+
+/// Returns a gradebook with one test of 100 points. Each row has a student, a time in November, and points.
+fn book(policy: &str, rows: &[(&str, &str, Option<u64>)]) -> Gradebook {
+    let policy = Policy::parse(&format!("seeds = 100\ncurve.slope = {{}}\n{policy}")).unwrap();
+    let rows = rows.iter().zip(1..).map(|((student, day, passed), n)| {
+        let (needs_staff, passed) = (passed.is_none(), vec![*passed]);
+        Row {
+            submission: format!("{student}@{n}"),
+            student: (*student).to_owned(),
+            time: format!("2026-11-{day}Z").try_into().ok(),
+            marks: Some(Marks { complete: true, needs_staff, passed, ..Marks::default() }),
+        }
+    });
+    Gradebook {
+        tests: policy.terms(&[about("raft_3A::a", 100)]).unwrap(),
+        counts: policy.counts,
+        late: policy.late,
+        roster: [("ada", 0), ("bob", 2), ("carl", 0), ("dora", 0)]
+            .map(|(name, days)| (name.to_owned(), days))
+            .into(),
+        rows: rows.collect(),
+    }
+}
+
+#[test]
+fn late_days_are_deducted_before_the_best_is_chosen() {
+    let rows = [
+        ("ada", "11T05:00:00", Some(95)),
+        ("ada", "11T05:00:01", Some(100)),
+        ("bob", "13T05:00:00", Some(80)),
+        ("bob", "30T05:00:00", Some(100)),
+        ("carl", "01T00:00:00", None),
+        ("carl", "02T00:00:00", Some(50)),
+        ("eve", "", Some(70)),
+    ];
+    let late = "[late]\ndue = '2026-11-10T00:00:00-05:00'\nfree_days = 1\npercent_per_day = 10";
+    let rest = [
+        "dora,0,100,,,0,nothing handed in",
+        "eve,70,100,eve@7,70,0,not on the roster; time unknown",
+    ];
+    for (counts, expected) in [
+        (
+            "best",
+            [
+                "ada,95,100,ada@1,95,1,",
+                "bob,80,100,bob@3,80,1,",
+                "carl,,100,carl@5,,0,no score yet",
+            ],
+        ),
+        (
+            "last",
+            ["ada,90,100,ada@2,100,2,", "bob,0,100,bob@4,100,18,", "carl,50,100,carl@6,50,0,"],
+        ),
+    ] {
+        let table = students(&book(&format!("counts = '{counts}'\n{late}"), &rows)).unwrap();
+        assert_eq!(table.lines().skip(1).collect::<Vec<_>>(), [&expected[..], &rest].concat());
+    }
+}
+
+#[test]
+fn the_summary_points_out_a_test_that_nearly_all_fail() {
+    let summary = |best| {
+        let rows = [Some(0), Some(10), Some(20), Some(30), Some(best), None];
+        book("", &rows.map(|passed| ("ada", "", passed))).summary().unwrap()
+    };
+    let hard = summary(90);
+    assert!(
+        hard.starts_with("5 of 6 submissions have a score: mean 30, median 20, of 100"),
+        "{hard}"
+    );
+    assert!(
+        hard.contains("20-39 %    2 ##\n") && hard.contains("the grader failed (1): ada@6"),
+        "{hard}"
+    );
+    assert!(hard.contains("nearly all fail") && !summary(100).contains("nearly all fail"));
+}
+
+#[test]
+fn times_need_a_zone() {
+    assert_eq!(time("2026-11-10T05:30:00.000000+05:30"), time("2026-11-10T00:00:00Z"));
+    for text in ["2026-11-10T00:00:00", "2026-11-10", "noon", "ééééé"] {
+        assert!(Time::try_from(text.to_owned()).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn metadata_counts_earlier_submissions_and_respects_extensions() {
+    let day = |day: u32| format!("2026-11-{day}T12:00:00.000000-07:00");
+    let metadata = json!({
+        "created_at": day(15),
+        "assignment": { "due_date": day(20), "late_due_date": null },
+        "users": [{ "name": "Ada" }, { "assignment": { "due_date": day(20), "late_due_date": day(22) } }],
+        "previous_submissions": [
+            { "submission_time": day(10) },
+            { "submission_time": day(11), "autograder_error": true },
+            { "submission_time": day(16) },
+        ],
+    });
+    let metadata: Metadata = serde_json::from_value(metadata).unwrap();
+    assert_eq!(metadata.earlier(), 1);
+    assert!(!metadata.is_closed(time(&day(21))) && metadata.is_closed(time(&day(23))));
+}

@@ -1,0 +1,146 @@
+//! Runs one test of one submission in the sandbox: for its points, or again for a replay and a timeline.
+
+use std::fmt::Write as _;
+use std::fs::{File, Permissions};
+use std::io::Read as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use anyhow::Result;
+use labrecord::{Record, Seed, Verdict};
+
+use crate::confine::Sandbox;
+use crate::grade::TestGrade;
+use crate::policy::{self, Terms};
+use crate::process::{self, Limits};
+use crate::scratch::{Binary, create_folder};
+use crate::trial::{Notes, Trial};
+use crate::user::User;
+use crate::{hash, outputs};
+
+/// Seconds for which a failing run is shrunk.
+const SHRINK_SECONDS: &str = "3";
+
+/// Recording and shrinking a run may take as long as this number of seeds.
+const ANALYSIS_SEEDS: u64 = 6;
+
+/// The largest replay or timeline, in MiB.
+const FILE_MIB: u64 = 16;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Examiner<'a> {
+    pub(crate) secret: &'a str,
+    pub(crate) limits: &'a policy::Limits,
+    pub(crate) stop: &'a AtomicBool,
+}
+
+impl Examiner<'_> {
+    /// Runs a test on its seeds. If the harness or the machine fails, the test is run once more.
+    pub(crate) fn test(&self, binary: &Binary, terms: &Terms) -> TestGrade {
+        let attempt = || {
+            self.attempt(binary, terms).unwrap_or_else(|error| TestGrade {
+                graded: true,
+                disturbed: Some(format!("{error:#}")),
+                ..TestGrade::new(terms.clone())
+            })
+        };
+        let first = attempt();
+        if first.trouble().is_some() { attempt() } else { first }
+    }
+
+    fn attempt(&self, binary: &Binary, terms: &Terms) -> Result<TestGrade> {
+        let seed = |n| hash::seed(self.secret, &terms.about.test, n);
+        let seeds: Vec<Seed> = (0..terms.seeds).map(seed).collect();
+        let limits = self.supervision(terms.seeds);
+        let trial = Trial { about: &terms.about, seeds: &seeds, check_determinism: false, limits };
+        let user = User::reserve()?;
+        let sandbox = self.limits.sandbox(terms.seeds, user.uid);
+        let (mut records, mut possible) = (Vec::new(), terms.seeds);
+        let Notes { forged, printed, disturbed } = trial.run_while(
+            || binary.command(&sandbox),
+            |record| {
+                possible -= u64::from(record.verdict != Verdict::Pass);
+                records.push(record);
+                // An endless loop costs seconds on each seed, which would add up to hours for a submission.
+                terms.curve.share(possible, terms.seeds) > 0.0
+            },
+        )?;
+        let test = TestGrade::new(terms.clone());
+        Ok(TestGrade { graded: true, records, forged, printed, disturbed, ..test })
+    }
+
+    fn supervision(&self, seeds: u64) -> Limits<'_> {
+        Limits {
+            wall: Duration::from_secs(self.limits.wall_seconds.saturating_mul(seeds)),
+            print: self.limits.print_mib << 20,
+            stop: self.stop,
+        }
+    }
+
+    /// Repeats a failed run as the student would, and writes its replay and timeline to `folder`. Returns the full
+    /// report, or `None` if there is none.
+    ///
+    /// The process learns no other seed, and nothing that it writes affects a score.
+    pub(crate) fn analyse(
+        &self,
+        binary: &Binary,
+        failed: &Record,
+        folder: &Path,
+    ) -> Result<Option<String>> {
+        let stem = format!("{}-{}", failed.test.replace("::", "."), failed.seed);
+        let path = |ending| PathBuf::from(format!("target/lab/{stem}.{ending}"));
+        for place in ["target", "target/lab"] {
+            create_folder(&binary.folder().join(place), 0o711)?;
+        }
+        // The process can write these files but create none. They stay open here, so no link can replace them.
+        let endings = ["json", "html", "txt", "replay"];
+        let [record, files @ ..] = endings.map(|ending| -> Result<_> {
+            let file = File::create_new(binary.folder().join(path(ending)))?;
+            file.set_permissions(Permissions::from_mode(0o622))?;
+            Ok((ending, file))
+        });
+        let user = User::reserve()?;
+        let sandbox = Sandbox {
+            file_mib: FILE_MIB,
+            write: endings.map(path).into(),
+            ..self.limits.sandbox(ANALYSIS_SEEDS, user.uid)
+        };
+        let mut command = binary.command(&sandbox)?;
+        command.args(["--exact", "--nocapture", &failed.test]);
+        command.env("LAB_SEED", failed.seed.to_string()).env("LAB_RECORDS", path("json"));
+        // Shrinking uses several threads, for each of which malloc would reserve address space.
+        command.env("LAB_SHRINK", SHRINK_SECONDS).env("MALLOC_ARENA_MAX", "1");
+        command.stdout(Stdio::null()).stderr(Stdio::null());
+        process::run(command, &self.supervision(ANALYSIS_SEEDS))?;
+
+        let Ok(Record { report: Some(report), earlier, shrunk, .. }) =
+            serde_json::from_str(&contents(record?.1)?)
+        else {
+            return Ok(None);
+        };
+        let mut text = report.to_string();
+        if let Some(earlier) = earlier {
+            write!(text, "\n  earlier    {earlier}")?;
+        }
+        if let Some(shrunk) = shrunk {
+            write!(text, "\n  shrunk     {shrunk}")?;
+        }
+        for file in files {
+            let (ending, file) = file?;
+            let contents = contents(file)?;
+            if !contents.is_empty() {
+                outputs::write(&folder.join(format!("{stem}.{ending}")), &contents)?;
+            }
+        }
+        Ok(Some(text))
+    }
+}
+
+fn contents(file: File) -> Result<String> {
+    let mut bytes = Vec::new();
+    file.take(FILE_MIB << 20).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}

@@ -1,0 +1,169 @@
+//! Gradings that are killed, or that run out of time, disk space or memory.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use grade::class::gradebook::Gradebook;
+use grade::grade::Grade;
+use grade::{hash, outputs, workspace};
+use serde_json::Value;
+
+use crate::common::{read_grade, text};
+use crate::{Course, ended};
+
+impl Course {
+    fn shell(&self, script: &str) -> Command {
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", script, "sh"]).current_dir(&self.0);
+        shell
+    }
+
+    /// Returns a command that runs a script in which `"$@"` grades the class. Its `TMPDIR` is the folder `tmp`.
+    fn within(&self, script: &str, options: &str) -> Command {
+        fs::create_dir_all(self.0.join("tmp")).unwrap();
+        let (mut shell, run) = (self.shell(script), self.command(options));
+        shell.arg(run.get_program()).args(run.get_args()).env("TMPDIR", self.0.join("tmp"));
+        shell
+    }
+
+    /// Checks that whatever is in `cut` is valid and agrees with `whole`, and that the grading can be completed.
+    fn expect_recovery(&self) {
+        let (cut, whole) = (self.0.join("cut"), self.0.join("whole"));
+        for (path, contents) in workspace::read(&cut).unwrap_or_default() {
+            match path.split_once('/') {
+                Some((name, "grade.json")) => {
+                    let grade: Grade = serde_json::from_slice(&contents).unwrap();
+                    assert!(grade.score() <= read_grade(&whole, name).score());
+                }
+                Some((_, "results.json")) => {
+                    let got: Value = serde_json::from_slice(&contents).unwrap();
+                    let earned: Value = outputs::read(&whole.join(&path)).unwrap();
+                    for (n, test) in got["tests"].as_array().unwrap().iter().enumerate() {
+                        let is_open = test["output"].as_str().unwrap().starts_with("not finished");
+                        assert!(
+                            *test == earned["tests"][n] || (is_open && test["score"] == 0.0),
+                            "{test}"
+                        );
+                    }
+                }
+                Some((_, "junit.xml")) => assert!(contents.ends_with(b"</testsuites>\n")),
+                None if path == "gradebook.json" => {
+                    let [got, earned] = [&cut, &whole].map(|out| Gradebook::read(out).unwrap());
+                    for (row, final_row) in got.rows.iter().zip(&earned.rows) {
+                        assert!(got.score(row).is_none() || row == final_row, "{row:?}");
+                    }
+                }
+                _ => {}
+            }
+        }
+        self.run("--out=cut", 0);
+        self.expect_same("whole", "cut");
+        for folder in ["tmp", "build/target/work"] {
+            assert_eq!(fs::read_dir(self.0.join(folder)).unwrap().count(), 0, "{folder}");
+        }
+        fs::remove_dir_all(cut).unwrap();
+    }
+}
+
+/// The grader is the first process of a namespace, as in a container, so all its processes die with it.
+#[test]
+#[ignore = "it needs root, and takes minutes"]
+fn killed_at_50_instants() {
+    let course = Course::new("class-killed", "parts.3B.seeds = 100", 0);
+    course.hand_in("ada", r#""pass""#);
+    course.hand_in("bob", r#"if test.contains("3A") { "pass" } else { "panic" }"#);
+    course.run("--out=warm", 0);
+    let began = Instant::now();
+    course.run("--out=whole --jobs=1", 0);
+    let length = began.elapsed();
+    let mut stages: BTreeMap<&str, u32> = BTreeMap::new();
+    for n in 0.. {
+        let mut run = course
+            .within(r#"exec unshare --pid --kill-child --mount-proc "$@""#, "--out=cut --jobs=1");
+        let mut child = run.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+        thread::sleep(length * u32::try_from(hash::seed("", "", n).0 % 1000).unwrap() / 1000);
+        child.kill().unwrap();
+        let output = child.wait_with_output().unwrap();
+        let printed = text(&output.stderr);
+        assert!(output.status.code().is_none_or(|code| code == 0), "{printed}");
+        if !output.status.success() {
+            let last = printed.lines().last().unwrap_or_default();
+            let stage = ["building", "testing", "replaying"]
+                .into_iter()
+                .find(|stage| last.contains(&format!(": {stage}")));
+            *stages.entry(stage.unwrap_or("starting")).or_default() += 1;
+        }
+        course.expect_recovery();
+        if stages.values().sum::<u32>() == 50 {
+            break;
+        }
+    }
+    eprintln!("killed while {stages:?}");
+}
+
+#[test]
+#[ignore = "it needs root"]
+fn a_full_disk_costs_no_points() {
+    let course = Course::new("class-full", "", 1);
+    course.run("--out=whole", 0);
+    let outputs = (4..=64).step_by(12).map(|kib| ("cut", kib));
+    let builds = (4500..=14500).step_by(2000).map(|kib| ("build", kib));
+    let mut codes = Vec::new();
+    for (folder, kib) in outputs.chain(builds) {
+        let script = format!(
+            r#"mkdir -p {folder}; mount -t tmpfs -o size={kib}k none {folder}
+            "$@" && code=0 || code=$?
+            cp -a {folder} kept; umount {folder}; rm -r {folder}; mv kept {folder}; exit $code"#
+        );
+        let output = course.within(&script, "--out=cut").output().unwrap();
+        eprintln!("{folder} on {kib} KiB: {}", output.status);
+        codes.push((folder, output.status.code().unwrap()));
+        course.expect_recovery();
+    }
+    assert!(codes.contains(&("cut", 2)) && codes.contains(&("build", 1)), "{codes:?}");
+}
+
+/// The submission stays within its own limit, but the machine has less.
+#[test]
+#[ignore = "it needs root and control groups"]
+fn a_test_that_the_kernel_kills_is_tried_twice_and_then_needs_staff() {
+    let course = Course::new("class-memory", "seeds = 1", 0);
+    course.hand_in(
+        "ada",
+        r#"if test.contains("4A") { std::hint::black_box(vec![1_u8; 700 << 20]); } "pass""#,
+    );
+    let (group, limit, events) = if Path::new("/sys/fs/cgroup/memory").exists() {
+        ("/sys/fs/cgroup/memory/raftlab-class", "memory.limit_in_bytes", "memory.oom_control")
+    } else {
+        ("/sys/fs/cgroup/raftlab-class", "memory.max", "memory.events")
+    };
+    let script = format!(
+        r#"mkdir -p {group}; echo 400M > {group}/{limit}; echo $$ > {group}/cgroup.procs; exec "$@""#
+    );
+    let printed = ended(course.within(&script, "--out=cut"), 1);
+    let events = ended(course.shell(&format!("cat {group}/{events}; rmdir {group}")), 0);
+    assert!(events.contains("oom_kill 2\n"), "{events}");
+    assert!(printed.contains("needs staff, the grader failed (1): ada"), "{printed}");
+    assert!(course.read("cut/grades.csv").contains("ada,,35,"));
+    course.run("--out=cut", 0);
+    assert!(course.read("cut/grades.csv").contains("ada,35,35,"));
+}
+
+#[test]
+#[ignore = "it depends on the speed of the machine"]
+fn limits_of_the_submission_and_of_the_grading_are_told_apart() {
+    let course =
+        Course::new("class-time", "seeds = 1\nlimits.cpu_seconds = 1\nparts.4A.seeds = 1000", 0);
+    course.hand_in("ada", r#"while test.contains("4A") || test.contains("agrees") {} "pass""#);
+    let began = Instant::now();
+    let printed = course.run("--out=cut --jobs=1 --time=20s --prairielearn=results.json", 1);
+    assert!(began.elapsed() < Duration::from_secs(25));
+    assert!(printed.contains("timed out (1): ada\nunfinished (1): ada"), "{printed}");
+    let results: Value = outputs::read(&course.0.join("results.json")).unwrap();
+    assert!((results["score"].as_f64().unwrap() - 15.0 / 35.0).abs() < 1e-9, "{results:#}");
+    assert_eq!(results["message"], "The grading ended before all tests were run.");
+}

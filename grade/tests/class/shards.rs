@@ -1,0 +1,52 @@
+//! A class gets the same grades however the work is divided.
+
+use std::fs;
+use std::process::Command;
+
+use crate::common::{command, graded, refused, root};
+use crate::{Course, ended};
+
+#[test]
+fn merged_shards_equal_the_grading_in_one_piece() {
+    let course = Course::new("class-shards", "seeds = 2", 2);
+    assert!(course.run("--out=whole --jobs=3", 0).contains("] wrong1: building"));
+    assert!(!course.run("--out=1 --shard=1/2 --quiet", 0).contains("building"));
+    course.run("--out=2 --shard=2/2", 0);
+    graded(&course.0, &["merge", "2", "1", "--out=merged"]);
+    course.expect_same("whole", "merged");
+    assert!(course.read("merged/wrong1/feedback/report.txt").starts_with("wrong1: 0 of 35"));
+    assert_eq!(graded(&course.0, &["diff", "whole", "merged"]), "the same grades\n");
+
+    assert!(refused(&course.0, &["merge", "1", "1", "--out=twice"]).contains("in two shards"));
+    let printed = ended(command(&course.0, &["merge", "1", "--out=half"]), 1);
+    assert!(printed.contains("no score yet (1): wrong1"), "{printed}");
+
+    // A new rule for late days needs no build.
+    let policy = "seeds = 2\nlate = { due = '2026-11-10T00:00:00Z', percent_per_day = 10 }";
+    fs::write(course.0.join("toy/grade.toml"), policy).unwrap();
+    fs::write(course.0.join("times.csv"), "submission,time\ncorrect0,2026-11-11T12:00:00Z")
+        .unwrap();
+    assert!(!course.run("--out=merged --times=times.csv", 0).contains(": building"));
+    assert_eq!(ended(command(&course.0, &["diff", "whole", "merged"]), 1), "correct0: 35 -> 28\n");
+}
+
+#[test]
+#[ignore = "it takes minutes"]
+fn a_class_of_200_gets_the_same_grades_twice() {
+    let course = Course::new("class-of-200", "", 200);
+    eprintln!("{}", course.run("--out=first --jobs=2 --quiet", 0));
+    course.run("--out=second --jobs=1", 0);
+    course.expect_same("first", "second");
+}
+
+#[test]
+#[ignore = "it needs root and Slurm"]
+fn slurm_gives_the_results_of_one_process() {
+    let course = Course::new("class-slurm", "", 20);
+    let mut script = Command::new(root().join("grade/tests/class/slurm"));
+    script.arg(env!("CARGO_BIN_EXE_grade")).current_dir(&course.0).env_remove("CARGO_TARGET_DIR");
+    eprintln!("{}", ended(script, 0));
+    course.run("--out=whole --jobs=1", 0);
+    course.expect_same("whole", "merged");
+    assert_eq!(course.read("whole.json"), course.read("merged.json"));
+}
