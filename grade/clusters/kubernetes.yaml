@@ -1,4 +1,5 @@
-# Runs every graded test on 1,000 seeds on Kubernetes, as an indexed Job with 16 shards.
+# Runs every graded test on 1,000 seeds on Kubernetes, as an indexed Job with 16 shards. This file is valid by the schema,
+# but has not been run.
 #
 #   kubectl apply -f grade/clusters/kubernetes.yaml
 #   kubectl wait --for=condition=complete job/raftlab-sweep --timeout=2h
