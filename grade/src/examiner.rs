@@ -81,7 +81,7 @@ impl Examiner<'_> {
     }
 
     /// Repeats a failed run as the student would, and writes its replay and timeline to `folder`. Returns the full
-    /// report, or `None` if there is none.
+    /// report, or `None` if the run does not fail in the same way.
     ///
     /// The process learns no other seed, and nothing that it writes affects a score.
     pub(crate) fn analyse(
@@ -121,6 +121,11 @@ impl Examiner<'_> {
         else {
             return Ok(None);
         };
+        // A diagnosis replaces all but the first line.
+        let graded = failed.report.as_ref().and_then(|graded| graded.observed.lines().next());
+        if report.observed.lines().next() != graded {
+            return Ok(None);
+        }
         let mut text = report.to_string();
         if let Some(earlier) = earlier {
             write!(text, "\n  earlier    {earlier}")?;
