@@ -159,6 +159,7 @@ impl Shared {
 
     /// Runs `event` with the lock held, so `event` must wait for nothing but the disk. Then wakes the
     /// applier if there is something to apply.
+    #[track_caller] // so that reports about the lock name the line of the caller
     pub(crate) fn event<T>(&self, event: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state.lock();
         let result = event(&mut state);
