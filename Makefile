@@ -93,7 +93,7 @@ gradescope: ## pack the autograder for Gradescope: target/gradescope.zip
 attacks: ## grade submissions that try to cheat (some minutes)
 	cargo test -p grade --test attacks -- --ignored
 
-class-trials: ## grade a toy class of 200, cut gradings off, and run the Slurm jobs (as root; needs slurm-wlm)
+class-trials: ## grade a toy class of 200, cut gradings off, and run the Slurm jobs (as root; needs slurm-wlm and strace)
 	cargo test -p grade --test class -- --ignored --nocapture --test-threads=1
 
 newcomer: ## check that the lab can be solved in the hand-out, part by part (some minutes)

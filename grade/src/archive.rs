@@ -30,7 +30,8 @@ pub fn pack(files: &Files) -> Result<Vec<u8>> {
 pub fn unpack(packed: &[u8]) -> Result<Files> {
     let mut files = Files::new();
     let mut left = MAX_UNPACKED;
-    let mut archive = tar::Archive::new(GzDecoder::new(packed));
+    // Names can be huge as well, and `tar` reads them into memory.
+    let mut archive = tar::Archive::new(GzDecoder::new(packed).take(2 * MAX_UNPACKED));
     for entry in archive.entries()? {
         let entry = entry.context("the archive is damaged")?;
         if !entry.header().entry_type().is_file() {

@@ -15,10 +15,11 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use labrecord::About;
 
-use crate::cargo::{self, Build};
+use crate::cargo::{self, Build, CompileError};
 use crate::confine::Sandbox;
 use crate::policy::Limits;
 use crate::process::{self, End};
+use crate::scan;
 use crate::scratch::{self, Binary, Scratch};
 use crate::submission::Submission;
 use crate::workspace::{self, Files, LAB_CRATES, SKELETON};
@@ -26,10 +27,18 @@ use crate::workspace::{self, Files, LAB_CRATES, SKELETON};
 /// A build may take this many times its CPU limit in wall time.
 const WALL_PER_CPU: u64 = 4;
 
+/// The lock file, which also marks a folder as a build folder.
+pub(crate) const LOCK: &str = "target/grade.lock";
+
+const WITHHELD: &str = "The tests do not compile with this submission. The errors are not shown, because they could \
+    quote hidden tests. If `cargo test` compiles on your machine, please tell the staff.";
+
 pub(crate) struct Builder {
     root: PathBuf,
     /// The files that a submission is laid over: the workspace, with the skeleton in place of the solution.
     base: Files,
+    /// The hidden tests, which are not in `base`.
+    hidden: Files,
     /// The folder for copies and binaries.
     work: PathBuf,
     sandbox: Sandbox,
@@ -46,7 +55,7 @@ impl Builder {
     pub(crate) fn open(root: &Path, pristine: Files, limits: &Limits) -> Result<Builder> {
         let tmp = root.join("target/tmp");
         fs::create_dir_all(&tmp).with_context(|| root.display().to_string())?;
-        let lock = File::create(root.join("target/grade.lock"))?;
+        let lock = File::create(root.join(LOCK))?;
         lock.lock()?;
         let work = root.join("target/work");
         for folder in [&work, &tmp] {
@@ -78,8 +87,25 @@ impl Builder {
         };
         // Otherwise a compile error could quote the solution of a lab that was not handed in.
         let skeleton = Submission::read(&root.join(SKELETON)).unwrap_or_default();
-        let base = workspace::overlay(&pristine, &skeleton.files);
-        Ok(Builder { root: build.root, base, work, sandbox, own: own.path, suite, _lock: lock })
+        let files = workspace::overlay(&pristine, &skeleton.files).into_iter();
+        let (hidden, mut base): (Files, Files) =
+            files.partition(|(path, _)| path.starts_with("tests/hidden/"));
+        // There are more solutions among these files. Cargo needs some of them to exist.
+        for (path, contents) in &mut base {
+            if path.starts_with("staff/") && !path.ends_with("/Cargo.toml") {
+                contents.clear();
+            }
+        }
+        Ok(Builder {
+            root: build.root,
+            base,
+            hidden,
+            work,
+            sandbox,
+            own: own.path,
+            suite,
+            _lock: lock,
+        })
     }
 
     /// Returns the test binary of the unmodified workspace.
@@ -87,12 +113,13 @@ impl Builder {
         Binary::take(&self.own, &self.work)
     }
 
-    /// Builds a submission offline. The error is a [`cargo::CompileError`] if its sources are to blame.
+    /// Builds a submission offline. The error is a [`CompileError`] if its sources are to blame.
     pub(crate) fn build(&self, submission: &Submission, stop: &AtomicBool) -> Result<Binary> {
         let copy = Scratch::new(&self.work)?;
         let (root, target) = (&copy.0, copy.0.join("target"));
         scratch::copy(&self.root, root, &[&self.work, &self.own])?;
-        workspace::write(&workspace::overlay(&self.base, &submission.files), root)?;
+        let mut files = workspace::overlay(&self.base, &scan::scanned(&submission.files));
+        workspace::write(&files, root)?;
         // Cargo compares times. If the clock were behind that of the first build, the solution would be graded.
         for entry in fs::read_dir(target.join("debug/.fingerprint"))? {
             let entry = entry?;
@@ -101,9 +128,26 @@ impl Builder {
                 fs::remove_dir_all(entry.path())?;
             }
         }
+        let mut output = self.cargo(root, stop)?;
+        // A macro can hide `#[path]` from the scan, so the hidden tests are added only after the student's crates are built.
+        let adds_hidden = !self.hidden.is_empty() && cargo::reached_tests(&output);
+        if adds_hidden {
+            files.extend(self.hidden.clone());
+            workspace::write(&files, root)?;
+            output = self.cargo(root, stop)?;
+        }
+        let built = Build { root: root.clone() }.result(&output);
+        if adds_hidden && built.as_ref().is_err_and(anyhow::Error::is::<CompileError>) {
+            bail!(CompileError(WITHHELD.to_owned()));
+        }
+        Binary::take(&built?.path, &self.work)
+    }
+
+    /// Runs cargo in the sandbox, in a copy of the workspace.
+    fn cargo(&self, root: &Path, stop: &AtomicBool) -> Result<Output> {
         let mut sandbox = self.sandbox.clone();
-        sandbox.read.push(root.clone());
-        sandbox.write.push(target.clone());
+        sandbox.read.push(root.to_owned());
+        sandbox.write.push(root.join("target"));
         let mut command = sandbox.command(&which(&cargo::program())?)?;
         command.args(cargo::ARGUMENTS).args(["--frozen", "--jobs=1"]).current_dir(root);
         for name in ["PATH", "HOME", "CARGO_HOME", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN"] {
@@ -120,8 +164,7 @@ impl Builder {
             End::Ended(status) => status,
             end => bail!("the build did not end: {}", end.words(&limits)),
         };
-        let output = Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? };
-        Binary::take(&Build { root: root.clone() }.result(&output)?.path, &self.work)
+        Ok(Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? })
     }
 }
 

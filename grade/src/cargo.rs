@@ -17,6 +17,10 @@ pub(crate) const ARGUMENTS: [&str; 7] =
 
 pub(crate) const BUILDING: &str = "building the tests (about a minute the first time)";
 
+/// What cargo prints if the compiler exceeds a resource limit; 24 is SIGXCPU. A machine that is out of memory sends
+/// SIGKILL instead.
+const OVER_LIMIT: [&str; 3] = ["(signal: 24", "memory allocation of", "LLVM ERROR: out of memory"];
+
 #[derive(Debug, Clone)]
 pub struct Build {
     pub root: PathBuf,
@@ -64,10 +68,7 @@ impl Build {
     pub(crate) fn result(&self, output: &Output) -> Result<TestBinary> {
         // If a signal killed cargo, the sources are not to blame.
         ensure!(output.status.code().is_some(), "cargo was killed: {}", output.status);
-        let messages: Vec<Value> = String::from_utf8_lossy(&output.stdout)
-            .lines()
-            .filter_map(|line| serde_json::from_str(line).ok())
-            .collect();
+        let messages = messages(output);
         if !output.status.success() {
             let errors = messages.iter().map(|message| &message["message"]);
             let errors = errors.filter(|message| message["level"] == "error");
@@ -78,14 +79,31 @@ impl Build {
             }
             // The errors of a full disk, or of a compiler that was killed, have no place in the sources.
             let is_in_sources = errors.into_iter().any(|error| error["spans"][0].is_object());
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            if !is_in_sources && OVER_LIMIT.iter().any(|words| stderr.contains(words)) {
+                bail!(CompileError(
+                    "the compiler exceeded its limit on CPU time or memory".to_owned()
+                ));
+            }
             ensure!(is_in_sources, "the build failed:\n{}", text.trim_end());
             return Err(CompileError(text.trim_end().to_owned()).into());
         }
-        let tests = messages.iter().find(|message| message["target"]["name"] == "lab");
-        let path = tests.and_then(|tests| tests["executable"].as_str());
+        // Warnings name the target as well.
+        let mut tests = messages.iter().filter(|message| message["target"]["name"] == "lab");
+        let path = tests.find_map(|tests| tests["executable"].as_str());
         let path = path.context("cargo reports no test binary `lab`")?;
         Ok(TestBinary { path: path.into(), folder: self.root.join("tests") })
     }
+}
+
+fn messages(output: &Output) -> Vec<Value> {
+    let text = String::from_utf8_lossy(&output.stdout);
+    text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+}
+
+/// Returns `true` if a build has compiled all that the graded tests depend on.
+pub(crate) fn reached_tests(output: &Output) -> bool {
+    messages(output).iter().any(|message| message["target"]["name"] == "lab")
 }
 
 /// Returns the cargo that started this program, or `cargo` if it was started directly.

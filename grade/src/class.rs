@@ -22,6 +22,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use self::late::Time;
+use crate::outputs::csv::harmless;
 
 /// One submission of one student.
 #[derive(Debug, Clone)]
@@ -90,7 +91,9 @@ impl Class {
             }
         }
         for Received { submission, time } in lines(times)? {
-            if let Some(entry) = entries.iter_mut().find(|entry| entry.name == submission) {
+            if let Some(entry) =
+                entries.iter_mut().find(|entry| harmless(&entry.name) == harmless(&submission))
+            {
                 entry.time = time;
             }
         }
@@ -108,7 +111,7 @@ impl Class {
         let mut writer = csv::Writer::from_writer(Vec::new());
         writer.write_record(["submission", "student", "time"])?;
         for entry in &self.entries {
-            writer.serialize((&entry.name, &entry.student, entry.time))?;
+            writer.serialize((harmless(&entry.name), harmless(&entry.student), entry.time))?;
         }
         Ok(String::from_utf8(writer.into_inner()?)?)
     }

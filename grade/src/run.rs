@@ -9,7 +9,7 @@ use std::{env, fs, thread};
 use anyhow::{Context as _, Result, bail, ensure};
 use parking_lot::Mutex;
 
-use crate::builder::Builder;
+use crate::builder::{Builder, LOCK};
 use crate::class::gradebook::{Gradebook, Marks};
 use crate::class::late::{Counts, Time};
 use crate::class::metadata::Metadata;
@@ -155,7 +155,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Checks that submissions and results are outside the workspace.
+/// Checks that submissions and results are outside the workspace, and that nothing will be overwritten.
 fn check_places(root: &Path, out: &Path, build: &Path, submissions: &[PathBuf]) -> Result<()> {
     let target = root.join("target");
     let submissions: Vec<PathBuf> =
@@ -168,6 +168,20 @@ fn check_places(root: &Path, out: &Path, build: &Path, submissions: &[PathBuf]) 
             path.display()
         );
     }
+    ensure!(!out.starts_with(build), "--out must not be inside --build");
+    for path in &submissions {
+        let is_apart = !path.starts_with(out) && !path.starts_with(build);
+        ensure!(is_apart, "{} must not be inside --out or --build", path.display());
+    }
+    // A build deletes all other files in its folder.
+    let mut present = fs::read_dir(build).into_iter().flatten().flatten();
+    let is_empty =
+        present.all(|one| one.file_name() == "target" || one.file_name() == "lost+found");
+    ensure!(
+        is_empty || build.join(LOCK).exists(),
+        "{} is in use: it is not an earlier build",
+        build.display()
+    );
     Ok(())
 }
 

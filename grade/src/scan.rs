@@ -154,6 +154,15 @@ pub fn scan(files: &Files) -> Vec<Finding> {
     findings
 }
 
+/// Returns the files that [`scan`] does not skip. Only these may be built, because a macro could load the others.
+pub(crate) fn scanned(files: &Files) -> Files {
+    let mut modules = Modules::default();
+    for tokens in files.values().filter_map(|contents| tokens(contents)) {
+        modules.read(tokens, true);
+    }
+    files.clone().into_iter().filter(|(file, _)| !modules.is_test_only(file)).collect()
+}
+
 /// Splits a file into tokens. Returns `None` if it is not Rust, or if its brackets are nested so deeply that reading
 /// them could overflow the grader's stack.
 pub(crate) fn tokens(source: &[u8]) -> Option<TokenStream> {

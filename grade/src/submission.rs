@@ -82,9 +82,13 @@ impl Submission {
     }
 }
 
-/// Returns true if a path has only characters that mean the same on every system.
+/// Returns true if a path can be written on every system, and cannot collide with that of another Rust file.
 fn is_plain(path: &str) -> bool {
-    path.chars().all(|c| c.is_ascii_alphanumeric() || "/_-.".contains(c)) && !path.contains("..")
+    let is_folder = |name: &str| !name.is_empty() && !name.contains('.');
+    path.len() <= 255
+        && path.rsplit('/').skip(1).all(is_folder)
+        && path.chars().all(|c| c.is_ascii_alphanumeric() || "/_-.".contains(c))
+        && !path.contains("..")
 }
 
 pub(crate) fn has_extension(path: &str, extension: &str) -> bool {
@@ -100,6 +104,15 @@ mod tests {
 
     fn paths(submission: &Submission) -> Vec<&str> {
         submission.files.keys().map(String::as_str).collect()
+    }
+
+    #[test]
+    fn paths_that_collide_or_cannot_be_written_are_ignored() {
+        let mut submission = Submission::default();
+        for name in ["log/mod", "lib.rs/x", "./lib", "/lib", &"x".repeat(300)] {
+            submission.take(format!("raft/src/{name}.rs"), Vec::new());
+        }
+        assert_eq!(paths(&submission), ["raft/src/log/mod.rs"]);
     }
 
     #[test]

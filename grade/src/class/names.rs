@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 
 use super::Entry;
+use crate::hash;
 use crate::workspace::resolved;
 
 /// Files and folders that are beside the folders of the submissions' results.
@@ -35,13 +36,25 @@ pub(super) fn entries(paths: &[PathBuf]) -> Result<Vec<Entry>> {
             by_student.entry(entry.student.clone()).or_default().push(entry);
         }
     }
-    for entry in by_student.values_mut().filter(|own| own.len() > 1).flatten() {
-        entry.name = format!("{}@{}", entry.student, label(&entry.path));
+    for own in by_student.values_mut().filter(|own| own.len() > 1) {
+        let labels: Vec<String> = own.iter().map(|entry| label(&entry.path)).collect();
+        for (entry, label) in own.iter_mut().zip(&labels) {
+            entry.name = format!("{}@{label}", entry.student);
+            // Otherwise one student's `lab.tgz` and `lab.tar.gz` would stop the grading of the class.
+            if labels.iter().filter(|other| *other == label).count() > 1 {
+                let file = entry.path.file_name().unwrap_or_default().as_encoded_bytes();
+                entry.name = format!("{}~{}", entry.name, hash::of_parts([file]));
+            }
+        }
     }
     let entries: Vec<Entry> = by_student.into_values().flatten().collect();
     let mut names = BTreeSet::new();
-    for Entry { name, path, .. } in &entries {
-        ensure!(names.insert(name), "{}: two submissions are named `{name}`", path.display());
+    for Entry { name, student, path, .. } in &entries {
+        ensure!(
+            names.insert(name),
+            "{}: two submissions of `{student}` have this name",
+            path.display()
+        );
     }
     Ok(entries)
 }
@@ -75,6 +88,7 @@ fn stem(path: &Path) -> String {
 fn label(path: &Path) -> String {
     let stem = stem(path);
     let label = canvas(&stem).map_or(&*stem, |(_, _, upload)| upload);
+    let label = label.split_once("_assignsubmission_file_").map_or(label, |(_, file)| file);
     let plain = |c: char| if c.is_alphanumeric() || "-.".contains(c) { c } else { '_' };
     label.chars().take(40).map(plain).collect()
 }

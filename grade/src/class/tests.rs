@@ -44,6 +44,10 @@ fn students_are_recognized_in_each_layout() {
             &["ada_18_900_submission.tar.gz", "ada_LATE_18_901_submission.tar-1.gz"],
             "ada_18@900=ada_18 ada_18@901=ada_18",
         ),
+        (
+            &["B_7_assignsubmission_file_1.tgz", "B_7_assignsubmission_file_2.tgz"],
+            "B_7@1=B_7 B_7@2=B_7",
+        ),
         (&["eve_6_900_18_assignsubmission_file.tar.gz"], "eve_6=eve_6"),
         (
             &["A L_18_assignsubmission_file_|x.tar.gz", "B_7_assignsubmission_file_x.tar.gz"],
@@ -55,6 +59,22 @@ fn students_are_recognized_in_each_layout() {
     for name in ["...tar.gz", "build.tar.gz", "grades.csv.tgz"] {
         assert!(listed(&[name], "").unwrap_err().to_string().contains("cannot be named"), "{name}");
     }
+}
+
+#[test]
+fn similar_names_in_a_students_folder_do_not_clash() {
+    let paths = ["ada|a b.tgz", "ada|a_b.tgz", "ada|a_b.tar.gz", "ada|a_b/raft/src/lib.rs"];
+    assert_eq!(listed(&paths, "").unwrap().matches("ada@a_b~").count(), 4);
+}
+
+#[test]
+fn a_name_that_looks_like_a_formula_is_escaped_in_the_list_and_still_gets_its_time() {
+    let folder = Scratch::new(&env::temp_dir()).unwrap();
+    let (paths, times) = ([folder.0.join("=1.tgz")], folder.0.join("times.csv"));
+    fs::write(&paths[0], "").unwrap();
+    let list = "submission,student,time\n'=1,'=1,2026-11-10T00:00:00Z\n";
+    fs::write(&times, list).unwrap();
+    assert_eq!(Class::find(&paths, None, Some(&times)).unwrap().list().unwrap(), list);
 }
 
 #[test]

@@ -70,7 +70,7 @@ fn number(points: Option<f64>) -> String {
 }
 
 /// Escapes text that a spreadsheet would interpret as a formula.
-fn harmless(field: &str) -> String {
+pub(crate) fn harmless(field: &str) -> String {
     let quote = if field.starts_with(['=', '+', '-', '@']) { "'" } else { "" };
     format!("{quote}{field}")
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::thread;
@@ -103,6 +104,39 @@ fn killed_at_50_instants() {
         }
     }
     eprintln!("killed while {stages:?}");
+}
+
+/// Random instants rarely hit these short stages, so strace kills the grader at chosen system calls.
+#[test]
+#[ignore = "it needs strace"]
+fn killed_while_unpacking_and_writing() {
+    let course = Course::new("class-aimed", "seeds = 2", 0);
+    course.hand_in("ada", r#"if test.contains("3A") { "pass" } else { "panic" }"#);
+    course.run("--out=whole", 0);
+    let kill = |call: &str, nth: u32, file: Option<&str>| {
+        let filter = file.map(|file| format!(r#"-P "$(pwd -P)/{file}""#)).unwrap_or_default();
+        let script = format!(
+            r#"exec strace -f -b execve -o /dev/null {filter} -e inject={call}:signal=KILL:when={nth} "$@""#
+        );
+        let output = course.within(&script, "--out=cut --jobs=1").output().unwrap();
+        assert_eq!(output.status.signal(), Some(9), "{script}\n{}", text(&output.stderr));
+        course.expect_recovery();
+    };
+    kill("read", 1, Some("class/ada.tar.gz"));
+    kill("close", 1, Some("class/ada.tar.gz"));
+    kill("copy_file_range", 10, None);
+    for (file, nth) in [
+        ("grading.json", 1),
+        ("gradebook.json", 2),
+        ("grades.csv", 2),
+        ("ada/results.json", 2),
+        ("ada/feedback/report.txt", 3),
+        ("ada/grade.json", 3),
+    ] {
+        for call in ["write", "close"] {
+            kill(call, nth, Some(&format!("cut/{file}.new")));
+        }
+    }
 }
 
 #[test]

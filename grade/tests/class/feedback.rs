@@ -71,3 +71,59 @@ fn a_build_cannot_read_outside_its_copy() {
     let grade = read_grade(&course.0.join("out"), "eve");
     assert_eq!(grade.notice().contains("Permission denied"), grade.confinement.files);
 }
+
+#[test]
+#[ignore = "it depends on the speed of the machine"]
+fn a_build_that_exceeds_its_limit_does_not_need_staff() {
+    let course = Course::new("class-endless", "seeds = 1\nlimits.build_cpu_seconds = 3", 0);
+    course.hand_in("eve", "#[allow(long_running_const_eval)] const X: &str = loop {}; X");
+    course.run("--out=out", 0);
+    assert!(course.read("out/eve/feedback/report.txt").contains("exceeded its limit"));
+}
+
+/// The scan finds nothing in these submissions.
+#[test]
+fn a_build_reveals_neither_a_solution_nor_a_hidden_test() {
+    let course = Course::new("class-secrets", "seeds = 1", 0);
+    let toy = course.0.join("toy");
+    let mut files = workspace::read(&toy).unwrap();
+    let hidden =
+        r#"pub const X: &str = "pass"; fn classified() -> bool { 0_u8 == Default::default() }"#;
+    files.insert("tests/hidden/x.rs".to_owned(), hidden.into());
+    files.insert("staff/x.rs".to_owned(), hidden.into());
+    files.get_mut("tests/lab/main.rs").unwrap().extend(br#"#[path = "../hidden/x.rs"] mod x;"#);
+    workspace::write(&files, &toy).unwrap();
+    let module = "macro_rules! module { ($a:meta) => { #[$a] mod x; } }";
+    for (name, folder) in [("copies", "staff"), ("reads", "tests/hidden")] {
+        course.hand_in(name, &format!(r#"{module} module!(path = "../../{folder}/x.rs"); x::X"#));
+    }
+    // This makes the comparison in the hidden test ambiguous.
+    let quotes =
+        r#"pub struct S; impl PartialEq<S> for u8 { fn eq(&self, _: &S) -> bool { true } } "pass""#;
+    course.hand_in("quotes", quotes);
+    course.hand_in("honest", r#""pass""#);
+    course.run("--out=out", 0);
+    for (name, expected) in [
+        ("copies", "cannot find value `X`"),
+        ("reads", "No such file"),
+        ("quotes", "The errors are not shown"),
+        ("honest", "35 of 35"),
+    ] {
+        let report = course.read(&format!("out/{name}/feedback/report.txt"));
+        assert!(report.contains(expected) && !report.contains("classified"), "{report}");
+    }
+}
+
+#[test]
+fn a_file_that_the_scan_skips_is_not_built() {
+    let course = Course::new("class-unscanned", "seeds = 1", 0);
+    let lib = r#"#[cfg(test)] mod tests;
+        macro_rules! module { ($a:meta) => { #[$a] mod x; } }
+        module!(path = "tests.rs");
+        pub use x::WORKS;"#;
+    let files = [("lib", lib), ("tests", "pub static WORKS: bool = true;")];
+    let files = files.map(|(name, text)| (format!("raft/src/{name}.rs"), text.into()));
+    workspace::write(&files.into(), &course.0.join("class/eve")).unwrap();
+    course.run("--out=out", 0);
+    assert!(course.read("out/eve/feedback/report.txt").contains("tests.rs`: No such file"));
+}
