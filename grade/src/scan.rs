@@ -145,7 +145,8 @@ pub fn scan(files: &Files) -> Vec<Finding> {
     }
     for (file, tokens) in parsed {
         if !modules.is_test_only(file) {
-            let mut scanner = Scanner { file, modules: &modules, findings: &mut findings };
+            let mut scanner =
+                Scanner { file, modules: &modules, findings: &mut findings, in_macro: false };
             scanner.stream(without_test_modules(tokens));
         }
     }
@@ -180,6 +181,7 @@ struct Scanner<'a> {
     file: &'a str,
     modules: &'a Modules,
     findings: &'a mut Vec<Finding>,
+    in_macro: bool,
 }
 
 impl Scanner<'_> {
@@ -194,7 +196,16 @@ impl Scanner<'_> {
                     if after_hash && group.delimiter() == Delimiter::Bracket {
                         self.attribute(group.stream());
                     }
+                    // `name!(..)` or `macro_rules! name {..}`
+                    let is_macro = match &tokens[..n] {
+                        [.., rules, _, _] if is_ident(rules, "macro_rules") => true,
+                        [.., TokenTree::Ident(_), bang] => is_punct(bang, '!'),
+                        _ => false,
+                    };
+                    let outside = self.in_macro;
+                    self.in_macro |= is_macro;
                     self.stream(group.stream());
+                    self.in_macro = outside;
                 }
                 TokenTree::Ident(ident) => self.ident(&tokens, n, ident),
                 TokenTree::Punct(_) | TokenTree::Literal(_) => {}
@@ -214,6 +225,10 @@ impl Scanner<'_> {
             "include_str" | "include_bytes" => self.found(ident, Kind::Outside, &name),
             "include" | "env" | "option_env" if called || renamed => {
                 self.found(ident, Kind::Outside, &name);
+            }
+            // A macro could add the `#[path]` or the `!`.
+            "mod" | "include" if self.in_macro => {
+                self.found(ident, Kind::Outside, &format!("{name} in a macro"))
             }
             "extern" | "global_asm" | "naked_asm" => self.found(ident, Kind::Linking, &name),
             "asm" if called => self.found(ident, Kind::Linking, &name),
@@ -338,6 +353,25 @@ impl Scanner<'_> {
                     let assigned = tokens.get(n + 1).is_some_and(|token| is_punct(token, '='));
                     match &*name {
                         "path" if assigned => self.found(ident, Kind::Outside, "#[path]"),
+                        // serde compiles these strings.
+                        "with"
+                        | "serialize_with"
+                        | "deserialize_with"
+                        | "default"
+                        | "skip_serializing_if"
+                        | "getter"
+                        | "from"
+                        | "try_from"
+                        | "into"
+                        | "remote"
+                        | "bound"
+                        | "serialize"
+                        | "deserialize"
+                        | "crate"
+                            if assigned =>
+                        {
+                            self.code_in(tokens.get(n + 2), ident)
+                        }
                         "no_mangle" | "export_name" | "link_section" | "link" | "used"
                         | "global_allocator" => {
                             self.found(ident, Kind::Linking, &format!("#[{name}]"));
@@ -349,6 +383,23 @@ impl Scanner<'_> {
                 TokenTree::Punct(_) | TokenTree::Literal(_) => {}
             }
         }
+    }
+
+    /// Scans the code in a string. One that cannot be read is a finding.
+    fn code_in(&mut self, string: Option<&TokenTree>, key: &Ident) {
+        let text = string.map(ToString::to_string).unwrap_or_default();
+        let code = text
+            .strip_prefix('"')
+            .and_then(|text| text.strip_suffix('"'))
+            .filter(|code| !code.contains('\\'));
+        let Some(code) = code.and_then(|code| tokens(code.as_bytes())) else {
+            return self.found(key, Kind::Unreadable, &format!("the string after {key}"));
+        };
+        let before = self.findings.len();
+        self.stream(code);
+        self.findings[before..]
+            .iter_mut()
+            .for_each(|finding| finding.line = key.span().start().line);
     }
 
     fn found(&mut self, at: &Ident, kind: Kind, what: &str) {

@@ -32,6 +32,13 @@ impl Drop for Scratch {
 }
 
 pub(crate) fn create_folder(folder: &Path, mode: u32) -> Result<()> {
+    const STICKY: u32 = 0o1000;
+    let is_shared = fs::metadata(folder).is_ok_and(|it| it.permissions().mode() & STICKY != 0);
+    anyhow::ensure!(
+        !is_shared,
+        "{} is shared by all users: use a folder below it",
+        folder.display()
+    );
     fs::create_dir_all(folder)
         .and_then(|()| fs::set_permissions(folder, Permissions::from_mode(mode)))
         .with_context(|| folder.display().to_string())

@@ -46,6 +46,11 @@ fn access_at_compile_time_is_found() {
     one("#[path = \"../../tests/lab.rs\"] mod lab;", Kind::Outside, "#[path]");
     one("#[cfg_attr(all(), path = \"x.rs\")] mod lab;", Kind::Outside, "#[path]");
     one("const X: &str = env!(\"HOME\");", Kind::Outside, "env");
+    one("macro_rules! m { ($a:meta) => { #[$a] mod x; } }", Kind::Outside, "mod in a macro");
+    one("m!((include), !);", Kind::Outside, "include in a macro");
+    nothing(r#"m!(); mod x; #[serde(default, bound = "T: Ord", rename = "static")] struct S;"#);
+    one(r#"#[serde(default = "std::env::args")] struct S;"#, Kind::Foreign, "std::env");
+    one(r#"#[serde(with = "\x73td::env")] struct S;"#, Kind::Unreadable, "the string after with");
     one("m!(include_str);", Kind::Outside, "include_str");
     one("macro_rules! m { ($x:ident) => { $x!(\"a.rs\"); } }", Kind::Outside, "$x!");
     one("#![doc = include_str!(\"x\")]", Kind::Outside, "include_str");
@@ -108,7 +113,7 @@ fn files_of_test_modules_are_skipped() {
         assert_eq!(kinds(&format!("#[cfg(test)] mod {name}; mod fake; static Y: u8 = 0;")), 2);
     }
     assert_eq!(kinds("#[cfg(test)] mod fake; mod other { mod fake; }"), 1);
-    assert_eq!(kinds("#[cfg(test)] mod fake; macro_rules! m { ($x:ident) => { mod $x; } }"), 1);
+    assert_eq!(kinds("#[cfg(test)] mod fake; macro_rules! m { ($x:ident) => { mod $x; } }"), 2);
 }
 
 #[test]

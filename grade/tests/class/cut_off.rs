@@ -149,7 +149,7 @@ fn a_full_disk_costs_no_points() {
     let mut codes = Vec::new();
     for (folder, kib) in outputs.chain(builds) {
         let script = format!(
-            r#"mkdir -p {folder}; mount -t tmpfs -o size={kib}k none {folder}
+            r#"mkdir -p {folder}; mount -t tmpfs -o size={kib}k,mode=755 none {folder}
             "$@" && code=0 || code=$?
             cp -a {folder} kept; umount {folder}; rm -r {folder}; mv kept {folder}; exit $code"#
         );

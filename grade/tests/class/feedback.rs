@@ -84,7 +84,7 @@ fn a_build_that_exceeds_its_limit_does_not_need_staff() {
 /// The scan finds nothing in these submissions.
 #[test]
 fn a_build_reveals_neither_a_solution_nor_a_hidden_test() {
-    let course = Course::new("class-secrets", "seeds = 1", 0);
+    let course = Course::new("class-secrets", "seeds = 1\nscan.outside = 'allow'", 0);
     let toy = course.0.join("toy");
     let mut files = workspace::read(&toy).unwrap();
     let hidden =
@@ -116,7 +116,7 @@ fn a_build_reveals_neither_a_solution_nor_a_hidden_test() {
 
 #[test]
 fn a_file_that_the_scan_skips_is_not_built() {
-    let course = Course::new("class-unscanned", "seeds = 1", 0);
+    let course = Course::new("class-unscanned", "seeds = 1\nscan.outside = 'allow'", 0);
     let lib = r#"#[cfg(test)] mod tests;
         macro_rules! module { ($a:meta) => { #[$a] mod x; } }
         module!(path = "tests.rs");
