@@ -443,7 +443,7 @@ impl<'a> Pair<'a> {
         if arrived.len() <= 2 * OFTEN || arrived.iter().any(|call| call.replied.is_some()) {
             return None;
         }
-        let seen = format!(
+        let mut seen = format!(
             "S{} received {} requests from S{}, the leader of T{}, since {}, but replied to none",
             self.follower,
             arrived.len(),
@@ -451,6 +451,11 @@ impl<'a> Pair<'a> {
             self.term,
             at(arrived[0].sent)
         );
+        let blocks = |task: &&Waiting| task.server == self.follower && !task.holds.is_empty();
+        if let Some(Waiting { what, at, .. }) = self.seen.run.waiting.iter().find(blocks) {
+            let _ =
+                write!(seen, "; one of its tasks holds a lock while it waits for {what}, at {at}");
+        }
         Some(Diagnosis { seen, hint: HANDLERS })
     }
 

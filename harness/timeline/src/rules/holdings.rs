@@ -73,6 +73,15 @@ impl Holdings {
         self.steps.last().is_some_and(|step| step.place.0 >= self.entries[&index].1)
     }
 
+    /// Returns when the server acknowledged the entry at this index, if it has restarted since.
+    pub(super) fn acknowledged_before_restart(&self, index: u64) -> Option<Micros> {
+        let since = self.entries[&index].1;
+        self.steps
+            .iter()
+            .any(|step| step.act == Act::Restart && step.place.0 >= since)
+            .then_some(since)
+    }
+
     /// Reports that the entry at this index is gone, as shown by what the server `does`.
     pub(super) fn lacks(&mut self, context: &mut Context, index: u64, does: &str) {
         let (term, since, is_acknowledged) = self.entries[&index];

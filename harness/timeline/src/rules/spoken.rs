@@ -346,8 +346,14 @@ fn replies(told: &mut Told, context: &mut Context, message: &Message) {
             request.last.filter(|&(index, theirs)| (own, end) > (theirs, index))
             && told.log.had(message.came, (end, own))
         {
+            let but = match told.log.acknowledged_before_restart(end).map(crate::diagnosis::at) {
+                Some(when) => format!(
+                    "it acknowledged T{own}:i{end} at {when}, so it has lost that entry in its restart, or does not compare logs correctly"
+                ),
+                None => format!("its own has T{own}:i{end}"),
+            };
             let text = format!(
-                "S{server} votes in T{asked} for S{other}, whose log ends with T{theirs}:i{index}; its own has T{own}:i{end}"
+                "S{server} votes in T{asked} for S{other}, whose log ends with T{theirs}:i{index}; {but}"
             );
             context.report(Rule::BetterLog, Act::Vote, None, text);
         }
