@@ -96,6 +96,7 @@ pub enum Preempt {
 /// | random, by seed (the default) | 2 of 1000, first 91 | 119 of 1000, first 2 | 25 of 1000, first 1 |
 /// | PCT, 1 change | 11 of 1000, first 71 | 4 of 1000, first 61 | 8 of 1000, first 122 |
 /// | PCT, 3 changes | 21 of 1000, first 71 | 16 of 1000, first 164 | 26 of 1000, first 90 |
+/// | POS | 23 of 1000, first 8 | 32 of 1000, first 19 | 137 of 1000, first 13 |
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Schedule {
     /// A random runnable task.
