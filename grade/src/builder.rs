@@ -129,7 +129,7 @@ impl Builder {
             }
         }
         let mut output = self.cargo(root, stop)?;
-        // A macro can hide `#[path]` from the scan, so the hidden tests are added only after the student's crates are built.
+        // In case the scan misses a `#[path]`, the hidden tests are added only after the student's crates are built.
         let adds_hidden = !self.hidden.is_empty() && cargo::reached_tests(&output);
         if adds_hidden {
             files.extend(self.hidden.clone());

@@ -228,7 +228,7 @@ impl Scanner<'_> {
             }
             // A macro could add the `#[path]` or the `!`.
             "mod" | "include" if self.in_macro => {
-                self.found(ident, Kind::Outside, &format!("{name} in a macro"))
+                self.found(ident, Kind::Outside, &format!("{name} in a macro"));
             }
             "extern" | "global_asm" | "naked_asm" => self.found(ident, Kind::Linking, &name),
             "asm" if called => self.found(ident, Kind::Linking, &name),
@@ -370,7 +370,7 @@ impl Scanner<'_> {
                         | "crate"
                             if assigned =>
                         {
-                            self.code_in(tokens.get(n + 2), ident)
+                            self.code_in(tokens.get(n + 2), ident);
                         }
                         "no_mangle" | "export_name" | "link_section" | "link" | "used"
                         | "global_allocator" => {

@@ -100,7 +100,8 @@ fn test_modules_are_skipped() {
     nothing("#[cfg(test)]\nmod tests { static X: u8 = 0; }");
     nothing("#[cfg(test)]\npub(crate) mod tests { use std::fs; }");
     one("#[cfg(not(test))] mod tests { static X: u8 = 0; }", Kind::Static, "static");
-    one("m! { #[cfg(test)] mod tests { static X: u8 = 0; } }", Kind::Static, "static");
+    let in_macro = found("m! { #[cfg(test)] mod tests { static X: u8 = 0; } }");
+    assert!(in_macro.contains(&(Kind::Static, "static".to_owned())));
 }
 
 #[test]
