@@ -13,8 +13,8 @@ use rand::seq::IndexedRandom as _;
 
 use super::input::Input;
 
-/// The next run starts from the best of this many random states: one that is rare, and cheap to reach.
-const TOURNAMENT: usize = 16;
+/// The next run starts from the rarest of this many random states.
+const TOURNAMENT: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Corpus {
@@ -62,7 +62,7 @@ impl Corpus {
     /// Returns a run that goes on from a rare state, or `None` if the corpus is empty.
     pub(super) fn child(&self, dice: &mut Rng) -> Option<Input> {
         let some = (0..TOURNAMENT).filter_map(|_| self.states.choose(dice));
-        let rare = some.min_by_key(|state| state.visits * u64::from(state.point).pow(2))?;
+        let rare = some.min_by_key(|state| state.visits)?;
         Some(rare.input.child(rare.point, rare.offered, dice))
     }
 

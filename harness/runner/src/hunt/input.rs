@@ -1,7 +1,6 @@
 //! The description of a run, and how others are derived from it.
 
 use std::fmt;
-use std::ops::Range;
 use std::str::FromStr;
 
 use labrecord::Seed;
@@ -29,7 +28,7 @@ impl Input {
 
     pub(super) fn random(dice: &mut Rng) -> Input {
         let mut input = Input { seed: Seed(dice.random::<u32>().into()), forced: Forced::new() };
-        input.redraw_after(0, 1..5, dice);
+        input.redraw_after(0, dice);
         input
     }
 
@@ -37,7 +36,7 @@ impl Input {
     /// choice before it has changed. `offered` are the choices at the point.
     pub(super) fn child(&self, point: u32, offered: &[Choice], dice: &mut Rng) -> Input {
         let mut child = self.clone();
-        child.redraw_after(point, 1..3, dice);
+        child.redraw_after(point, dice);
         if dice.random_bool(0.2) {
             child.mutate_before(point, dice);
         } else if dice.random_bool(0.7) {
@@ -47,13 +46,12 @@ impl Input {
     }
 
     /// Replaces all choices after a point. Each run has only some kinds of them, because one kind of fault can hide
-    /// the effect of another (swarm testing; Groce et al., ISSTA 2012). Choices are at most 2 to the power of
-    /// `sparseness` points apart.
-    fn redraw_after(&mut self, point: u32, sparseness: Range<u32>, dice: &mut Rng) {
+    /// the effect of another (swarm testing; Groce et al., ISSTA 2012).
+    fn redraw_after(&mut self, point: u32, dice: &mut Rng) {
         self.forced.split_off(&(point + 1));
         let kinds: Vec<Choice> =
             Choice::ALL.into_iter().filter(|_| dice.random_bool(0.5)).collect();
-        let spacing = 1 << dice.random_range(sparseness);
+        let spacing = 1 << dice.random_range(1..5);
         let mut next = point;
         while next < point + HORIZON {
             next += dice.random_range(1..=spacing);
