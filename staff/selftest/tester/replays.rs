@@ -156,8 +156,7 @@ choice  17 restart
     let a_fault = "a fault is `all`, or a verb and a number, such as `crash 17`";
     let a_message =
         "a message is `all`, or a link, a kind and a number, such as `S1>S2 request 44`";
-    let a_choice =
-        "a choice is the number of a point and lose, delay, deafen, crash or restart: `17 lose`";
+    let a_choice = "a choice is the number of a point and what happens there, such as `17 lose`";
     let a_line = "a line begins with version, test, seed, fails, fault, command, message or choice";
     let wrong = [
         ("fault   crash 17", "fault crash", a_fault),
