@@ -24,7 +24,8 @@ thread_local! {
 
 #[inline]
 pub(crate) fn mode() -> Mode {
-    MODE.get()
+    // Unlike `get`, this is inlined into crates that are compiled incrementally.
+    MODE.try_with(Cell::get).unwrap_or(Mode::Outside)
 }
 
 pub(crate) fn set_mode(mode: Mode) {

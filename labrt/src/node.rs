@@ -152,7 +152,7 @@ impl Node {
             return real::kill(self.id);
         }
         if self.is_alive() {
-            kernel::with(|kernel| kernel.request_kill(self.id));
+            kernel::with(|kernel| kernel.kill_requests.push(self.id));
             task::yield_now();
         }
     }

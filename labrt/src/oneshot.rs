@@ -1,5 +1,6 @@
 //! A channel for a single value, such as the reply to a call.
 
+use std::mem;
 use std::panic::Location;
 use std::sync::Arc;
 
@@ -14,13 +15,14 @@ use crate::task::{Woken, park};
 pub fn channel<T: Send>() -> (Sender<T>, Receiver<T>) {
     let slot = Arc::new(Mutex::new(Slot { value: None, is_closed: false, waiter: None }));
     let (end, ended) = (mode() == Mode::Real).then(|| crossbeam_channel::bounded(0)).unzip();
-    (Sender { slot: slot.clone(), _end: end }, Receiver { slot, ended })
+    (Sender { slot: Some(slot.clone()), _end: end }, Receiver { slot, ended })
 }
 
 /// The sending side of the channel. If it is dropped without sending, the receiver gets `None`.
 #[derive(Debug)]
 pub struct Sender<T> {
-    slot: Arc<Mutex<Slot<T>>>,
+    /// `None` once the value has been sent.
+    slot: Option<Arc<Mutex<Slot<T>>>>,
     /// On the real engine: disconnected after the slot has been closed, to wake the receiver.
     _end: Option<crossbeam_channel::Sender<Never>>,
 }
@@ -42,28 +44,24 @@ struct Slot<T> {
 
 impl<T> Sender<T> {
     /// Sends the value. Never blocks, and may be called in events. The value is dropped if the receiver is gone.
-    pub fn send(self, value: T) {
-        finish(&self.slot, Some(value));
+    pub fn send(mut self, value: T) {
+        self.close(Some(value));
+    }
+
+    /// Stores the value, if there is one, and wakes the waiting task.
+    #[inline]
+    fn close(&mut self, value: Option<T>) {
+        let Some(slot) = self.slot.take() else { return };
+        let open = mem::replace(&mut *slot.lock(), Slot { value, is_closed: true, waiter: None });
+        if let Some(waiter) = open.waiter {
+            kernel::try_with(|kernel| kernel.wake(waiter, false));
+        }
     }
 }
 
 impl<T> Drop for Sender<T> {
     fn drop(&mut self) {
-        finish(&self.slot, None);
-    }
-}
-
-/// Stores the value, if there is one, and wakes the waiting task.
-fn finish<T>(slot: &Mutex<Slot<T>>, value: Option<T>) {
-    let mut slot = slot.lock();
-    if !slot.is_closed {
-        slot.value = value;
-        slot.is_closed = true;
-    }
-    let waiter = slot.waiter.take();
-    drop(slot);
-    if let Some(waiter) = waiter {
-        kernel::try_with(|kernel| kernel.wake(waiter, false));
+        self.close(None);
     }
 }
 

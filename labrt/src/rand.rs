@@ -53,7 +53,10 @@ impl TryRng for Rng {
     #[inline]
     fn try_next_u64(&mut self) -> Result<u64, Infallible> {
         let number = self.0.next_u64();
-        Ok(BRANCH.get().map_or(number, |branch| mix(number ^ mix(branch))))
+        Ok(BRANCH
+            .try_with(Cell::get)
+            .unwrap_or(None)
+            .map_or(number, |branch| mix(number ^ mix(branch))))
     }
 
     fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
@@ -92,6 +95,7 @@ impl Stream {
 
     /// Returns the generator for the `n`-th choice, which is independent of all others. This takes a few
     /// nanoseconds.
+    #[inline]
     pub fn at(&self, n: u64) -> Rng {
         Rng::seed_from_u64(mix(self.key.wrapping_add(mix(n.wrapping_add(1)))))
     }

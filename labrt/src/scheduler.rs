@@ -1,13 +1,12 @@
 //! The main loop of a simulation: it picks the next task, runs it to its next wait, and ends the tasks of
 //! killed nodes.
 
-use std::io;
 use std::mem;
 use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::atomic::Ordering::Relaxed;
 
 use crate::backend::{Fiber, Fibers, Job, Signal, Step};
-use crate::kernel::{self, EventFn, Kernel, MAIN_NODE, NodeId, Runnable, State};
+use crate::kernel::{self, EventFn, Kernel, MAIN_NODE, Runnable, State};
 use crate::sim::FailureKind;
 use crate::task;
 
@@ -34,8 +33,6 @@ impl Scheduler {
     }
 
     fn run_until_main_returns(&mut self) {
-        /// Serial number of the main task. Its slot may be reused if the task is abandoned.
-        const MAIN: u64 = 0;
         loop {
             let next = kernel::with(|kernel| {
                 if kernel.progress.abandoned.load(Relaxed) {
@@ -46,8 +43,11 @@ impl Scheduler {
                     return None;
                 }
                 let next = kernel.next();
-                if next.is_none() && kernel.failure.is_none() {
-                    kernel.fail_deadlock();
+                match next {
+                    Some(Runnable::Task(slot)) => kernel.begin_step(slot),
+                    Some(Runnable::Event(_)) => kernel.begin_event(),
+                    None if kernel.failure.is_none() => kernel.fail_deadlock(),
+                    None => {}
                 }
                 next
             });
@@ -55,9 +55,9 @@ impl Scheduler {
                 None => return,
                 Some(Runnable::Event(event)) => self.run_event(event),
                 Some(Runnable::Task(slot)) => {
-                    let serial = kernel::with(|kernel| kernel.task(slot).serial);
-                    let step = self.step(slot, Signal::Run);
-                    if serial == MAIN && step == Step::Finished {
+                    // The slot of the main task may be reused if the task is abandoned.
+                    let is_main = slot == 0 && is_alive(0, slot);
+                    if self.step(slot, Signal::Run) == Step::Finished && is_main {
                         return;
                     }
                 }
@@ -65,72 +65,72 @@ impl Scheduler {
         }
     }
 
-    /// Runs a task until it waits or ends, and then kills the nodes that it has asked to kill.
+    /// Runs the task whose step has begun, until it waits or ends.
+    #[inline(always)]
+    #[expect(
+        clippy::inline_always,
+        reason = "the CPU mispredicts every return after a switch of stacks"
+    )]
     fn step(&mut self, slot: u32, signal: Signal) -> Step {
-        let index = slot as usize;
-        if self.tasks.len() <= index {
-            self.tasks.resize_with(index + 1, || None);
-        }
-        let job = kernel::with(|kernel| {
-            kernel.begin_step(slot);
-            kernel.task_mut(slot).job.take()
-        });
-        let mut fiber = match (self.tasks[index].take(), job) {
-            (Some(fiber), _) => fiber,
-            (None, Some(job)) => match self.fibers.start(job) {
-                Ok(fiber) => fiber,
-                Err((problem, job)) => return self.cannot_start(slot, &problem, job),
-            },
-            (None, None) => unreachable!("a task has a job until it starts, then a fiber"),
+        let fiber = match self.tasks.get_mut(slot as usize) {
+            Some(Some(fiber)) => Some(fiber),
+            _ => self.start(slot),
         };
-        let step = fiber.resume(signal);
-        let killed = kernel::with(Kernel::end_step);
-        match step {
-            Step::Suspended => self.tasks[index] = Some(fiber),
-            Step::Finished => {
+        let step = fiber.map_or(Step::Finished, |fiber| fiber.resume(signal));
+        if step == Step::Finished {
+            if let Some(fiber) = self.tasks[slot as usize].take() {
                 self.fibers.recycle(fiber);
-                kernel::with(|kernel| kernel.remove_task(slot));
             }
+            kernel::with(|kernel| kernel.remove_task(slot));
         }
-        for node in killed {
-            self.kill(node);
-        }
+        self.end_step();
         step
     }
 
-    /// Fails the run because the system has no stack for this task, and drops the task's job.
-    fn cannot_start(&mut self, slot: u32, problem: &io::Error, job: Job) -> Step {
-        let killed = kernel::with(|kernel| {
-            kernel.fail_no_stack(problem);
-            kernel.remove_task(slot);
-            kernel.end_step()
-        });
-        // No task is running now, so a destructor panics if it would have to wait.
-        drop(panic::catch_unwind(AssertUnwindSafe(|| drop(job))));
-        for node in killed {
-            self.kill(node);
+    /// Gives a new task its fiber. Fails the run if the system has no stack for it.
+    fn start(&mut self, slot: u32) -> Option<&mut Fiber> {
+        if self.tasks.len() <= slot as usize {
+            self.tasks.resize_with(slot as usize + 1, || None);
         }
-        Step::Finished
+        let job = kernel::with(|kernel| kernel.task_mut(slot).job.take());
+        match self.fibers.start(job.expect("a task has a job until it starts, then a fiber")) {
+            Ok(fiber) => Some(self.tasks[slot as usize].insert(fiber)),
+            Err((problem, job)) => {
+                kernel::with(|kernel| {
+                    kernel.fail_no_stack(&problem);
+                    kernel.current = None; // so a destructor panics if it would have to wait
+                });
+                drop(panic::catch_unwind(AssertUnwindSafe(|| drop(job))));
+                None
+            }
+        }
     }
 
     /// Runs an event, on the scheduler's own stack. A panic in it fails the run like any other.
     fn run_event(&mut self, event: EventFn) {
-        kernel::with(Kernel::begin_event);
         if let Err(payload) = panic::catch_unwind(AssertUnwindSafe(event)) {
             kernel::with(|kernel| kernel.fail_with_panic(Some(payload)));
         }
-        for node in kernel::with(Kernel::end_step) {
-            self.kill(node);
+        self.end_step();
+    }
+
+    #[inline]
+    fn end_step(&mut self) {
+        if kernel::with(Kernel::end_step) {
+            self.kill();
         }
     }
 
-    /// Kills a node, and unwinds every task that works for it.
-    fn kill(&mut self, node: NodeId) {
-        let killed = kernel::with(|kernel| {
-            kernel.mark_dead(node);
-            kernel.mark_for_unwind(node)
-        });
-        self.unwind(killed);
+    /// Kills the nodes that the last step has asked to kill, and unwinds every task that works for them.
+    #[cold]
+    fn kill(&mut self) {
+        for node in kernel::with(|kernel| mem::take(&mut kernel.kill_requests)) {
+            let killed = kernel::with(|kernel| {
+                kernel.mark_dead(node);
+                kernel.mark_for_unwind(node)
+            });
+            self.unwind(killed);
+        }
     }
 
     /// Unwinds all remaining tasks, and drops pending timers and events.
@@ -147,11 +147,11 @@ impl Scheduler {
         // The destructors that run here may still call labrt, so the kernel must exist, but not be borrowed.
         // What they schedule is dropped in the next round.
         loop {
-            let (queue, events) = kernel::with(Kernel::take_pending);
-            if queue.is_empty() && events.is_empty() {
+            let (queue, timers) = kernel::with(Kernel::take_pending);
+            if queue.is_empty() && timers.next_at().is_none() {
                 break;
             }
-            drop((queue, events));
+            drop((queue, timers));
         }
     }
 
@@ -176,7 +176,10 @@ impl Scheduler {
 
     /// Unwinds a task. Returns `true` if it must be tried again.
     fn unwind_one(&mut self, slot: u32) -> bool {
-        kernel::with(|kernel| kernel.dequeue(slot));
+        kernel::with(|kernel| {
+            kernel.dequeue(slot);
+            kernel.begin_step(slot);
+        });
         match self.step(slot, Signal::Kill) {
             Step::Finished => false,
             // A task that has only left the node (see `Node::run`) is ready to continue. Others wait for a lock.

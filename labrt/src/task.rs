@@ -9,7 +9,7 @@ use std::thread;
 
 use crate::backend::{self, Job, Signal};
 use crate::gap;
-use crate::kernel::{self, Kernel, Key, NodeId, State};
+use crate::kernel::{self, Interruption, Kernel, Key, NodeId, State};
 use crate::mode::{Mode, mode};
 use crate::node::Killed;
 use crate::observe;
@@ -88,24 +88,43 @@ pub(crate) fn end_this_task() {
 /// # Panics
 ///
 /// Panics in an event, which must not block. Unwinds if the task is killed.
+#[inline]
 #[track_caller]
 pub(crate) fn park(what: &'static str, keys: &[Key], deadline: Option<Instant>) -> Woken {
+    // Unwinds from the caller's frame, because each frame costs thousands of instructions.
+    match try_park(what, keys, deadline) {
+        Ok(woken) => woken,
+        Err(unwinding) => panic::resume_unwind(Box::new(unwinding)),
+    }
+}
+
+#[track_caller]
+fn try_park(
+    what: &'static str,
+    keys: &[Key],
+    deadline: Option<Instant>,
+) -> Result<Woken, Unwinding> {
     observe::abort_if_observing();
     if must_not_block() {
         kernel::with(Kernel::forget_park_ref);
-        return Woken::Refused;
+        return Ok(Woken::Refused);
     }
-    unwind_if_killed();
-    let is_event = kernel::with(|kernel| kernel.current.is_none());
-    assert!(!is_event, "an event must not block: this one waits for {what}");
-    let (deadline, location) = (deadline.map(Instant::to_true), Location::caller());
-    kernel::with(|kernel| kernel.begin_park(what, keys, deadline, location));
-    suspend();
-    if kernel::with(|kernel| kernel.current_mut().is_some_and(|task| task.timed_out)) {
-        Woken::TimedOut
-    } else {
-        Woken::Notified
+    let location = Location::caller();
+    let parked = kernel::with(|kernel| {
+        kernel.current_mut().filter(|task| task.unwind_to.is_none())?;
+        let deadline = deadline.map(|deadline| kernel.to_true(deadline.nanos));
+        kernel.begin_park(what, keys, deadline, location);
+        kernel.current
+    });
+    let Some(slot) = parked else {
+        check_killed()?;
+        panic!("an event must not block: this one waits for {what}");
+    };
+    if backend::suspend() == Signal::Kill {
+        check_killed()?;
     }
+    let timed_out = deadline.is_some() && kernel::with(|kernel| kernel.task(slot).timed_out);
+    Ok(if timed_out { Woken::TimedOut } else { Woken::Notified })
 }
 
 pub(crate) fn yield_now() {
@@ -121,15 +140,16 @@ pub(crate) fn preempt() {
 
 fn reschedule(voluntary: bool) {
     observe::abort_if_observing();
-    if kernel::with(|kernel| kernel.current.is_some()) && !must_not_block() {
+    if must_not_block() {
+        return;
+    }
+    let yields = kernel::with(|kernel| kernel.begin_yield(voluntary));
+    if !yields || backend::suspend() == Signal::Kill {
         unwind_if_killed();
-        kernel::with(|kernel| kernel.begin_yield(voluntary));
-        suspend();
     }
 }
 
 /// Marks an operation at which the schedule may preempt the running task.
-#[inline]
 #[track_caller]
 pub(crate) fn preemption_point() {
     match mode() {
@@ -138,17 +158,21 @@ pub(crate) fn preemption_point() {
         Mode::Simulated | Mode::Outside => {}
     }
     let location = Location::caller();
-    let (polls, preempted, has_hook) = kernel::with(|kernel| {
-        let polls = kernel.polls(location);
-        (polls, !polls && kernel.operation(), kernel.gap_hook.is_some())
-    });
-    if polls {
-        end_this_task();
-    } else if preempted {
-        preempt();
+    if let Some(interruption) = kernel::with(|kernel| kernel.interruption(location)) {
+        interrupt(interruption);
     }
-    if has_hook {
-        gap::offer(location);
+}
+
+#[inline(never)]
+#[track_caller]
+pub(crate) fn interrupt(interruption: Interruption) {
+    match interruption {
+        Interruption::Polls => end_this_task(),
+        Interruption::Preempted => preempt(),
+        Interruption::Gap => {}
+    }
+    if kernel::with(|kernel| kernel.gap_hook.is_some()) {
+        gap::offer(Location::caller());
     }
 }
 
@@ -157,6 +181,7 @@ pub(crate) fn preemption_point() {
 ///
 /// `thread::panicking` alone is not enough, since all tasks share the thread. Nor is `Task::unwinding`, since
 /// lab code may have caught the panic.
+#[inline]
 pub(crate) fn must_not_block() -> bool {
     thread::panicking()
         && kernel::with(|kernel| kernel.current_mut().is_none_or(|task| task.unwinding))
@@ -182,14 +207,16 @@ pub(crate) fn wait_while_unwinding() -> bool {
     waits
 }
 
-fn suspend() {
-    if backend::suspend() == Signal::Kill {
-        unwind_if_killed();
+fn unwind_if_killed() {
+    if let Err(unwinding) = check_killed() {
+        panic::resume_unwind(Box::new(unwinding));
     }
 }
 
-/// Unwinds the running task if it was killed, even if lab code has caught the unwinding before.
-fn unwind_if_killed() {
+/// Returns the payload with which the running task must unwind if it was killed, even if lab code has caught the
+/// unwinding before.
+#[cold]
+fn check_killed() -> Result<(), Unwinding> {
     let swallowed = kernel::with(|kernel| {
         let task = kernel.current_mut()?;
         task.unwind_to?;
@@ -197,13 +224,13 @@ fn unwind_if_killed() {
         task.swallowed += 1;
         Some(task.swallowed)
     });
-    let Some(swallowed) = swallowed else { return };
+    let Some(swallowed) = swallowed else { return Ok(()) };
     if swallowed > MAX_SWALLOWED {
         loop {
             wait_while_unwinding(); // the scheduler eventually abandons this task
         }
     }
-    panic::resume_unwind(Box::new(Unwinding));
+    Err(Unwinding)
 }
 
 /// Runs `f` on behalf of `node`. Returns an error if the node is dead, or is killed while `f` runs.
@@ -219,18 +246,18 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
         return real::visit(node, f);
     }
     observe::abort_if_observing();
-    let entered = kernel::with(|kernel| {
+    let (entered, is_paused) = kernel::with(|kernel| {
         let alive = kernel.is_alive(node);
         if alive && let Some(task) = kernel.current_mut() {
             task.nodes.push(node);
         }
-        alive
+        (alive, kernel.is_paused(node))
     });
     if !entered {
         return Err(Killed);
     }
     let result = panic::catch_unwind(AssertUnwindSafe(|| {
-        if kernel::with(|kernel| kernel.is_paused(node)) {
+        if is_paused {
             yield_now(); // until the node is resumed or killed
         }
         f();

@@ -6,7 +6,7 @@ use std::panic::Location;
 
 pub use std::time::Duration;
 
-use crate::kernel::{self, to_nanos};
+use crate::kernel::to_nanos;
 use crate::mode::{Mode, ask, mode};
 use crate::real;
 use crate::task::{end_this_task, park, yield_now};
@@ -47,7 +47,7 @@ pub fn sleep_until(deadline: Instant) {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instant {
     /// Time since the start of the run, on the node's clock.
-    nanos: u64,
+    pub(crate) nanos: u64,
 }
 
 impl Instant {
@@ -96,11 +96,6 @@ impl Instant {
     pub fn checked_sub(&self, duration: Duration) -> Option<Instant> {
         let nanos = u64::try_from(duration.as_nanos()).ok()?;
         Some(Instant { nanos: self.nanos.checked_sub(nanos)? })
-    }
-
-    /// Returns the virtual time at which this node's clock shows this instant.
-    pub(crate) fn to_true(self) -> u64 {
-        kernel::with(|kernel| kernel.to_true(self.nanos))
     }
 
     /// Returns the time of the real engine at which this node's clock shows this instant.

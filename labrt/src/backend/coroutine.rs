@@ -39,11 +39,11 @@ impl Fiber {
         Fiber { coroutine, lowest }
     }
 
+    #[inline]
     pub(crate) fn resume(&mut self, signal: Signal) -> Step {
         overflow::LOWEST.set(self.lowest);
-        let outer = YIELDER.replace(ptr::null());
         let result = self.coroutine.resume(signal);
-        YIELDER.set(outer);
+        YIELDER.set(ptr::null());
         overflow::LOWEST.set(0);
         match result {
             CoroutineResult::Yield(()) => Step::Suspended,
@@ -56,22 +56,18 @@ impl Fiber {
     }
 }
 
-/// Suspends the running fiber until it is resumed, and returns the reason.
-///
-/// # Panics
-///
-/// Panics if no fiber is running: only a task can wait.
+/// Suspends the running fiber until it is resumed, and returns the reason; `None` if no fiber is running.
+#[inline]
 #[expect(unsafe_code, reason = "the yielder outlives every call made from inside its fiber")]
-pub(crate) fn suspend() -> Signal {
+pub(crate) fn suspend() -> Option<Signal> {
     let yielder = YIELDER.get();
-    assert!(!yielder.is_null(), "only a task can wait");
     // SAFETY: `YIELDER` is set when a fiber starts, and again below each time it resumes. `Fiber::resume`
     // resets it as soon as the fiber stops running. So if it is not null, it points to the yielder of the
     // running fiber; a fiber never changes its OS thread, because `Coroutine` is not `Send`. The yielder
     // lives in the frame at the root of this stack, which exists as long as we run on top of it.
-    let signal = unsafe { &*yielder }.suspend(());
+    let signal = unsafe { yielder.as_ref() }?.suspend(());
     YIELDER.set(yielder);
-    signal
+    Some(signal)
 }
 
 /// The stacks of finished tasks. A new stack costs two system calls, a reused one none.

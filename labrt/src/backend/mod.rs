@@ -91,6 +91,7 @@ impl Fibers {
 
 impl Fiber {
     /// Runs the fiber until it suspends or finishes.
+    #[inline]
     pub(crate) fn resume(&mut self, signal: Signal) -> Step {
         match self {
             #[cfg(coroutines)]
@@ -106,10 +107,11 @@ impl Fiber {
 }
 
 /// Suspends the running task until it is resumed, and returns the reason. Must be called by a task.
+#[inline]
 pub(crate) fn suspend() -> Signal {
     #[cfg(coroutines)]
-    if !threads::is_worker() {
-        return coroutine::suspend();
+    if let Some(signal) = coroutine::suspend() {
+        return signal;
     }
     threads::suspend()
 }

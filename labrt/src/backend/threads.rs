@@ -53,6 +53,7 @@ impl Workers {
         Workers { stack_size, idle: Vec::new() }
     }
 
+    #[inline(never)]
     pub(crate) fn start(&mut self, job: Job) -> Result<Fiber, (io::Error, Job)> {
         match self.idle.pop().map_or_else(|| Worker::start(self.stack_size), Ok) {
             Ok(worker) => Ok(Fiber { worker, job: Some(job) }),
@@ -107,6 +108,7 @@ fn pass_baton(step: Step) {
 }
 
 impl Fiber {
+    #[inline(never)]
     pub(crate) fn resume(&mut self, signal: Signal) -> Step {
         let kernel = kernel::uninstall().expect("the running thread has the baton");
         let order = match self.job.take() {
@@ -121,12 +123,10 @@ impl Fiber {
     }
 }
 
-pub(crate) fn is_worker() -> bool {
-    ENDS.with_borrow(Option::is_some)
-}
-
 /// Passes the baton to the scheduler and waits to get it back.
+#[cold]
 pub(crate) fn suspend() -> Signal {
+    assert!(ENDS.with_borrow(Option::is_some), "only a task can wait");
     pass_baton(Step::Suspended);
     let order = ENDS.with_borrow(|ends| ends.as_ref().and_then(|ends| ends.orders.recv().ok()));
     match order {

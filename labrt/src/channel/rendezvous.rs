@@ -54,13 +54,12 @@ struct State<T> {
 impl<T> State<T> {
     /// Claims a waiting task: the first sender, or a receiver chosen by the scheduler.
     fn claim(&mut self, side: Side) -> Option<Waiter<T>> {
-        let free: Vec<&Waiter<T>> =
-            self.waiting[side as usize].iter().filter(|w| w.is_free()).collect();
-        let chosen = match (side, free.len()) {
+        let mut free = self.waiting[side as usize].iter().filter(|waiter| waiter.is_free());
+        let chosen = match (side, free.clone().count()) {
             (Side::Receiving, n) if n > 1 => kernel::with(|kernel| kernel.choose(n)),
             _ => 0,
         };
-        let waiter = (*free.get(chosen)?).clone();
+        let waiter = free.nth(chosen)?.clone();
         waiter.claim.set(Some(waiter.arm));
         Some(waiter)
     }

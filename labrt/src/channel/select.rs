@@ -121,7 +121,7 @@ impl<T> Arm for Sender<T> {
 impl<'a> Select<'a> {
     /// Creates an empty list of operations.
     pub fn new() -> Self {
-        Select::default()
+        Select { arms: Vec::with_capacity(4), kills: Vec::new() }
     }
 
     /// Adds a receive operation, and returns its index.
@@ -238,10 +238,10 @@ impl<'a> Select<'a> {
                 ready[act(by_node, |kernel| kernel.choose(n))]
             }
         };
-        let claim = Claim::new();
-        let meeting = self.arms[index].meeting();
-        let begun = meeting.is_some_and(|(channel, side)| channel.begin(side, &claim));
-        Some(self.chosen(index, begun.then_some(claim)))
+        let claim = self.arms[index].meeting().and_then(|(channel, side)| {
+            Some(Claim::new()).filter(|claim| channel.begin(side, claim))
+        });
+        Some(self.chosen(index, claim))
     }
 
     /// Selects the operation with this index. If other operations are ready as well, their notifications may have

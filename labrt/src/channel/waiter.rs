@@ -1,6 +1,7 @@
 //! A task that waits on a channel of capacity 0, its claim, and the packet for the message.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 
@@ -31,7 +32,8 @@ pub(super) struct Waiter<T> {
 
 /// The operation that a partner has claimed, if any. All operations of one wait share the claim.
 pub(super) struct Claim {
-    arm: Mutex<Option<usize>>,
+    /// The number of the claimed operation plus one, or zero.
+    arm: AtomicUsize,
 }
 
 /// The slot through which a message passes from a sender to a receiver.
@@ -52,17 +54,17 @@ pub(super) enum Content<T> {
 
 impl Claim {
     pub(super) fn new() -> Arc<Self> {
-        Arc::new(Claim { arm: Mutex::new(None) })
+        Arc::new(Claim { arm: AtomicUsize::new(0) })
     }
 
     /// Returns the number of the operation that has been claimed, if any.
     pub(super) fn claimed(&self) -> Option<usize> {
-        *self.arm.lock()
+        self.arm.load(Relaxed).checked_sub(1)
     }
 
     /// Claims the operation with this number, or makes the task available to other partners again.
     pub(super) fn set(&self, arm: Option<usize>) {
-        *self.arm.lock() = arm;
+        self.arm.store(arm.map_or(0, |arm| arm + 1), Relaxed);
     }
 
     /// Returns the key that wakes the task when it is claimed, or must check again.

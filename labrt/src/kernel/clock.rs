@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Kernel;
 use super::nodes::NodeId;
-use super::timers::EventFn;
+use super::timers::{Due, EventFn};
 
 /// Converts a duration to nanoseconds, saturating at 146 years.
 pub(crate) fn to_nanos(duration: Duration) -> u64 {
@@ -23,6 +23,9 @@ impl Rate {
     pub(crate) const TRUE: Rate = Rate { since: 0, local: 0, millionths: 1_000_000 };
 
     pub(crate) fn local_at(self, now: u64) -> u64 {
+        if self.millionths == Rate::TRUE.millionths {
+            return self.local + (now - self.since);
+        }
         let passed = u128::from(now - self.since) * u128::from(self.millionths) / 1_000_000;
         self.local + u64::try_from(passed).unwrap_or(u64::MAX / 4)
     }
@@ -30,6 +33,9 @@ impl Rate {
     /// Returns the first virtual time at which the clock shows `local` or more.
     pub(crate) fn true_at(self, local: u64) -> u64 {
         let Some(ahead) = local.checked_sub(self.local) else { return self.since };
+        if self.millionths == Rate::TRUE.millionths {
+            return self.since.saturating_add(ahead);
+        }
         let passed = (u128::from(ahead) * 1_000_000).div_ceil(u128::from(self.millionths));
         self.since.saturating_add(u64::try_from(passed).unwrap_or(u64::MAX / 4))
     }
@@ -46,6 +52,7 @@ impl Rate {
 
 impl Kernel {
     /// Returns the time on the clock of the running task's node.
+    #[inline]
     pub(crate) fn local_now(&self) -> u64 {
         self.nodes[self.current_node().0].rate.local_at(self.now)
     }
@@ -61,6 +68,6 @@ impl Kernel {
     }
 
     pub(crate) fn run_after(&mut self, delay: u64, event: EventFn) {
-        self.timers.run_at(self.now + delay, event);
+        self.timers.set(self.now + delay, Due::Event(event));
     }
 }

@@ -236,7 +236,7 @@ impl Kernel {
     /// Warns about the locks that the running task holds while it waits for an answer from another task.
     pub(crate) fn note_locks_held(&mut self, during: &'static str, at: &Location<'_>) {
         let Some(slot) = self.current else { return };
-        for held in self.task(slot).held.clone() {
+        for held in &self.tasks[slot as usize].held {
             self.warnings.insert(format!(
                 "the lock taken at {} is held across {during} at {}",
                 file_line(held.taken_at),

@@ -15,7 +15,8 @@ mod waits;
 
 use std::any::Any;
 use std::cell::RefCell;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
+use std::mem::ManuallyDrop;
 use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +31,7 @@ use crate::watchdog::Progress;
 pub(crate) use clock::{Rate, to_nanos};
 pub(crate) use diagnose::file_line;
 pub(crate) use nodes::{MAIN_NODE, NodeId};
-pub(crate) use tasks::{Held, State, Task, TaskRef, Waiting};
+pub(crate) use tasks::{State, Task, TaskRef, Waiting};
 pub(crate) use timers::EventFn;
 pub(crate) use trace::{Trace, TraceStep, TraceWhat};
 pub(crate) use waits::{Key, Kind};
@@ -41,10 +42,12 @@ use timers::{Due, Timers};
 use waits::Waits;
 
 thread_local! {
-    static KERNEL: RefCell<Option<Box<Kernel>>> = const { RefCell::new(None) };
+    /// Has no destructor, so that an access need not check whether the thread is ending.
+    static KERNEL: RefCell<Option<ManuallyDrop<Box<Kernel>>>> = const { RefCell::new(None) };
 }
 
 /// Calls `f` with this thread's kernel. `f` must not call lab code.
+#[inline]
 #[track_caller]
 pub(crate) fn with<R>(f: impl FnOnce(&mut Kernel) -> R) -> R {
     match try_with(f) {
@@ -61,8 +64,9 @@ fn outside_a_run() -> ! {
 }
 
 /// Calls `f` with this thread's kernel, if there is one.
+#[inline]
 pub(crate) fn try_with<R>(f: impl FnOnce(&mut Kernel) -> R) -> Option<R> {
-    KERNEL.with(|kernel| kernel.borrow_mut().as_mut().map(|kernel| f(kernel)))
+    KERNEL.try_with(|kernel| kernel.borrow_mut().as_mut().map(|kernel| f(kernel))).ok()?
 }
 
 /// Like [`try_with`], but also returns `None` if the kernel is already borrowed.
@@ -84,18 +88,29 @@ pub(crate) fn wake_all(key: Key) {
 pub(crate) fn install(kernel: Box<Kernel>) {
     set_mode(Mode::Simulated);
     BRANCH.set(kernel.branch);
-    KERNEL.with(|slot| *slot.borrow_mut() = Some(kernel));
+    KERNEL.set(Some(ManuallyDrop::new(kernel)));
 }
 
 /// Removes this thread's kernel. The thread is then outside any simulation.
 pub(crate) fn uninstall() -> Option<Box<Kernel>> {
     set_mode(Mode::Outside);
-    KERNEL.with(|slot| slot.borrow_mut().take())
+    KERNEL.take().map(ManuallyDrop::into_inner)
 }
 
 pub(crate) enum Runnable {
     Task(u32),
     Event(EventFn),
+}
+
+/// What must happen before the running task performs an operation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Interruption {
+    /// The task polls without ever waiting, so the run has failed.
+    Polls,
+    /// Another task runs first.
+    Preempted,
+    /// The operation may end a [`gap`].
+    Gap,
 }
 
 /// Maximum number of labrt calls that a task may make without waiting, and of events at one instant. A loop
@@ -117,7 +132,7 @@ pub(crate) struct Kernel {
     free: Vec<u32>,
     /// The running task; `None` while the scheduler or an event runs.
     pub(crate) current: Option<u32>,
-    queue: VecDeque<Runnable>,
+    queue: Vec<Runnable>,
     timers: Timers,
     waits: Waits,
     nodes: Vec<NodeState>,
@@ -140,7 +155,7 @@ pub(crate) struct Kernel {
     /// time the panic reaches the root of the task, the node on which it occurred is no longer known.
     pub(crate) last_panic: Option<(String, Option<TaskInfo>)>,
     /// Nodes that the running task or event has asked to kill.
-    kill_requests: Vec<NodeId>,
+    pub(crate) kill_requests: Vec<NodeId>,
     pub(crate) warnings: BTreeSet<String>,
     pub(crate) progress: Arc<Progress>,
 }
@@ -158,7 +173,7 @@ impl Kernel {
             tasks: Vec::new(),
             free: Vec::new(),
             current: None,
-            queue: VecDeque::new(),
+            queue: Vec::new(),
             timers: Timers::default(),
             waits: Waits::default(),
             events: 0,
@@ -179,6 +194,7 @@ impl Kernel {
 
     /// Returns the next task or event to run, or `None` if the run has failed or nothing can ever run again.
     /// Advances the clock to the next timer if nothing can run now.
+    #[inline]
     pub(crate) fn next(&mut self) -> Option<Runnable> {
         loop {
             if self.now > self.time_limit {
@@ -190,8 +206,7 @@ impl Kernel {
                 BRANCH.set(self.branch);
             }
             self.fire_due_timers();
-            let priority = |slot: u32| self.tasks[slot as usize].priority;
-            if let Some(next) = self.chooser.pick(&mut self.queue, priority) {
+            if let Some(next) = self.chooser.pick(&mut self.queue, &self.tasks) {
                 if let Runnable::Task(slot) = next
                     && self.stall_if_paused(slot)
                 {
@@ -213,11 +228,12 @@ impl Kernel {
         while let Some(due) = self.timers.pop_due(self.now) {
             match due {
                 Due::Wake(task) => self.wake(task, true),
-                Due::Event(event) => self.queue.push_back(Runnable::Event(event)),
+                Due::Event(event) => self.queue.push(Runnable::Event(event)),
             }
         }
     }
 
+    #[inline]
     pub(crate) fn begin_step(&mut self, slot: u32) {
         self.now += SWITCH_COST;
         self.events = 0;
@@ -232,11 +248,15 @@ impl Kernel {
         self.record(TraceWhat::Task { serial, from }, serial);
     }
 
-    /// Ends a step, and returns the nodes that must be killed.
-    pub(crate) fn end_step(&mut self) -> Vec<NodeId> {
+    /// Ends a step. Returns `true` if there are [`kill_requests`](Self::kill_requests).
+    #[inline]
+    pub(crate) fn end_step(&mut self) -> bool {
         self.current = None;
-        self.last_panic = None; // a panic that was caught must not be reported with the next one
-        std::mem::take(&mut self.kill_requests)
+        if self.last_panic.is_some() {
+            std::hint::cold_path();
+            self.last_panic = None; // a panic that was caught must not be reported with the next one
+        }
+        !self.kill_requests.is_empty()
     }
 
     pub(crate) fn begin_event(&mut self) {
@@ -255,10 +275,12 @@ impl Kernel {
         self.record(TraceWhat::Mixed(n), n);
     }
 
+    #[inline]
     fn record(&mut self, what: TraceWhat, n: u64) {
         let h = (self.hash ^ n).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29);
         self.hash = (h ^ self.now).wrapping_mul(0xd6e8_feb8_6659_fd93).rotate_left(32);
         if let Some(trace) = &mut self.trace {
+            std::hint::cold_path();
             trace.steps.push(TraceStep { at: self.now, what });
         }
     }
@@ -275,46 +297,59 @@ impl Kernel {
             return false;
         }
         *calls = 0;
+        self.fail_polling(location);
+        true
+    }
+
+    #[cold]
+    fn fail_polling(&mut self, location: &'static Location<'static>) {
         let place = file_line(location);
         self.fail(
             FailureKind::Livelock,
             format!("made {MAX_OPERATIONS} labrt calls without waiting for anything, the last at {place}"),
         );
-        true
+    }
+
+    /// Counts an operation that the running task is about to perform at `location`.
+    #[inline]
+    pub(crate) fn interruption(
+        &mut self,
+        location: &'static Location<'static>,
+    ) -> Option<Interruption> {
+        if self.polls(location) {
+            Some(Interruption::Polls)
+        } else if self.preempts() {
+            Some(Interruption::Preempted)
+        } else {
+            self.gap_hook.as_ref().map(|_| Interruption::Gap)
+        }
     }
 
     /// Returns `true` if another task should run before the next operation of the running task.
-    pub(crate) fn operation(&mut self) -> bool {
-        let Some(slot) = self.current else { return false };
-        let tasks = &self.tasks;
-        let own = tasks[slot as usize].priority;
-        let priority = |slot: u32| tasks[slot as usize].priority;
-        let (preempt, changed) = self.chooser.at_operation(&self.queue, own, priority);
-        if let Some(priority) = changed {
-            self.tasks[slot as usize].priority = priority;
-        }
-        preempt
+    #[inline]
+    pub(crate) fn preempts(&mut self) -> bool {
+        self.current.is_some_and(|slot| self.chooser.preempts(&self.queue, &mut self.tasks, slot))
     }
 
     pub(crate) fn choose(&mut self, n: usize) -> usize {
         self.chooser.one_of(n)
     }
 
-    /// Puts the running task back into the run queue, either voluntarily or by preemption.
-    pub(crate) fn begin_yield(&mut self, voluntary: bool) {
-        if let Some(slot) = self.current {
-            if voluntary {
-                self.tasks[slot as usize].calls = 0;
-                self.tasks[slot as usize].priority = self.chooser.priority_after_yield();
-            }
-            self.tasks[slot as usize].state = State::Ready;
-            self.queue.push_back(Runnable::Task(slot));
+    /// Puts the running task back into the run queue, either voluntarily or by preemption. Returns `false` if there
+    /// is none, or it was killed.
+    pub(crate) fn begin_yield(&mut self, voluntary: bool) -> bool {
+        let Some(slot) = self.current else { return false };
+        let task = &mut self.tasks[slot as usize];
+        if task.unwind_to.is_some() {
+            return false;
         }
-    }
-
-    /// Asks the scheduler to kill `node` as soon as the running task suspends.
-    pub(crate) fn request_kill(&mut self, node: NodeId) {
-        self.kill_requests.push(node);
+        if voluntary {
+            task.calls = 0;
+            task.priority = self.chooser.priority_after_yield();
+        }
+        task.state = State::Ready;
+        self.queue.push(Runnable::Task(slot));
+        true
     }
 
     /// Ends the run with a failure of the running task, unless it has failed already.
@@ -347,8 +382,8 @@ impl Kernel {
     }
 
     /// Removes and returns everything that is queued or scheduled. Drop it only while the kernel is not borrowed.
-    pub(crate) fn take_pending(&mut self) -> (VecDeque<Runnable>, Vec<EventFn>) {
-        (std::mem::take(&mut self.queue), self.timers.take_events())
+    pub(crate) fn take_pending(&mut self) -> (Vec<Runnable>, Timers) {
+        (std::mem::take(&mut self.queue), std::mem::take(&mut self.timers))
     }
 
     pub(crate) fn into_report(self) -> Summary {

@@ -1,10 +1,8 @@
 //! The policy of the scheduler: which task runs next, and where a running task is preempted.
 
-use std::collections::VecDeque;
-
 use rand::RngExt as _;
 
-use super::Runnable;
+use super::{Runnable, Task};
 use crate::rand::{Rng, Stream};
 use crate::sim::{Config, Preempt, Schedule};
 
@@ -52,6 +50,7 @@ impl Scheduling {
         if n > 1 { self.rng.random_range(0..n) } else { 0 }
     }
 
+    #[inline]
     pub(super) fn priority(&mut self) -> u64 {
         match self.policy {
             Policy::Pct { .. } | Policy::Pos => NEW + u64::from(self.rng.random::<u32>()),
@@ -71,61 +70,51 @@ impl Scheduling {
     }
 
     /// Removes the next task or event from the queue, as the policy decides.
-    pub(super) fn pick(
-        &mut self,
-        queue: &mut VecDeque<Runnable>,
-        priority: impl Fn(u32) -> u64,
-    ) -> Option<Runnable> {
+    #[inline]
+    pub(super) fn pick(&mut self, queue: &mut Vec<Runnable>, tasks: &[Task]) -> Option<Runnable> {
         match (queue.len(), &self.policy) {
-            (0, _) => None,
-            (1, _) => queue.pop_front(),
-            (n, Policy::Random { .. }) => queue.swap_remove_back(self.rng.random_range(0..n)),
-            (_, Policy::Pct { .. } | Policy::Pos) => {
-                let (_, place) = (0..)
-                    .zip(&*queue)
-                    .map(|(place, next)| (priority_of(next, &priority), place))
-                    .max_by_key(|&(priority, place)| (priority, std::cmp::Reverse(place)))?;
-                queue.remove(place)
+            (0 | 1, _) => queue.pop(),
+            (n, Policy::Random { .. }) => Some(queue.swap_remove(self.rng.random_range(0..n))),
+            (n, Policy::Pct { .. } | Policy::Pos) => {
+                let first = (0..n).rev().max_by_key(|&place| priority_of(&queue[place], tasks))?;
+                Some(queue.remove(first))
             }
         }
     }
 
-    /// Returns whether to preempt the running task at this operation, and the task's new priority if it changes.
-    pub(super) fn at_operation(
-        &mut self,
-        queue: &VecDeque<Runnable>,
-        own_priority: u64,
-        priority: impl Fn(u32) -> u64,
-    ) -> (bool, Option<u64>) {
-        match &mut self.policy {
-            Policy::Random { preempt_below } => {
-                let preempt = *preempt_below > 0
-                    && !queue.is_empty()
-                    && u64::from(self.rng.random::<u32>()) < *preempt_below;
-                (preempt, None)
+    /// Returns whether to preempt the running task, which is in `slot`, at this operation.
+    #[inline]
+    pub(super) fn preempts(&mut self, queue: &[Runnable], tasks: &mut [Task], slot: u32) -> bool {
+        let Policy::Random { preempt_below } = self.policy else {
+            return self.preempts_by_priority(queue, tasks, slot);
+        };
+        preempt_below > 0
+            && !queue.is_empty()
+            && u64::from(self.rng.random::<u32>()) < preempt_below
+    }
+
+    #[cold]
+    fn preempts_by_priority(&mut self, queue: &[Runnable], tasks: &mut [Task], slot: u32) -> bool {
+        let own = &mut tasks[slot as usize].priority;
+        if let Policy::Pct { changes, operations, lowest } = &mut self.policy {
+            if changes.contains(operations) {
+                *lowest -= 1;
+                *own = *lowest;
             }
-            Policy::Pos => {
-                let own = self.priority();
-                (queue.iter().any(|next| priority_of(next, &priority) > own), Some(own))
-            }
-            Policy::Pct { changes, operations, lowest } => {
-                let changed = changes.contains(operations).then(|| {
-                    *lowest -= 1;
-                    *lowest
-                });
-                *operations += 1;
-                let own = changed.unwrap_or(own_priority);
-                (queue.iter().any(|next| priority_of(next, &priority) > own), changed)
-            }
+            *operations += 1;
+        } else {
+            *own = self.priority();
         }
+        let own = *own;
+        queue.iter().any(|next| priority_of(next, tasks) > own)
     }
 }
 
 /// Returns the priority of an entry of the queue. Events come before all tasks.
-fn priority_of(next: &Runnable, priority: impl Fn(u32) -> u64) -> u64 {
+fn priority_of(next: &Runnable, tasks: &[Task]) -> u64 {
     match next {
         Runnable::Event(_) => u64::MAX,
-        Runnable::Task(slot) => priority(*slot),
+        Runnable::Task(slot) => tasks[*slot as usize].priority,
     }
 }
 

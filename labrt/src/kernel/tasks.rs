@@ -24,7 +24,7 @@ pub(crate) enum State {
 }
 
 /// A reference to one wait of a task. It is invalid once that wait has ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct TaskRef {
     pub(crate) slot: u32,
     pub(crate) epoch: u32,
@@ -155,23 +155,21 @@ impl Kernel {
             let info = self.task_info(slot);
             self.trace.get_or_insert_default().tasks.push(info);
         }
-        self.queue.push_back(Runnable::Task(slot));
+        self.queue.push(Runnable::Task(slot));
         if self.live > self.config.max_tasks {
             self.fail_too_many_tasks();
         }
         self.live <= self.config.max_tasks
     }
 
-    /// Removes a finished task. If it never started, returns its job, which must be dropped while the kernel is not
-    /// borrowed.
-    pub(crate) fn remove_task(&mut self, slot: u32) -> Option<Job> {
+    /// Removes a task that has finished, or will never continue.
+    pub(crate) fn remove_task(&mut self, slot: u32) {
         let task = &mut self.tasks[slot as usize];
         task.state = State::Free;
         task.epoch = task.epoch.wrapping_add(1);
         task.held.clear();
         self.free.push(slot);
         self.live -= 1;
-        task.job.take()
     }
 
     pub(crate) fn task(&self, slot: u32) -> &Task {
@@ -182,8 +180,17 @@ impl Kernel {
         &mut self.tasks[slot as usize]
     }
 
+    #[inline]
     pub(crate) fn current_mut(&mut self) -> Option<&mut Task> {
         self.current.map(|slot| &mut self.tasks[slot as usize])
+    }
+
+    /// Records that the running task has acquired a lock.
+    #[inline]
+    pub(crate) fn hold(&mut self, lock: Key, taken_at: &'static Location<'static>) {
+        if let Some(task) = self.current_mut() {
+            task.held.push(Held { lock, taken_at });
+        }
     }
 
     /// Returns a reference that wakes the running task from the wait that it is about to begin.

@@ -1,8 +1,5 @@
 //! Timers: tasks to wake and events to run at given virtual times.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
-
 use super::tasks::TaskRef;
 
 /// An event. It runs on the scheduler, outside any task, and must not block.
@@ -16,65 +13,29 @@ pub(crate) enum Due {
 
 #[derive(Default)]
 pub(crate) struct Timers {
-    heap: BinaryHeap<Reverse<Entry>>,
-    /// The closures of events, kept outside the heap so that its entries stay small.
-    events: Vec<Option<EventFn>>,
-    free: Vec<u32>,
-    /// Number of timers set so far. Of timers with equal times, the one set first fires first.
-    set: u64,
-    /// Number of timers in the heap whose tasks have already been woken by something else.
+    /// Sorted by time, the next one last. Most timers are short and so move few others, which is cheaper than a heap.
+    list: Vec<(u64, Due)>,
+    /// Number of timers whose tasks have already been woken by something else.
     stale: usize,
 }
 
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Entry {
-    at: u64,
-    set: u64,
-    target: Target,
-}
-
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Target {
-    Task(TaskRef),
-    Event(u32),
-}
-
 impl Timers {
-    pub(crate) fn wake_at(&mut self, at: u64, task: TaskRef) {
-        self.push(at, Target::Task(task));
-    }
-
-    pub(crate) fn run_at(&mut self, at: u64, event: EventFn) {
-        let place = self.free.pop().unwrap_or_else(|| {
-            self.events.push(None);
-            u32::try_from(self.events.len() - 1).expect("fewer than 2^32 events")
-        });
-        self.events[place as usize] = Some(event);
-        self.push(at, Target::Event(place));
-    }
-
-    fn push(&mut self, at: u64, target: Target) {
-        self.set += 1;
-        self.heap.push(Reverse(Entry { at, set: self.set, target }));
+    /// Sets a timer. Of timers with equal times, the one set first fires first.
+    pub(crate) fn set(&mut self, at: u64, due: Due) {
+        if self.next_at().is_none_or(|next| at < next) {
+            return self.list.push((at, due));
+        }
+        let place = self.list.partition_point(|&(other, _)| other > at);
+        self.list.insert(place, (at, due));
     }
 
     pub(crate) fn next_at(&self) -> Option<u64> {
-        self.heap.peek().map(|Reverse(entry)| entry.at)
+        self.list.last().map(|&(at, _)| at)
     }
 
     /// Removes and returns the next timer that is due at `now`.
     pub(crate) fn pop_due(&mut self, now: u64) -> Option<Due> {
-        if self.next_at()? > now {
-            return None;
-        }
-        let Reverse(entry) = self.heap.pop()?;
-        Some(match entry.target {
-            Target::Task(task) => Due::Wake(task),
-            Target::Event(place) => {
-                self.free.push(place);
-                Due::Event(self.events[place as usize].take().expect("an event runs once"))
-            }
-        })
+        self.list.pop_if(|(at, _)| *at <= now).map(|(_, due)| due)
     }
 
     /// Records that a task was woken before its timer fired. Stale timers are removed once there are many of
@@ -83,10 +44,10 @@ impl Timers {
     /// If they were kept, a million calls with timeouts of a few seconds would leave a million stale entries.
     pub(crate) fn mark_stale(&mut self, is_live: impl Fn(TaskRef) -> bool) {
         self.stale += 1;
-        if self.stale > 64 && self.stale > self.heap.len() / 2 {
-            self.heap.retain(|Reverse(entry)| match entry.target {
-                Target::Task(task) => is_live(task),
-                Target::Event(_) => true,
+        if self.stale > 64 && self.stale > self.list.len() / 2 {
+            self.list.retain(|(_, due)| match *due {
+                Due::Wake(task) => is_live(task),
+                Due::Event(_) => true,
             });
             self.stale = 0;
         }
@@ -94,10 +55,5 @@ impl Timers {
 
     pub(crate) fn unmark_stale(&mut self) {
         self.stale = self.stale.saturating_sub(1);
-    }
-
-    pub(crate) fn take_events(&mut self) -> Vec<EventFn> {
-        self.heap.clear();
-        std::mem::take(&mut self.events).into_iter().flatten().collect()
     }
 }

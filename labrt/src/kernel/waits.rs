@@ -4,14 +4,13 @@
 //! ordered, so addresses cannot influence a run.
 
 use std::panic::Location;
-use std::slice;
 
 use super::Kernel;
 use super::tasks::{State, TaskRef};
-use crate::collections::HashMap;
+use super::timers::Due;
 
 /// The identity of what a task waits for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Key(pub(crate) u64);
 
 /// The kinds of waits that one address can have.
@@ -25,55 +24,44 @@ pub(crate) enum Kind {
 
 impl Key {
     /// Creates a key. `address` must point to something that outlives the wait and is not zero-sized.
+    #[inline]
     pub(crate) fn of<T: ?Sized>(address: *const T, kind: Kind) -> Self {
         Key(((address.cast::<()>() as u64) << 2) | kind as u64)
     }
 }
 
-/// Tasks by the keys on which they are parked. A task that wakes up is removed from all of them.
-#[derive(Default)]
+/// Tasks by the keys on which they are parked: a hash table, with each bucket in order of arrival. A task that
+/// wakes up is removed from all its keys.
 pub(crate) struct Waits {
-    lists: HashMap<Key, Waiters>,
+    buckets: [Vec<(Key, TaskRef)>; 256],
 }
 
-/// The tasks that are parked on a key. Nearly always there is only one, which needs no allocation.
-enum Waiters {
-    One(TaskRef),
-    Many(Vec<TaskRef>),
+impl Default for Waits {
+    fn default() -> Self {
+        Waits { buckets: [const { Vec::new() }; _] }
+    }
 }
 
 impl Waits {
-    pub(super) fn add(&mut self, key: Key, task: TaskRef) {
-        self.lists
-            .entry(key)
-            .and_modify(|waiters| match waiters {
-                Waiters::One(first) => *waiters = Waiters::Many(vec![*first, task]),
-                Waiters::Many(tasks) => tasks.push(task),
-            })
-            .or_insert(Waiters::One(task));
+    fn bucket(key: Key) -> usize {
+        (key.0.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 56) as usize
     }
 
-    pub(super) fn remove(&mut self, key: Key, task: TaskRef) {
-        let Some(waiters) = self.lists.get_mut(&key) else { return };
-        let empty = match waiters {
-            Waiters::One(waiter) => *waiter == task,
-            Waiters::Many(tasks) => {
-                tasks.retain(|waiter| *waiter != task);
-                tasks.is_empty()
-            }
-        };
-        if empty {
-            self.lists.remove(&key);
+    fn add(&mut self, key: Key, task: TaskRef) {
+        self.buckets[Waits::bucket(key)].push((key, task));
+    }
+
+    fn remove(&mut self, key: Key, task: TaskRef) {
+        let bucket = &mut self.buckets[Waits::bucket(key)];
+        if bucket.pop_if(|wait| *wait == (key, task)).is_none() {
+            bucket.retain(|wait| *wait != (key, task));
         }
     }
 
     /// Returns the tasks that are parked on `key`, in order of arrival.
-    fn of(&self, key: Key) -> &[TaskRef] {
-        match self.lists.get(&key) {
-            None => &[],
-            Some(Waiters::One(task)) => slice::from_ref(task),
-            Some(Waiters::Many(tasks)) => tasks,
-        }
+    fn of(&self, key: Key) -> impl Iterator<Item = TaskRef> {
+        let bucket = &self.buckets[Waits::bucket(key)];
+        bucket.iter().filter(move |wait| wait.0 == key).map(|wait| wait.1)
     }
 }
 
@@ -98,13 +86,13 @@ impl Kernel {
         task.wait.location = Some(location);
         task.wait.has_deadline = deadline.is_some();
         task.wait.keys.clear();
-        task.wait.keys.extend_from_slice(keys);
         let reference = task.reference(slot);
         for key in keys {
+            task.wait.keys.push(*key);
             self.waits.add(*key, reference);
         }
         if let Some(deadline) = deadline {
-            self.timers.wake_at(deadline, reference);
+            self.timers.set(deadline, Due::Wake(reference));
         }
     }
 
@@ -121,14 +109,18 @@ impl Kernel {
         woken.timed_out = by_timer;
         woken.notified = !by_timer;
         woken.state = State::Ready;
-        self.queue.push_back(super::Runnable::Task(task.slot));
+        self.queue.push(super::Runnable::Task(task.slot));
     }
 
     /// Wakes one task that waits for `key`, chosen by the schedule. Returns `true` if there was one.
+    #[inline]
     pub(crate) fn wake_one(&mut self, key: Key) -> bool {
-        let waiting = self.waits.of(key);
-        let chosen = self.chooser.one_of(waiting.len());
-        let Some(&task) = waiting.get(chosen) else { return false };
+        self.is_waited_for(key) && self.wake_chosen(key)
+    }
+
+    fn wake_chosen(&mut self, key: Key) -> bool {
+        let chosen = self.chooser.one_of(self.waits.of(key).count());
+        let Some(task) = self.waits.of(key).nth(chosen) else { return false };
         self.wake(task, false);
         true
     }
@@ -138,8 +130,9 @@ impl Kernel {
     pub(super) fn pass_on(&mut self, slot: u32) {
         let keys = std::mem::take(&mut self.tasks[slot as usize].wait.keys);
         for &key in &keys {
-            let lives = |task: &&TaskRef| self.tasks[task.slot as usize].unwind_to.is_none();
-            if let Some(&task) = self.waits.of(key).iter().find(lives) {
+            let lives = |task: &TaskRef| self.tasks[task.slot as usize].unwind_to.is_none();
+            let next = self.waits.of(key).find(lives);
+            if let Some(task) = next {
                 self.wake(task, false);
             }
         }
@@ -148,7 +141,7 @@ impl Kernel {
 
     pub(crate) fn wake_all(&mut self, key: Key) -> usize {
         let mut woken = 0;
-        while let Some(&task) = self.waits.of(key).first() {
+        while let Some(task) = { self.waits.of(key).next() } {
             self.wake(task, false);
             woken += 1;
         }
@@ -156,7 +149,7 @@ impl Kernel {
     }
 
     pub(crate) fn is_waited_for(&self, key: Key) -> bool {
-        !self.waits.of(key).is_empty()
+        self.waits.of(key).next().is_some()
     }
 
     pub(super) fn is_waiting(&self, task: TaskRef) -> bool {
@@ -165,16 +158,15 @@ impl Kernel {
     }
 
     /// Removes a waiting task from every list, and invalidates references to it.
+    #[inline]
     pub(super) fn unlink(&mut self, slot: u32, by_timer: bool) {
         let task = &mut self.tasks[slot as usize];
         let reference = task.reference(slot);
-        let keys = std::mem::take(&mut task.wait.keys);
         task.epoch = task.epoch.wrapping_add(1);
         let stale_timer = task.wait.has_deadline && !by_timer;
-        for key in &keys {
+        for key in &task.wait.keys {
             self.waits.remove(*key, reference);
         }
-        self.tasks[slot as usize].wait.keys = keys; // to reuse its memory
         if stale_timer {
             let tasks = &self.tasks;
             self.timers.mark_stale(|task| tasks[task.slot as usize].epoch == task.epoch);

@@ -4,7 +4,7 @@ use std::panic::Location;
 use std::time::Duration;
 
 use crate::foreign;
-use crate::kernel::{self, Held, Kernel, Key};
+use crate::kernel::{self, Interruption, Key};
 use crate::mode::{Mode, mode};
 use crate::observe;
 use crate::real;
@@ -23,35 +23,66 @@ pub(super) fn acquire<G>(
     try_take: impl Fn() -> Option<G>,
     try_take_for: impl Fn(Duration) -> Option<G>,
 ) -> G {
+    let mode = mode();
+    let mut guard =
+        if matches!(mode, Mode::Simulated | Mode::Observing) { try_take() } else { None };
+    let interruption = if mode == Mode::Simulated { attempt(lock, guard.is_some()) } else { None };
+    if guard.is_none() || interruption.is_some() {
+        guard = None; // a task is interrupted before it acquires the lock
+        wait(lock, what, interruption, &mut |time| {
+            guard = time.map_or_else(&try_take, &try_take_for);
+            guard.is_some()
+        });
+    }
+    guard.expect("the wait ends with the lock")
+}
+
+/// Counts the attempt to acquire a lock as an operation. Unless that interrupts the task, records that it holds the
+/// lock if it `was_free`.
+#[track_caller]
+fn attempt(lock: Key, was_free: bool) -> Option<Interruption> {
+    let taken_at = Location::caller();
+    kernel::with(|kernel| {
+        let interruption = kernel.interruption(taken_at);
+        if interruption.is_none() && was_free {
+            kernel.hold(lock, taken_at);
+        }
+        interruption
+    })
+}
+
+/// Calls `try_take` until it returns `true`. Its argument is how long it may block the thread.
+#[track_caller]
+fn wait(
+    lock: Key,
+    what: &'static str,
+    interruption: Option<Interruption>,
+    try_take: &mut dyn FnMut(Option<Duration>) -> bool,
+) {
     /// How often a waiting task of the real engine checks whether it was killed. Usually the lock is released
     /// earlier, because the task that holds it is killed as well.
     const LOOK: Duration = Duration::from_millis(20);
     match mode() {
-        Mode::Simulated => take(lock, what, try_take),
-        Mode::Observing => try_take().unwrap_or_else(|| observe::abort()),
+        Mode::Simulated => {
+            if let Some(interruption) = interruption {
+                task::interrupt(interruption);
+            }
+            while !try_take(None) {
+                wait_for(lock, what);
+            }
+            note(lock);
+        }
+        Mode::Observing => observe::abort(),
         mode => loop {
             if mode == Mode::Real {
                 real::checkpoint();
             } else {
                 foreign::end_this_thread();
             }
-            if let Some(guard) = try_take_for(LOOK) {
-                return guard;
+            if try_take(Some(LOOK)) {
+                return;
             }
         },
-    }
-}
-
-#[inline]
-#[track_caller]
-fn take<G>(lock: Key, what: &'static str, try_take: impl Fn() -> Option<G>) -> G {
-    task::preemption_point();
-    loop {
-        if let Some(guard) = try_take() {
-            note(lock);
-            return guard;
-        }
-        wait_for(lock, what);
     }
 }
 
@@ -84,31 +115,38 @@ fn wait_for(lock: Key, what: &'static str) {
 #[track_caller]
 pub(super) fn note(lock: Key) {
     let taken_at = Location::caller();
-    kernel::with(|kernel| {
-        if let Some(task) = kernel.current_mut() {
-            task.held.push(Held { lock, taken_at });
-        }
-    });
+    kernel::with(|kernel| kernel.hold(lock, taken_at));
+}
+
+/// Which waiting tasks a released lock wakes.
+#[derive(Clone, Copy)]
+pub(super) enum Wake {
+    One,
+    All,
 }
 
 /// Records that the lock was released, and wakes waiting tasks, which may run before this returns.
 #[inline]
-pub(super) fn released(lock: Key, wake: fn(&mut Kernel, Key)) {
+pub(super) fn released(lock: Key, wake: Wake) {
     if mode() == Mode::Simulated && release(lock, wake) {
         task::preempt();
     }
 }
 
 /// Like [`released`], but never yields. Returns `true` if another task should run first.
-pub(super) fn release(lock: Key, wake: fn(&mut Kernel, Key)) -> bool {
-    kernel::try_with(|kernel| {
-        if let Some(task) = kernel.current_mut()
-            && let Some(place) = task.held.iter().rposition(|held| held.lock == lock)
-        {
-            task.released = Some(task.held.swap_remove(place).taken_at);
+pub(super) fn release(lock: Key, wake: Wake) -> bool {
+    kernel::with(|kernel| {
+        if let Some(task) = kernel.current_mut() {
+            let held = task.held.pop_if(|held| held.lock == lock).or_else(|| {
+                let place = task.held.iter().rposition(|held| held.lock == lock)?;
+                Some(task.held.swap_remove(place))
+            });
+            task.released = held.map(|held| held.taken_at).or(task.released);
         }
-        wake(kernel, lock);
-        kernel.operation()
+        match wake {
+            Wake::One => _ = kernel.wake_one(lock),
+            Wake::All => _ = kernel.wake_all(lock),
+        }
+        kernel.preempts()
     })
-    .unwrap_or(false)
 }

@@ -1,8 +1,8 @@
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 
-use super::held;
-use crate::kernel::{Kernel, Key, Kind, Waiting};
+use super::held::{self, Wake};
+use crate::kernel::{Key, Kind, Waiting};
 use crate::mode::{Mode, mode};
 use crate::task::preemption_point;
 
@@ -82,6 +82,7 @@ impl<T: ?Sized> Mutex<T> {
         )
     }
 
+    #[inline]
     fn key(&self) -> Key {
         Key::of(&raw const self.inner, Kind::Lock)
     }
@@ -117,7 +118,7 @@ impl<T: ?Sized> MutexGuard<'_, T> {
     pub(super) fn unlock_to_wait(&mut self) {
         self.inner = None;
         if mode() == Mode::Simulated {
-            held::release(self.lock.key(), wake_next);
+            held::release(self.lock.key(), Wake::One);
         }
     }
 
@@ -131,12 +132,14 @@ impl<T: ?Sized> MutexGuard<'_, T> {
 impl<T: ?Sized> Deref for MutexGuard<'_, T> {
     type Target = T;
 
+    #[inline]
     fn deref(&self) -> &T {
         self.inner.as_ref().expect("a guard is empty only inside a wait")
     }
 }
 
 impl<T: ?Sized> DerefMut for MutexGuard<'_, T> {
+    #[inline]
     fn deref_mut(&mut self) -> &mut T {
         self.inner.as_mut().expect("a guard is empty only inside a wait")
     }
@@ -146,13 +149,9 @@ impl<T: ?Sized> Drop for MutexGuard<'_, T> {
     #[inline]
     fn drop(&mut self) {
         if self.inner.take().is_some() {
-            held::released(self.lock.key(), wake_next);
+            held::released(self.lock.key(), Wake::One);
         }
     }
-}
-
-fn wake_next(kernel: &mut Kernel, key: Key) {
-    kernel.wake_one(key);
 }
 
 impl<T: ?Sized + fmt::Debug> fmt::Debug for MutexGuard<'_, T> {

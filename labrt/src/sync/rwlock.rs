@@ -125,6 +125,6 @@ struct Released(Key);
 impl Drop for Released {
     fn drop(&mut self) {
         // Several readers can proceed, so all waiting tasks try again.
-        held::released(self.0, |kernel, key| _ = kernel.wake_all(key));
+        held::released(self.0, held::Wake::All);
     }
 }
