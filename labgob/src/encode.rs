@@ -15,9 +15,9 @@ const FIRST_ALLOCATION: usize = 64;
 /// are mistakes in the type, not in the value.
 #[track_caller]
 pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    let mut output = Vec::with_capacity(FIRST_ALLOCATION);
-    append(value, &mut output);
-    output
+    let mut encoder = Encoder::new();
+    append(value, &mut encoder.output);
+    encoder.finish()
 }
 
 /// An encoder for a sequence of values. A [`Decoder`](crate::Decoder) decodes them.

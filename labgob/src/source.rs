@@ -7,10 +7,7 @@ use serde::de::{
     VariantAccess, Visitor, value::U32Deserializer,
 };
 
-use crate::{
-    DecodeError,
-    wire::{self, Primitive},
-};
+use crate::{DecodeError, wire::Primitive};
 
 /// Maximum nesting depth of structs, options, variants and sequences in a value.
 ///
@@ -44,7 +41,7 @@ impl<'de> Source<'de> {
 
     #[inline]
     fn primitive<T: Primitive>(&mut self) -> Result<T, DecodeError> {
-        wire::read(&mut self.input)
+        T::read(&mut self.input)
     }
 
     /// Reads a length, and returns that many bytes without copying them.

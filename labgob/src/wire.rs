@@ -6,8 +6,8 @@
 //! bytes demand. `source` reads values within limits, and uses bincode only for single numbers.
 
 use bincode::{
-    Decode,
     config::Configuration,
+    enc::write::Writer,
     error::{DecodeError as BincodeError, EncodeError},
 };
 use serde::Serialize;
@@ -19,8 +19,7 @@ const CONFIG: Configuration = bincode::config::standard();
 
 /// Appends the encoding of `value` to `output`. The error describes what cannot be encoded.
 pub(crate) fn write<T: Serialize + ?Sized>(value: &T, output: &mut Vec<u8>) -> Result<(), String> {
-    let written = bincode::serde::encode_into_std_write(value, output, CONFIG);
-    written.map(drop).map_err(|error| match error {
+    bincode::serde::encode_into_writer(value, Output(output), CONFIG).map_err(|error| match error {
         EncodeError::Serde(bincode::serde::EncodeError::SequenceMustHaveLength) => {
             "the length of a sequence or map must be known before it is written".to_owned()
         }
@@ -29,16 +28,53 @@ pub(crate) fn write<T: Serialize + ?Sized>(value: &T, output: &mut Vec<u8>) -> R
     })
 }
 
-/// A number, boolean or character, which bincode decodes.
-pub(crate) trait Primitive: Decode<()> {}
-impl<T: Decode<()>> Primitive for T {}
+struct Output<'a>(&'a mut Vec<u8>);
 
-/// Reads a number, boolean or character, and removes it from `input`.
-#[inline]
-pub(crate) fn read<T: Primitive>(input: &mut &[u8]) -> Result<T, DecodeError> {
-    let (value, length) = bincode::decode_from_slice(input, CONFIG).map_err(translate)?;
-    *input = &input[length..];
-    Ok(value)
+impl Writer for Output<'_> {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
+        // Most numbers take a byte or two, for which a call of `memcpy` is too slow.
+        if bytes.len() <= 2 {
+            for &byte in bytes {
+                self.0.push(byte);
+            }
+        } else {
+            self.0.extend_from_slice(bytes);
+        }
+        Ok(())
+    }
+}
+
+/// A number, boolean or character, which bincode decodes.
+pub(crate) trait Primitive: Sized {
+    /// Reads a value, and removes it from `input`.
+    fn read(input: &mut &[u8]) -> Result<Self, DecodeError>;
+}
+
+/// Implements [`Primitive`] for each type, so that it is compiled here, and not again after every edit of lab code.
+macro_rules! primitives {
+    ($($type:ident)*) => {$(
+        impl Primitive for $type {
+            fn read(input: &mut &[u8]) -> Result<Self, DecodeError> {
+                let (value, length) = bincode::decode_from_slice(input, CONFIG).map_err(translate)?;
+                *input = &input[length..];
+                Ok(value)
+            }
+        }
+    )*};
+}
+
+primitives! { bool i8 i16 i32 i64 i128 u16 u32 u64 u128 usize f32 f64 char }
+
+/// Inlined, because serde reads a `Vec<u8>` byte by byte.
+impl Primitive for u8 {
+    #[inline]
+    fn read(input: &mut &[u8]) -> Result<u8, DecodeError> {
+        let Some(&byte) = input.split_off_first() else {
+            return Err(DecodeError::UnexpectedEnd { missing: 1 });
+        };
+        Ok(byte)
+    }
 }
 
 #[cold]

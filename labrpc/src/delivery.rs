@@ -34,7 +34,7 @@ pub(crate) struct Shared {
 
 pub(crate) type Interceptor = dyn Fn(&Outgoing<'_>) -> Decision + Send + Sync;
 
-/// A request or a reply in flight.
+/// A request or a reply in flight. It stays in one box on its way through events and tasks.
 #[derive(Clone)]
 pub(crate) struct Message {
     pub(crate) network: Arc<Shared>,
@@ -78,13 +78,18 @@ pub(crate) fn report_aborted(network: &Arc<Shared>, aborted: Vec<CallKey>) {
         drop(state);
         message.show(NetEventKind::CutOff);
         let delay = notice_delay(stream, message.on_link);
-        message.answer_later(delay, Answer::NoReply);
+        Box::new(message).answer_later(delay, Answer::NoReply);
     }
 }
 
 impl Message {
     /// Sends a request. `answer` gets the outcome, or is dropped. `connected` is `false` if the caller is dead.
-    pub(crate) fn send_request(mut self, answer: oneshot::Sender<Answer>, connected: bool) {
+    #[inline(never)] // keeps the frame of the waiting caller small, and so cheap to unwind
+    pub(crate) fn send_request(
+        mut self: Box<Self>,
+        answer: oneshot::Sender<Answer>,
+        connected: bool,
+    ) {
         let kind = MessageKind::Request;
         let decision = self.intercept(kind);
         let mut state = self.network.state.lock();
@@ -106,12 +111,15 @@ impl Message {
         }));
         state.stats.no_path += u64::from(!has_path);
         state.stats.requests_lost += u64::from(has_path && fate.lost);
+        if !has_path {
+            fate.delay = state.no_path_delay(&self.route, kind, request);
+        }
         drop(state);
 
         self.show(NetEventKind::RequestSent);
         if !has_path {
             self.show(NetEventKind::NoPath);
-            return self.answer_later(fate.no_path, Answer::NoReply);
+            return self.answer_later(fate.delay, Answer::NoReply);
         }
         if fate.lost {
             self.show(NetEventKind::RequestLost);
@@ -120,19 +128,19 @@ impl Message {
         let arrival = fate.delay + fate.late.unwrap_or_default();
         if let Some(gap) = fate.duplicate {
             self.show(NetEventKind::RequestDuplicated);
-            let copy = Message { call: None, is_second_copy: true, ..self.clone() };
+            let copy = Box::new(Message { call: None, is_second_copy: true, ..*self.clone() });
             event::after(arrival + gap, move || copy.deliver_request());
         }
         if fate.late.is_some() {
             self.show(NetEventKind::RequestLate);
-            let copy = Message { call: None, ..self.clone() };
+            let copy = Box::new(Message { call: None, ..*self.clone() });
             event::after(arrival, move || copy.deliver_request());
             return self.answer_later(fate.delay, Answer::NoReply);
         }
         event::after(arrival, move || self.deliver_request());
     }
 
-    fn deliver_request(self) {
+    fn deliver_request(self: Box<Self>) {
         let mut state = self.network.state.lock();
         let up = state.link(self.route.request_link).up;
         let server = state.server(self.route.to).filter(|server| up && server.node.is_alive());
@@ -164,13 +172,13 @@ impl Message {
     }
 
     /// Handles a request that arrives when its server is gone or its link is down.
-    fn lose_path(self) {
+    fn lose_path(self: Box<Self>) {
         self.show(NetEventKind::NoPath);
         let mut state = self.network.state.lock();
         let request = self.call.and_then(|key| state.calls.get_mut(key)).map(|call| call.request);
         let Some(request) = request else { return };
         state.stats.no_path += 1;
-        let delay = state.fate_of_request(self.route.request_link, request).no_path;
+        let delay = state.no_path_delay(&self.route, MessageKind::Request, request);
         drop(state);
         self.answer_later(delay, Answer::NoReply);
     }
@@ -194,7 +202,7 @@ impl Message {
         }
     }
 
-    pub(crate) fn answer_later(self, delay: Duration, answer: Answer) {
+    pub(crate) fn answer_later(self: Box<Self>, delay: Duration, answer: Answer) {
         event::after(delay, move || self.answer(answer));
     }
 
@@ -213,7 +221,6 @@ impl Message {
         sim::mix_trace(self.route.trace_mark() ^ (is_reply << 63) ^ self.body.bytes.len() as u64);
     }
 
-    #[inline]
     pub(crate) fn show(&self, kind: NetEventKind) {
         self.network.watch.show(|| NetEvent {
             at: sim::elapsed(),

@@ -95,7 +95,7 @@ impl ClientEnd {
             is_second_copy: false,
             body: Body { bytes, content },
         };
-        message.send_request(sender, self.owner.is_alive());
+        Box::new(message).send_request(sender, self.owner.is_alive());
         match receiver.wait() {
             Some(Answer::Reply(bytes)) => Ok(Ok(bytes)),
             Some(Answer::Refused(refusal)) => Ok(Err(refusal)),

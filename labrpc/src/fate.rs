@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use labrt::rand::Stream;
+use labrt::rand::{Rng, Stream};
 use rand::Rng as _;
 
 use crate::{Conditions, Decision, DelayRange, MessageKind};
@@ -22,40 +22,37 @@ pub(crate) struct Fate {
     pub(crate) late: Option<Duration>,
     /// If set, a second copy of a request arrives this much later than the first.
     pub(crate) duplicate: Option<Duration>,
-    /// How long the caller waits if there is no path.
-    pub(crate) no_path: Duration,
 }
 
 impl Fate {
     /// Draws the fate of the `n`-th message of this kind on a link, from the stream for these messages.
     pub(crate) fn draw(kind: MessageKind, stream: Stream, n: u64, c: &Conditions) -> Fate {
+        let mut rng = stream.at(n);
+        let delay = uniform(c.delay, rng.next_u64());
+        let mut fate = Fate { delay, lost: false, late: None, duplicate: None };
         match kind {
             MessageKind::Request => {
-                let [delay, extra, lost, duplicate, second, late, lateness, no_path] =
-                    numbers(stream, n);
-                let second = uniform(c.duplicate_delay, second);
-                let lateness = uniform(c.late_request_delay, lateness);
-                Fate {
-                    delay: uniform(c.delay, delay) + uniform(c.extra_request_delay, extra),
-                    lost: happens(c.request_loss, lost),
-                    late: happens(c.late_request, late).then_some(lateness),
-                    duplicate: happens(c.duplicate, duplicate).then_some(second),
-                    no_path: uniform(c.no_path_delay, no_path),
+                fate.delay += uniform(c.extra_request_delay, rng.next_u64());
+                if c.request_loss + c.duplicate + c.late_request > 0.0 {
+                    let [lost, duplicate, second, late, lateness] = numbers(rng);
+                    fate.lost = happens(c.request_loss, lost);
+                    fate.duplicate =
+                        happens(c.duplicate, duplicate).then(|| uniform(c.duplicate_delay, second));
+                    fate.late = happens(c.late_request, late)
+                        .then(|| uniform(c.late_request_delay, lateness));
                 }
             }
-            MessageKind::Reply => {
-                let [delay, lost, late, bound, lateness, no_path] = numbers(stream, n);
-                let max = uniform(c.late_reply_delay, bound);
-                let lateness = uniform(DelayRange { max, ..c.late_reply_delay }, lateness);
-                Fate {
-                    delay: uniform(c.delay, delay),
-                    lost: happens(c.reply_loss, lost),
-                    late: happens(c.late_reply, late).then_some(lateness),
-                    duplicate: None,
-                    no_path: uniform(c.no_path_delay, no_path),
-                }
+            MessageKind::Reply if c.reply_loss + c.late_reply > 0.0 => {
+                let [lost, late, bound, lateness] = numbers(rng);
+                fate.lost = happens(c.reply_loss, lost);
+                fate.late = happens(c.late_reply, late).then(|| {
+                    let max = uniform(c.late_reply_delay, bound);
+                    uniform(DelayRange { max, ..c.late_reply_delay }, lateness)
+                });
             }
+            MessageKind::Reply => {}
         }
+        fate
     }
 
     /// Removes all faults except a certain loss, so that the message arrives once, after its delay.
@@ -77,24 +74,29 @@ impl Fate {
     }
 }
 
+/// Draws how long the caller waits if this message has no path. Its number follows those of [`Fate::draw`].
+pub(crate) fn no_path_delay(kind: MessageKind, stream: Stream, n: u64, c: &Conditions) -> Duration {
+    let [.., of_reply, _, of_request] = numbers::<8>(stream.at(n));
+    uniform(c.no_path_delay, if kind == MessageKind::Request { of_request } else { of_reply })
+}
+
 /// Draws how long the caller of the `n`-th request on a link takes to notice that its server is gone.
 pub(crate) fn notice_delay(stream: Stream, n: u64) -> Duration {
-    let [delay] = numbers(stream, n);
+    let [delay] = numbers(stream.at(n));
     uniform(NOTICED_WITHIN, delay)
 }
 
-fn numbers<const N: usize>(stream: Stream, n: u64) -> [u64; N] {
-    let mut rng = stream.at(n);
+fn numbers<const N: usize>(mut rng: Rng) -> [u64; N] {
     std::array::from_fn(|_| rng.next_u64())
 }
 
 /// Maps a random number to a delay in the range. Unlike `random_range`, this uses exactly one number, so
 /// later draws keep their positions.
 fn uniform(range: DelayRange, number: u64) -> Duration {
-    let span = range.max.saturating_sub(range.min).as_nanos();
-    if span == 0 {
+    if range.max <= range.min {
         return range.min;
     }
+    let span = range.max.as_nanos() - range.min.as_nanos();
     let part = (u128::from(number) * (span + 1)) >> 64;
     range.min + Duration::from_nanos(u64::try_from(part).unwrap_or(u64::MAX))
 }
@@ -127,12 +129,11 @@ mod tests {
         let hard = Conditions::unreliable().with_duplicates(0.2).with_late_requests(0.3);
         let hard = hard.with_long_reordering().with_long_delays();
         let millis = Duration::from_millis;
-        let cases: [Case; 8] = [
+        let cases: [Case; 7] = [
             (Request, &|fate| fate.lost, 0.1),
             (Request, &|fate| fate.duplicate.is_some(), 0.2),
             (Request, &|fate| fate.late.is_some(), 0.3),
             (Request, &|fate| fate.delay < Duration::from_micros(300 + 6_500), 0.25),
-            (Request, &|fate| fate.no_path < millis(3_500), 0.5),
             (Reply, &|fate| fate.lost, 0.1),
             (Reply, &|fate| fate.late.is_some(), 2.0 / 3.0),
             // A delay that is uniform up to a uniform bound is in the first quarter of the range with
@@ -145,6 +146,8 @@ mod tests {
             let share = f64::from(u32::try_from(count).expect("at most 100,000")) / 100_000.0;
             assert!((share - expected).abs() < 0.008, "case {n}: {share}, not {expected}");
         }
+        let waits = (0..100_000).map(|n| no_path_delay(Request, Stream::new(7, "link"), n, &hard));
+        assert!(waits.filter(|&wait| wait < millis(3_500)).count().abs_diff(50_000) < 800);
     }
 
     #[test]
@@ -154,7 +157,7 @@ mod tests {
         let softer = Conditions { request_loss: 0.0, duplicate: 0.0, ..hard };
         for n in 0..100 {
             let [a, b] = [hard, softer].map(|c| Fate::draw(MessageKind::Request, stream, n, &c));
-            assert_eq!((a.delay, a.late, a.no_path), (b.delay, b.late, b.no_path));
+            assert_eq!((a.delay, a.late), (b.delay, b.late));
         }
     }
 }

@@ -87,7 +87,10 @@ impl Network {
         let mut state = self.shared.state.lock();
         let (id, link) = state.link_between(from, to);
         let goes_down = std::mem::replace(&mut link.up, up) && !up;
-        let aborted = state.calls.abort(|route| goes_down && route.reply_link == id);
+        if !goes_down {
+            return;
+        }
+        let aborted = state.calls.abort(|route| route.reply_link == id);
         drop(state);
         report_aborted(&self.shared, aborted);
     }
@@ -150,7 +153,7 @@ impl Network {
     /// call it at the same time, and events of different calls may be out of order. Events of one call are
     /// in order, unless the call is cut off.
     pub fn observe(&self, observer: impl Fn(&NetEvent<'_>) + Send + Sync + 'static) {
-        self.shared.watch.observe(Arc::new(observer));
+        self.shared.watch.observe(Box::new(observer));
     }
 
     /// Adds the contents of messages to events, as text ([`NetEvent::content`]). This takes a few

@@ -15,7 +15,7 @@ use crate::{
 /// A request that a handler is working on.
 pub(crate) struct Execution {
     /// `None` once the handler has returned.
-    pub(crate) message: Option<Message>,
+    pub(crate) message: Option<Box<Message>>,
     pub(crate) server: Arc<Server>,
 }
 
@@ -47,7 +47,7 @@ impl Drop for Execution {
 
 impl Message {
     /// Sends the reply that the handler has returned, if its caller still waits.
-    fn send_reply(mut self, decision: Decision, server: Arc<Server>) {
+    fn send_reply(mut self: Box<Self>, decision: Decision, server: Arc<Server>) {
         let mut state = self.network.state.lock();
         let waits = self.call.and_then(|key| state.calls.get_mut(key));
         if waits.is_none_or(|call| call.phase != Phase::Taken) {
@@ -60,6 +60,7 @@ impl Message {
         self.on_link = reply;
         let (phase, fault) = if !state.link(self.route.reply_link).up {
             state.stats.no_path += 1;
+            fate.delay = state.no_path_delay(&self.route, kind, reply);
             (Phase::Aborted, Some(NetEventKind::NoPath))
         } else if fate.lost {
             state.stats.replies_lost += 1;
@@ -81,7 +82,7 @@ impl Message {
         }
         leaving.disarm();
         match fault {
-            Some(NetEventKind::NoPath) => self.answer_later(fate.no_path, Answer::NoReply),
+            Some(NetEventKind::NoPath) => self.answer_later(fate.delay, Answer::NoReply),
             Some(NetEventKind::ReplyLost) => self.answer(Answer::NoReply),
             // It arrives even if the server dies.
             Some(_) => event::after(fate.late.unwrap_or_default(), move || self.deliver_reply()),
@@ -96,7 +97,7 @@ impl Message {
     }
 
     /// Delivers the reply, unless its call was aborted meanwhile.
-    fn deliver_reply(mut self) {
+    fn deliver_reply(&mut self) {
         let Some(key) = self.call else { return };
         let mut state = self.network.state.lock();
         let phase = state.calls.get_mut(key).map(|call| call.phase);

@@ -3,11 +3,16 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use labrt::{node::Node, rand::Stream};
 
-use crate::{Conditions, MessageId, MessageKind, Service, Stats, calls::Calls, fate::Fate};
+use crate::{
+    Conditions, MessageId, MessageKind, Service, Stats,
+    calls::Calls,
+    fate::{self, Fate},
+};
 
 /// The number of a name on the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -172,10 +177,13 @@ impl State {
         (number, fate)
     }
 
-    /// Returns the fate of an earlier request under the current conditions.
-    pub(crate) fn fate_of_request(&self, link: LinkId, number: u64) -> Fate {
-        let stream = self.link(link).requests.stream;
-        Fate::draw(MessageKind::Request, stream, number, self.conditions_of(link))
+    /// Returns how long a caller waits if this message has no path, under the current conditions.
+    pub(crate) fn no_path_delay(&self, route: &Route, kind: MessageKind, number: u64) -> Duration {
+        let (link, messages) = match kind {
+            MessageKind::Request => (route.request_link, &self.link(route.request_link).requests),
+            MessageKind::Reply => (route.reply_link, &self.link(route.reply_link).replies),
+        };
+        fate::no_path_delay(kind, messages.stream, number, self.conditions_of(link))
     }
 
     pub(crate) fn server(&self, id: ServerId) -> Option<&Arc<Server>> {

@@ -1,15 +1,13 @@
 //! Events of messages, for observers. They cost almost nothing if there are none.
 
 use std::{
-    fmt,
+    fmt, iter,
     sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
+        OnceLock,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
 };
-
-use parking_lot::RwLock;
 
 /// An event of a message, such as its delivery.
 #[derive(Debug, Clone, Copy)]
@@ -87,19 +85,26 @@ impl fmt::Display for NetEventKind {
 
 type Observer = dyn Fn(&NetEvent<'_>) + Send + Sync;
 
+/// A list that only grows, and so can be read without a lock: an observer may block, or add another one.
+#[derive(Default)]
+struct Observers(OnceLock<Box<(Box<Observer>, Observers)>>);
+
 #[derive(Default)]
 pub(crate) struct Watch {
-    /// `true` if there are observers. It is read for every message, so it is not behind their lock.
-    observed: AtomicBool,
-    observers: RwLock<Vec<Arc<Observer>>>,
+    observers: Observers,
+    /// Number of observers.
+    count: AtomicUsize,
     /// `true` if events include the contents of messages.
     contents: AtomicBool,
 }
 
 impl Watch {
-    pub(crate) fn observe(&self, observer: Arc<Observer>) {
-        self.observers.write().push(observer);
-        self.observed.store(true, Ordering::Release);
+    pub(crate) fn observe(&self, observer: Box<Observer>) {
+        let (mut rest, mut last) = (&self.observers, Box::new((observer, Observers::default())));
+        while let Err(refused) = rest.0.set(last) {
+            (rest, last) = (&rest.0.wait().1, refused);
+        }
+        self.count.fetch_add(1, Ordering::Release);
     }
 
     pub(crate) fn show_contents(&self) {
@@ -114,17 +119,14 @@ impl Watch {
     /// Reports an event to the observers. `event` is called only if there are any.
     #[inline]
     pub(crate) fn show<'a>(&self, event: impl FnOnce() -> NetEvent<'a>) {
-        if self.observed.load(Ordering::Acquire) {
-            self.show_now(&event());
+        let count = self.count.load(Ordering::Acquire);
+        if count == 0 {
+            return;
         }
-    }
-
-    #[cold]
-    fn show_now(&self, event: &NetEvent<'_>) {
-        // Called without the lock, since an observer may add another one.
-        let observers = self.observers.read().clone();
-        for observer in observers {
-            observer(event);
+        let event = event();
+        let observers = iter::successors(self.observers.0.get(), |first| first.1.0.get());
+        for observer in observers.take(count) {
+            observer.0(&event);
         }
     }
 }
