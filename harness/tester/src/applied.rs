@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use labgob::Bytes;
 use labrt::time::Duration;
 use raftapi::{EntryId, LogIndex, ServerId, Term};
-use serde::{Deserialize, Serialize};
 use timeline::titles;
 
 use crate::report::Failure;
@@ -51,15 +50,6 @@ struct Progress {
     snapshot: LogIndex,
     /// Snapshots that arrived through the apply channel, over all incarnations.
     installed: u64,
-}
-
-/// A snapshot of the tester's service: every command that it has applied, as in the Go tests.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Snapshot {
-    /// Last index included.
-    pub index: LogIndex,
-    /// The commands of indexes 1 to `index`.
-    pub commands: Vec<Bytes>,
 }
 
 impl Applied {
@@ -282,20 +272,24 @@ impl Applied {
         bytes: &[u8],
         now: Duration,
     ) -> Result<LogIndex, Failure> {
-        let Ok(Snapshot { index, commands }) = labgob::from_bytes(bytes) else {
-            return Err(bad_snapshot(server, "it cannot be decoded", now));
-        };
-        let applied = self.entries.iter().map(|entry| &entry.command);
-        if commands.len() as u64 != index.0 || !commands.iter().eq(applied.take(commands.len())) {
-            return Err(bad_snapshot(server, "its contents differ from what was applied", now));
+        if let Ok(index) = labgob::Decoder::new(bytes).decode()
+            && index <= self.highest()
+            && bytes == self.snapshot_at(index)
+        {
+            return Ok(index);
         }
-        Ok(index)
+        let why = match labgob::from_bytes::<(LogIndex, Vec<Bytes>)>(bytes) {
+            Ok(_) => "its contents differ from what was applied",
+            Err(_) => "it cannot be decoded",
+        };
+        Err(bad_snapshot(server, why, now))
     }
 
-    /// Returns the snapshot of a service that has applied everything up to `index`.
-    pub fn snapshot_at(&self, index: LogIndex) -> Snapshot {
-        let entries = &self.entries[..=place(index)];
-        Snapshot { index, commands: entries.iter().map(|entry| entry.command.clone()).collect() }
+    /// Returns the snapshot of a service that has applied everything up to `index`: that index and every command,
+    /// as in the Go tests.
+    pub fn snapshot_at(&self, index: LogIndex) -> Vec<u8> {
+        let commands: Vec<&Bytes> = self.commands().take(place(index.next())).collect();
+        labgob::to_bytes(&(index, commands))
     }
 
     /// Returns how many of the servers that are up have applied this index.

@@ -19,10 +19,10 @@ use serde::{Deserialize, Serialize};
 use crate::checker::Measures;
 
 /// Number of echo RPCs that are measured together.
-const ECHOES: u32 = 1000;
+const ECHOES: u32 = 500;
 
 /// Number of measurements; the fastest counts, since the others were disturbed.
-const MEASUREMENTS: usize = 5;
+const MEASUREMENTS: usize = 3;
 
 /// A request whose reply has the same bytes.
 #[derive(Debug, Serialize, Deserialize)]

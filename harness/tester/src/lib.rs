@@ -39,6 +39,7 @@
 #![expect(clippy::missing_errors_doc, reason = "a check returns the violation that it found")]
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 
+mod allocator;
 pub mod applied;
 pub mod checker;
 pub mod choices;

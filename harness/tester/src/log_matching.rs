@@ -4,8 +4,9 @@
 //! This is plain data, like [`crate::elections`]. Logs are read through `Raft::view`, so a Raft that does not
 //! implement it is not checked here.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use labrt::collections::HashMap;
 use labrt::time::Duration;
 use raftapi::{EntryId, LogIndex, RoleView, ServerId, Term};
 
@@ -20,9 +21,9 @@ type First = (Term, ServerId, Duration);
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Logs {
     /// For each entry, the term of the one before it.
-    before: BTreeMap<EntryId, First>,
+    before: HashMap<EntryId, First>,
     /// The term of each entry that a server showed as committed.
-    committed: BTreeMap<LogIndex, First>,
+    committed: HashMap<LogIndex, First>,
     /// Leaders that have been checked for completeness, with their terms.
     led: BTreeSet<(Term, ServerId)>,
 }
@@ -128,9 +129,13 @@ impl Logs {
             return Ok(());
         }
         let Some(began) = began else { return Ok(()) };
-        let mut committed = self.committed.range(view.last_included.index.next()..);
+        let committed =
+            self.committed.iter().filter(|(index, _)| **index > view.last_included.index);
         let missing = committed
-            .find(|(index, (term, _, when))| *when < began && view.term_at(**index) != Some(*term));
+            .filter(|(index, (term, _, when))| {
+                *when < began && view.term_at(**index) != Some(*term)
+            })
+            .min();
         let Some((&index, &(term, by, when))) = missing else { return Ok(()) };
         let found = match view.term_at(index) {
             Some(term) => EntryId { term, index }.to_string(),

@@ -18,7 +18,7 @@ use raftapi::harness::Disk as _;
 use rand::RngExt as _;
 
 use crate::choices::Verb;
-use crate::cluster::{Cluster, Incarnation};
+use crate::cluster::Cluster;
 use crate::fault::Fault;
 use crate::task;
 
@@ -109,7 +109,7 @@ impl Cluster {
     /// Crashes a server at this instant, from code that must not wait. Calls `then` immediately afterwards,
     /// with `false` if another fault has already crashed the server.
     pub fn crash_now(&self, server: ServerId, then: impl FnOnce(bool) + Send + 'static) {
-        let Some(Some(Incarnation { node, .. })) = sim::observe(|| self.running(server)) else {
+        let Some(Some(node)) = sim::observe(|| Some(self.running(server)?.node.clone())) else {
             return;
         };
         if Fault::CrashNow.is_dead() {
@@ -136,6 +136,15 @@ pub fn crash_here(then: impl FnOnce(bool) + Send + 'static) {
 }
 
 /// Returns the server with this name, such as `S3`.
+#[inline]
 pub fn server(name: &str) -> Option<ServerId> {
-    name.strip_prefix('S')?.parse().ok().map(ServerId)
+    #[cold]
+    fn parse(name: &str) -> Option<ServerId> {
+        name[1..].parse().ok().map(ServerId)
+    }
+    match name.as_bytes() {
+        [b'S', digit @ b'0'..=b'9'] => Some(ServerId(usize::from(digit - b'0'))),
+        [b'S', ..] => parse(name),
+        _ => None,
+    }
 }

@@ -155,7 +155,7 @@ impl Service {
         // There is none if the server has crashed in the meantime: what it applies no longer counts.
         let Some(snapshot) = snapshot else { return };
         self.recorder.snapshot(self.server, index);
-        self.raft.snapshot(index, labgob::to_bytes(&snapshot));
+        self.raft.snapshot(index, snapshot);
 
         if self.hooks.get().is_some_and(|hooks| hooks.relaxes_deadlines()) {
             return;

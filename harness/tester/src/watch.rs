@@ -44,7 +44,9 @@ pub(crate) fn start(
         while rings.recv().is_ok() {
             let servers = seen.servers.swap(0, Ordering::Relaxed);
             let logs = seen.logs.swap(0, Ordering::Relaxed);
-            for server in (0..64).filter(|server| (servers >> server) & 1 == 1) {
+            for server in (0..64 - servers.leading_zeros() as usize)
+                .filter(|server| (servers >> server) & 1 == 1)
+            {
                 look(ServerId(server), (logs >> server) & 1 == 1);
             }
         }

@@ -125,7 +125,7 @@ fn a_refused_command_is_never_applied() {
 fn a_snapshot_holds_what_was_applied() {
     let mut history = history();
     apply(&mut history, S0, id(1, 1), "a").unwrap();
-    let snapshot = labgob::to_bytes(&history.snapshot_at(LogIndex(1)));
+    let snapshot = history.snapshot_at(LogIndex(1));
 
     let install = |id, data: &[u8]| {
         let mut history = history.clone();
@@ -142,7 +142,7 @@ fn a_snapshot_holds_what_was_applied() {
 fn a_saved_snapshot_survives_a_crash() {
     let mut history = history();
     apply(&mut history, S0, id(1, 1), "a").unwrap();
-    let snapshot = labgob::to_bytes(&history.snapshot_at(LogIndex(1)));
+    let snapshot = history.snapshot_at(LogIndex(1));
     history.saved(S0, &snapshot, ms(20)).unwrap();
     history.crashed(S0);
     history.clone().started(S0, 1, &snapshot, ms(30)).unwrap();

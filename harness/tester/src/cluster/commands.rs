@@ -33,7 +33,7 @@ impl Cluster {
 
     /// Like [`start`](Self::start), for a command that cannot be left out when the run is repeated.
     pub(crate) fn give(&self, server: ServerId, command: &Bytes) -> Option<EntryId> {
-        let Incarnation { node, raft, .. } = self.running(server)?;
+        let Incarnation { node, raft, .. } = &*self.running(server)?;
         let call = self.checker().tell(|history, _| Ok(history.applied.starting(command)));
         let began = Instant::now();
         let answer = node.run(|| raft.start(command.to_vec()));

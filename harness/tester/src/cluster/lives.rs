@@ -66,7 +66,6 @@ impl Drop for Change<'_> {
 }
 
 /// One life of a server, from a start to the next crash.
-#[derive(Clone)]
 pub struct Incarnation {
     /// The node on which it runs.
     pub node: Node,
@@ -241,7 +240,7 @@ impl Cluster {
         shared.network.serve(&node, service);
         {
             let entry = &mut shared.servers.lock()[server.0];
-            entry.running = Some(Incarnation { node, raft, kv });
+            entry.running = Some(Arc::new(Incarnation { node, raft, kv }));
             entry.told.up = true;
         }
         shared.running.set(server, true);
@@ -279,7 +278,7 @@ impl Cluster {
     }
 
     /// Returns the current incarnation of a server, or `None` if it is down.
-    pub fn running(&self, server: ServerId) -> Option<Incarnation> {
+    pub fn running(&self, server: ServerId) -> Option<Arc<Incarnation>> {
         self.shared.servers.lock()[server.0].running.clone()
     }
 
@@ -290,6 +289,6 @@ impl Cluster {
 
     /// Returns the node of this server, which must be up.
     pub fn node(&self, server: ServerId) -> Node {
-        self.running(server).expect("the test relies on its being up").node
+        self.running(server).expect("the test relies on its being up").node.clone()
     }
 }

@@ -12,7 +12,7 @@ impl Cluster {
     /// Asks a server for its term and whether it leads, and checks the answer against the history. Returns
     /// `None` if the server is down.
     pub fn look(&self, server: ServerId) -> Option<(Term, bool)> {
-        let Incarnation { node, raft, .. } = self.running(server)?;
+        let Incarnation { node, raft, .. } = &*self.running(server)?;
         // One at a time: otherwise an older answer could be recorded after a newer one.
         let _looking = self.shared.looking[server.0].lock();
         let state = node.run(|| raft.get_state()).ok()?;
@@ -29,8 +29,8 @@ impl Cluster {
     /// Checks a server's log against the history, if the server is up and shows its log. This takes
     /// time in proportion to the log.
     pub fn look_at_log(&self, server: ServerId) {
-        if let Some(Incarnation { node, raft, .. }) = self.running(server)
-            && let Ok(view) = node.run(|| crate::views::of(&*raft))
+        if let Some(Incarnation { node, raft, .. }) = self.running(server).as_deref()
+            && let Ok(view) = node.run(|| crate::views::of(&**raft))
         {
             let observed = self.observe(server).or_else(|| {
                 // On the wall clock a server cannot be observed without calling it.

@@ -142,7 +142,7 @@ struct Server {
     /// The side of a partitioned network that it is on.
     side: usize,
     persister: Arc<Persister>,
-    running: Option<Incarnation>,
+    running: Option<Arc<Incarnation>>,
 }
 
 impl Cluster {
@@ -201,7 +201,11 @@ impl Cluster {
         let Shared { network, measures, requests, .. } = &*cluster.shared;
         inspect::start(&cluster, network);
         let requests = Arc::clone(requests);
-        network.observe(move |event| requests.lock().extend(Request::of(event)));
+        network.observe(move |event| {
+            if let Some(request) = Request::of(event) {
+                requests.lock().push(request);
+            }
+        });
         let watched = cluster.clone();
         watch::start(network, measures, move |server, also_log| {
             watched.look(server);

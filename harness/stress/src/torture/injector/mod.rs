@@ -167,7 +167,7 @@ impl FaultInjector {
         cluster.set_conditions(Conditions::reliable());
         for server in cluster.servers() {
             self.shared.gates.lock()[server.0].is_closed = false;
-            match cluster.running(server) {
+            match cluster.running(server).as_deref() {
                 Some(Incarnation { node, .. }) if node.is_alive() => {
                     node.set_clock_rate(1.0);
                     node.resume();

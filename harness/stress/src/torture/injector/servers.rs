@@ -59,7 +59,10 @@ impl FaultInjector {
             }
             let node = {
                 let _hands = self.shared.hands.lock();
-                self.cluster.running(victim).map(|running| running.node).filter(Node::is_alive)
+                self.cluster
+                    .running(victim)
+                    .map(|running| running.node.clone())
+                    .filter(Node::is_alive)
             };
             if let Some(node) = node {
                 tracing::info!(target: topic::FAULT, "{victim} is paused");
