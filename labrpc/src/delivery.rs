@@ -84,7 +84,6 @@ pub(crate) fn report_aborted(network: &Arc<Shared>, aborted: Vec<CallKey>) {
 
 impl Message {
     /// Sends a request. `answer` gets the outcome, or is dropped. `connected` is `false` if the caller is dead.
-    #[inline(never)] // keeps the frame of the waiting caller small, and so cheap to unwind
     pub(crate) fn send_request(
         mut self: Box<Self>,
         answer: oneshot::Sender<Answer>,

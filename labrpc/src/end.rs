@@ -83,6 +83,21 @@ impl ClientEnd {
             labrt::time::sleep(Duration::from_millis(100));
             return Err(NoReply);
         };
+        match self.send(network, method, bytes, content).wait() {
+            Some(Answer::Reply(bytes)) => Ok(Ok(bytes)),
+            Some(Answer::Refused(refusal)) => Ok(Err(refusal)),
+            Some(Answer::NoReply) | None => Err(NoReply),
+        }
+    }
+
+    #[inline(never)] // keeps the frame of a waiting caller small, and so cheap to unwind
+    fn send(
+        &self,
+        network: Arc<Shared>,
+        method: &'static str,
+        bytes: Vec<u8>,
+        content: &dyn Fn() -> Arc<str>,
+    ) -> oneshot::Receiver<Answer> {
         let (sender, receiver) = oneshot::channel();
         let content = network.watch.shows_contents().then(content);
         let message = Message {
@@ -96,11 +111,7 @@ impl ClientEnd {
             body: Body { bytes, content },
         };
         Box::new(message).send_request(sender, self.owner.is_alive());
-        match receiver.wait() {
-            Some(Answer::Reply(bytes)) => Ok(Ok(bytes)),
-            Some(Answer::Refused(refusal)) => Ok(Err(refusal)),
-            Some(Answer::NoReply) | None => Err(NoReply),
-        }
+        receiver
     }
 
     #[track_caller]

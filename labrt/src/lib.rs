@@ -71,6 +71,8 @@
 //!   except what the harness passes on, such as a disk.
 //! - A panic in a task fails the whole run. A kill is not a panic, and prints no message.
 
+#![expect(clippy::inline_always, reason = "only in every step or operation, where it was measured")]
+
 mod backend;
 pub mod channel;
 pub mod collections;

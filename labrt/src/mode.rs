@@ -36,7 +36,12 @@ pub(crate) fn set_mode(mode: Mode) {
 #[inline]
 #[track_caller]
 pub(crate) fn ask<R>(real: impl FnOnce() -> R, simulated: impl FnOnce(&mut Kernel) -> R) -> R {
-    if mode() == Mode::Real { real() } else { kernel::with(simulated) }
+    #[cold]
+    #[inline(never)]
+    fn out_of_line<R>(real: impl FnOnce() -> R) -> R {
+        real()
+    }
+    if mode() == Mode::Real { out_of_line(real) } else { kernel::with(simulated) }
 }
 
 /// Performs an operation that affects the run, on the engine of the calling thread. Aborts an observation.

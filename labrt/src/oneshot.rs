@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use crate::kernel::{self, TaskRef};
 use crate::mode::{Mode, mode};
 use crate::real::{self, Never};
-use crate::task::{Woken, park};
+use crate::task::{Unwinding, Woken, or_unwind, try_park};
 
 /// Creates a channel for a single value.
 pub fn channel<T: Send>() -> (Sender<T>, Receiver<T>) {
@@ -88,19 +88,25 @@ impl<T> Receiver<T> {
     /// Like [`wait`](Self::wait), for something other than a call. `what` completes "waits for" in reports.
     #[track_caller]
     pub(crate) fn wait_for(self, what: &'static str) -> Option<T> {
+        or_unwind(self.try_wait_for(what))
+    }
+
+    #[inline(never)]
+    #[track_caller]
+    fn try_wait_for(self, what: &'static str) -> Result<Option<T>, Unwinding> {
         if let Some(ended) = &self.ended {
             real::wait_for_end(ended);
-            return self.slot.lock().value.take();
+            return Ok(self.slot.lock().value.take());
         }
         loop {
             let mut open = self.slot.lock();
             if open.is_closed {
-                return open.value.take();
+                return Ok(open.value.take());
             }
             open.waiter = kernel::with(|kernel| kernel.next_park_ref());
             drop(open);
-            if park(what, &[], None) == Woken::Refused {
-                return None;
+            if try_park(what, &[], None)? == Woken::Refused {
+                return Ok(None);
             }
         }
     }

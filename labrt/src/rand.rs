@@ -53,10 +53,9 @@ impl TryRng for Rng {
     #[inline]
     fn try_next_u64(&mut self) -> Result<u64, Infallible> {
         let number = self.0.next_u64();
-        Ok(BRANCH
-            .try_with(Cell::get)
-            .unwrap_or(None)
-            .map_or(number, |branch| mix(number ^ mix(branch))))
+        let Ok(Some(branch)) = BRANCH.try_with(Cell::get) else { return Ok(number) };
+        std::hint::cold_path();
+        Ok(mix(number ^ mix(branch)))
     }
 
     fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {

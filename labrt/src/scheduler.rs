@@ -67,10 +67,6 @@ impl Scheduler {
 
     /// Runs the task whose step has begun, until it waits or ends.
     #[inline(always)]
-    #[expect(
-        clippy::inline_always,
-        reason = "the CPU mispredicts every return after a switch of stacks"
-    )]
     fn step(&mut self, slot: u32, signal: Signal) -> Step {
         let fiber = match self.tasks.get_mut(slot as usize) {
             Some(Some(fiber)) => Some(fiber),

@@ -78,7 +78,7 @@ pub(crate) fn end_this_task() {
     let in_task =
         kernel::with(|kernel| kernel.current_mut().map(|task| task.unwind_to = Some(0)).is_some());
     if in_task && !must_not_block() {
-        unwind_if_killed();
+        or_unwind(check_killed());
     }
 }
 
@@ -91,15 +91,22 @@ pub(crate) fn end_this_task() {
 #[inline]
 #[track_caller]
 pub(crate) fn park(what: &'static str, keys: &[Key], deadline: Option<Instant>) -> Woken {
-    // Unwinds from the caller's frame, because each frame costs thousands of instructions.
-    match try_park(what, keys, deadline) {
-        Ok(woken) => woken,
+    or_unwind(try_park(what, keys, deadline))
+}
+
+/// Begins to unwind a killed task. Returning the payload to a caller is much cheaper than unwinding to it: each frame
+/// and each destructor on the way costs thousands of instructions.
+#[inline]
+pub(crate) fn or_unwind<T>(result: Result<T, Unwinding>) -> T {
+    match result {
+        Ok(value) => value,
         Err(unwinding) => panic::resume_unwind(Box::new(unwinding)),
     }
 }
 
+/// Like [`park`], but leaves it to the caller to unwind.
 #[track_caller]
-fn try_park(
+pub(crate) fn try_park(
     what: &'static str,
     keys: &[Key],
     deadline: Option<Instant>,
@@ -145,7 +152,7 @@ fn reschedule(voluntary: bool) {
     }
     let yields = kernel::with(|kernel| kernel.begin_yield(voluntary));
     if !yields || backend::suspend() == Signal::Kill {
-        unwind_if_killed();
+        or_unwind(check_killed());
     }
 }
 
@@ -205,12 +212,6 @@ pub(crate) fn wait_while_unwinding() -> bool {
         backend::suspend();
     }
     waits
-}
-
-fn unwind_if_killed() {
-    if let Err(unwinding) = check_killed() {
-        panic::resume_unwind(Box::new(unwinding));
-    }
 }
 
 /// Returns the payload with which the running task must unwind if it was killed, even if lab code has caught the

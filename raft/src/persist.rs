@@ -62,7 +62,7 @@ impl State {
         let entries = last_included.index.0..last_entry.index.0;
         let entries = entries.map(|_| decoder.decode()).collect::<Result<Vec<Entry>, _>>()?;
         decoder.finish()?;
-        self.saved = Saved { header, entries: entries.iter().flat_map(labgob::to_bytes).collect() };
+        self.saved = Saved { header, entries: saved[labgob::to_bytes(&header).len()..].to_vec() };
         (self.current_term, self.voted_for) = (current_term, voted_for);
         self.log = Log::new(last_included, entries);
         // A snapshot includes only committed entries, and the service has loaded it (§7).

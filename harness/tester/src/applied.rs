@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use labgob::Bytes;
+use labrt::collections::HashMap;
 use labrt::time::Duration;
 use raftapi::{EntryId, LogIndex, ServerId, Term};
 use timeline::titles;
@@ -18,9 +19,11 @@ use crate::text::{at, command as show};
 pub struct Applied {
     /// The first apply of each index: `entries[0]` is index 1.
     entries: Vec<Entry>,
+    /// The commands of `entries`, encoded one after the other, for snapshots.
+    encoded: Vec<u8>,
     servers: Vec<Progress>,
     /// For each entry that `start` returned, the command that it must hold if it is ever applied, and the server.
-    promises: BTreeMap<EntryId, (Bytes, ServerId)>,
+    promises: HashMap<EntryId, (Bytes, ServerId)>,
     /// The number of calls of `start`, and the commands of those that have not returned.
     calls: u64,
     in_progress: Vec<(u64, Bytes)>,
@@ -35,6 +38,8 @@ pub struct Applied {
 struct Entry {
     term: Term,
     command: Bytes,
+    /// Where the command ends in [`Applied::encoded`].
+    end: usize,
     by: ServerId,
     first: Duration,
 }
@@ -178,7 +183,7 @@ impl Applied {
         }
         match self.entry(id.index) {
             Some(entry) if entry.command == *command && entry.term == id.term => {}
-            Some(Entry { term, command: first, by, first: when }) => {
+            Some(Entry { term, command: first, by, first: when, .. }) => {
                 let (index, [when, now]) = (id.index, [*when, now].map(at));
                 let [first, second] = [first, command].map(show);
                 return Err(Failure::safety("two servers applied different commands at one index")
@@ -189,8 +194,9 @@ impl Applied {
                     .hint("who can win an election (5.4.1), what counts as committed (5.4.2), the consistency check of AppendEntries (5.3), what is saved before a reply"));
             }
             None => {
-                let command = command.clone();
-                self.entries.push(Entry { term: id.term, command, by: server, first: now });
+                self.encoded.extend(labgob::to_bytes(command));
+                let (command, end) = (command.clone(), self.encoded.len());
+                self.entries.push(Entry { term: id.term, command, end, by: server, first: now });
                 self.account_for(id)?;
             }
         }
@@ -288,8 +294,8 @@ impl Applied {
     /// Returns the snapshot of a service that has applied everything up to `index`: that index and every command,
     /// as in the Go tests.
     pub fn snapshot_at(&self, index: LogIndex) -> Vec<u8> {
-        let commands: Vec<&Bytes> = self.commands().take(place(index.next())).collect();
-        labgob::to_bytes(&(index, commands))
+        let (count, end) = (index.0, self.entry(index).map_or(0, |entry| entry.end));
+        [&labgob::to_bytes(&(index, count)), &self.encoded[..end]].concat()
     }
 
     /// Returns how many of the servers that are up have applied this index.
@@ -353,8 +359,9 @@ impl Applied {
     fn never_accepted(&self, id: EntryId) -> Failure {
         let Entry { command, by, first, .. } = &self.entries[place(id.index)];
         let promises = self.promises.iter().filter(|(_, (promised, _))| promised == command);
+        let promises: BTreeMap<_, _> = promises.collect();
         let accepted: Vec<String> =
-            promises.map(|(id, (_, server))| format!("{id} on {server}")).collect();
+            promises.iter().map(|(id, (_, server))| format!("{id} on {server}")).collect();
         let accepted = if accepted.is_empty() {
             "no server accepted it in start()".to_owned()
         } else {

@@ -26,6 +26,7 @@ impl Rate {
         if self.millionths == Rate::TRUE.millionths {
             return self.local + (now - self.since);
         }
+        std::hint::cold_path();
         let passed = u128::from(now - self.since) * u128::from(self.millionths) / 1_000_000;
         self.local + u64::try_from(passed).unwrap_or(u64::MAX / 4)
     }
@@ -36,6 +37,7 @@ impl Rate {
         if self.millionths == Rate::TRUE.millionths {
             return self.since.saturating_add(ahead);
         }
+        std::hint::cold_path();
         let passed = (u128::from(ahead) * 1_000_000).div_ceil(u128::from(self.millionths));
         self.since.saturating_add(u64::try_from(passed).unwrap_or(u64::MAX / 4))
     }
@@ -52,7 +54,7 @@ impl Rate {
 
 impl Kernel {
     /// Returns the time on the clock of the running task's node.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn local_now(&self) -> u64 {
         self.nodes[self.current_node().0].rate.local_at(self.now)
     }

@@ -233,7 +233,7 @@ impl Kernel {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn begin_step(&mut self, slot: u32) {
         self.now += SWITCH_COST;
         self.events = 0;
@@ -287,7 +287,7 @@ impl Kernel {
 
     /// Counts one call of the running task, at `location`. Returns `true` if the task polls without ever
     /// waiting; the run has then failed.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn polls(&mut self, location: &'static Location<'static>) -> bool {
         let Some(slot) = self.current else { return false };
         self.progress.at(Some(location));
@@ -311,7 +311,7 @@ impl Kernel {
     }
 
     /// Counts an operation that the running task is about to perform at `location`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn interruption(
         &mut self,
         location: &'static Location<'static>,
@@ -326,7 +326,7 @@ impl Kernel {
     }
 
     /// Returns `true` if another task should run before the next operation of the running task.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn preempts(&mut self) -> bool {
         self.current.is_some_and(|slot| self.chooser.preempts(&self.queue, &mut self.tasks, slot))
     }

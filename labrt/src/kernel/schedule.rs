@@ -83,7 +83,7 @@ impl Scheduling {
     }
 
     /// Returns whether to preempt the running task, which is in `slot`, at this operation.
-    #[inline]
+    #[inline(always)]
     pub(super) fn preempts(&mut self, queue: &[Runnable], tasks: &mut [Task], slot: u32) -> bool {
         let Policy::Random { preempt_below } = self.policy else {
             return self.preempts_by_priority(queue, tasks, slot);

@@ -139,7 +139,13 @@ impl Kernel {
         self.tasks[slot as usize].wait.keys = keys;
     }
 
+    #[inline]
     pub(crate) fn wake_all(&mut self, key: Key) -> usize {
+        if self.is_waited_for(key) { self.wake_each(key) } else { 0 }
+    }
+
+    #[inline(never)]
+    fn wake_each(&mut self, key: Key) -> usize {
         let mut woken = 0;
         while let Some(task) = { self.waits.of(key).next() } {
             self.wake(task, false);
@@ -158,7 +164,7 @@ impl Kernel {
     }
 
     /// Removes a waiting task from every list, and invalidates references to it.
-    #[inline]
+    #[inline(always)]
     pub(super) fn unlink(&mut self, slot: u32, by_timer: bool) {
         let task = &mut self.tasks[slot as usize];
         let reference = task.reference(slot);

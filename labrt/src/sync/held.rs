@@ -23,18 +23,19 @@ pub(super) fn acquire<G>(
     try_take: impl Fn() -> Option<G>,
     try_take_for: impl Fn(Duration) -> Option<G>,
 ) -> G {
-    let mode = mode();
-    let mut guard =
-        if matches!(mode, Mode::Simulated | Mode::Observing) { try_take() } else { None };
-    let interruption = if mode == Mode::Simulated { attempt(lock, guard.is_some()) } else { None };
-    if guard.is_none() || interruption.is_some() {
-        guard = None; // a task is interrupted before it acquires the lock
-        wait(lock, what, interruption, &mut |time| {
-            guard = time.map_or_else(&try_take, &try_take_for);
-            guard.is_some()
-        });
-    }
-    guard.expect("the wait ends with the lock")
+    let interruption = match mode() {
+        Mode::Simulated => {
+            let guard = try_take();
+            match (attempt(lock, guard.is_some()), guard) {
+                (None, Some(guard)) => return guard,
+                // The guard is dropped: a task is interrupted before it acquires the lock.
+                (interruption, _) => interruption,
+            }
+        }
+        Mode::Observing => return try_take().unwrap_or_else(|| observe::abort()),
+        Mode::Real | Mode::Outside => None,
+    };
+    wait(lock, what, interruption, try_take, try_take_for)
 }
 
 /// Counts the attempt to acquire a lock as an operation. Unless that interrupts the task, records that it holds the
@@ -51,38 +52,38 @@ fn attempt(lock: Key, was_free: bool) -> Option<Interruption> {
     })
 }
 
-/// Calls `try_take` until it returns `true`. Its argument is how long it may block the thread.
+/// The slow path of [`acquire`].
+#[inline(never)]
 #[track_caller]
-fn wait(
+fn wait<G>(
     lock: Key,
     what: &'static str,
     interruption: Option<Interruption>,
-    try_take: &mut dyn FnMut(Option<Duration>) -> bool,
-) {
+    try_take: impl Fn() -> Option<G>,
+    try_take_for: impl Fn(Duration) -> Option<G>,
+) -> G {
     /// How often a waiting task of the real engine checks whether it was killed. Usually the lock is released
     /// earlier, because the task that holds it is killed as well.
     const LOOK: Duration = Duration::from_millis(20);
-    match mode() {
-        Mode::Simulated => {
-            if let Some(interruption) = interruption {
-                task::interrupt(interruption);
-            }
-            while !try_take(None) {
-                wait_for(lock, what);
-            }
+    if let Some(interruption) = interruption {
+        task::interrupt(interruption);
+    }
+    while mode() == Mode::Simulated {
+        if let Some(guard) = try_take() {
             note(lock);
+            return guard;
         }
-        Mode::Observing => observe::abort(),
-        mode => loop {
-            if mode == Mode::Real {
-                real::checkpoint();
-            } else {
-                foreign::end_this_thread();
-            }
-            if try_take(Some(LOOK)) {
-                return;
-            }
-        },
+        wait_for(lock, what);
+    }
+    loop {
+        if mode() == Mode::Real {
+            real::checkpoint();
+        } else {
+            foreign::end_this_thread();
+        }
+        if let Some(guard) = try_take_for(LOOK) {
+            return guard;
+        }
     }
 }
 
@@ -138,6 +139,7 @@ pub(super) fn release(lock: Key, wake: Wake) -> bool {
     kernel::with(|kernel| {
         if let Some(task) = kernel.current_mut() {
             let held = task.held.pop_if(|held| held.lock == lock).or_else(|| {
+                std::hint::cold_path();
                 let place = task.held.iter().rposition(|held| held.lock == lock)?;
                 Some(task.held.swap_remove(place))
             });
