@@ -15,11 +15,13 @@ use crate::runs::Tests;
 use crate::sources::Sources;
 use crate::working_copy::by_design;
 
-/// Runs the patches, prints a line about each, and returns the results in the same order.
+/// Runs the patches, prints a line about each, and returns the results in the same order. With a `matrix`, it only
+/// confirms that the bugs are still found, and keeps no results.
 pub(crate) fn run<'a>(
     options: &Options,
     mutants: &[&'a Mutant],
     sources: &Sources,
+    matrix: Option<&str>,
     line: impl Fn(&Mutant, &PatchResult) -> String + Sync,
 ) -> Result<Vec<(&'a Mutant, PatchResult)>> {
     let folder = options.place().join("results");
@@ -48,9 +50,14 @@ pub(crate) fn run<'a>(
     let bar = phase("building and testing servers", Some(open.len()));
     let try_out = |mutant: &Mutant, tests: Result<Tests>| {
         let outcome = tests
-            .and_then(|tests| tests.try_out(mutant, options))
+            .and_then(|tests| match matrix {
+                Some(matrix) => tests.confirm(mutant, matrix, options),
+                None => tests.try_out(mutant, options),
+            })
             .unwrap_or_else(|error| PatchResult::NotRun { problem: format!("{error:#}") });
-        outcome::write(&folder, mutant, &sources.key(mutant), &outcome);
+        if matrix.is_none() {
+            outcome::write(&folder, mutant, &sources.key(mutant), &outcome);
+        }
         add(mutant, outcome);
         bar.inc(1);
     };

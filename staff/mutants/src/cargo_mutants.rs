@@ -42,7 +42,7 @@ pub(crate) fn run(options: &Options, package: &str, sources: &Sources) -> Result
     };
     let chosen: Vec<&Mutant> = edits.iter().filter(is_chosen).collect();
     ensure!(!chosen.is_empty(), "there are no edits with {}", options.only.join(", "));
-    let outcomes = campaign::run(options, &chosen, sources, line)?;
+    let outcomes = campaign::run(options, &chosen, sources, None, line)?;
     let survivors = fs::read_to_string(options.root.join(HOME).join("SURVIVORS.md"));
     let (text, good) = sums(&outcomes, &survivors.unwrap_or_default());
     print(&format!("\n{text}"));

@@ -85,7 +85,7 @@ struct Options {
 enum Command {
     /// Run the graded tests on all servers, and write TABLE.md and MATRIX.csv.
     Run,
-    /// Run the graded tests, and report buggy servers that are found later than MATRIX.csv states.
+    /// Report buggy servers that are found later than MATRIX.csv states.
     Compare,
     /// Check whether the timelines of failures point at the bug, and write EXPLAINED.md.
     Explain,
@@ -186,6 +186,9 @@ fn run(options: &Options) -> Result<bool> {
             false_positives::run(options, &correct, &sources)
         }
         Command::Methods(ref comparison) => comparison.run(options, &chosen, &sources),
+        Command::Compare => {
+            run_tests(options, &all, &some("buggy servers", Mutant::is_buggy)?, &sources)
+        }
         _ => run_tests(options, &all, &chosen, &sources),
     }
 }
@@ -200,14 +203,16 @@ fn run_tests(
     chosen: &[&Mutant],
     sources: &Sources,
 ) -> Result<bool> {
-    let outcomes = campaign::run(options, chosen, sources, table::line)?;
-    let rows: Vec<(&Mutant, &PatchResult)> =
-        outcomes.iter().map(|(mutant, outcome)| (*mutant, outcome)).collect();
-    print(&format!("\n{}", table::sums(&rows)));
     let home = options.root.join(HOME);
     let file = home.join("MATRIX.csv");
     let before = fs::read_to_string(&file).unwrap_or_default();
-    if matches!(options.command, Command::Compare) {
+    let compares = matches!(options.command, Command::Compare);
+    let outcomes =
+        campaign::run(options, chosen, sources, compares.then_some(&before), table::line)?;
+    let rows: Vec<(&Mutant, &PatchResult)> =
+        outcomes.iter().map(|(mutant, outcome)| (*mutant, outcome)).collect();
+    print(&format!("\n{}", table::sums(&rows)));
+    if compares {
         let before = matrix::parse(&before).with_context(|| file.display().to_string())?;
         let now = matrix::parse(&matrix::csv("", all, &rows)?)?;
         let (worse, notes) = matrix::compare(&before, &now);
@@ -218,7 +223,8 @@ fn run_tests(
             print(&format!("WORSE  {line}\n"));
         }
         print(&format!("{} of {} are found later than before\n", worse.len(), rows.len()));
-        return Ok(worse.is_empty());
+        // A server that was not run has no line to compare.
+        return Ok(worse.is_empty() && now.len() == rows.len());
     }
     write(&file, &matrix::csv(&before, all, &rows)?)?;
     if rows.len() == all.len() {

@@ -3,8 +3,7 @@
 //! The name of a test determines its seeds, and a seed determines the run. So the number of seeds after which a buggy
 //! server is found depends only on the sources, and can be compared before and after a change. The minimum over all
 //! tests must not increase. The number of a single test may, because a change to the test makes its seeds lead to
-//! other runs; such increases are listed as notes. Commit the new matrix together with a change, so that its cost is
-//! visible.
+//! other runs. Commit the new matrix together with a change, so that its cost is visible.
 
 use std::collections::BTreeMap;
 
@@ -110,13 +109,6 @@ pub(crate) fn compare(committed: &Matrix, now: &Matrix) -> (Vec<String>, Vec<Str
         } else if least != least_before {
             notes.push(line);
         }
-        for (test, was) in before {
-            let is = tests.get(test);
-            if rank(is) > *was && least.is_some() {
-                let was = seeds(Some(was));
-                notes.push(format!("{patch} by {test}: {}, was {was}", seeds(is)));
-            }
-        }
     }
     (worse, notes)
 }
@@ -178,12 +170,7 @@ mod tests {
         ]);
         let (worse, notes) = compare(&before, &now);
         assert_eq!(worse, ["R01: 3 seeds, was 2 seeds", "R02: not found, was 1 seed"]);
-        let expected = [
-            "R01 by a: 3 seeds, was 2 seeds",
-            "R01 by b: not found, was 7 seeds",
-            "R03: 5 seeds, was not found",
-            "R05 is new: 1 seed",
-        ];
+        let expected = ["R03: 5 seeds, was not found", "R05 is new: 1 seed"];
         assert_eq!(notes, expected);
     }
 }

@@ -19,10 +19,10 @@ use grade::{parallel, trial};
 use labrecord::{About, Record, Seed, Verdict};
 use parking_lot::Mutex;
 
-use crate::Options;
 use crate::mutant::Mutant;
 use crate::outcome::{Failed, PatchResult};
 use crate::working_copy::now;
+use crate::{Options, matrix};
 
 /// Number of seeds of each test in the first step for a buggy server, to find the share that fails.
 const SHARES: u64 = 10;
@@ -40,6 +40,10 @@ struct Tested {
 }
 
 impl Tested {
+    fn new(about: About) -> Tested {
+        Tested { about, runs: Vec::new() }
+    }
+
     fn failed(&self) -> Option<Failed> {
         let first = self.runs.iter().position(|run| run.verdict != Verdict::Pass)?;
         let run = &self.runs[first];
@@ -104,8 +108,7 @@ impl Tests {
             let is_in = |test: &&String| prefixes.iter().any(|prefix| test.starts_with(prefix));
             let names: Vec<String> = all.iter().filter(is_in).cloned().collect();
             let abouts = process::describe(self.binary.command(), &names)?;
-            let mut tested: Vec<Tested> =
-                abouts.into_iter().map(|about| Tested { about, runs: Vec::new() }).collect();
+            let mut tested: Vec<Tested> = abouts.into_iter().map(Tested::new).collect();
             let mut runs = first;
             loop {
                 self.run(&mut tested, runs, options, deadline)?;
@@ -126,6 +129,28 @@ impl Tests {
             }
         }
         Ok(PatchResult::Passed { seeds: most })
+    }
+
+    /// Like [`try_out`](Self::try_out), but first tries the test that finds the bug soonest according to `matrix`. If
+    /// that still does, no other test is run.
+    pub(crate) fn confirm(
+        &self,
+        mutant: &Mutant,
+        matrix: &str,
+        options: &Options,
+    ) -> Result<PatchResult> {
+        if let Some((test, _)) = matrix::failures(matrix, mutant)?.into_iter().next()
+            && self.binary.graded_and_stress()?.contains(&test)
+        {
+            let seeds = matrix::parse(matrix)?[&mutant.id()][&test];
+            let abouts = process::describe(self.binary.command(), &[test])?;
+            let mut tested = abouts.into_iter().map(Tested::new).collect();
+            self.run(&mut tested, seeds, options, now() + options.limit())?;
+            if let Some(failed) = tested.iter().find_map(Tested::failed) {
+                return Ok(PatchResult::Failed { failed: vec![failed] });
+            }
+        }
+        self.try_out(mutant, options)
     }
 
     /// Runs each test on more seeds, up to `runs` in total or until the deadline. After the first step a test ends at its
