@@ -121,8 +121,8 @@ book-test: ## run the commands in the book, and compare their output (some minut
 scenarios: ## draw the runs in the book's figures
 	cargo run -p scenarios -- draw
 
-experiments: ## repeat the book's experiments: Figure 16 of the paper, batches, recovery
-	for experiment in figure16 batches recovery; do cargo run --release -p labbench -- $$experiment || exit; done
+experiments: ## repeat the book's experiments: Figure 16 of the paper, batches, recovery, growth
+	for experiment in figure16 batches recovery growth; do cargo run --release -p labbench -- $$experiment || exit; done
 
 passes: ## update the output of passing tests in the book
 	for part in $(PARTS); do \

@@ -1,7 +1,9 @@
 //! The cost of operations. Each function returns the CPU time of `n` of them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use kvraft::{Clerk, KvServer};
 use labgob::Bytes;
 use labrpc::{ClientEnd, Network, Rpc, Service};
 use labrt::node::Node;
@@ -109,12 +111,21 @@ fn join(tasks: Vec<thread::JoinHandle<()>>) {
     }
 }
 
-/// Virtual seconds of an idle cluster with a leader.
-pub(crate) fn idle_seconds(servers: usize, n: u64) -> Duration {
+/// Puts of each of these clients, at the same time, on three key/value servers that take snapshots.
+pub(crate) fn puts(clients: u32, n: u64) -> Duration {
     simulate(move || {
-        let cluster = Cluster::with_logs(servers, &[]);
-        cluster.leader();
-        cpu_time(|| sleep(Duration::from_secs(n)))
+        let (network, names) = (Network::new(), ["S0", "S1", "S2"]);
+        let ends = |node: &Node| names.map(|to| network.client_end(node, to)).to_vec();
+        for (me, node) in names.map(Node::new).iter().enumerate() {
+            let server = node.run(|| KvServer::new(ends(node), me, Arc::default(), Some(10_000)));
+            network.serve(node, server.expect("a new node is alive").service());
+        }
+        sleep(Duration::from_secs(3)); // for an election
+        let client = |key: u32| {
+            let mut clerk = Clerk::new(ends(&Node::current()));
+            thread::spawn(move || (0..n).for_each(|_| clerk.put(&key.to_string(), "value")))
+        };
+        cpu_time(|| join((0..clients).map(client).collect()))
     })
 }
 

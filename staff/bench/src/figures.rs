@@ -1,4 +1,4 @@
-//! Prints tables of costs, beginning with the figures that have limits.
+//! Prints the table of costs in `ARCHITECTURE.md`.
 
 #![expect(clippy::print_stdout, reason = "its output is its purpose")]
 
@@ -12,13 +12,12 @@ use crate::{graded, machine};
 /// Number of runs, of which the shortest counts.
 const RUNS: u32 = 7;
 
-/// Prints all tables. With `clean` it also measures a clean build.
+/// Prints the table. With `clean` it also measures a clean build.
 pub(crate) fn print(clean: bool) -> Result<()> {
     println!("`make figures` on {}: CPU time, shortest of {RUNS} runs.\n", machine());
     header(&["figure", "goal", "measured"]);
     graded_tests(clean)?;
     rpcs_and_switches();
-    growth();
     Ok(())
 }
 
@@ -44,34 +43,13 @@ fn graded_tests(clean: bool) -> Result<()> {
 
 fn rpcs_and_switches() {
     let small = best(100_000, |n| costs::calls(Ping, n));
-    limit("RPC round trip, no payload", 1e-6, small);
-    limit("the same, 70 tasks on 7 servers", 1e-6, best(100_000, costs::concurrent_calls));
+    limit("RPC round trip, no payload", 4e-7, small);
+    row(&["the same, 70 tasks on 7 servers", "", &show(best(100_000, costs::concurrent_calls))]);
+    let large = best(2000, |n| costs::calls(Append::of(100), n));
+    row(&["RPC round trip, 100 entries of 20 bytes", "", &show(large)]);
     for tasks in [2, 70] {
         let switch = best(1_000_000, |n| costs::switches(tasks, n));
-        limit(&format!("task switch, {tasks} tasks"), 1e-7, switch);
-    }
-}
-
-/// Prints how costs grow with the size of messages, clusters and logs.
-fn growth() {
-    println!();
-    header(&["entries of 20 bytes in AppendEntries", "RPC"]);
-    for (entries, n) in [(0, 100_000), (1, 100_000), (10, 20_000), (100, 2000)] {
-        let time = best(n, |n| costs::calls(Append::of(entries), n));
-        row(&[&entries.to_string(), &show(time)]);
-    }
-    println!();
-    header(&["servers", "one virtual second, idle", "100 commands"]);
-    for servers in [3, 5, 7, 9, 11, 13, 15] {
-        let idle = best(30, |n| costs::idle_seconds(servers, n));
-        let commands = 100.0 * best(100, |n| costs::commands(servers, &[], n));
-        row(&[&servers.to_string(), &show(idle), &show(commands)]);
-    }
-    println!();
-    header(&["commands in the log", "one more command, 3 servers"]);
-    for length in [0, 100, 1000, 10_000] {
-        let saved = costs::saved_log(length);
-        row(&[&length.to_string(), &show(best(100, |n| costs::commands(3, &saved, n)))]);
+        limit(&format!("task switch, {tasks} tasks"), 4e-8, switch);
     }
 }
 

@@ -2,9 +2,10 @@
 //! (`make experiments`).
 //!
 //! ```text
-//!  figures.rs ─── graded tests, RPCs, task switches, growth ─▶ a table for ARCHITECTURE.md
+//!  figures.rs ─── graded tests, RPCs, task switches ─▶ a table for ARCHITECTURE.md
 //!  failover.rs ── 1,000 crashes per curve ─▶ figure16-*.svg, figure16.md
 //!  batches.rs ─── commands at a time ──────▶ batches.svg, batches.md
+//!  growth.rs ──── servers, clients, log ───▶ growth.svg, growth.md
 //!  recovery.rs ── length of the log ───────▶ recovery.md
 //! ```
 //!
@@ -17,6 +18,7 @@ mod costs;
 mod failover;
 mod figures;
 mod graded;
+mod growth;
 mod plot;
 mod recovery;
 mod trial;
@@ -27,6 +29,7 @@ use std::{fs, thread};
 
 use anyhow::{Context as _, Result};
 use clap::{Parser, Subcommand};
+use labtester as _; // for its allocator
 use nix::time::{ClockId, clock_gettime};
 
 #[derive(Debug, Parser)]
@@ -57,6 +60,8 @@ enum Which {
     Batches,
     /// Measure the recovery of a server by the length of the log, with and without snapshots.
     Recovery,
+    /// Measure how the cost of a simulation grows with servers, clients and the log.
+    Growth,
 }
 
 fn main() -> Result<()> {
@@ -65,6 +70,7 @@ fn main() -> Result<()> {
         Which::Figures { clean } => return figures::print(clean),
         Which::Figure16 { trials } => failover::run(trials),
         Which::Batches => batches::run(),
+        Which::Growth => growth::run(),
         Which::Recovery => recovery::run(),
     };
     write(&options.out, files).with_context(|| options.out.display().to_string())
