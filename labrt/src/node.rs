@@ -54,6 +54,13 @@ pub struct LiveTask {
     pub holds: Vec<&'static Location<'static>>,
 }
 
+impl LiveTask {
+    /// The value of [`waits_for`](Self::waits_for) during a call.
+    pub const REPLY: &str = "a reply";
+    /// The value of [`waits_for`](Self::waits_for) until a condition variable is notified.
+    pub const CONDVAR: &str = "a condition variable";
+}
+
 /// The error returned when a node is dead, or is killed before the work is complete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Killed;

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 
 use crate::kernel::{self, TaskRef};
 use crate::mode::{Mode, mode};
+use crate::node::LiveTask;
 use crate::real::{self, Never};
 use crate::task::{Unwinding, Woken, or_unwind, try_park};
 
@@ -82,7 +83,7 @@ impl<T> Receiver<T> {
             let location = Location::caller();
             kernel::with(|kernel| kernel.note_locks_held("a call", location));
         }
-        self.wait_for("a reply")
+        self.wait_for(LiveTask::REPLY)
     }
 
     /// Like [`wait`](Self::wait), for something other than a call. `what` completes "waits for" in reports.

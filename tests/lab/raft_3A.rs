@@ -5,8 +5,8 @@ use std::time::Duration;
 use labrpc::{Conditions, DelayRange};
 use labrt::sim;
 use labsystem::lab;
-use labtester::Cluster;
 use labtester::expect::ELECTION_TIMEOUT;
+use labtester::{Cluster, Resource};
 use raftapi::{ServerId, Term};
 use rand::RngExt as _;
 
@@ -142,6 +142,7 @@ fn a_leader_is_replaced_in_one_election() {
         }
         let terms = cluster.newest_term().0 - before.0;
         cluster.expect_at_most(
+Resource::Terms,
             &format!("terms for {LEADERS} new leaders"),
             terms,
             LEADERS * 17 / 10,

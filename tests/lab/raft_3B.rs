@@ -11,8 +11,8 @@ use labrpc::{Conditions, DelayRange, NetEventKind};
 use labrt::time::Duration;
 use labrt::{channel, thread};
 use labsystem::lab;
-use labtester::Cluster;
 use labtester::expect::ELECTION_TIMEOUT;
+use labtester::{Cluster, Resource};
 use raftapi::{EntryId, LogIndex, ServerId};
 
 /// Every server applies the first three commands, at indexes 1, 2 and 3 (Raft 5.3).
@@ -42,6 +42,7 @@ fn rpc_bytes() {
             cluster.expect_index(index, LogIndex(n + 2));
         }
         cluster.expect_at_most(
+            Resource::Bytes,
             "bytes",
             cluster.stats().bytes - before,
             3 * SIZE * COMMANDS,
@@ -313,6 +314,7 @@ fn count() {
     lab("3B", "RPC counts are not too high").points(2).run(|cluster| {
         cluster.expect_one_leader();
         cluster.expect_at_most(
+Resource::Requests,
             "requests before the first command",
             cluster.requests_served(),
             // The limit of the Go test. By now a leader may have led for half a second: 25 heartbeats a second to each
@@ -351,6 +353,7 @@ fn count_commands(cluster: &Cluster) -> Option<()> {
         return None;
     }
     cluster.expect_at_most(
+        Resource::Requests,
         "requests for 12 commands",
         spent,
         // The limit of the Go test. A leader that pipelines sends a few more than one that batches.

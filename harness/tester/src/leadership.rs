@@ -11,6 +11,7 @@ use labrt::time::Duration;
 use parking_lot::Mutex;
 use raftapi::{ServerId, Term};
 
+use crate::Resource;
 use crate::cluster::Cluster;
 use crate::expect::ELECTION_TIMEOUT;
 use crate::following::SHORTEST_TIMEOUT;
@@ -59,6 +60,7 @@ impl Cluster {
             if at_once > limit {
                 let (servers, since, time) = (self.len(), at(since), span(FIRST_CALLS));
                 Failure::budget("too many requests after an election")
+                    .resource(Resource::Requests)
                     .expected(format!("a new leader of {servers} servers makes at most {limit} calls in its first {time}, not counting RequestVote: three for each follower, where one heartbeat is enough"))
                     .observed(format!("{leader} became leader of {term} {since}, and made {at_once} calls"))
                     .hint("what happens when a vote arrives after the election is won")

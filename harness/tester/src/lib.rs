@@ -79,6 +79,7 @@ pub use kv::KvCluster;
 pub use recorder::Recorder;
 pub use report::{Attachment, Failure, Report, Verdict};
 pub use service::takes_snapshot_at;
+pub use timeline::model::Resource;
 pub use timeline::titles;
 pub use views::Views;
 pub use votes::Votes;

@@ -5,7 +5,7 @@ use std::panic;
 
 pub use labrecord::{Report, Verdict};
 use raftapi::{LogIndex, ServerId, Term};
-use timeline::model::Subject;
+use timeline::model::{Resource, Subject};
 
 /// What a check found, without the command that repeats the run.
 ///
@@ -90,6 +90,12 @@ impl Failure {
     /// Sets the log index that the failure is about.
     pub fn index(mut self, index: LogIndex) -> Failure {
         self.subject.index = Some(index.0);
+        self
+    }
+
+    /// Sets what the servers used too much of.
+    pub fn resource(mut self, resource: Resource) -> Failure {
+        self.subject.resource = Some(resource);
         self
     }
 

@@ -82,11 +82,24 @@ pub struct Waiting {
     pub task: String,
     /// What it waits for, such as `a condition variable`.
     pub what: String,
+    /// The same, if it matters to a diagnosis.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub awaited: Option<Awaited>,
     /// The line at which it waits.
     pub at: String,
     /// The lines at which it acquired the locks that it holds.
     #[serde(default)]
     pub holds: Vec<String>,
+}
+
+/// What a task waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Awaited {
+    /// The reply to a call.
+    Reply,
+    /// A notification of a condition variable.
+    Condvar,
 }
 
 /// Why a run failed: the five lines of its report, and the time.
@@ -121,6 +134,25 @@ pub struct Subject {
     pub term: Option<u64>,
     /// A log index.
     pub index: Option<u64>,
+    /// What the servers used too much of.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resource: Option<Resource>,
+}
+
+/// Something for which a test has a budget.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Resource {
+    /// Requests sent or handled.
+    Requests,
+    /// Bytes of messages.
+    Bytes,
+    /// Snapshots sent to a follower.
+    Snapshots,
+    /// Terms, and so elections.
+    Terms,
+    /// Time until commands are applied.
+    Time,
 }
 
 /// Something that happened at one instant.

@@ -47,7 +47,7 @@ pub(crate) struct Waiting {
 }
 
 impl Waiting {
-    pub(crate) const CONDVAR: &str = "a condition variable";
+    pub(crate) const CONDVAR: &str = crate::node::LiveTask::CONDVAR;
     pub(crate) const RELOCK: &str = "a mutex, after a wait,";
 }
 

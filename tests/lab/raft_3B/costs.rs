@@ -3,7 +3,7 @@ use labrt::sim;
 use labrt::time::Duration;
 use labsystem::lab;
 use labtester::expect::{AGREEMENT, COMMIT, ELECTION_TIMEOUT};
-use labtester::{Cluster, Failure, titles};
+use labtester::{Cluster, Failure, Resource, titles};
 use rand::RngExt as _;
 
 /// A leader sends a command immediately, without waiting for its next heartbeat (Raft 5.3).
@@ -99,6 +99,7 @@ impl Latency {
         if mean > self.limit {
             let limit = labtester::text::span(self.limit);
             Failure::budget(self.title)
+                .resource(Resource::Time)
                 .expected(format!(
                     "the leader applies a command {limit} after start(), on average: {} (Raft 5.3)",
                     self.why
@@ -126,6 +127,7 @@ fn a_new_leader_sends_only_what_is_missing() {
             cluster.connect(old);
             cluster.sleep(ELECTION_TIMEOUT);
             cluster.expect_at_most(
+                Resource::Bytes,
                 "bytes for a change of leaders",
                 cluster.stats().bytes - before,
                 3 * SIZE as u64,
@@ -146,6 +148,7 @@ fn entries_in_flight_are_not_sent_again() {
         let what = "a burst of a hundred commands is applied";
         let bytes = cluster.in_one_term(what, burst);
         cluster.expect_at_most(
+Resource::Bytes,
             &format!("bytes to one follower for {BURST} commands at once"),
             bytes.into_iter().max().unwrap_or_default(),
             // A leader whose timer often resends everything unacknowledged needs up to 4.7 MB.
@@ -193,6 +196,7 @@ fn an_unreachable_follower_is_not_flooded() {
         let before = cluster.stats().requests;
         cluster.sleep(2 * ELECTION_TIMEOUT);
         cluster.expect_at_most(
+Resource::Requests,
             "requests sent in 2 s with a follower away",
             cluster.stats().requests - before,
             150,

@@ -6,7 +6,7 @@ use labsystem::lab;
 use labtester::cluster::UNRELIABLE;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
 use labtester::text::span;
-use labtester::{Cluster, takes_snapshot_at};
+use labtester::{Cluster, Resource, takes_snapshot_at};
 use raftapi::ServerId;
 
 use super::{COMMAND, MISSED, agree, restart, start_many, take_snapshots};
@@ -118,6 +118,7 @@ fn one_snapshot_is_in_flight_at_a_time() {
         take_snapshots(cluster);
         let sent = cluster.in_one_term("a snapshot is sent", snapshots_without_reply);
         cluster.expect_at_most(
+            Resource::Snapshots,
             "snapshots to one follower",
             sent,
             3, // One, and occasionally another.

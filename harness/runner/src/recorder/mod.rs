@@ -27,7 +27,7 @@ use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
 use raftapi::{EntryId, LogIndex, Persister, RaftView, ServerId};
 use timeline::Run;
-use timeline::model::{Check, Event, EventKind, Waiting, micros};
+use timeline::model::{Awaited, Check, Event, EventKind, Waiting, micros};
 
 use disks::Saves;
 pub(crate) use draw::{Drawing, Failed, Subject, draw, record};
@@ -213,6 +213,11 @@ fn waiting(task: &LiveTask) -> Option<Waiting> {
         server: labtester::nemesis::server(&task.info.node)?.0,
         task: task.info.name.clone().unwrap_or_else(started),
         what: task.waits_for.filter(|_| !task.will_run)?.to_owned(),
+        awaited: match task.waits_for? {
+            LiveTask::REPLY => Some(Awaited::Reply),
+            LiveTask::CONDVAR => Some(Awaited::Condvar),
+            _ => None,
+        },
         at: place(task.at?),
         holds: task
             .holds

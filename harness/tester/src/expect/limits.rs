@@ -3,6 +3,7 @@
 use labrt::sim;
 use labrt::time::{self, Duration};
 
+use crate::Resource;
 use crate::cluster::Cluster;
 use crate::report::Failure;
 use crate::text::{at, span};
@@ -21,6 +22,7 @@ impl Cluster {
         self.expect_stable(leader, length);
         let followers = self.len() as u64 - 1;
         self.expect_at_most(
+Resource::Requests,
             "requests while idle",
             self.requests_served() - before,
             followers * HEARTBEATS_PER_SECOND * length.as_secs(),
@@ -42,6 +44,7 @@ impl Cluster {
         let followers = self.len() as u64 - 1;
         let millis = u64::try_from(length.as_millis()).unwrap_or(u64::MAX);
         self.expect_at_most(
+Resource::Bytes,
             "bytes while idle",
             self.stats().bytes - before,
             followers * HEARTBEATS_PER_SECOND * millis * HEARTBEAT_BYTES / 1000,
@@ -63,11 +66,20 @@ impl Cluster {
         }
     }
 
-    /// Checks that the run spent no more than the limit.
-    pub fn expect_at_most(&self, what: &str, spent: u64, limit: u64, why: &str, hint: &str) {
+    /// Checks that the run spent no more of a resource than the limit. `what` completes "too many".
+    pub fn expect_at_most(
+        &self,
+        resource: Resource,
+        what: &str,
+        spent: u64,
+        limit: u64,
+        why: &str,
+        hint: &str,
+    ) {
         self.spends(what, spent, limit);
         if spent > limit {
             Failure::budget(&format!("too many {what}"))
+                .resource(resource)
                 .expected(format!("at most {limit} {what}: {why}"))
                 .observed(format!("{spent} {what}, {}", at(sim::elapsed())))
                 .hint(hint)

@@ -14,6 +14,7 @@ use labrt::{event, sim};
 use rand::RngExt as _;
 
 use super::{Client, KvCluster};
+use crate::Resource;
 use crate::report::Failure;
 use crate::text::{at, span};
 
@@ -75,6 +76,7 @@ impl KvCluster {
         let mean = if self.time_is_free() { MEAN } else { MEAN_ON_THE_WALL };
         if took > mean * operations {
             Failure::budget("operations are slow")
+                .resource(Resource::Time)
                 .expected(format!(
                     "{operations} operations one after the other take at most {}, {} each: two round trips \
                      and a few milliseconds",
@@ -98,6 +100,7 @@ impl KvCluster {
         }
         let operations = u64::from(operations);
         self.expect_at_most(
+            Resource::Requests,
             "requests of a client",
             calls,
             operations * CALLS_FOR_TEN / 10,
@@ -105,6 +108,7 @@ impl KvCluster {
             "which server a clerk asks first",
         );
         self.expect_at_most(
+            Resource::Requests,
             "requests",
             requests,
             operations * REQUESTS_FOR_EACH_SERVER * self.len() as u64,
@@ -154,6 +158,7 @@ impl KvCluster {
         self.sleep(Duration::from_secs(1));
         let requests = self.requests_of_clients() - before;
         self.expect_at_most(
+Resource::Requests,
             "requests without a leader",
             requests,
             REQUESTS_WITHOUT_A_LEADER,

@@ -67,7 +67,9 @@ impl Diagnosis {
             // The report is complete already.
             (Verdict::Liveness, titles::COMMAND_REFUSED) => None,
             (Verdict::Budget, titles::SLOW_AGREEMENT) => slow::diagnose(&seen),
-            (Verdict::Budget, title) => replication::waste(&seen, title),
+            (Verdict::Budget, _) => {
+                verdict.subject.resource.and_then(|it| replication::waste(&seen, it))
+            }
             (Verdict::Liveness, title) => {
                 let slow = if title == titles::TOO_LONG { slow::diagnose(&seen) } else { None };
                 slow.or_else(|| replication::diagnose(&seen)).or_else(|| elections::diagnose(&seen))

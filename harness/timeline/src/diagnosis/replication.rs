@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use crate::model::{EventKind, Micros, Role, Waiting};
+use crate::model::{Awaited, EventKind, Micros, Resource, Role, Waiting};
 use crate::rules::Act;
 use crate::rules::talk::{Exchange, Method};
 use crate::words::Entry;
 
 use super::seen::Seen;
-use super::{Diagnosis, Hint, at, list, span, titles};
+use super::{Diagnosis, Hint, at, list, span};
 
 /// A pattern that occurs this often is not a coincidence.
 const OFTEN: usize = 3;
@@ -128,8 +128,8 @@ const IN_FLIGHT: Hint = Hint::new(
     "what a leader sends (5.3, 7): only what the follower lacks, and not again while it is in flight",
 );
 
-/// Finds the requests that explain why the budget with this title was exceeded.
-pub(super) fn waste(seen: &Seen, title: &str) -> Option<Diagnosis> {
+/// Finds the requests that explain why the budget for this resource was exceeded.
+pub(super) fn waste(seen: &Seen, resource: Resource) -> Option<Diagnosis> {
     let led = seen.calls.iter().filter(|call| call.method.leads());
     let pairs: BTreeSet<_> =
         led.filter_map(|call| Some((call.request.term?, call.from, call.to))).collect();
@@ -140,15 +140,13 @@ pub(super) fn waste(seen: &Seen, title: &str) -> Option<Diagnosis> {
         follower,
         calls: seen.led(leader, term, follower),
     });
-    if title.starts_with("too many bytes") || title.starts_with("too many snapshots to") {
+    if matches!(resource, Resource::Bytes | Resource::Snapshots) {
         pairs
             .filter_map(|pair| pair.sent_again())
             .max_by_key(|(bytes, _)| *bytes)
             .map(|(_, found)| found)
     } else {
-        pairs
-            .find_map(|pair| pair.next_jumped())
-            .filter(|_| title.starts_with(titles::SLOW_AGREEMENT))
+        pairs.find_map(|pair| pair.next_jumped()).filter(|_| resource == Resource::Time)
     }
 }
 
@@ -490,11 +488,11 @@ impl<'a> Pair<'a> {
 
 /// Returns the diagnosis that a server does not apply what is committed. `text` says how that is known.
 fn behind(seen: &Seen, server: usize, mut text: String, hint: Hint) -> Diagnosis {
-    let waits = |task: &&Waiting| task.server == server && !task.what.contains("reply");
+    let waits = |task: &&Waiting| task.server == server && task.awaited != Some(Awaited::Reply);
     let waiting: Vec<&Waiting> = seen.run.waiting.iter().filter(waits).collect();
     let [task] = waiting[..] else { return Diagnosis { seen: text, hint } };
     let _ = write!(text, "; its task `{}` waits for {}, at {}", task.task, task.what, task.at);
-    let hint = if task.what == "a condition variable" { WOKEN } else { hint };
+    let hint = if task.awaited == Some(Awaited::Condvar) { WOKEN } else { hint };
     Diagnosis { seen: text, hint }
 }
 

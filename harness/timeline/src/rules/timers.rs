@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use labrecord::Verdict;
 
-use crate::model::{EventKind, Micros, Role, Run};
+use crate::model::{EventKind, Micros, Resource, Role, Run};
 use crate::replay::State;
 use crate::table::Table;
 
@@ -52,8 +52,8 @@ pub(super) struct Timers {
     /// `true` if the run failed because something took too long or used too much. Raft does not say how fast a
     /// leader must be, so speed is checked only in such runs.
     slow: bool,
-    /// The title of the failure if a budget was exceeded, or else empty.
-    budget: String,
+    /// The resource whose budget was exceeded, if any.
+    exceeded: Option<Resource>,
     /// The servers whose timing is checked. Without a view, the times at which roles change are only estimates, which
     /// are used if the run was slow.
     checked: Vec<bool>,
@@ -140,7 +140,7 @@ impl Timers {
             && run.operations.is_empty();
         Timers {
             slow,
-            budget: if verdict.kind == Verdict::Budget { verdict.title } else { String::new() },
+            exceeded: verdict.subject.resource,
             checked: (0..run.servers)
                 .map(|server| run.shows(server) || (slow && is_understood))
                 .collect(),
@@ -170,7 +170,7 @@ impl Timers {
         if run.verdict.as_ref().is_some_and(|verdict| now > verdict.at) {
             return;
         }
-        let (slow, much) = (self.slow, self.budget.contains("slow"));
+        let (slow, much) = (self.slow, self.exceeded == Some(Resource::Time));
         let shown = self.servers.iter_mut().enumerate().filter(|(server, _)| self.checked[*server]);
         for (server, own) in shown {
             let peer = &context.past.replay.servers[server];
@@ -380,7 +380,7 @@ impl Timers {
         }
         if message.request.has_entries()
             || last.commit != commit
-            || !self.budget.contains("requests")
+            || self.exceeded != Some(Resource::Requests)
             || gap >= HASTE
         {
             return;

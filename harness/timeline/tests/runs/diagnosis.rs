@@ -174,7 +174,14 @@ fn committed_entries_that_are_not_applied() {
     let mut woken_too_early = commits(1);
     let what = "a condition variable".to_owned();
     let (task, at) = ("applier".to_owned(), "raft/src/raft.rs:204".to_owned());
-    woken_too_early.0.waiting.push(Waiting { server: 0, task, what, at, holds: vec![] });
+    woken_too_early.0.waiting.push(Waiting {
+        server: 0,
+        task,
+        what,
+        awaited: Some(timeline::model::Awaited::Condvar),
+        at,
+        holds: vec![],
+    });
     woken_too_early.is(
         3 * S,
         "S0, the leader, has sent leaderCommit 5 since 1.000 s, but has applied its log only up to i0; its \

@@ -225,7 +225,7 @@ fn a_vote_lost_in_a_crash_is_told_from_its_beginning() {
         .ask(3_100, 2, 1, VOTE)
         .state(3_205, 1, votes(1, 2))
         .state(3_400, 2, role(Role::Leader))
-        .with_verdict("", Subject { servers: vec![0, 2], term: Some(1), index: None });
+        .with_verdict("", Subject { servers: vec![0, 2], term: Some(1), ..Subject::default() });
     let story = Story::of(&run);
     assert_eq!(story.findings[0].rule, Rule::Persistence);
     let texts: Vec<&str> = story.steps.iter().map(|step| &*step.text).collect();
