@@ -16,11 +16,13 @@
 //! No lab crate is used here, so that grading does not depend on whether a student's Raft compiles.
 
 mod order;
+mod passes;
 mod record;
 mod report;
 mod shrunk;
 
 pub use order::{About, Message, Order};
-pub use record::{Record, Seed, effort_line, fail_line, pass_line};
+pub use passes::Passes;
+pub use record::{Record, Seed, effort_line, fail_line};
 pub use report::{Report, Verdict};
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};

@@ -176,29 +176,6 @@ pub fn effort_line(runs: impl IntoIterator<Item = (u64, u64)>) -> Option<String>
     Some(format!("uses {times:.digits$} times the CPU of the reference"))
 }
 
-/// Returns the line of a test that passed, with the columns of the Go tests as means over the seeds.
-#[must_use]
-pub fn pass_line(records: &[Record]) -> String {
-    let Some(first) = records.first() else { return String::new() };
-    let count = records.len();
-    let mean = |value: fn(&Record) -> f64| {
-        let sum: f64 = records.iter().map(value).sum();
-        #[expect(clippy::cast_precision_loss, reason = "a mean is shown with four digits")]
-        let mean = sum / count as f64;
-        mean
-    };
-    #[expect(clippy::cast_precision_loss, reason = "a mean is shown rounded")]
-    let (rpcs, bytes, commands) =
-        (mean(|r| r.rpcs as f64), mean(|r| r.bytes as f64), mean(|r| r.commands as f64));
-    let title = format!("Test ({}): {}", first.part, first.title);
-    format!(
-        "{title:<66} ... Passed -- {:5.1} {:2} {rpcs:6.0} {bytes:9.0} {commands:5.0}   {}\n",
-        mean(|r| r.virtual_seconds),
-        first.servers,
-        if count == 1 { format!("seed {}", first.seed) } else { format!("{count} seeds") },
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -39,7 +39,7 @@ pub mod unwritten;
 mod when;
 
 pub use lab::Lab;
-pub use labrecord::{Record, Seed, pass_line};
+pub use labrecord::{Passes, Record, Seed};
 pub use replay::Replay;
 pub use settings::{LogSettings, Seeds, Settings, Timelines};
 pub use topics::Topics;

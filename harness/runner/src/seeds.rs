@@ -5,7 +5,7 @@ use std::panic;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use labrecord::{About, Message, Record, Seed, effort_line, fail_line, pass_line};
+use labrecord::{About, Message, Passes, Record, Seed, effort_line, fail_line};
 use labrt::sim::{Engine, Schedule};
 use labrt::time::Duration;
 use labtester::cluster::ServiceKind;
@@ -63,7 +63,7 @@ impl Test {
         };
         let keep_going = supervisor.is_some_and(|supervisor| supervisor.order.keep_going);
 
-        let mut records = Vec::new();
+        let (mut passes, mut failed) = (Passes::default(), false);
         for seed in seeds {
             let record = self.run_on(seed, &settings);
             keep(&record, &settings);
@@ -74,19 +74,20 @@ impl Test {
             self.print(&record, &settings);
             // A stuck task still occupies a core, which would distort the following runs.
             let ends_it = !keep_going || record.verdict == Verdict::Stuck;
-            if record.verdict != Verdict::Pass && ends_it {
+            failed |= record.verdict != Verdict::Pass;
+            if failed && ends_it {
                 fail()
             }
-            records.push(record);
+            passes.add(record);
             progress.ran();
         }
-        if records.iter().any(|record| record.verdict != Verdict::Pass) {
+        if failed {
             fail()
         }
         progress.passed();
-        log::print(&pass_line(&records));
-        spec::print_unchecked(&records);
-        if let Some(line) = effort_line(records.iter().filter_map(|record| record.cpu)) {
+        log::print(&passes.line());
+        spec::print_unchecked(&passes);
+        if let Some(line) = passes.effort() {
             log::print(&format!("  {line}\n"));
         }
     }
@@ -171,9 +172,10 @@ impl Test {
         if run.failure.is_some() {
             fail()
         }
-        let records = [record];
-        log::print(&pass_line(&records));
-        spec::print_unchecked(&records);
+        let mut passes = Passes::default();
+        passes.add(record);
+        log::print(&passes.line());
+        spec::print_unchecked(&passes);
     }
 
     /// Runs the test once. On the wall clock, and while runs are logged, no other test runs at the same time.

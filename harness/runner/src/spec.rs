@@ -1,9 +1,8 @@
 //! `LAB_SPEC`: checks the steps of a run against the formal specification of Raft. See [`labspec`].
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use labrecord::{Record, Seed};
+use labrecord::{Passes, Seed};
 use labrt::sim::Config;
 use labspec::{Outcome, Refusal};
 use labtester::choices::Choices;
@@ -57,12 +56,9 @@ pub(crate) fn line(run: &timeline::Run) -> Option<String> {
 }
 
 /// Prints what was not checked in these runs, so that a pass does not seem to prove more than it does.
-pub(crate) fn print_unchecked(records: &[Record]) {
-    let mut printed = BTreeSet::new();
-    for warning in records.iter().flat_map(|record| &record.warnings) {
-        if warning.starts_with(UNCHECKED) && printed.insert(warning) {
-            log::print(&format!("  {warning}\n"));
-        }
+pub(crate) fn print_unchecked(passes: &Passes) {
+    for warning in passes.warnings.iter().filter(|warning| warning.starts_with(UNCHECKED)) {
+        log::print(&format!("  {warning}\n"));
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests of the output: reports of failures, lines for passes, records.
 
-use labrunner::{Record, Seed, pass_line};
+use labrunner::{Passes, Record, Seed};
 use labtester::{Failure, Verdict};
 use serde_json::{Value, json};
 
@@ -26,7 +26,10 @@ two leaders in one term
 fn a_pass_is_one_line_with_means() {
     let first: Record = serde_json::from_value(record()).unwrap();
     let second = Record { virtual_seconds: 11.0, rpcs: 103, ..first.clone() };
-    let line = pass_line(&[first, second]);
+    let mut passes = Passes::default();
+    passes.add(first);
+    passes.add(second);
+    let line = passes.line();
     let expected = "Test (3A): initial election                                        \
                     ... Passed --  10.5  3    102      2000     7   2 seeds\n";
     assert_eq!(line, expected);

@@ -1,0 +1,55 @@
+//! The totals of a test's passing runs, whose size does not depend on the number of seeds.
+
+use std::collections::BTreeSet;
+
+use crate::{Record, effort_line};
+
+/// The runs of one test that have passed.
+#[derive(Debug, Default)]
+pub struct Passes {
+    /// The first record, with the sums of all in the fields that are printed.
+    sums: Option<Record>,
+    count: u64,
+    cpu: (u64, u64),
+    /// The distinct warnings of these runs.
+    pub warnings: BTreeSet<String>,
+}
+
+impl Passes {
+    /// Adds a run.
+    pub fn add(&mut self, mut record: Record) {
+        self.count += 1;
+        self.warnings.extend(record.warnings.drain(..));
+        let (spent, reference) = record.cpu.unwrap_or_default();
+        self.cpu = (self.cpu.0 + spent, self.cpu.1 + reference);
+        let Some(sums) = &mut self.sums else {
+            self.sums = Some(record);
+            return;
+        };
+        sums.virtual_seconds += record.virtual_seconds;
+        sums.rpcs += record.rpcs;
+        sums.bytes += record.bytes;
+        sums.commands += record.commands;
+    }
+
+    /// Returns the test's line, with the columns of the Go tests as means over the seeds.
+    pub fn line(&self) -> String {
+        let Some(sums) = &self.sums else { return String::new() };
+        #[expect(clippy::cast_precision_loss, reason = "a mean is shown rounded")]
+        let [count, rpcs, bytes, commands] =
+            [self.count, sums.rpcs, sums.bytes, sums.commands].map(|sum| sum as f64);
+        let [seconds, rpcs, bytes, commands] =
+            [sums.virtual_seconds, rpcs, bytes, commands].map(|sum| sum / count);
+        let title = format!("Test ({}): {}", sums.part, sums.title);
+        format!(
+            "{title:<66} ... Passed -- {seconds:5.1} {:2} {rpcs:6.0} {bytes:9.0} {commands:5.0}   {}\n",
+            sums.servers,
+            if self.count == 1 { format!("seed {}", sums.seed) } else { format!("{count} seeds") },
+        )
+    }
+
+    /// Returns a remark on the CPU time of the runs, if it is unusually high.
+    pub fn effort(&self) -> Option<String> {
+        effort_line([self.cpu])
+    }
+}
