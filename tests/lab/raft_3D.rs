@@ -97,7 +97,7 @@ fn snapshot_all_crash() {
 }
 
 /// A server that restarts from a snapshot, and saves its state before it takes another one, still has the snapshot
-/// at its next restart (Raft 7).
+/// at its next restart. It also keeps its vote (Raft 7, Figure 2).
 #[test]
 fn snapshot_init() {
     lab("3D", "snapshot initialization after crash").points(2).snapshots().run(|cluster| {
@@ -106,7 +106,25 @@ fn snapshot_init() {
         agree(cluster, 3);
         restart_all(cluster);
         agree(cluster, 3);
+        ask_for_a_second_vote(cluster);
+        agree(cluster, 3);
     });
+}
+
+/// A server misses an election, and then campaigns in the same term, while only a restarted voter can hear it.
+fn ask_for_a_second_vote(cluster: &Cluster) {
+    let late = cluster.expect_one_leader();
+    cluster.crash(late);
+    let leader = cluster.expect_one_leader();
+    let voter = cluster.all_but(&[late, leader])[0];
+    cluster.disconnect(leader);
+    restart(cluster, late);
+    // The restarts also keep the voter from starting an election itself.
+    for _ in 0..15 {
+        restart(cluster, voter);
+        cluster.sleep(Duration::from_millis(100));
+    }
+    cluster.connect(leader);
 }
 
 /// Makes one server miss some commands in each of thirty rounds; in every third round, it is the leader. In the last

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use labrpc::{Conditions, DelayRange};
+use labrpc::{Conditions, Decision, DelayRange, MessageKind};
 use labrt::sim;
 use labsystem::lab;
 use labtester::cluster::UNRELIABLE;
@@ -9,7 +9,7 @@ use labtester::text::span;
 use labtester::{Cluster, takes_snapshot_at};
 use raftapi::ServerId;
 
-use super::{COMMAND, MISSED, agree, restart, start_many, take_snapshots};
+use super::{COMMAND, MISSED, agree, expect_small_states, restart, start_many, take_snapshots};
 
 /// A follower that misses this many commands needs a snapshot: the others take one every ten commands.
 const SNAPSHOT_NEEDED: usize = 25;
@@ -29,12 +29,19 @@ fn a_snapshot_replaces_stale_entries() {
         take_snapshots(cluster);
         let old = cluster.expect_one_leader();
         cluster.disconnect(old);
-        start_many(cluster, old, 40);
+        start_many(cluster, old, 2 * MISSED);
         cluster.look_at_log(old);
         agree_without_one(cluster);
-        // Its log is checked when the snapshot arrives.
+        // No entry follows the snapshot, so nothing else removes the stale ones from its disk.
+        let (new, mut last) = (cluster.expect_one_leader(), agree(cluster, 2));
+        while !takes_snapshot_at(new, last) {
+            last = agree(cluster, 2);
+        }
         cluster.connect(old);
-        keep_proposing(cluster, old);
+        if cluster.applied_within(last, 3, 2 * ELECTION_TIMEOUT) {
+            expect_small_states(cluster);
+        }
+        agree(cluster, 3);
 
         // Calls to a deaf server fail immediately, so the snapshot is repeated, and is likely to arrive first.
         for _ in 0..3 {
@@ -197,7 +204,7 @@ fn entries_after_a_snapshot_are_kept() {
 }
 
 /// No command is applied twice even if every request, including InstallSnapshot, arrives a second time up to 5 s
-/// later, or if a snapshot repeats what the follower has applied (Raft 5.5, 7).
+/// later, if a snapshot repeats what the follower has applied, or if a newer one overtakes it (Raft 5.5, 7).
 #[test]
 fn a_repeated_snapshot_changes_nothing() {
     let lab = lab("3D", "every request arrives twice").points(1).snapshots().unreliable();
@@ -214,7 +221,30 @@ fn a_repeated_snapshot_changes_nothing() {
         }
         cluster.set_conditions(Conditions::reliable());
         send_a_snapshot_of_applied_entries(cluster);
+        reverse_snapshots(cluster);
     });
+}
+
+/// Lets snapshots reach a follower in reverse order, with no other request in between.
+fn reverse_snapshots(cluster: &Cluster) {
+    const STEP: Duration = Duration::from_millis(25);
+    let leader = cluster.expect_settled_leader();
+    let (follower, turn) = (cluster.after(leader, 1).to_string(), sim::elapsed() + 5 * STEP);
+    cluster.network().intercept(move |message| {
+        let now = sim::elapsed();
+        if message.to != follower || message.kind == MessageKind::Reply || now > turn + 5 * STEP {
+            return Decision::Default;
+        }
+        match turn.checked_sub(now) {
+            Some(left) if message.method == "Raft.InstallSnapshot" => Decision::Late(2 * left),
+            _ => Decision::Lost,
+        }
+    });
+    for _ in 0..5 {
+        start_many(cluster, leader, 10);
+        cluster.sleep(STEP);
+    }
+    agree(cluster, 3);
 }
 
 /// Makes the leader send a follower a snapshot of entries that the follower has already applied.
