@@ -19,7 +19,7 @@ use crate::system::RaftServer;
 use crate::text::{at, seconds};
 
 /// How long `view()` and `get_state()` may differ, since a server may update one before the other.
-const VIEW_LAG: Duration = Duration::from_millis(50);
+pub const VIEW_LAG: Duration = Duration::from_millis(50);
 
 /// How much of `Raft::view` the tester uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -167,7 +167,7 @@ impl Views {
 }
 
 /// Returns the index up to which the logs in two views of one server are surely equal.
-fn common(before: &RaftView, view: &RaftView) -> LogIndex {
+pub fn common(before: &RaftView, view: &RaftView) -> LogIndex {
     let base = before.last_included.index.max(view.last_included.index);
     let after_base = |view: &RaftView| {
         usize::try_from(base.0 - view.last_included.index.0).unwrap_or(usize::MAX)

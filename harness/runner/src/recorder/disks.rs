@@ -40,6 +40,10 @@ pub(super) struct Save {
 /// How many bytes of saved states are kept for reading. The latest are kept, since they are closest to a failure.
 const MOST: usize = 64 << 20;
 
+/// How many of these bytes are read if the run has passed. Each save has the whole log, so a few runs with long logs
+/// would otherwise take longer than all others together.
+const MOST_IF_PASSED: usize = 4 << 20;
+
 impl Tape {
     pub(super) fn saved(&self, server: ServerId, persister: &Persister) {
         let (state, stored) = (persister.read_raft_state(), persister.read_snapshot());
@@ -57,11 +61,7 @@ impl Tape {
             saves.keep_log(server);
         }
         saves.bytes += bytes;
-        while saves.bytes > MOST
-            && let Some(oldest) = saves.kept.pop_front()
-        {
-            saves.bytes -= oldest.state.len();
-        }
+        saves.keep_at_most(MOST);
         saves.kept.push_back(Save { event, server, state, snapshot });
     }
 }
@@ -70,6 +70,14 @@ impl Tape {
 const LOGS: usize = 2_000;
 
 impl Saves {
+    fn keep_at_most(&mut self, bytes: usize) {
+        while self.bytes > bytes
+            && let Some(oldest) = self.kept.pop_front()
+        {
+            self.bytes -= oldest.state.len();
+        }
+    }
+
     fn keep_log(&mut self, server: ServerId) {
         let last = self.kept.iter().rev().find(|save| save.server == server);
         if let Some(last) = last.filter(|_| self.logs.len() < LOGS) {
@@ -80,6 +88,9 @@ impl Saves {
     /// Adds to each save of the run what a server would read back.
     pub(super) fn read_into(&mut self, system: System, run: &mut Run) {
         (0..run.servers).for_each(|server| self.keep_log(ServerId(server)));
+        if run.verdict.is_none() {
+            self.keep_at_most(MOST_IF_PASSED);
+        }
         let saves = mem::take(&mut self.kept);
         let places: Vec<_> = saves.iter().map(|save| (save.event, save.server)).collect();
         let (wanted, servers) = (saves.len(), run.servers);

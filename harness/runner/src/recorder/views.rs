@@ -93,9 +93,6 @@ impl Views {
 
 /// Returns the changes that turn `old` into `new`; `None` if they are equal.
 pub(super) fn difference(old: &RaftView, new: &RaftView) -> Option<Change> {
-    if old == new {
-        return None;
-    }
     let (old_role, old_leader) = role(old);
     let (new_role, new_leader) = role(new);
     let signed = |server: Option<ServerId>| {
@@ -103,7 +100,7 @@ pub(super) fn difference(old: &RaftView, new: &RaftView) -> Option<Change> {
     };
     let base = |view: &RaftView| (view.last_included.index.0, view.last_included.term.0);
     let follower = |f: &FollowerView| (f.server.0, f.next_index.0, f.match_index.0);
-    Some(Change {
+    let change = Change {
         term: (old.current_term != new.current_term).then_some(new.current_term.0),
         role: (old_role != new_role).then_some(new_role),
         leader: (old_leader != new_leader).then(|| signed(new_leader)),
@@ -114,7 +111,8 @@ pub(super) fn difference(old: &RaftView, new: &RaftView) -> Option<Change> {
         applied: (old.last_applied != new.last_applied).then_some(new.last_applied.0),
         followers: (old.followers != new.followers)
             .then(|| new.followers.iter().map(follower).collect()),
-    })
+    };
+    (change != Change::default()).then_some(change)
 }
 
 fn role(view: &RaftView) -> (Role, Option<ServerId>) {
@@ -131,9 +129,7 @@ fn log_difference(old: &RaftView, new: &RaftView) -> Option<(u64, Vec<u64>)> {
     let kept = if old.last_included.index > from || old.last().index < from {
         from // nothing in common
     } else {
-        let skipped = usize::try_from(from.0 - old.last_included.index.0).unwrap_or(usize::MAX);
-        let common = old.entries[skipped..].iter().zip(&new.entries).take_while(|(a, b)| a == b);
-        LogIndex(from.0 + common.count() as u64)
+        labtester::views::common(old, new)
     };
     if kept == new.last().index && old.last().index <= kept {
         return None;
