@@ -2,8 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "threads and wall time, outside the runs")]
 
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{panic, thread};
 
 use parking_lot::Mutex;
 
@@ -38,18 +38,21 @@ impl Spent {
     }
 }
 
-/// Calls `work` with each item, all at the same time.
+/// Calls `work` with each item, all at the same time. If a call panics, so does this function.
 pub(crate) fn in_parallel<T, R>(
     items: impl IntoIterator<Item = T>,
     work: impl Fn(T) -> R + Sync,
 ) -> Vec<R>
 where
     T: Send,
-    R: Send + Default,
+    R: Send,
 {
     thread::scope(|scope| {
         let threads: Vec<_> = items.into_iter().map(|item| scope.spawn(|| work(item))).collect();
-        threads.into_iter().map(|thread| thread.join().unwrap_or_default()).collect()
+        threads
+            .into_iter()
+            .map(|thread| thread.join().unwrap_or_else(|panic| panic::resume_unwind(panic)))
+            .collect()
     })
 }
 
@@ -60,4 +63,13 @@ pub(crate) fn workers() -> usize {
 
 pub(crate) fn now() -> Instant {
     Instant::now()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    #[should_panic(expected = "in a worker")]
+    fn a_panic_reaches_the_caller() {
+        super::in_parallel([true, false], |works| assert!(works, "in a worker"));
+    }
 }
