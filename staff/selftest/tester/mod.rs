@@ -4,6 +4,7 @@ mod failing;
 mod histories;
 mod hunts;
 mod logs;
+mod pauses;
 mod regressions;
 mod replays;
 mod reports;
