@@ -33,6 +33,7 @@ fn toy(
             choices,
             chosen: here.map(|deviation| deviation.choice),
             state: state(number, &before),
+            shape: 0,
             cause: 0,
         }
     };

@@ -13,7 +13,7 @@ use labtester::effort;
 use labtester::report::{Attachment, Failure, Verdict};
 use parking_lot::Mutex;
 
-use crate::failures::LOCKED_CALL;
+use crate::failures::{self, LOCKED_CALL};
 use crate::lab::Method;
 use crate::progress::Progress;
 use crate::replay::Replay;
@@ -127,12 +127,17 @@ impl Test {
     /// Returns the record of an exploration or a hunt: that of the run that failed, or of one without forced choices.
     fn conclude(
         &self,
-        Found { seed, forced, spec, summary }: Found,
+        Found { seed, forced, signature, spec, summary }: Found,
         settings: &Settings,
     ) -> Record {
         let test = self.set_up_for(seed);
         let how = How::forcing(forced, &Settings { spec, ..settings.clone() });
-        let run = test.run_alone(seed, &how);
+        let mut run = test.run_alone(seed, &how);
+        if let Some(signature) = signature.filter(|_| run.failure.is_none()) {
+            let observed = format!("a run failed ({signature}), but passed when it was repeated");
+            let failure = failures::nondeterministic(&observed);
+            (run.signature, run.failure) = (Some(failure.title.clone()), Some(failure));
+        }
         let which = if let Some(failure) = &run.failure {
             let replay = Replay {
                 test: self.name.clone(),

@@ -45,15 +45,23 @@ pub enum Choice {
     Propose,
     /// A majority is started from copies of its disks, and must have the entry that was just applied.
     CheckDisks,
+    /// The message is lost, and so are later ones from its sender to its receiver, for a time that the seed chooses.
+    Cut,
+    /// The receiver is isolated, but its messages are not lost: they arrive afterwards, beginning with this one.
+    Hold,
+    /// The server's isolation ends now.
+    Rejoin,
 }
 
 impl Choice {
     /// All choices.
-    pub const ALL: [Choice; 11] = {
-        use Choice::{
-            CheckDisks, Crash, Deafen, Delay, Isolate, Lag, Lose, Preempt, Propose, Restart, Stall,
-        };
-        [Lose, Delay, Deafen, Crash, Restart, Preempt, Lag, Isolate, Stall, Propose, CheckDisks]
+    pub const ALL: [Choice; 14] = {
+        #[expect(clippy::enum_glob_use, reason = "all variants are listed")]
+        use Choice::*;
+        [
+            Lose, Delay, Deafen, Crash, Restart, Preempt, Lag, Isolate, Stall, Propose, CheckDisks,
+            Cut, Hold, Rejoin,
+        ]
     };
 }
 
@@ -185,6 +193,8 @@ pub struct Point {
     pub chosen: Option<Choice>,
     /// A hash of the event and of the cluster: everything that can be observed, or in a hunt only its outline.
     pub state: u64,
+    /// In a hunt, a hash of how the logs of all servers differ.
+    pub shape: u64,
     /// The number of the point that this one directly follows from: the server's last save, or the last new message
     /// that it received. It is 0 if there is none.
     pub cause: u32,
@@ -223,6 +233,18 @@ impl fmt::Display for Point {
                     "{event} is lost, and {to} receives no other request until it campaigns"
                 );
             }
+            (Some(Choice::Cut), _) => {
+                return write!(
+                    f,
+                    "{event} is lost, and that direction of the link fails for a while"
+                );
+            }
+            (Some(Choice::Hold), Trigger::Message { to, .. }) => {
+                return write!(f, "{event} is held up, with all later messages to and from {to}");
+            }
+            (Some(Choice::Rejoin), Trigger::Client { .. }) => {
+                return write!(f, "{server}'s isolation ends as {event} leaves");
+            }
             (Some(Choice::Isolate), Trigger::Message { .. } | Trigger::Client { .. }) => {
                 return write!(f, "{server} is isolated after {event} has left");
             }
@@ -232,6 +254,7 @@ impl fmt::Display for Point {
             (Some(Choice::Crash), _) => " crashes",
             (Some(Choice::Restart), _) => " crashes and restarts",
             (Some(Choice::Isolate), _) => " is isolated",
+            (Some(Choice::Rejoin), _) => "'s isolation ends",
             (Some(Choice::Preempt), _) => " is preempted",
             (Some(Choice::Stall), _) => "'s service stalls",
             (Some(Choice::CheckDisks), _) => "'s peers have their disks checked",

@@ -2,15 +2,19 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use labrpc::Conditions;
-use labrt::sim::{self, Config};
+use labrt::sim::{self, Config, Outcome};
+use labrunner::search::Limits;
 use labstress::search::hunt;
 use labsystem::{SYSTEM, lab};
 use labtester::choices::{Choices, Subset};
 use labtester::cluster::{ServiceKind, Setup};
-use labtester::forced::{Choice, Forced};
+use labtester::forced::{Choice, Forced, Point};
+use labtester::system::System;
 use labtester::{Cluster, Failure};
+use raftapi::Persister;
 
 use crate::child::{fails, report};
 
@@ -39,25 +43,67 @@ fn a_find_is_shrunk_and_can_be_replayed() {
     assert_eq!(report(&fail(&[("LAB_REPLAY", word_after("LAB_REPLAY="))])), report(&found));
 }
 
+fn fail_once() {
+    static HAS_FAILED: AtomicBool = AtomicBool::new(false);
+    if !HAS_FAILED.swap(true, Ordering::Relaxed) {
+        Failure::safety("only once").raise();
+    }
+}
+
+#[test]
+fn a_hunt_fails_even_if_its_find_does_not_repeat() {
+    let output = fails(lab("self", "once").hunted(), &[], |_| fail_once());
+    assert!(report(&output).contains("(only once), but passed when it was repeated"));
+}
+
+#[test]
+fn a_search_fails_even_if_its_find_does_not_repeat() {
+    let lab = lab("self", "once").searched(Limits { runs: 1, deviations: 1 });
+    let output = fails(lab, &[], |_| fail_once());
+    assert!(report(&output).contains("(only once), but passed when it was repeated"));
+}
+
+fn run(system: System, forced: Forced) -> Outcome<Vec<Point>> {
+    let choices = Arc::new(Choices::new(Subset { forced, ..Subset::EVERYTHING }, false));
+    let service = ServiceKind::Tester { snapshots: false };
+    let setup = Setup { system, servers: 3, conditions: Conditions::reliable(), service };
+    sim::run(Config::with_seed(1), move || {
+        hunt::raft(&Cluster::start_up(&setup, Arc::default(), choices.clone(), Arc::new(())));
+        choices.happened().points
+    })
+}
+
+/// Adds a choice at the first point after the election that offers it, if there is one.
+fn with(system: System, mut forced: Forced, choice: Choice) -> Option<Forced> {
+    let points = run(system, forced.clone()).result.unwrap();
+    let (point, _) =
+        (1..).zip(points).skip(20).find(|(_, point)| point.choices.contains(&choice))?;
+    forced.insert(point, choice);
+    Some(forced)
+}
+
 #[test]
 fn every_choice_changes_the_run_in_its_own_way() {
-    let run = |forced: Forced| {
-        let choices = Arc::new(Choices::new(Subset { forced, ..Subset::EVERYTHING }, false));
-        let service = ServiceKind::Tester { snapshots: false };
-        let setup =
-            Setup { system: SYSTEM, servers: 3, conditions: Conditions::reliable(), service };
-        let outcome = sim::run(Config::with_seed(1), move || {
-            hunt::raft(&Cluster::start_up(&setup, Arc::default(), choices.clone(), Arc::new(())));
-            choices.happened().points
-        });
-        (outcome.report.trace_hash, outcome.result.unwrap())
-    };
-    let (usual, points) = run(Forced::new());
-    let mut traces = BTreeSet::from([usual]);
+    let trace = |forced| run(SYSTEM, forced).report.trace_hash;
+    let mut traces = BTreeSet::from([trace(Forced::new())]);
     for choice in Choice::ALL {
-        let (point, _) =
-            (1..).zip(&points).skip(20).find(|(_, point)| point.choices.contains(&choice)).unwrap();
-        let is_new = traces.insert(run(Forced::from([(point, choice)])).0);
+        // Only an isolated server can rejoin.
+        let isolations = (1..100).map(|point| Forced::from([(point, Choice::Isolate)]));
+        let mut bases = [Forced::new()].into_iter().chain(isolations);
+        let (forced, base) =
+            bases.find_map(|base| Some((with(SYSTEM, base.clone(), choice)?, base))).unwrap();
+        traces.insert(trace(base));
+        let is_new = traces.insert(trace(forced));
         assert_eq!(is_new, choice != Choice::CheckDisks, "{choice}"); // a check has no side effects
     }
+}
+
+#[test]
+fn checking_disks_exposes_a_raft_that_saves_nothing() {
+    let raft = |peers, me, _, apply| (SYSTEM.raft)(peers, me, Arc::new(Persister::new()), apply);
+    let system = System { raft, ..SYSTEM };
+    let forced = with(system, Forced::new(), Choice::CheckDisks).unwrap();
+    let payload = run(system, forced).result.unwrap_err().payload.unwrap();
+    let title = payload.downcast::<Failure>().unwrap().title;
+    assert_eq!(title, "an applied entry is not on the disks of a majority");
 }

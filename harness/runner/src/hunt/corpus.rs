@@ -1,68 +1,98 @@
 //! The states that a hunt has reached, each with the quickest way to it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::rc::Rc;
 use std::{fs, io, process};
 
 use labrt::collections::HashMap;
 use labrt::rand::Rng;
-use labrt::time::Duration;
-use labtester::forced::{Choice, Point};
-use rand::seq::IndexedRandom as _;
+use labtester::forced::{Choice, Point, Trigger};
+use rand::RngExt as _;
+use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
 use super::input::Input;
 
-/// The next run starts from the rarest of this many random states.
+/// The next run starts from the rarest and cheapest of this many random states.
 const TOURNAMENT: usize = 4;
+
+/// The cost of a run apart from the way to its state, in points.
+const OVERHEAD: u32 = 100;
 
 #[derive(Default)]
 pub(super) struct Corpus {
-    states: Vec<State>,
-    /// The position of each state in `states`, by its hash.
-    positions: HashMap<u64, usize>,
+    /// By kind of event, so that rare kinds get as many runs as common ones.
+    outlines: BTreeMap<Kind, States>,
+    shapes: States,
     /// Runs of an earlier hunt. They are repeated before they are used, because the servers may have changed.
     pub(super) inherited: Vec<Input>,
+}
+
+/// The method that an event concerns, if any, and the choices that it offers.
+type Kind = (&'static str, &'static [Choice]);
+
+#[derive(Default)]
+struct States {
+    all: Vec<State>,
+    /// The position of each state in `all`, by its hash.
+    positions: HashMap<u64, usize>,
 }
 
 struct State {
     visits: u64,
     input: Rc<Input>,
-    /// Where and when that run reaches the state, and which choices it has there.
+    /// Where that run reaches the state, and which choices it has there.
     point: u32,
-    at: Duration,
     offered: &'static [Choice],
 }
 
+impl States {
+    fn visit(&mut self, hash: u64, input: &Rc<Input>, point: u32, offered: &'static [Choice]) {
+        let reached = |visits| State { visits, input: Rc::clone(input), point, offered };
+        let position = *self.positions.entry(hash).or_insert(self.all.len());
+        match self.all.get_mut(position) {
+            None => self.all.push(reached(1)),
+            Some(known) if point < known.point => *known = reached(known.visits + 1),
+            Some(known) => known.visits += 1,
+        }
+    }
+}
+
 impl Corpus {
-    pub(super) fn states(&self) -> usize {
-        self.states.len()
+    /// Returns the numbers of outlines and of shapes.
+    pub(super) fn states(&self) -> [usize; 2] {
+        [self.outlines.values().map(|states| states.all.len()).sum(), self.shapes.all.len()]
     }
 
-    /// Adds the states of a run, and returns how many of them are new.
-    pub(super) fn add(&mut self, input: Input, points: &[Point]) -> u32 {
-        let (input, mut new) = (Rc::new(input), 0);
-        for (point, &Point { at, choices, state, .. }) in (1..).zip(points) {
-            let reached =
-                |visits| State { visits, input: Rc::clone(&input), point, at, offered: choices };
-            let position = *self.positions.entry(state).or_insert(self.states.len());
-            match self.states.get_mut(position) {
-                None => {
-                    self.states.push(reached(1));
-                    new += 1;
-                }
-                // The earlier a state is reached, the more can happen after it.
-                Some(known) if at < known.at => *known = reached(known.visits + 1),
-                Some(known) => known.visits += 1,
+    /// Adds the states of a run, and returns `true` if any of them is new.
+    pub(super) fn add(&mut self, input: Input, points: &[Point]) -> bool {
+        let (input, before, mut last_shape) = (Rc::new(input), self.states(), None);
+        for (point, &Point { what, choices, state, shape, .. }) in (1..).zip(points) {
+            let method = match what {
+                Trigger::Message { method, .. } => method,
+                Trigger::Client { .. } => "client",
+                _ => "",
+            };
+            self.outlines
+                .entry((method, choices))
+                .or_default()
+                .visit(state, &input, point, choices);
+            if last_shape.replace(shape) != Some(shape) {
+                self.shapes.visit(shape, &input, point, choices);
             }
         }
-        new
+        self.states() != before
     }
 
     /// Returns a run that goes on from a rare state, or `None` if the corpus is empty.
     pub(super) fn child(&self, dice: &mut Rng) -> Option<Input> {
-        let some = (0..TOURNAMENT).filter_map(|_| self.states.choose(dice));
-        let rare = some.min_by_key(|state| state.visits)?;
+        let states = if dice.random_bool(0.5) {
+            &self.shapes
+        } else {
+            self.outlines.values().choose(dice)?
+        };
+        let some = (0..TOURNAMENT).filter_map(|_| states.all.choose(dice));
+        let rare = some.min_by_key(|state| state.visits * u64::from(state.point + OVERHEAD))?;
         Some(rare.input.child(rare.point, rare.offered, dice))
     }
 
@@ -82,8 +112,14 @@ impl Corpus {
 
     /// Replaces the file in one step, so that Ctrl-C cannot damage it.
     pub(super) fn write(&self, file: &Path) -> Result<(), String> {
-        let inputs: BTreeSet<&Input> =
-            self.states.iter().map(|state| &*state.input).chain(&self.inherited).collect();
+        let inputs: BTreeSet<&Input> = self
+            .outlines
+            .values()
+            .chain([&self.shapes])
+            .flat_map(|states| &states.all)
+            .map(|state| &*state.input)
+            .chain(&self.inherited)
+            .collect();
         let text: String = inputs.iter().map(|input| input.to_string() + "\n").collect();
         let new = file.with_extension(process::id().to_string());
         fs::create_dir_all(file.parent().unwrap_or(file))

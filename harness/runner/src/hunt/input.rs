@@ -9,8 +9,8 @@ use labtester::forced::{Choice, Forced, ForcedChoice, Point};
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
-/// Random choices are drawn for this many points, which is more than most runs have.
-const HORIZON: u32 = 600;
+/// Random choices are drawn for at most this many points.
+const HORIZON: u32 = 300;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Input {
@@ -28,7 +28,7 @@ impl Input {
 
     pub(super) fn random(dice: &mut Rng) -> Input {
         let mut input = Input { seed: Seed(dice.random::<u32>().into()), forced: Forced::new() };
-        input.redraw_after(0, dice);
+        input.redraw_after(0, HORIZON, dice);
         input
     }
 
@@ -36,7 +36,8 @@ impl Input {
     /// choice before it has changed. `offered` are the choices at the point.
     pub(super) fn child(&self, point: u32, offered: &[Choice], dice: &mut Rng) -> Input {
         let mut child = self.clone();
-        child.redraw_after(point, dice);
+        // Many further faults lead to new states, but few let the consequences of this one show.
+        child.redraw_after(point, HORIZON >> dice.random_range(0..6), dice);
         if dice.random_bool(0.2) {
             child.mutate_before(point, dice);
         } else if dice.random_bool(0.7) {
@@ -47,13 +48,13 @@ impl Input {
 
     /// Replaces all choices after a point. Each run has only some kinds of them, because one kind of fault can hide
     /// the effect of another (swarm testing; Groce et al., ISSTA 2012).
-    fn redraw_after(&mut self, point: u32, dice: &mut Rng) {
-        self.forced.split_off(&(point + 1));
+    fn redraw_after(&mut self, point: u32, horizon: u32, dice: &mut Rng) {
         let kinds: Vec<Choice> =
             Choice::ALL.into_iter().filter(|_| dice.random_bool(0.5)).collect();
         let spacing = 1 << dice.random_range(1..5);
+        self.forced.split_off(&(point + 1));
         let mut next = point;
-        while next < point + HORIZON {
+        while next < point + horizon {
             next += dice.random_range(1..=spacing);
             self.forced.extend(kinds.choose(dice).map(|choice| (next, *choice)));
         }

@@ -49,7 +49,7 @@ pub enum Guide {
 }
 
 /// The number of runs, unless the environment sets a limit.
-const RUNS: u64 = 200;
+const RUNS: u64 = 100;
 
 /// After this many runs, the latest one that reached a new state is checked against the specification, which needs a
 /// recording.
@@ -82,7 +82,8 @@ pub(crate) fn hunt(test: &Test, seed: Seed, settings: &Settings) -> Result<Found
     let (began, mut saved) = (now(), now());
     let describe = |hunter: &Hunter| {
         let seconds = began.elapsed().as_secs_f64();
-        format!("{} runs, {} states, {seconds:.1} s", hunter.runs, hunter.corpus.states())
+        let [outlines, shapes] = hunter.corpus.states();
+        format!("{} runs, {outlines} outlines, {shapes} shapes, {seconds:.1} s", hunter.runs)
     };
     let (mut hunter, mut failed) = (Hunter::new(seed, settings.guide, corpus), None);
     let is_raft = matches!(test.lab.setup.service, ServiceKind::Tester { .. });
@@ -94,7 +95,10 @@ pub(crate) fn hunt(test: &Test, seed: Seed, settings: &Settings) -> Result<Found
         failed = hunter.step(&|input| outcome(input, spec));
         if failed.is_none() && is_raft && hunter.runs >= checked + SPEC_INTERVAL {
             checked = hunter.runs;
-            failed = hunter.novel.take().filter(|input| run(input, true).failure.is_some());
+            failed = hunter
+                .novel
+                .take()
+                .and_then(|input| run(&input, true).signature.map(|signature| (input, signature)));
             spec |= failed.is_some();
         }
         if saved.elapsed() > INTERVAL {
@@ -107,12 +111,12 @@ pub(crate) fn hunt(test: &Test, seed: Seed, settings: &Settings) -> Result<Found
     }
     save(&hunter.corpus)?;
     let summary = describe(&hunter);
-    let Some(mut input) = failed else {
-        return Ok(Found { seed, forced: Forced::new(), spec, summary });
+    let Some((mut input, signature)) = failed else {
+        return Ok(Found { seed, forced: Forced::new(), signature: None, spec, summary });
     };
     let summary = format!("found after {summary}, with {} forced choices", input.forced.len());
     if let Some(limit) = settings.shrink.filter(|_| run(&input, spec).is_worth_analysing()) {
         input = shrink::shrink(input, |input| outcome(input, spec), now() + limit);
     }
-    Ok(Found { seed: input.seed, forced: input.forced, spec, summary })
+    Ok(Found { seed: input.seed, forced: input.forced, signature: Some(signature), spec, summary })
 }

@@ -13,7 +13,15 @@ const SAVE: Trigger = Trigger::Saved { server: ServerId(0), times: 0 };
 fn point(input: &Input, number: u32, state: u64) -> Point {
     let choices = &[Choice::Crash, Choice::Restart];
     let chosen = input.forced.get(&number).copied().filter(|choice| choices.contains(choice));
-    Point { at: Duration::from_secs(number.into()), what: SAVE, choices, chosen, state, cause: 0 }
+    Point {
+        at: Duration::from_secs(number.into()),
+        what: SAVE,
+        choices,
+        chosen,
+        state,
+        shape: state,
+        cause: 0,
+    }
 }
 
 /// Fails if the server crashes at each of the first twelve points. The state is the number of crashes in a row.
@@ -24,7 +32,7 @@ fn combination_lock(input: &Input) -> Tried {
     (points, (crashes == 12).then(String::new))
 }
 
-fn try_for(batches: u32, hunter: &mut Hunter) -> Option<Input> {
+fn try_for(batches: u32, hunter: &mut Hunter) -> Option<(Input, String)> {
     (0..batches).find_map(|_| hunter.step(&combination_lock))
 }
 
@@ -45,12 +53,22 @@ fn a_hunt_continues_from_its_corpus() {
     first.corpus.write(&file).unwrap();
     begin(2).corpus.write(&file).unwrap(); // what has not been repeated yet is kept
     let mut second = begin(3);
-    try_for(1, &mut second);
-    assert!(first.corpus.states() > 8 && second.corpus.states() >= first.corpus.states());
+    try_for(8, &mut second);
+    assert!(first.corpus.states()[0] > 8 && second.corpus.states() >= first.corpus.states());
 
     fs::write(&file, "0x1, 2 crash\n0x1, 2 explode\n").unwrap();
     assert!(Corpus::read(&file).is_err_and(|error| error.contains("line 2 is not understood")));
     fs::remove_file(file).unwrap();
+}
+
+#[test]
+fn a_large_corpus_does_not_hold_up_new_runs() {
+    let mut corpus = Corpus::default();
+    corpus.inherited = vec!["0x1".parse().unwrap(); 1000];
+    let mut hunter = Hunter::new(Seed(1), Guide::Coverage, corpus);
+    try_for(5, &mut hunter);
+    let repeated = 1000 - hunter.corpus.inherited.len() as u64;
+    assert!((1..hunter.runs / 2).contains(&repeated), "{repeated} of {}", hunter.runs);
 }
 
 #[test]

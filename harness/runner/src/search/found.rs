@@ -16,6 +16,8 @@ use crate::settings::Settings;
 pub(crate) struct Found {
     pub(crate) seed: Seed,
     pub(crate) forced: Forced,
+    /// The kind of its failure, if it failed.
+    pub(crate) signature: Option<String>,
     /// `true` if the run must be checked against the specification.
     pub(crate) spec: bool,
     pub(crate) summary: String,
@@ -29,7 +31,7 @@ pub(crate) fn search(test: &Test, seed: Seed, settings: &Settings, usual: Limits
         runs: settings.search_runs.unwrap_or(usual.runs),
         deviations: settings.deviations.unwrap_or(usual.deviations),
     });
-    let mut failed = None;
+    let (mut failed, mut signature) = (None, None);
     while settings.engine == Engine::Simulated
         && let Some(deviations) = walk.next()
     {
@@ -38,12 +40,12 @@ pub(crate) fn search(test: &Test, seed: Seed, settings: &Settings, usual: Limits
         let run = test.run(seed, &how);
         walk.met(&deviations, &run.happened.points);
         if run.failure.is_some() {
-            failed = Some(how.kept.forced);
+            (failed, signature) = (Some(how.kept.forced), run.signature);
             break;
         }
     }
     let summary = summary(&walk, failed.as_ref(), began.elapsed().as_secs_f64());
-    Found { seed, forced: failed.unwrap_or_default(), spec: settings.spec, summary }
+    Found { seed, forced: failed.unwrap_or_default(), signature, spec: settings.spec, summary }
 }
 
 /// Describes the choices that were forced. Returns an empty list if there were none.

@@ -20,6 +20,7 @@ use raftapi::harness::Disk as _;
 use raftapi::{EntryId, LogIndex, Persister, ServerId};
 
 use super::scope::{self, Scope};
+use super::shape;
 use super::state::{Message, Now, Server, hash_of};
 use crate::torture::durability::try_disks;
 
@@ -84,6 +85,12 @@ impl Explorer {
         now.servers.iter_mut().for_each(|server| server.deaf = None);
     }
 
+    /// Returns when the last choice was forced, or when the last outage ends if that is later.
+    pub(super) fn disturbed_until(&self) -> Duration {
+        let now = self.now.lock();
+        now.outages.end().unwrap_or_default().max(now.forced_at)
+    }
+
     pub(super) fn gives(&self) {
         self.now.lock().given += 1;
     }
@@ -133,7 +140,7 @@ impl Explorer {
         };
         let hash = hash_of(bytes);
         let campaigns = kind == MessageKind::Request && method == "Raft.RequestVote";
-        let (news, is_blocked) = {
+        let (news, blocked) = {
             let mut now = self.now.lock();
             now.leaving = None;
             if now.over {
@@ -155,16 +162,20 @@ impl Explorer {
                 MessageKind::Reply => now.unanswered.remove(&(to, from, method)) || differs,
             };
             let is_deaf = kind == MessageKind::Request && now.servers[to.0].deaf.is_some();
-            let is_isolated = |server: ServerId| now.servers[server.0].isolated_until > at;
-            (news && now.down != Some(to), is_deaf || is_isolated(from) || is_isolated(to))
+            let blocked =
+                if is_deaf { Some(Decision::Lost) } else { now.outages.decide(from, to, at) };
+            (news && now.down != Some(to), blocked)
         };
-        if is_blocked {
-            return Decision::Lost;
-        }
         if !news {
-            return Decision::Default;
+            return blocked.unwrap_or(Decision::Default);
         }
         let what = Trigger::Message { kind, method, from, to };
+        if let Some(decision) = blocked {
+            if let Some(cluster) = self.cluster.upgrade().filter(|_| self.scope.is_hunt()) {
+                self.scope.observe(&cluster, what, &mut self.now.lock());
+            }
+            return decision;
+        }
         let decision = decide(what, self.offer(what));
         let now = &mut *self.now.lock();
         let (term, is_late) = (now.servers[from.0].term, matches!(decision, Decision::Late(_)));
@@ -264,17 +275,23 @@ impl Explorer {
         if now.over {
             return None;
         }
-        self.scope.observe(&cluster, what, &mut now.servers);
+        self.scope.observe(&cluster, what, &mut now);
         let at = sim::elapsed();
+        now.outages.expire(at);
         now.points += 1;
         if !matches!(what, Trigger::Gap { .. }) {
             now.news = at;
             now.gaps.clear();
         }
-        let choices = self.scope.choices(what, &now.servers);
+        let choices = self.scope.choices(what, &now);
         let chosen = cluster.choices().forced(now.points).filter(|choice| choices.contains(choice));
-        let state = if self.scope.is_hunt() { now.outline(what, at) } else { now.exact(what) };
-        let Now { servers, points, .. } = &mut *now;
+        let state = if self.scope.is_hunt() { now.outline(what) } else { now.exact(what) };
+        if let Some(choice) = chosen.filter(|choice| *choice != Choice::CheckDisks) {
+            now.forced_at = at;
+            now.outages.choose(choice, what, at);
+        }
+        let Now { servers, points, shape, .. } = &mut *now;
+        let shape = *shape.get_or_insert_with(|| shape::of(servers));
         let cause = match what {
             Trigger::Saved { server, .. } | Trigger::Answered { caller: server, .. } => {
                 std::mem::replace(&mut servers[server.0].cause, *points)
@@ -283,14 +300,11 @@ impl Explorer {
         };
         match (chosen, what) {
             (Some(Choice::Deafen), Trigger::Message { to, .. }) => servers[to.0].deaf = Some(at),
-            (Some(Choice::Isolate), _) => {
-                servers[what.server().0].isolated_until = at + scope::isolation(what);
-            }
             (Some(Choice::Propose), _) => self.scope.propose(),
             _ => {}
         }
         drop(now);
-        let point = Point { at, what, choices, chosen, state, cause };
+        let point = Point { at, what, choices, chosen, state, shape, cause };
         if chosen.is_some() {
             tracing::info!(target: topic::FAULT, "{point}");
         }
@@ -318,8 +332,10 @@ impl Explorer {
     }
 
     fn forget(&self, victim: ServerId) {
-        let server = &mut self.now.lock().servers[victim.0];
-        *server = Server { disk: server.disk, changes: server.changes, ..Server::default() };
+        let now = &mut *self.now.lock();
+        let Server { disk, changes, log, .. } = std::mem::take(&mut now.servers[victim.0]);
+        now.servers[victim.0] = Server { disk, changes, log, ..Server::default() };
+        now.shape = None;
     }
 }
 
@@ -334,6 +350,9 @@ impl Hooks for Explorer {
                 let Some(cluster) = self.cluster.upgrade() else { return };
                 try_disks(&cluster, &Coverage::of(&[]), server, id, command, stream("hunt/disks"));
             }
+            None if self.scope.is_hunt() && !self.now.lock().over => {
+                scope::execute(server, id.index)
+            }
             _ => {}
         }
     }
@@ -345,8 +364,9 @@ impl Hooks for Explorer {
 
 fn decide(message: Trigger, chosen: Option<Choice>) -> Decision {
     match chosen {
-        Some(Choice::Lose | Choice::Deafen) => Decision::Lost,
+        Some(Choice::Lose | Choice::Deafen | Choice::Cut) => Decision::Lost,
         Some(Choice::Delay) => Decision::Late(LATE),
+        Some(Choice::Hold) => Decision::Late(scope::outage(message)),
         Some(Choice::Lag) => Decision::Late(scope::lag(message)),
         _ => Decision::Default,
     }

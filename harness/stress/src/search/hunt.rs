@@ -1,4 +1,4 @@
-//! The stories of hunts: a few seconds of light load, in which every fault is a forced choice. See
+//! The stories of hunts: light load, under which every fault is a forced choice. See
 //! [`labrunner::hunt`] for how the choices are made.
 
 use labrpc::{Conditions, DelayRange};
@@ -8,7 +8,7 @@ use labrt::sim;
 use labrt::time::Duration;
 use labtester::cluster::{Cluster, ServiceKind, Setup};
 use labtester::expect::PROGRESS;
-use labtester::kv::KvCluster;
+use labtester::kv::{Begun, KvCluster};
 use rand::RngExt as _;
 
 use super::explorer::Explorer;
@@ -18,7 +18,7 @@ use crate::torture::injector::leaders;
 /// Lets the seed choose the size of the cluster, the speed of its network, and whether the service takes snapshots.
 pub fn setup(mut setup: Setup, seed: u64) -> Setup {
     let mut dice = Stream::new(seed, "hunt/setup").fixed_rng();
-    setup.servers = if dice.random_bool(0.8) { 3 } else { 5 };
+    setup.servers = [3, 3, 3, 3, 3, 3, 4, 5][dice.random_range(0..8)];
     if dice.random_bool(0.25) {
         setup.conditions = Conditions { delay: DelayRange::millis(1, 30), ..setup.conditions };
     }
@@ -28,10 +28,19 @@ pub fn setup(mut setup: Setup, seed: u64) -> Setup {
     setup
 }
 
+/// Limits on the length of the load.
+const SHORTEST: Duration = Duration::from_secs(2);
+const LONGEST: Duration = Duration::from_secs(30);
+
+/// The load ends this long after the last fault. So a run can be continued from any point, by forcing more choices.
+const AFTERMATH: Duration = Duration::from_millis(800);
+
+const KEY: &str = "k";
+
 /// When commands are given.
 #[derive(Clone)]
 struct Load {
-    end: Duration,
+    explorer: Explorer,
     longest_pause: Duration,
     asked: Receiver<()>,
 }
@@ -39,14 +48,20 @@ struct Load {
 impl Load {
     fn begin(cluster: &Cluster, clients: u64) -> (Load, Explorer) {
         let (mut dice, (ask, asked)) = (cluster.dice("hunt/load"), channel::unbounded());
-        let end = Duration::from_millis(dice.random_range(2500..6000));
-        let longest_pause = Duration::from_millis(clients * dice.random_range(400..1400));
-        (Load { end, longest_pause, asked }, Explorer::begin(cluster, Scope::Hunt(ask)))
+        let longest_pause = Duration::from_millis(clients * dice.random_range(200..1000));
+        let explorer = Explorer::begin(cluster, Scope::Hunt(ask));
+        (Load { explorer: explorer.clone(), longest_pause, asked }, explorer)
+    }
+
+    /// Returns how long the load goes on unless another choice is forced, or `None` at the end.
+    fn left(&self) -> Option<Duration> {
+        let end = (self.explorer.disturbed_until() + AFTERMATH).clamp(SHORTEST, LONGEST);
+        end.checked_sub(sim::elapsed()).filter(|left| !left.is_zero())
     }
 
     /// Waits until commands are due, and returns their number, or `None` at the end.
     fn next(&self, dice: &mut Rng) -> Option<u32> {
-        let left = self.end.checked_sub(sim::elapsed())?;
+        let left = self.left()?;
         let _asked = self.asked.recv_timeout(self.longest_pause.mul_f64(dice.random()).min(left));
         Some([1, 1, 2, 3][dice.random_range(0..4)])
     }
@@ -81,8 +96,7 @@ pub fn raft(cluster: &Cluster) {
 /// Lets a few clients read and write one key. In the end all operations must complete, and be linearizable.
 pub fn kv(kv: &KvCluster) {
     const CLIENTS: u64 = 4;
-    const KEY: &str = "k";
-    let (load, explorer) = Load::begin(kv, CLIENTS / 2);
+    let (load, explorer) = Load::begin(kv, CLIENTS);
     kv.disturb();
     let begin = |n| {
         let (load, mut dice) = (load.clone(), kv.dice(&format!("hunt/client {n}")));
@@ -102,10 +116,17 @@ pub fn kv(kv: &KvCluster) {
             }
         })
     };
-    let clients: Vec<_> = (0..CLIENTS).map(begin).collect();
-    kv.sleep(load.end / 2);
-    explorer.bring_back(kv);
-    kv.sleep(load.end / 2);
+    let mut clients: Vec<_> = (0..CLIENTS).map(begin).collect();
+    let (mut dice, mut visitor) = (kv.dice("hunt/restarts"), None);
+    while load.left().is_some() {
+        kv.sleep(Duration::from_millis(100));
+        clients.extend(visitor.take_if(|visitor| Begun::has_ended(visitor)));
+        visitor = visitor.or_else(|| visit_rivals(kv));
+        if dice.random_bool(0.05) {
+            explorer.bring_back(kv);
+        }
+    }
+    clients.extend(visitor);
     end_faults(kv, &explorer);
     explorer.bring_back(kv);
     kv.settle();
@@ -113,4 +134,18 @@ pub fn kv(kv: &KvCluster) {
         client.wait();
     }
     kv.client().get(KEY);
+}
+
+/// If several servers believe that they lead, writes at the newest and then reads at the oldest. This takes new
+/// clients, because the others keep to the leader that they know.
+fn visit_rivals(kv: &KvCluster) -> Option<Begun<()>> {
+    let mut leaders = leaders(kv);
+    leaders.sort_unstable();
+    let [(_, old), .., (_, new)] = leaders[..] else { return None };
+    let [mut reader, writer] =
+        [old, new].map(|first| kv.client_with(&[vec![first], kv.all_but(&[first])].concat()));
+    Some(writer.begin(move |writer| {
+        writer.append(KEY, &format!("{} ", writer.name()));
+        reader.get(KEY);
+    }))
 }

@@ -43,9 +43,12 @@
 //! state of a server make a difference. Without [`RaftServer::view`](labtester::system::RaftServer::view), more of
 //! the state is hidden.
 
+mod checks;
 mod explorer;
 pub mod hunt;
+mod outages;
 mod scope;
+mod shape;
 mod state;
 mod story;
 

@@ -3,19 +3,21 @@
 use labrpc::MessageKind::Request;
 use labrt::channel::Sender;
 use labrt::rand::stream;
-use labrt::time::Duration;
+use labrt::time::{self, Duration};
 use labrt::{event, sim};
 use labtester::cluster::Cluster;
 use labtester::forced::Choice::{
-    self, CheckDisks, Crash, Deafen, Delay, Isolate, Lag, Lose, Preempt, Propose, Restart, Stall,
+    self, CheckDisks, Crash, Cut, Deafen, Delay, Hold, Isolate, Lag, Lose, Preempt, Propose,
+    Rejoin, Restart, Stall,
 };
 use labtester::forced::Trigger;
-use labtester::report::Failure;
-use labtester::text::at;
-use raftapi::{RaftView, ServerId};
+use labtester::views::VIEW_LAG;
+use raftapi::{LogIndex, RaftView, ServerId, Term};
 use rand::RngExt as _;
 
-use super::state::{Server, hash_of};
+use super::checks;
+use super::shape::Log;
+use super::state::{Now, hash_of};
 
 #[derive(Clone)]
 pub(super) enum Scope {
@@ -31,15 +33,21 @@ impl Scope {
     }
 
     /// Returns the choices at an event, except the default that nothing happens.
-    pub(super) fn choices(&self, what: Trigger, servers: &[Server]) -> &'static [Choice] {
+    pub(super) fn choices(&self, what: Trigger, now: &Now) -> &'static [Choice] {
         let (search, hunt): (&[Choice], &[Choice]) = match what {
             // A leader has no election timer that could fire before a request arrives.
-            Trigger::Message { kind: Request, to, .. } if !servers[to.0].leads => {
-                (&[Deafen, Lose, Delay], &[Deafen, Lose, Delay, Lag, Isolate, Propose])
+            Trigger::Message { kind: Request, to, .. } if !now.servers[to.0].leads => {
+                (&[Deafen, Lose, Delay], &[Deafen, Lose, Delay, Lag, Isolate, Cut, Hold, Propose])
             }
-            Trigger::Message { .. } | Trigger::Client { .. } => {
-                (&[Lose, Delay], &[Lose, Delay, Lag, Isolate, Propose])
+            Trigger::Message { .. } => {
+                (&[Lose, Delay], &[Lose, Delay, Lag, Isolate, Cut, Hold, Propose])
             }
+            Trigger::Client { server, .. } | Trigger::Saved { server, .. }
+                if now.is_left_behind(server) =>
+            {
+                (&[], &[Rejoin])
+            }
+            Trigger::Client { .. } => (&[], &[Lose, Delay, Lag, Isolate, Propose]),
             Trigger::Saved { .. } | Trigger::Answered { .. } => {
                 (&[Crash, Restart], &[Crash, Restart, Isolate])
             }
@@ -52,8 +60,8 @@ impl Scope {
     }
 
     /// Updates what is known of the servers. A hunt observes only the one that acts, and checks what it shows.
-    pub(super) fn observe(&self, cluster: &Cluster, what: Trigger, servers: &mut [Server]) {
-        for (server, known) in cluster.servers().zip(servers) {
+    pub(super) fn observe(&self, cluster: &Cluster, what: Trigger, now: &mut Now) {
+        for (server, known) in cluster.servers().zip(&mut now.servers) {
             let is_wanted = match what {
                 // A server that saves holds its lock, and a failed observation is expensive.
                 Trigger::Saved { server: saver, .. } => !self.is_hunt() && server != saver,
@@ -64,18 +72,35 @@ impl Scope {
             };
             let Some(seen) = is_wanted.then(|| cluster.observe(server)).flatten() else { continue };
             let still_leads = known.leads && seen.state == (known.term, true);
+            if known.leads != seen.state.1 {
+                now.shape = None;
+            }
             (known.term, known.leads) = seen.state;
+            if self.is_hunt() && known.leads && !still_leads {
+                if stream("hunt/new leaders").at(known.term.0).random_bool(0.7) {
+                    self.propose();
+                }
+                // Some views show no votes, or wrong terms.
+                let vote = seen.view.as_ref().map(|view| (view.current_term, view.voted_for));
+                if vote == Some((known.term, Some(server))) {
+                    check_election_soon(cluster, server, known.term);
+                }
+            }
             if known.view == seen.view {
                 continue;
             }
             let before = std::mem::replace(&mut known.view, seen.view.clone());
-            if self.is_hunt() {
-                if still_leads && let Some((before, view)) = before.as_ref().zip(seen.view.as_ref())
-                {
-                    expect_growing_match_indexes(server, before, view);
-                }
-                cluster.checker().observed_view(server, seen);
+            let Some(view) = known.view.as_ref().filter(|_| self.is_hunt()) else { continue };
+            let bounds = |view: &RaftView| (view.last_included, view.last());
+            if before.as_ref().map(bounds) != Some(bounds(view)) {
+                (known.log, now.shape) = (Log::of(view), None);
             }
+            if let Some(before) = before.filter(|_| still_leads)
+                && let Err(failure) = checks::progress(server, &before, view, sim::elapsed())
+            {
+                failure.always().raise();
+            }
+            cluster.checker().observed_view(server, seen);
         }
     }
 
@@ -86,23 +111,20 @@ impl Scope {
     }
 }
 
-/// Graded tests check only the effect of this mistake, which is that entries are sent again.
-fn expect_growing_match_indexes(leader: ServerId, before: &RaftView, view: &RaftView) {
-    for (old, new) in before.followers.iter().zip(&view.followers) {
-        if old.server == new.server && new.match_index < old.match_index {
-            let (follower, old, new, now) =
-                (new.server, old.match_index, new.match_index, at(sim::elapsed()));
-            Failure::safety("matchIndex decreased")
-                .servers([leader, follower])
-                .expected("within a term, matchIndex increases monotonically (Raft Figure 2)")
-                .observed(format!(
-                    "{leader}'s matchIndex for {follower} went from {old} to {new}, {now}"
-                ))
-                .hint("what a late reply does to matchIndex; or view() itself")
-                .always()
-                .raise();
+/// Checks the votes for a new leader, once the voters' views must show them.
+fn check_election_soon(cluster: &Cluster, leader: ServerId, term: Term) {
+    let cluster = cluster.downgrade();
+    event::after(VIEW_LAG, move || {
+        let Some(cluster) = cluster.upgrade() else { return };
+        let view = |server| {
+            let seen = cluster.observe(server)?;
+            seen.view.filter(|view| view.current_term == seen.state.0)
+        };
+        let views: Vec<_> = cluster.servers().map(view).collect();
+        if let Err(failure) = checks::election(leader, term, &views, sim::elapsed()) {
+            failure.always().raise();
         }
-    }
+    });
 }
 
 /// Returns how long a message is late or a service stalls: 4 ms to 4 s, equally often in each power of two.
@@ -114,12 +136,21 @@ pub(super) fn lag(what: Trigger) -> Duration {
     Duration::from_millis(dice.random_range(least..2 * least))
 }
 
-pub(super) fn isolation(what: Trigger) -> Duration {
+pub(super) fn outage(what: Trigger) -> Duration {
     Duration::from_millis(
-        stream("hunt/isolation").at(hash_of(&what.unnumbered())).random_range(200..3000),
+        stream("hunt/outage").at(hash_of(&what.unnumbered())).random_range(200..2000),
     )
 }
 
+/// Lets a service take its time over a command. In some runs, services often lag behind their Rafts.
+pub(super) fn execute(server: ServerId, index: LogIndex) {
+    let mut dice = stream("hunt/service").at(hash_of(&(server, index)));
+    if stream("hunt/slow services").at(0).random_bool(0.4) && dice.random_bool(0.3) {
+        time::sleep(Duration::from_millis(dice.random_range(0..300)));
+    }
+}
+
+/// Some intervals are long, because a snapshot repairs a follower that entries would never have reached.
 pub(super) fn snapshot_interval(server: ServerId) -> u64 {
-    stream("hunt/snapshots").at(server.0 as u64).random_range(1..6)
+    [1, 2, 3, 5, 8, 100][stream("hunt/snapshots").at(server.0 as u64).random_range(0..6)]
 }

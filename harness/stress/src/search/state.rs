@@ -10,6 +10,9 @@ use labrt::time::Duration;
 use labtester::forced::Trigger;
 use raftapi::{EntryId, FollowerView, RaftView, RoleView, ServerId, Term};
 
+use super::outages::Outages;
+use super::shape::Log;
+
 /// The current state of the run. Its lock is held only briefly, and never while a task waits.
 #[derive(Default)]
 pub(super) struct Now {
@@ -28,6 +31,11 @@ pub(super) struct Now {
     /// New messages in flight, by the numbers of their calls.
     pub(super) flying: BTreeMap<u64, Message>,
     pub(super) down: Option<ServerId>,
+    pub(super) outages: Outages,
+    /// When the last choice was forced.
+    pub(super) forced_at: Duration,
+    /// The shape of the logs, unless it may have changed.
+    pub(super) shape: Option<u64>,
     /// The number of commands that the story has given.
     pub(super) given: u32,
     pub(super) servers: Vec<Server>,
@@ -52,11 +60,12 @@ pub(super) struct Server {
     pub(super) changes: u64,
     /// Since when it has been deaf, if it is.
     pub(super) deaf: Option<Duration>,
-    pub(super) isolated_until: Duration,
     /// What it last showed.
     pub(super) term: Term,
     pub(super) leads: bool,
     pub(super) view: Option<RaftView>,
+    /// Its log, which is remembered while it is down.
+    pub(super) log: Log,
     /// The last entry that it has applied since its start.
     pub(super) applied: EntryId,
     /// The point that its next step follows from.
@@ -66,6 +75,13 @@ pub(super) struct Server {
 }
 
 impl Now {
+    /// Returns `true` if a server is isolated, and another has applied an entry of a newer term than any in its log.
+    pub(super) fn is_left_behind(&self, server: ServerId) -> bool {
+        let last = self.servers[server.0].last();
+        self.outages.isolates(server)
+            && self.servers.iter().any(|other| other.applied.term > last.term)
+    }
+
     /// Returns a hash of everything that can be observed of the cluster, and of the event.
     pub(super) fn exact(&self, what: Trigger) -> u64 {
         let of_server = |server: &Server| {
@@ -83,7 +99,7 @@ impl Now {
 
     /// Returns a hash of the event, of the servers that it involves, and of a few facts about the others. It has no
     /// names, terms or indexes, only how they compare, so that there are few outlines and a new one means something.
-    pub(super) fn outline(&self, what: Trigger, at: Duration) -> u64 {
+    pub(super) fn outline(&self, what: Trigger) -> u64 {
         let (event, peer) = match what {
             Trigger::Message { kind, method, to, .. } => (hash_of(&(kind, method)), Some(to)),
             Trigger::Answered { caller, method, .. } => (hash_of(method), Some(caller)),
@@ -106,7 +122,7 @@ impl Now {
         let incoming = self.flying.values().filter(|message| message.to == what.server());
         let others = (
             self.servers.iter().any(|other| other.term > own.term),
-            self.down.is_some() || self.servers.iter().any(|other| other.isolated_until > at),
+            self.down.is_some() || self.outages.end().is_some(),
             incoming.map(|message| message.term).max().map(|term| term.cmp(&own.term)),
         );
         hash_of(&(event, own.outline(), peer, others))

@@ -1,0 +1,74 @@
+//! Checks that only hunts make. Graded tests wait for the effects of these mistakes, which take further faults.
+
+use labrt::time::Duration;
+use labtester::report::Failure;
+use labtester::text::{at, list};
+use raftapi::{RaftView, ServerId, Term};
+
+/// Checks that a leader, between two views in one term, has not forgotten what a follower acknowledged.
+pub(super) fn progress(
+    leader: ServerId,
+    before: &RaftView,
+    view: &RaftView,
+    now: Duration,
+) -> Result<(), Failure> {
+    let followers = before.followers.iter().zip(&view.followers);
+    for (old, new) in followers.filter(|(old, new)| old.server == new.server) {
+        let (follower, matched) = (new.server, old.match_index);
+        let failure = if new.match_index < matched {
+            Failure::safety("matchIndex decreased")
+                .expected("within a term, matchIndex increases monotonically (Raft Figure 2)")
+                .observed(format!(
+                    "{leader}'s matchIndex for {follower} went from {matched} to {}, {}",
+                    new.match_index,
+                    at(now)
+                ))
+        } else if new.next_index <= matched && matched < old.next_index {
+            Failure::budget("nextIndex went back to an acknowledged entry")
+                .expected("a leader does not resend entries up to matchIndex (Raft 5.3)")
+                .observed(format!(
+                    "{leader}'s nextIndex for {follower} went back to {}, {}, although matchIndex was {matched}",
+                    new.next_index,
+                    at(now)
+                ))
+        } else {
+            continue;
+        };
+        let hint = "what a late reply does to nextIndex and matchIndex; or view() itself";
+        return Err(failure.servers([leader, follower]).hint(hint));
+    }
+    Ok(())
+}
+
+/// Checks that a majority may have voted for the leader of a term, given what each server shows after the election.
+pub(super) fn election(
+    leader: ServerId,
+    term: Term,
+    views: &[Option<RaftView>],
+    now: Duration,
+) -> Result<(), Failure> {
+    let has_not_voted = |view: &RaftView| match view.current_term {
+        Term(0) => false, // it may still be reading its disk
+        own if own == term => view.voted_for != Some(leader),
+        own => own < term,
+    };
+    let servers = (0..views.len()).map(ServerId);
+    let others: Vec<_> =
+        servers.filter(|server| views[server.0].as_ref().is_some_and(has_not_voted)).collect();
+    if views.len() - others.len() > views.len() / 2 {
+        return Ok(());
+    }
+    Err(Failure::safety("a leader lacks the votes of a majority")
+        .servers([leader])
+        .term(term)
+        .expected("a candidate wins with the votes of a majority in the same term (Raft 5.2)")
+        .observed(format!(
+            "{leader} became leader of {term}, but {} show no such vote {}",
+            list(&others),
+            at(now)
+        ))
+        .hint("which replies a candidate counts, and whether voters keep their votes; or view() itself"))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,69 @@
+//! Faults of the network that last for a while.
+
+use labrpc::Decision;
+use labrt::time::Duration;
+use labtester::forced::{Choice, Trigger};
+use raftapi::ServerId;
+
+use super::scope;
+
+/// Held messages arrive in order, and this many times faster than they were sent.
+const CATCH_UP: u32 = 32;
+
+#[derive(Default)]
+pub(super) struct Outages(Vec<Outage>);
+
+struct Outage {
+    kind: Kind,
+    since: Duration,
+    until: Duration,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Isolated(ServerId),
+    Held(ServerId),
+    Cut { from: ServerId, to: ServerId },
+}
+
+impl Outages {
+    /// Carries out a choice, if it begins or ends an outage.
+    pub(super) fn choose(&mut self, choice: Choice, what: Trigger, now: Duration) {
+        let isolated = Kind::Isolated(what.server());
+        let kind = match (choice, what) {
+            (Choice::Isolate, _) => isolated,
+            (Choice::Hold, Trigger::Message { to, .. }) => Kind::Held(to),
+            (Choice::Cut, Trigger::Message { from, to, .. }) => Kind::Cut { from, to },
+            (Choice::Rejoin, _) => return self.0.retain(|outage| outage.kind != isolated),
+            _ => return,
+        };
+        self.0.push(Outage { kind, since: now, until: now + scope::outage(what) });
+    }
+
+    /// Forgets the outages that have ended.
+    pub(super) fn expire(&mut self, now: Duration) {
+        self.0.retain(|outage| outage.until > now);
+    }
+
+    /// Returns when the last outage ends, if there is any.
+    pub(super) fn end(&self) -> Option<Duration> {
+        self.0.iter().map(|outage| outage.until).max()
+    }
+
+    pub(super) fn isolates(&self, server: ServerId) -> bool {
+        self.0.iter().any(|outage| outage.kind == Kind::Isolated(server))
+    }
+
+    /// Returns what happens to a message that leaves now, if an outage affects it.
+    pub(super) fn decide(&self, from: ServerId, to: ServerId, now: Duration) -> Option<Decision> {
+        self.0.iter().find_map(|&Outage { kind, since, until }| match kind {
+            _ if until <= now => None,
+            Kind::Isolated(server) if server == from || server == to => Some(Decision::Lost),
+            Kind::Held(server) if server == from || server == to => {
+                let arrival = until + now.saturating_sub(since) / CATCH_UP;
+                Some(Decision::Late(arrival.saturating_sub(now)))
+            }
+            _ => (kind == Kind::Cut { from, to }).then_some(Decision::Lost),
+        })
+    }
+}
