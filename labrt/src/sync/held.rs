@@ -4,7 +4,7 @@ use std::panic::Location;
 use std::time::Duration;
 
 use crate::foreign;
-use crate::kernel::{self, Held, Kernel, Key};
+use crate::kernel::{self, Interruption, Key};
 use crate::mode::{Mode, mode};
 use crate::observe;
 use crate::real;
@@ -23,35 +23,67 @@ pub(super) fn acquire<G>(
     try_take: impl Fn() -> Option<G>,
     try_take_for: impl Fn(Duration) -> Option<G>,
 ) -> G {
+    let interruption = match mode() {
+        Mode::Simulated => {
+            let guard = try_take();
+            match (attempt(lock, guard.is_some()), guard) {
+                (None, Some(guard)) => return guard,
+                // The guard is dropped: a task is interrupted before it acquires the lock.
+                (interruption, _) => interruption,
+            }
+        }
+        Mode::Observing => return try_take().unwrap_or_else(|| observe::abort()),
+        Mode::Real | Mode::Outside => None,
+    };
+    wait(lock, what, interruption, try_take, try_take_for)
+}
+
+/// Counts the attempt to acquire a lock as an operation. Unless that interrupts the task, records that it holds the
+/// lock if it `was_free`.
+#[track_caller]
+fn attempt(lock: Key, was_free: bool) -> Option<Interruption> {
+    let taken_at = Location::caller();
+    kernel::with(|kernel| {
+        let interruption = kernel.interruption(taken_at);
+        if interruption.is_none() && was_free {
+            kernel.hold(lock, taken_at);
+        }
+        interruption
+    })
+}
+
+/// The slow path of [`acquire`].
+#[inline(never)]
+#[track_caller]
+fn wait<G>(
+    lock: Key,
+    what: &'static str,
+    interruption: Option<Interruption>,
+    try_take: impl Fn() -> Option<G>,
+    try_take_for: impl Fn(Duration) -> Option<G>,
+) -> G {
     /// How often a waiting task of the real engine checks whether it was killed. Usually the lock is released
     /// earlier, because the task that holds it is killed as well.
     const LOOK: Duration = Duration::from_millis(20);
-    match mode() {
-        Mode::Simulated => take(lock, what, try_take),
-        Mode::Observing => try_take().unwrap_or_else(|| observe::abort()),
-        mode => loop {
-            if mode == Mode::Real {
-                real::checkpoint();
-            } else {
-                foreign::end_this_thread();
-            }
-            if let Some(guard) = try_take_for(LOOK) {
-                return guard;
-            }
-        },
+    if let Some(interruption) = interruption {
+        task::interrupt(interruption);
     }
-}
-
-#[inline]
-#[track_caller]
-fn take<G>(lock: Key, what: &'static str, try_take: impl Fn() -> Option<G>) -> G {
-    task::preemption_point();
-    loop {
+    while mode() == Mode::Simulated {
         if let Some(guard) = try_take() {
             note(lock);
             return guard;
         }
         wait_for(lock, what);
+    }
+    loop {
+        if mode() == Mode::Real {
+            real::checkpoint();
+        } else {
+            foreign::end_this_thread();
+        }
+        if let Some(guard) = try_take_for(LOOK) {
+            return guard;
+        }
     }
 }
 
@@ -84,31 +116,39 @@ fn wait_for(lock: Key, what: &'static str) {
 #[track_caller]
 pub(super) fn note(lock: Key) {
     let taken_at = Location::caller();
-    kernel::with(|kernel| {
-        if let Some(task) = kernel.current_mut() {
-            task.held.push(Held { lock, taken_at });
-        }
-    });
+    kernel::with(|kernel| kernel.hold(lock, taken_at));
+}
+
+/// Which waiting tasks a released lock wakes.
+#[derive(Clone, Copy)]
+pub(super) enum Wake {
+    One,
+    All,
 }
 
 /// Records that the lock was released, and wakes waiting tasks, which may run before this returns.
 #[inline]
-pub(super) fn released(lock: Key, wake: fn(&mut Kernel, Key)) {
+pub(super) fn released(lock: Key, wake: Wake) {
     if mode() == Mode::Simulated && release(lock, wake) {
         task::preempt();
     }
 }
 
 /// Like [`released`], but never yields. Returns `true` if another task should run first.
-pub(super) fn release(lock: Key, wake: fn(&mut Kernel, Key)) -> bool {
-    kernel::try_with(|kernel| {
-        if let Some(task) = kernel.current_mut()
-            && let Some(place) = task.held.iter().rposition(|held| held.lock == lock)
-        {
-            task.released = Some(task.held.swap_remove(place).taken_at);
+pub(super) fn release(lock: Key, wake: Wake) -> bool {
+    kernel::with(|kernel| {
+        if let Some(task) = kernel.current_mut() {
+            let held = task.held.pop_if(|held| held.lock == lock).or_else(|| {
+                std::hint::cold_path();
+                let place = task.held.iter().rposition(|held| held.lock == lock)?;
+                Some(task.held.swap_remove(place))
+            });
+            task.released = held.map(|held| held.taken_at).or(task.released);
         }
-        wake(kernel, lock);
-        kernel.operation()
+        match wake {
+            Wake::One => _ = kernel.wake_one(lock),
+            Wake::All => _ = kernel.wake_all(lock),
+        }
+        kernel.preempts()
     })
-    .unwrap_or(false)
 }
