@@ -11,7 +11,7 @@ use labtester::forced::{Choice, Point, Trigger};
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
-use super::input::Input;
+use super::input::{HORIZON, Input};
 
 /// The next run starts from the rarest and cheapest of this many random states.
 const TOURNAMENT: usize = 4;
@@ -86,14 +86,15 @@ impl Corpus {
 
     /// Returns a run that goes on from a rare state, or `None` if the corpus is empty.
     pub(super) fn child(&self, dice: &mut Rng) -> Option<Input> {
-        let states = if dice.random_bool(0.5) {
-            &self.shapes
+        // It takes many faults to get from one shape to the next. After a rare event, they could hide its effect.
+        let (states, horizon) = if dice.random_bool(0.5) {
+            (&self.shapes, HORIZON)
         } else {
-            self.outlines.values().choose(dice)?
+            (self.outlines.values().choose(dice)?, HORIZON >> dice.random_range(0..5))
         };
         let some = (0..TOURNAMENT).filter_map(|_| states.all.choose(dice));
         let rare = some.min_by_key(|state| state.visits * u64::from(state.point + OVERHEAD))?;
-        Some(rare.input.child(rare.point, rare.offered, dice))
+        Some(rare.input.child(rare.point, rare.offered, horizon, dice))
     }
 
     /// Reads a file with one run on each line. A file that does not exist is an empty corpus.

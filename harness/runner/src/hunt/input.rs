@@ -10,7 +10,7 @@ use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
 /// Random choices are drawn for at most this many points.
-const HORIZON: u32 = 300;
+pub(super) const HORIZON: u32 = 300;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Input {
@@ -33,11 +33,17 @@ impl Input {
     }
 
     /// Returns a run that reaches `point` in the same way and continues differently, or occasionally one in which a
-    /// choice before it has changed. `offered` are the choices at the point.
-    pub(super) fn child(&self, point: u32, offered: &[Choice], dice: &mut Rng) -> Input {
+    /// choice before it has changed. `offered` are the choices at the point, and further ones are drawn for
+    /// `horizon` points.
+    pub(super) fn child(
+        &self,
+        point: u32,
+        offered: &[Choice],
+        horizon: u32,
+        dice: &mut Rng,
+    ) -> Input {
         let mut child = self.clone();
-        // Many further faults lead to new states, but few let the consequences of this one show.
-        child.redraw_after(point, HORIZON >> dice.random_range(0..6), dice);
+        child.redraw_after(point, horizon, dice);
         if dice.random_bool(0.2) {
             child.mutate_before(point, dice);
         } else if dice.random_bool(0.7) {

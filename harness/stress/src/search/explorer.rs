@@ -351,7 +351,7 @@ impl Hooks for Explorer {
                 try_disks(&cluster, &Coverage::of(&[]), server, id, command, stream("hunt/disks"));
             }
             None if self.scope.is_hunt() && !self.now.lock().over => {
-                scope::execute(server, id.index)
+                scope::execute(server, id.index);
             }
             _ => {}
         }
