@@ -56,8 +56,10 @@ pub enum Choice {
 impl Choice {
     /// All choices.
     pub const ALL: [Choice; 14] = {
-        #[expect(clippy::enum_glob_use, reason = "all variants are listed")]
-        use Choice::*;
+        use Choice::{
+            CheckDisks, Crash, Cut, Deafen, Delay, Hold, Isolate, Lag, Lose, Preempt, Propose,
+            Rejoin, Restart, Stall,
+        };
         [
             Lose, Delay, Deafen, Crash, Restart, Preempt, Lag, Isolate, Stall, Propose, CheckDisks,
             Cut, Hold, Rejoin,
