@@ -7,6 +7,7 @@ use crate::{
     calls::Answer,
     content,
     delivery::{Body, Message, Shared},
+    harness::Transport,
     state::Route,
 };
 
@@ -36,6 +37,8 @@ pub struct ClientEnd {
     pub(crate) network: Weak<Shared>,
     pub(crate) owner: Node,
     pub(crate) route: Arc<Route>,
+    /// Carries the calls of an end that has no network.
+    pub(crate) transport: Option<Arc<dyn Transport>>,
 }
 
 impl ClientEnd {
@@ -79,6 +82,9 @@ impl ClientEnd {
         content: &dyn Fn() -> Arc<str>,
     ) -> Result<Result<Vec<u8>, String>, NoReply> {
         let Some(network) = self.network.upgrade() else {
+            if let Some(transport) = &self.transport {
+                return transport.call(method, &bytes).map(Ok);
+            }
             // The test has dropped its network. Sleep, so that a caller that retries does not spin.
             labrt::time::sleep(Duration::from_millis(100));
             return Err(NoReply);

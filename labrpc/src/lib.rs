@@ -69,6 +69,7 @@ mod content;
 mod delivery;
 mod end;
 mod fate;
+pub mod harness;
 mod message;
 mod network;
 mod reply;

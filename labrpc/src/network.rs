@@ -44,7 +44,8 @@ impl Network {
     /// Panics if called outside [`labrt::sim::run`].
     pub fn client_end(&self, from: &Node, to: &str) -> ClientEnd {
         let route = self.shared.state.lock().route(&from.name(), to);
-        ClientEnd { network: Arc::downgrade(&self.shared), owner: from.clone(), route }
+        let network = Arc::downgrade(&self.shared);
+        ClientEnd { network, owner: from.clone(), route, transport: None }
     }
 
     /// Registers `service` under the name of `node`. Its handlers run in tasks of `node`.
