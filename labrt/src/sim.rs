@@ -9,7 +9,7 @@ use crossbeam_channel::RecvTimeoutError;
 use parking_lot::Mutex;
 
 use crate::backend::Job;
-pub use crate::channel::tap::tap;
+pub use crate::channel::tap::{tap, tap_real};
 pub use crate::config::{Backend, Config, Engine, Fork, Preempt, Schedule};
 use crate::foreign::Registered;
 pub use crate::gap::{Gap, at_gaps};

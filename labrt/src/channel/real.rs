@@ -2,6 +2,7 @@
 
 use std::any::Any;
 
+use super::tap::Tap;
 use super::{RecvError, RecvTimeoutError, SendError, SendTimeoutError, TryRecvError, TrySendError};
 use crate::real::{self, Parcel};
 use crate::time::Instant;
@@ -11,6 +12,7 @@ pub(super) struct RealEnd<E, T> {
     pub(super) end: E,
     wrap: fn(T) -> Parcel,
     unwrap: fn(Parcel) -> T,
+    tap: Option<Tap<T>>,
 }
 
 pub(super) type RealSender<T> = RealEnd<crossbeam_channel::Sender<Parcel>, T>;
@@ -33,13 +35,13 @@ impl<E, T: Send + 'static> RealEnd<E, T> {
             let message: Result<Box<T>, Box<dyn Any + Send>> = parcel.downcast();
             *message.expect("a channel carries messages of one type")
         };
-        RealEnd { end, wrap: |message| Box::new(message), unwrap }
+        RealEnd { end, wrap: |message| Box::new(message), unwrap, tap: real::tap() }
     }
 }
 
 impl<E: Clone, T> Clone for RealEnd<E, T> {
     fn clone(&self) -> Self {
-        RealEnd { end: self.end.clone(), ..*self }
+        RealEnd { end: self.end.clone(), tap: self.tap.clone(), ..*self }
     }
 }
 
@@ -75,18 +77,26 @@ impl<T> RealSender<T> {
 }
 
 impl<T> RealReceiver<T> {
+    fn open(&self, parcel: Parcel) -> T {
+        let message = (self.unwrap)(parcel);
+        if let Some(tap) = &self.tap {
+            tap(&message);
+        }
+        message
+    }
+
     pub(super) fn try_recv(&self) -> Result<T, TryRecvError> {
-        self.end.try_recv().map(self.unwrap)
+        self.end.try_recv().map(|parcel| self.open(parcel))
     }
 
     pub(super) fn recv(&self, deadline: Option<Instant>) -> Result<T, RecvTimeoutError> {
-        real::recv(&self.end, deadline).map(self.unwrap)
+        real::recv(&self.end, deadline).map(|parcel| self.open(parcel))
     }
 
     pub(super) fn complete(
         &self,
         chosen: crossbeam_channel::SelectedOperation<'_>,
     ) -> Result<T, RecvError> {
-        chosen.recv(&self.end).map(self.unwrap)
+        chosen.recv(&self.end).map(|parcel| self.open(parcel))
     }
 }

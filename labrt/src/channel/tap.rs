@@ -30,3 +30,13 @@ pub(super) fn of<T: 'static>() -> Option<Tap<T>> {
     let clone = |tap: &Box<dyn Any + Send>| tap.downcast_ref::<Tap<T>>().cloned();
     kernel::try_with(|kernel| kernel.taps.iter().rev().find_map(clone)).flatten()
 }
+
+/// Like [`tap`], for the real engine: `hear` is called when a message is received. It replaces any earlier callback.
+///
+/// # Panics
+///
+/// Panics outside the real engine.
+pub fn tap_real<T: 'static>(hear: impl Fn(&T) + Send + Sync + 'static) {
+    let tap: Tap<T> = Arc::new(hear);
+    crate::real::set_tap(Box::new(tap));
+}

@@ -45,6 +45,8 @@ struct Run {
     spawned: AtomicU64,
     live: AtomicUsize,
     failure: Mutex<Option<Failure>>,
+    /// The callback of [`tap_real`](crate::sim::tap_real).
+    tap: Mutex<Option<Parcel>>,
 }
 
 /// The task that a thread runs.
@@ -139,6 +141,15 @@ pub(crate) fn seed() -> u64 {
 pub(crate) fn with_node_rng<R>(f: impl FnOnce(&mut Rng) -> R) -> R {
     let node = with(|context| context.node().clone());
     f(&mut node.rng.lock())
+}
+
+pub(crate) fn set_tap(tap: Parcel) {
+    with(|context| *context.run.tap.lock() = Some(tap));
+}
+
+/// Returns the run's tap, if it has this type.
+pub(crate) fn tap<T: Clone + 'static>() -> Option<T> {
+    with(|context| context.run.tap.lock().as_ref()?.downcast_ref().cloned())
 }
 
 pub(crate) fn task_name() -> Option<Arc<str>> {
@@ -281,6 +292,7 @@ pub(crate) fn run(
         spawned: AtomicU64::new(0),
         live: AtomicUsize::new(0),
         failure: Mutex::new(None),
+        tap: Mutex::new(None),
     });
     let events_ended = timer::start(&run, events, started_at);
     let returned = Arc::new(AtomicBool::new(false));
