@@ -29,6 +29,23 @@ hunt: TIME := 1m
 hunt: ## steer faults towards rare states: make hunt TIME=10m ONLY=raft (or snapshots, kv)
 	$(GRADE) sweep --hunt --fresh --time $(TIME) $(ONLY)
 
+real: ## test the service in real processes, with sockets, disks and faults (needs Lab 4)
+	cargo test real
+
+cluster: ## run three servers for Redis clients, with a live page
+	cargo run -p raftd -- cluster --page
+
+real-mutants: RUNS := 3
+real-mutants: ## run servers in real processes, and bring failures back: make real-mutants ONLY=K01,C02 RUNS=3
+	$(MUTANTS) --runs $(RUNS) real
+
+real-figures: ## measure raftd (needs etcd): make real-figures ONLY="rpc puts failover volume recovery kills"
+	cargo build --release -p raftd --bins --examples
+	target/release/examples/figures $(ONLY)
+
+fuzz: ## feed a million mutated inputs to each parser of raftd
+	FUZZ_INPUTS=1000000 cargo test -p labhost fuzzed
+
 soak: ## run all graded tests and stress tests 100,000 times (half an hour on two cores)
 	$(GRADE) sweep --runs 1300 3A 3B 3C 3D
 	$(GRADE) sweep --runs 250 4A 4B
@@ -104,6 +121,12 @@ browser-tests: ## test timelines in a browser (needs node and Chromium)
 	cd harness/timeline/browser && npm install --no-audit --no-fund --silent
 	harness/timeline/browser/pages.sh $(BROWSER_PAGES)
 	node harness/timeline/browser/run.mjs $(BROWSER_PAGES) $(if $(PICTURES),$(PICTURES))
+
+live-page-test: WITHIN := 2
+live-page-test: ## test the live page in a browser; a new leader must appear WITHIN=2 seconds
+	cd harness/timeline/browser && npm install --no-audit --no-fund --silent
+	cargo build -q -p raftd
+	node harness/timeline/browser/live.mjs target/debug/raftd $(WITHIN) $(PICTURE)
 
 figures: ## run the benchmarks (needs valgrind; CLEAN=yes: also time builds)
 	@cargo run --release -p labbench -- figures $(if $(CLEAN),--clean)

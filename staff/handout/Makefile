@@ -24,6 +24,12 @@ hunt: TIME := 1m
 hunt: ## steer faults towards rare states: make hunt TIME=10m ONLY=raft (or snapshots, kv)
 	$(GRADE) sweep --hunt --fresh --time $(TIME) $(ONLY)
 
+real: ## test the service in real processes, with sockets, disks and faults (needs Lab 4)
+	cargo test real
+
+cluster: ## run three servers for Redis clients, with a live page
+	cargo run -p raftd -- cluster --page
+
 doctor: ## check whether this machine can run the lab
 	$(GRADE) doctor
 
@@ -36,4 +42,4 @@ book: ## build the lab book in both languages: target/book/index.html (needs mdB
 doc: ## open the documentation of the lab's crates in a browser
 	cargo doc --open --no-deps -p raft -p kvraft -p raftapi -p labrt -p labrpc -p labgob
 
-.PHONY: help $(PARTS) lint sweep hunt doctor submit book doc
+.PHONY: help $(PARTS) lint sweep hunt real cluster doctor submit book doc

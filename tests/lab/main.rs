@@ -5,6 +5,7 @@
 
 #![allow(missing_docs, reason = "tests are found by their paths")]
 
+mod from_real;
 mod hunt;
 #[expect(non_snake_case, reason = "`cargo test 4A` selects by the part's own name")]
 mod kvraft_4A;
@@ -18,6 +19,7 @@ mod raft_3B;
 mod raft_3C;
 #[expect(non_snake_case, reason = "as above")]
 mod raft_3D;
+mod real;
 /// Stress tests, in which the seed also chooses the environment. They are worth points only if `grade.toml` sets some.
 mod torture;
 /// Scripted histories that random faults produce too rarely.

@@ -10,7 +10,7 @@ use crate::submission::has_extension;
 use crate::workspace::{self, Files, LAB_CRATES};
 
 /// Files and folders that are handed out. A new file must be added here if students need it.
-const HANDED_OUT: [&str; 33] = [
+const HANDED_OUT: [&str; 38] = [
     ".config/",
     ".gitignore",
     ".vscode/",
@@ -31,8 +31,13 @@ const HANDED_OUT: [&str; 33] = [
     "harness/linearize/",
     "raft/Cargo.toml",
     "raftapi/",
+    "raftd/Cargo.toml",
+    "raftd/clippy.toml",
+    "raftd/src/",
     "rustfmt.toml",
     "tests/Cargo.toml",
+    "harness/host/",
+    "harness/real/",
     "harness/record/",
     "harness/runner/",
     "harness/spec/",

@@ -53,7 +53,7 @@ fn workspace() -> PathBuf {
 
 /// Returns `target/lab` for the program `target/<profile>/deps/lab-<hash>`. Other test programs, some of which fail on
 /// purpose, have folders of their own.
-fn folder() -> PathBuf {
+pub fn folder() -> PathBuf {
     let of_test = |program: PathBuf| {
         let deps = program.parent().filter(|folder| folder.ends_with("deps"))?;
         let (name, _hash) = program.file_name()?.to_str()?.rsplit_once('-')?;

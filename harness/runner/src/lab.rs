@@ -23,6 +23,7 @@ pub struct Lab {
     pub(crate) points: u32,
     pub(crate) setup: Setup,
     pub(crate) time_limit: Duration,
+    pub(crate) default_runs: Option<u64>,
     pub(crate) ignored: bool,
     pub(crate) no_locked_calls: bool,
     pub(crate) virtual_time_only: bool,
@@ -56,6 +57,7 @@ impl Lab {
             points: 0,
             setup,
             time_limit: Lab::TIME_LIMIT,
+            default_runs: None,
             ignored: false,
             no_locked_calls: false,
             virtual_time_only: false,
@@ -96,6 +98,11 @@ impl Lab {
     /// Replaces the limit on virtual time.
     pub const fn time_limit(self, time_limit: Duration) -> Lab {
         Lab { time_limit, ..self }
+    }
+
+    /// Sets the number of seeds, unless `LAB_RUNS` or `LAB_SEED` is set.
+    pub const fn default_runs(self, runs: u64) -> Lab {
+        Lab { default_runs: Some(runs), ..self }
     }
 
     /// Fails the test if a lock is held across a call, even if that causes no other failure. (Otherwise the lock

@@ -21,7 +21,7 @@ mod artefacts;
 mod failures;
 pub mod hunt;
 mod lab;
-mod lines;
+pub mod lines;
 pub mod log;
 mod progress;
 mod recorder;
@@ -38,6 +38,7 @@ mod topics;
 pub mod unwritten;
 mod when;
 
+pub use artefacts::folder as artefact_folder;
 pub use lab::Lab;
 pub use labrecord::{Record, Seed, pass_line};
 pub use replay::Replay;

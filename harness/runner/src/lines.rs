@@ -7,14 +7,16 @@ use tracing::span;
 use tracing::{Event, Metadata, Subscriber};
 
 /// Receives log lines. [`Lines`] makes it a `tracing` subscriber.
-pub(crate) trait Listener: Send + Sync + 'static {
+pub trait Listener: Send + Sync + 'static {
+    /// Returns `true` if it wants the lines of this call site.
     fn wants(&self, metadata: &Metadata<'_>) -> bool;
 
     /// Receives a line, whose text [`Line::of`] returns.
     fn hear(&self, event: &Event<'_>);
 }
 
-pub(crate) struct Lines<L>(pub(crate) L);
+/// A `tracing` subscriber that passes lines to a [`Listener`].
+pub struct Lines<L>(pub L);
 
 impl<L: Listener> Subscriber for Lines<L> {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
@@ -38,13 +40,14 @@ impl<L: Listener> Subscriber for Lines<L> {
 
 /// The text of an event: its message, then its fields.
 #[derive(Default)]
-pub(crate) struct Line {
+pub struct Line {
     message: String,
     fields: String,
 }
 
 impl Line {
-    pub(crate) fn of(event: &Event<'_>) -> String {
+    /// Returns the text of this event.
+    pub fn of(event: &Event<'_>) -> String {
         let mut line = Line::default();
         event.record(&mut line);
         line.message + &line.fields

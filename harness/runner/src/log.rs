@@ -103,7 +103,7 @@ fn put(text: &str) {
 static SERVERS: AtomicUsize = AtomicUsize::new(0);
 
 /// Writes to the terminal directly, because libtest holds back what `eprintln!` prints until the test has failed.
-pub(crate) fn print(text: &str) {
+pub fn print(text: &str) {
     // Nothing sensible can be done if the terminal is gone.
     let _ = io::stderr().lock().write_all(text.as_bytes());
 }

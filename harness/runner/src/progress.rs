@@ -94,7 +94,9 @@ impl Drop for Progress {
 fn selected_tests() -> u64 {
     let list = |program| Command::new(program).arg("--list").args(env::args_os().skip(1)).output();
     let listed = env::current_exe().and_then(list).map(|output| output.stdout).unwrap_or_default();
-    String::from_utf8_lossy(&listed).lines().filter(|line| line.ends_with(": test")).count() as u64
+    // The tests in `real` and `from_real` are usually skipped before they get here.
+    let counts = |line: &&str| line.ends_with(": test") && !line.contains("real::");
+    String::from_utf8_lossy(&listed).lines().filter(counts).count() as u64
 }
 
 /// Formats `Points: 15 of 15 in 3A, 30 of 35 in 3B, 45 of 50 in total`.

@@ -19,7 +19,7 @@ use crate::progress::Progress;
 use crate::replay::Replay;
 use crate::run::{How, Run, Test};
 use crate::search::{self, Found};
-use crate::settings::{Settings, Timelines};
+use crate::settings::{Seeds, Settings, Timelines};
 use crate::shrink::shrink;
 use crate::supervisor::Supervisor;
 use crate::{artefacts, hunt, log, spec};
@@ -28,6 +28,11 @@ impl Test {
     /// Runs the test as the environment requests, and panics if it fails.
     pub(crate) fn run_on_all_seeds(&self) {
         let mut settings = Settings::from_env().unwrap_or_else(|error| give_up(&error));
+        if let (Some(runs), Seeds::Derived(_)) = (self.lab.default_runs, settings.seeds)
+            && std::env::var_os("LAB_RUNS").is_none()
+        {
+            settings.seeds = Seeds::Derived(runs);
+        }
         labtester::views::USED.get_or_init(|| settings.view);
         let mut progress = Progress::of(&self.lab, &settings);
         if self.lab.virtual_time_only && settings.engine == Engine::Real {

@@ -25,6 +25,7 @@ mod matrix;
 mod methods;
 mod mutant;
 mod outcome;
+mod real;
 mod runs;
 mod search;
 mod sources;
@@ -97,6 +98,8 @@ enum Command {
     FalsePositives,
     /// Print the CPU time that each way of testing needs to find each bug.
     Methods(methods::Comparison),
+    /// Run `cargo test real` with `--runs` seeds, and `cargo test from_real` on each failure.
+    Real,
     /// Try every edit that cargo-mutants makes to a crate.
     CargoMutants {
         /// `raft` or `kvraft`.
@@ -186,6 +189,7 @@ fn run(options: &Options) -> Result<bool> {
             false_positives::run(options, &correct, &sources)
         }
         Command::Methods(ref comparison) => comparison.run(options, &chosen, &sources),
+        Command::Real => real::run(options, &chosen, &sources),
         _ => run_tests(options, &all, &chosen, &sources),
     }
 }

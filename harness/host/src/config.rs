@@ -1,0 +1,59 @@
+//! The settings of one server.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
+
+/// The contents of a server's TOML file. Paths are relative to that file.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Config {
+    /// The name of the cluster. Servers with another name are refused.
+    pub cluster: String,
+    /// The addresses at which this server reaches all servers, in the same order everywhere.
+    pub servers: Vec<SocketAddr>,
+    /// This server's position in `servers`.
+    pub me: usize,
+    /// Where it listens for other servers. Default: its address in `servers`.
+    pub listen: Option<SocketAddr>,
+    /// Where it listens for clients. Default: `127.0.0.1:6380`.
+    pub clients: Option<SocketAddr>,
+    /// Where it serves `/metrics`, if at all.
+    pub metrics: Option<SocketAddr>,
+    /// The folder of its saved state.
+    pub data: PathBuf,
+    /// The folder that `raftd certs` has written. Without it, all addresses must be loopback addresses.
+    pub certs: Option<PathBuf>,
+    /// The limit of the saved Raft state in bytes; 0 for no snapshots. Default: [`Config::MAX_RAFT_STATE`].
+    pub max_raft_state: Option<usize>,
+    /// How long a call waits for a silent server, in milliseconds. Default: 2,000.
+    pub call_timeout_ms: Option<std::num::NonZeroU64>,
+    /// If set, the server prints [`Event`](crate::Event)s, and stops when its standard input is closed.
+    #[serde(default)]
+    pub supervised: bool,
+    /// If set, it prints an event for every command that it applies.
+    #[serde(default)]
+    pub report_applied: bool,
+}
+
+impl Config {
+    /// The default limit of the Raft state. It is small, because a Raft passes its whole log to every save.
+    pub const MAX_RAFT_STATE: usize = 256 << 10;
+
+    /// Reads and checks a file.
+    pub fn read(file: &Path) -> Result<Config> {
+        let read = || {
+            let mut config: Config = toml::from_str(&fs::read_to_string(file)?)?;
+            let (me, servers) = (config.me, config.servers.len());
+            ensure!(me < servers, "`me` is {me}, but there are {servers} servers, numbered from 0");
+            let folder = file.parent().unwrap_or(Path::new(""));
+            config.data = folder.join(&config.data);
+            config.certs = config.certs.map(|certs| folder.join(certs));
+            Ok(config)
+        };
+        read().with_context(|| file.display().to_string())
+    }
+}

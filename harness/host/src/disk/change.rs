@@ -1,0 +1,40 @@
+//! The difference between two saved states, whose encoding only the Raft knows.
+//!
+//! Most of a state is the log, which usually just grows. The fields before it may change their length. So a change
+//! keeps one range of the old state, and replaces what is before and after it.
+
+use labgob::Bytes;
+
+/// The log is assumed to begin within this many bytes. If it does not, changes are larger, but still correct.
+const HEAD: usize = 64;
+
+pub(super) fn between(old: &[u8], new: &[u8]) -> Vec<u8> {
+    let from = HEAD.min(old.len());
+    let mut best = (0, 0);
+    for shift in [0, 1, -1, 2, -2, 3, -3, 4, -4] {
+        let to = from.saturating_add_signed(shift).min(new.len());
+        best = best.max((common_prefix(&old[from..], &new[to..]), to));
+        if best.0 > old.len() / 2 {
+            break;
+        }
+    }
+    let (kept, to) = best;
+    labgob::to_bytes(&(Bytes::from(&new[..to]), from, from + kept, Bytes::from(&new[to + kept..])))
+}
+
+/// Turns the old state into the new one. Returns `None` if the change does not fit it.
+pub(super) fn apply(state: &mut Vec<u8>, change: &[u8]) -> Option<()> {
+    let (head, from, to, tail): (Bytes, usize, usize, Bytes) = labgob::from_bytes(change).ok()?;
+    state.get(from..to)?;
+    state.truncate(to);
+    state.splice(..from, head.iter().copied());
+    state.extend_from_slice(&tail);
+    Some(())
+}
+
+fn common_prefix(a: &[u8], b: &[u8]) -> usize {
+    [4096, 64, 1].into_iter().fold(0, |same, step| {
+        let chunks = a[same..].chunks_exact(step).zip(b[same..].chunks_exact(step));
+        same + step * chunks.take_while(|(a, b)| a == b).count()
+    })
+}

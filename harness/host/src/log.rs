@@ -1,0 +1,61 @@
+//! The log of a server, on standard error, in the columns of `LAB_LOG`.
+
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+use anyhow::{Result, anyhow};
+use labrunner::Topics;
+use labrunner::lines::{Line, Lines, Listener};
+use labrunner::log::Columns;
+use parking_lot::Mutex;
+use tracing::{Event, Metadata};
+
+/// The topic of this crate's lines, which are always printed.
+pub(crate) const TOPIC: &str = "raftd";
+
+struct Printer {
+    topics: Option<Topics>,
+    node: String,
+    columns: Columns,
+}
+
+pub(crate) fn install(me: usize, servers: usize) -> Result<()> {
+    let topics = std::env::var("LAB_LOG").ok().filter(|topics| !topics.is_empty());
+    let topics = topics.map(|topics| topics.parse()).transpose();
+    let topics =
+        topics.map_err(|()| anyhow!("LAB_LOG takes topics, as in `vote,log`; or `all`"))?;
+    let printer =
+        Printer { topics, node: format!("S{me}"), columns: Columns { servers, width: 240 } };
+    Ok(tracing::subscriber::set_global_default(Lines(printer))?)
+}
+
+impl Listener for Printer {
+    fn wants(&self, metadata: &Metadata<'_>) -> bool {
+        let includes = |topics: &Topics| topics.include(metadata.target(), &[&self.node]);
+        metadata.target() == TOPIC || self.topics.as_ref().is_some_and(includes)
+    }
+
+    fn hear(&self, event: &Event<'_>) {
+        // The time since the epoch, so that `sort` can merge the logs of several servers.
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+        let lines =
+            self.columns.lay_out(now, event.metadata().target(), &self.node, &Line::of(event));
+        let _ = std::io::stderr().write_all(lines.as_bytes());
+    }
+}
+
+/// Warnings that may recur at any rate. Within ten seconds, each is logged once, and at most 20 in all.
+#[derive(Default)]
+pub(crate) struct Complaints(Mutex<BTreeMap<String, Instant>>);
+
+impl Complaints {
+    pub(crate) fn log(&self, text: String) {
+        let mut recent = self.0.lock();
+        recent.retain(|_, logged| logged.elapsed() < Duration::from_secs(10));
+        if recent.len() < 20 && !recent.contains_key(&text) {
+            tracing::warn!(target: TOPIC, "{text}");
+            recent.insert(text, Instant::now());
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! Connections: plain TCP on loopback, and mutual TLS everywhere else.
+
+use std::io::{self, BufReader, ErrorKind, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::log::Complaints;
+use crate::tls::Tls;
+
+/// The limit of connections to one listener. Each has a thread.
+const MAX_CONNECTIONS: usize = 2048;
+
+/// How long a new connection may be silent.
+const HANDSHAKE: Duration = Duration::from_secs(10);
+
+/// A socket, with or without encryption.
+pub trait Stream: Read + Write + Send {
+    /// Returns the socket below.
+    fn socket(&self) -> &TcpStream;
+
+    /// Returns `false` if the caller has a certificate that is not this server's.
+    fn may_be(&self, _server: usize) -> bool {
+        true
+    }
+
+    /// Writes and flushes these bytes.
+    fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.write_all(bytes)?;
+        self.flush()
+    }
+}
+
+impl Stream for TcpStream {
+    fn socket(&self) -> &TcpStream {
+        self
+    }
+}
+
+/// A stream with a buffer for reading.
+pub type Connection = BufReader<Box<dyn Stream>>;
+
+/// Connects to an address. With TLS, the server's certificate must have the given name. `timeout` also applies to
+/// each later read and write.
+pub fn connect(
+    address: SocketAddr,
+    tls: Option<(&Tls, &str)>,
+    timeout: Duration,
+) -> io::Result<Connection> {
+    let socket = TcpStream::connect_timeout(&address, timeout)?;
+    configure(&socket, timeout)?;
+    Ok(BufReader::new(match tls {
+        Some((tls, name)) => tls.connect(socket, name)?,
+        None => Box::new(socket),
+    }))
+}
+
+fn configure(socket: &TcpStream, timeout: Duration) -> io::Result<()> {
+    socket.set_nodelay(true)?;
+    socket.set_read_timeout(Some(timeout))?;
+    socket.set_write_timeout(Some(timeout))
+}
+
+/// Fails if traffic to or from this address could leave the machine unprotected.
+pub fn ensure_protected(address: SocketAddr, tls: Option<&Tls>) -> Result<()> {
+    ensure!(
+        address.ip().is_loopback() || tls.is_some(),
+        "{address} is not a loopback address, so it needs `certs`: see `raftd certs --help`"
+    );
+    Ok(())
+}
+
+/// Serves each connection in its own thread until the process ends, and returns the address that was bound.
+///
+/// Inside a run of labrt, pass [`spawn_task`], so that `serve` can call lab code; otherwise [`spawn_thread`].
+pub fn listen(
+    address: SocketAddr,
+    tls: Option<Tls>,
+    spawn: fn(Box<dyn FnOnce() + Send>),
+    serve: impl Fn(&mut Connection) -> io::Result<()> + Send + Sync + 'static,
+) -> Result<SocketAddr> {
+    ensure_protected(address, tls.as_ref())?;
+    let listener =
+        TcpListener::bind(address).with_context(|| format!("cannot listen on {address}"))?;
+    let address = listener.local_addr()?;
+    let handle = Arc::new(move |socket: TcpStream| {
+        configure(&socket, HANDSHAKE)?;
+        serve(&mut BufReader::new(match &tls {
+            Some(tls) => tls.accept(socket)?,
+            None => Box::new(socket),
+        }))
+    });
+    let complaints = Arc::new(Complaints::default());
+    let accept = move || loop {
+        match listener.accept() {
+            Ok(_) if Arc::strong_count(&handle) > MAX_CONNECTIONS => {
+                complaints.log(format!("refuses more than {MAX_CONNECTIONS} connections"));
+            }
+            Ok((socket, from)) => {
+                let (handle, complaints) = (Arc::clone(&handle), Arc::clone(&complaints));
+                spawn(Box::new(move || {
+                    if let Err(error) = handle(socket)
+                        && error.kind() == ErrorKind::InvalidData
+                    {
+                        complaints.log(format!("refuses {}: {error}", from.ip()));
+                    }
+                }));
+            }
+            Err(error) => {
+                complaints.log(format!("cannot accept on {address}: {error}"));
+                std::thread::sleep(Duration::from_millis(50));
+            }
+        }
+    };
+    spawn(Box::new(accept));
+    Ok(address)
+}
+
+/// Starts a task of labrt's real engine.
+pub fn spawn_task(job: Box<dyn FnOnce() + Send>) {
+    labrt::thread::spawn(job);
+}
+
+/// Starts a plain thread.
+pub fn spawn_thread(job: Box<dyn FnOnce() + Send>) {
+    std::thread::spawn(job);
+}
+
+/// Returns a loopback address. With port 0, a listener gets a free port.
+pub fn loopback(port: u16) -> SocketAddr {
+    ([127, 0, 0, 1], port).into()
+}
+
+/// Lets this process open as many sockets as the system allows, if possible. The usual limit is 1,024 or less.
+pub fn raise_file_limit() {
+    use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, setrlimit};
+    if let Ok((soft, hard)) = getrlimit(RLIMIT_NOFILE) {
+        let _ = setrlimit(RLIMIT_NOFILE, hard.min(10_240).max(soft), hard); // the most on macOS
+    }
+}

@@ -1,0 +1,61 @@
+//! What a server reports to the process that started it.
+
+use std::io::Write as _;
+use std::net::SocketAddr;
+
+use labtester::system::RaftServer;
+use raftapi::RoleView;
+use serde::{Deserialize, Serialize};
+
+/// A line of JSON on the standard output of a supervised server.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Event {
+    /// It listens at these addresses, for servers and for clients.
+    Ready(SocketAddr, SocketAddr),
+    /// Its status has changed.
+    Status(Status),
+    /// Its service has received the command at this index, which has this CRC.
+    Applied(u64, u32),
+    /// The lab's code has panicked with this message, and the process is about to exit.
+    Panicked(String),
+}
+
+impl Event {
+    pub(crate) fn print(&self) {
+        let line = serde_json::to_string(self).expect("an event is plain data");
+        // Lab code may have printed half a line. If the supervisor is gone, the server is about to stop.
+        let _ = std::io::stdout().write_all(format!("\n{line}\n").as_bytes());
+    }
+}
+
+/// The state of a Raft. If it has no `view`, only `term` and `leads` are set.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Status {
+    /// The current term.
+    pub term: u64,
+    /// `true` if it believes that it is the leader.
+    pub leads: bool,
+    /// `true` if it is a candidate.
+    pub campaigns: bool,
+    /// The commit index.
+    pub commit: u64,
+    /// The index of the last entry.
+    pub last: u64,
+    /// The terms of the last few entries.
+    pub tail: Vec<u64>,
+}
+
+impl Status {
+    pub(crate) fn of(raft: &dyn RaftServer) -> Status {
+        let ((term, leads), view) = (raft.get_state(), raft.view().unwrap_or_default());
+        let tail = &view.entries[view.entries.len().saturating_sub(24)..];
+        Status {
+            term: term.0,
+            leads,
+            campaigns: view.role == RoleView::Candidate,
+            commit: view.commit_index.0,
+            last: view.last_included.index.0.saturating_add(view.entries.len() as u64),
+            tail: tail.iter().map(|term| term.0).collect(),
+        }
+    }
+}

@@ -1,0 +1,102 @@
+use labrpc::Rpc;
+use serde::{Deserialize, Serialize};
+
+use super::*;
+use crate::fuzz::mutations;
+
+#[derive(Serialize, Deserialize)]
+struct Join(Vec<String>);
+
+impl Rpc for Join {
+    const METHOD: &'static str = "Join";
+    type Reply = String;
+}
+
+fn service() -> Service {
+    Service::new().on(|Join(words)| words.concat())
+}
+
+fn member(me: usize) -> Member {
+    Member { cluster: "ours".to_owned(), size: 3, me, tls: None }
+}
+
+fn listen(member: Member) -> SocketAddr {
+    let tls = member.tls.clone();
+    let answer = move |connection: &mut _| member.answer(connection, &service());
+    net::listen(net::loopback(0), tls, net::spawn_thread, answer).unwrap()
+}
+
+/// Returns the reply, which is `ab`, or the error.
+fn join(caller: Member, to: usize, address: SocketAddr) -> String {
+    let peer = Peer::new(caller, to, address, IDLE);
+    let reply = peer.exchange("Join", &labgob::to_bytes(&["a", "b"][..]));
+    reply.map_or_else(|error| error.to_string(), |reply| labgob::from_bytes(&reply).unwrap())
+}
+
+#[test]
+fn only_members_of_the_cluster_are_served() {
+    let address = listen(member(0));
+    assert_eq!(join(member(1), 0, address), "ab");
+    let foreign = Member { cluster: "theirs".to_owned(), ..member(1) };
+    assert_eq!(join(foreign, 0, address), r#"the caller belongs to cluster "theirs", not "ours""#);
+    assert_eq!(
+        join(Member { size: 5, ..member(1) }, 0, address),
+        "the caller knows 5 servers, not 3"
+    );
+    assert_eq!(join(member(1), 2, address), "the caller wants S2, but has reached S0");
+    let refusal = member(0).admit(2, &member(1).hello(0), |_| true).unwrap_err();
+    assert_eq!(refusal, "the caller has protocol version 2, not 1");
+}
+
+#[test]
+fn with_tls_both_sides_prove_who_they_are() {
+    let folder = std::env::temp_dir().join(format!("labhost-tls-{}", std::process::id()));
+    for authority in ["ours", "theirs"] {
+        tls::make_certs(&folder.join(authority), &vec!["127.0.0.1".to_owned(); 3]).unwrap();
+    }
+    // The intruder trusts our servers, so it is they who must refuse.
+    std::fs::copy(folder.join("ours/ca.pem"), folder.join("theirs/ca.pem")).unwrap();
+    let with = |me, authority, owner| Member {
+        tls: Some(Tls::load(&folder.join(authority), owner).unwrap()),
+        ..member(me)
+    };
+    let address = listen(with(0, "ours", "S0"));
+    assert_eq!(join(with(1, "ours", "S1"), 0, address), "ab");
+    assert_eq!(
+        join(with(1, "ours", "client"), 0, address),
+        "the caller cannot prove that it is S1"
+    );
+    assert_ne!(join(with(1, "theirs", "S1"), 0, address), "ab");
+    assert_ne!(join(member(1), 0, address), "ab");
+    assert_ne!(join(with(1, "ours", "S1"), 0, listen(with(0, "ours", "S2"))), "ab");
+    std::fs::remove_dir_all(&folder).unwrap();
+}
+
+#[test]
+fn a_call_to_a_silent_server_ends() {
+    let silent = std::net::TcpListener::bind(net::loopback(0)).unwrap();
+    let peer = Peer::new(member(1), 0, silent.local_addr().unwrap(), BACK_OFF_MIN);
+    assert_eq!(peer.call("Join", &[0]), Err(NoReply));
+}
+
+#[test]
+fn fuzzed_frames_are_refused_within_the_limit() {
+    let frames = [0, 9, 100].map(|size| frame::encode(7, &[&vec![1; size]]).unwrap());
+    for bytes in mutations(&frames) {
+        let mut body = Vec::new();
+        let is_read = frame::read(&mut &bytes[..], 200, &mut body).is_ok();
+        assert_eq!(is_read, frames.iter().any(|frame| bytes.starts_with(frame)));
+        assert!(body.capacity() <= 200);
+    }
+}
+
+/// A hostile caller can compute checksums.
+#[test]
+fn fuzzed_bodies_cause_no_panic() {
+    let request = [&b"Join\0"[..], &labgob::to_bytes(&["some", "words"][..])].concat();
+    let (service, server) = (service(), member(0));
+    for body in mutations(&[request, member(1).hello(0)]) {
+        let _ = server.admit(VERSION, &body, |_| true);
+        let _ = split(&body).map(|(method, request)| dispatch(&service, method, request));
+    }
+}

@@ -1,0 +1,273 @@
+//! The processes of a cluster.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader, ErrorKind};
+use std::net::SocketAddr;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow, bail};
+use labhost::net::{self, Connection, loopback};
+use labstress::real::Link;
+use nix::sys::signal::{self, Signal};
+use nix::unistd::Pid;
+use parking_lot::Mutex;
+
+use crate::proxy;
+use crate::state::{Server, State};
+
+/// How a cluster is started.
+#[derive(Debug, Clone)]
+pub struct Options {
+    /// The program `raftd`.
+    pub program: PathBuf,
+    /// The folder for the servers' settings (`S0.toml`), logs (`S0.log`) and data (`S0/`).
+    pub folder: PathBuf,
+    /// The number of servers, at most 100.
+    pub servers: usize,
+    /// The limit of the Raft state in bytes; 0 for no snapshots.
+    pub max_raft_state: usize,
+    /// Server `n` listens for clients at `port + n`, for servers at `port + 100 + n`, and for Prometheus at
+    /// `port + 200 + n`. With `None`, the system picks ports, which only proxies can follow.
+    pub port: Option<u16>,
+    /// If set, calls pass through proxies, so that links can fail.
+    pub proxies: bool,
+    /// If set, applied commands are compared, which takes memory for each.
+    pub checked: bool,
+}
+
+/// Servers in child processes. They are killed when this is dropped, and exit if this process dies.
+pub struct Cluster {
+    pub(crate) options: Options,
+    pub(crate) state: Arc<Mutex<State>>,
+    processes: Vec<Mutex<Option<Process>>>,
+    _lock: File,
+}
+
+struct Process {
+    child: Child,
+    /// The thread that reads its events.
+    listener: JoinHandle<()>,
+}
+
+impl Cluster {
+    /// Starts all servers with the data that the folder has, and does not wait for them.
+    pub fn start(options: Options) -> Result<Cluster> {
+        Cluster::prepare(options).and_then(|cluster| cluster.heal().map(|()| cluster))
+    }
+
+    /// Like [`start`](Self::start), but deletes the data and logs of an earlier cluster first.
+    pub fn start_empty(options: Options) -> Result<Cluster> {
+        let cluster = Cluster::prepare(options)?;
+        for server in cluster.servers() {
+            File::create(cluster.path(server, ".log"))?;
+            if cluster.path(server, "").exists() {
+                fs::remove_dir_all(cluster.path(server, ""))?;
+            }
+        }
+        cluster.heal().map(|()| cluster)
+    }
+
+    fn prepare(options: Options) -> Result<Cluster> {
+        net::raise_file_limit();
+        let folder = &options.folder;
+        fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
+        let lock = File::create(folder.join("lock"))?;
+        lock.try_lock().map_err(|_| anyhow!("another cluster is using {}", folder.display()))?;
+        if !folder.join("name").exists() {
+            fs::write(folder.join("name"), format!("local-{:016x}", crate::random()))?;
+            File::open(folder.join("name"))?.sync_all()?;
+        }
+        let name = fs::read_to_string(folder.join("name"))?;
+        let state = Arc::new(Mutex::new(State::new(options.servers)));
+        let processes = (0..options.servers).map(|_| Mutex::default()).collect();
+        let cluster = Cluster { options, state, processes, _lock: lock };
+        for me in cluster.servers() {
+            fs::write(cluster.path(me, ".toml"), cluster.config(name.trim(), me)?)?;
+        }
+        Ok(cluster)
+    }
+
+    fn config(&self, name: &str, me: usize) -> Result<String> {
+        let Options { port, proxies, max_raft_state, checked, .. } = self.options;
+        let address = |offset: usize| -> Result<SocketAddr> {
+            let port = port.map_or(0, |port| usize::from(port) + offset);
+            Ok(loopback(port.try_into().context("the port is too high")?))
+        };
+        let peer = |to| {
+            let peer = if proxies && to != me {
+                proxy::start(&self.state, me, to)
+            } else {
+                address(100 + to)
+            };
+            Ok(peer?.to_string())
+        };
+        let servers: Vec<String> = self.servers().map(peer).collect::<Result<_>>()?;
+        let (clients, metrics) = (address(me)?, address(200 + me)?);
+        Ok(format!(
+            "cluster = {name:?}\nservers = {servers:?}\nme = {me}\ndata = \"S{me}\"\n\
+             clients = \"{clients}\"\nmetrics = \"{metrics}\"\nmax_raft_state = {max_raft_state}\n\
+             call_timeout_ms = 1000\nsupervised = true\nreport_applied = {checked}\n"
+        ))
+    }
+
+    /// Returns the numbers of all servers.
+    pub fn servers(&self) -> std::ops::Range<usize> {
+        0..self.options.servers
+    }
+
+    /// Returns the path of a server's data, or of its file with this ending.
+    pub fn path(&self, server: usize, ending: &str) -> PathBuf {
+        self.options.folder.join(format!("S{server}{ending}"))
+    }
+
+    /// Starts a server if it is down, and resumes it if it is paused.
+    pub fn revive(&self, server: usize) -> Result<()> {
+        self.signal(server, Signal::SIGCONT);
+        let mut process = self.processes[server].lock();
+        if process.is_some() {
+            return Ok(());
+        }
+        let mut child = Command::new(&self.options.program)
+            .arg("serve")
+            .arg(self.path(server, ".toml"))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(File::options().create(true).append(true).open(self.path(server, ".log"))?)
+            // If this process dies while the server is paused, the system ends the orphaned group.
+            .process_group(0)
+            .spawn()
+            .with_context(|| self.options.program.display().to_string())?;
+        let events = BufReader::new(child.stdout.take().context("a server has no output")?);
+        let state = Arc::clone(&self.state);
+        let listener = thread::spawn(move || {
+            // Other lines were printed by the lab's code.
+            for line in events.split(b'\n').map_while(Result::ok).filter(|line| !line.is_empty()) {
+                if let Ok(event) = serde_json::from_slice(&line) {
+                    state.lock().hear(server, event);
+                }
+            }
+            state.lock().servers[server] = Server::default();
+        });
+        *process = Some(Process { child, listener });
+        Ok(())
+    }
+
+    /// Returns a server's process id, unless it is down.
+    pub fn pid(&self, server: usize) -> Option<u32> {
+        self.processes[server].lock().as_ref().map(|process| process.child.id())
+    }
+
+    fn signal(&self, server: usize, signal: Signal) {
+        let process = self.processes[server].lock();
+        if let Some(Process { child, .. }) = &*process {
+            let known = &mut self.state.lock().servers[server];
+            known.paused = signal == Signal::SIGSTOP;
+            if signal == Signal::SIGKILL {
+                known.addresses = None;
+            }
+            // The id is still the child's, since nobody has waited for it.
+            let _ = signal::kill(Pid::from_raw(child.id().cast_signed()), signal);
+        }
+    }
+
+    fn end(&self, servers: &[usize], signal: Signal) {
+        for server in servers {
+            self.signal(*server, signal);
+            self.signal(*server, Signal::SIGCONT);
+        }
+        for server in servers {
+            let mut process = self.processes[*server].lock();
+            if let Some(Process { mut child, listener }) = process.take() {
+                let _ = listener.join(); // first, because `wait` closes the standard input
+                let _ = child.wait();
+            }
+        }
+    }
+
+    /// Kills a server with SIGKILL.
+    pub fn kill(&self, server: usize) {
+        self.end(&[server], Signal::SIGKILL);
+    }
+
+    /// Kills all servers at the same time.
+    pub fn kill_all(&self) {
+        self.end(&Vec::from_iter(self.servers()), Signal::SIGKILL);
+    }
+
+    /// Kills all servers, and drops the changes that they have not synced.
+    pub fn lose_power(&self) -> Result<()> {
+        self.kill_all();
+        self.servers().try_for_each(|server| labhost::disk::lose_power(&self.path(server, "")))
+    }
+
+    /// Stops all servers with SIGTERM.
+    pub fn stop(&self) {
+        self.end(&Vec::from_iter(self.servers()), Signal::SIGTERM);
+    }
+
+    /// Pauses a server with SIGSTOP.
+    pub fn pause(&self, server: usize) {
+        self.signal(server, Signal::SIGSTOP);
+    }
+
+    /// Changes the link from one server to another. This has no effect without proxies.
+    pub fn set_link(&self, from: usize, to: usize, link: Link) {
+        self.state.lock().links[from][to].link = link;
+    }
+
+    /// Ends all faults.
+    pub fn heal(&self) -> Result<()> {
+        self.state.lock().links.iter_mut().flatten().for_each(|traffic| traffic.link = Link::Up);
+        self.servers().try_for_each(|server| self.revive(server))
+    }
+
+    /// Returns the highest term that a server claims to lead, and that server.
+    pub fn leader(&self) -> Option<(u64, usize)> {
+        let state = self.state.lock();
+        let leaders = state.servers.iter().zip(0..).filter(|(server, _)| server.status.leads);
+        leaders.map(|(server, number)| (server.status.term, number)).max()
+    }
+
+    /// Fails with the end of its log if a server has exited by itself.
+    pub fn ensure_running(&self) -> Result<()> {
+        for server in self.servers() {
+            let ended =
+                self.processes[server].lock().take_if(|process| process.listener.is_finished());
+            if let Some(mut process) = ended {
+                let (status, log) = (process.child.wait()?, fs::read(self.path(server, ".log"))?);
+                let log = String::from_utf8_lossy(&log);
+                bail!("S{server} has ended ({status}): {}", log.lines().last().unwrap_or_default());
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the address at which a server listens for clients, once it does.
+    pub fn address(&self, server: usize) -> Option<SocketAddr> {
+        self.state.lock().servers[server].addresses.map(|(_, clients)| clients)
+    }
+
+    /// Connects to a server as a client. Commands on the connection wait for as long as the server lives.
+    pub fn connect(&self, server: usize) -> io::Result<Connection> {
+        let address = self.address(server).ok_or(ErrorKind::NotConnected)?;
+        let connection = net::connect(address, None, Duration::from_secs(10))?;
+        connection.get_ref().socket().set_read_timeout(None)?;
+        // If the server was killed meanwhile, its port may now belong to another cluster.
+        if self.address(server) == Some(address) {
+            Ok(connection)
+        } else {
+            Err(ErrorKind::NotConnected.into())
+        }
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.kill_all();
+    }
+}

@@ -1,0 +1,73 @@
+//! The proxy through which one server calls another. It understands frames, so a fault hits whole messages.
+
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::Result;
+use labhost::net::{self, Connection};
+use labhost::{frame, wire};
+use labstress::real::Link;
+use parking_lot::Mutex;
+
+use crate::random;
+use crate::state::State;
+
+/// Longer than servers keep an idle connection.
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// Starts a proxy, which runs until the process ends, and returns its address.
+pub(crate) fn start(state: &Arc<Mutex<State>>, from: usize, to: usize) -> Result<SocketAddr> {
+    let state = Arc::clone(state);
+    net::listen(net::loopback(0), None, net::spawn_thread, move |caller| {
+        relay(&state, from, to, caller)
+    })
+}
+
+fn relay(state: &Mutex<State>, from: usize, to: usize, caller: &mut Connection) -> io::Result<()> {
+    let (address, _) = state.lock().servers[to].addresses.ok_or(ErrorKind::NotConnected)?;
+    let server = &mut net::connect(address, None, TIMEOUT)?;
+    caller.get_ref().socket().set_read_timeout(Some(TIMEOUT))?;
+    let mut is_handshake = true;
+    loop {
+        let mut body = Vec::new();
+        let number = frame::read(caller, wire::MAX_MESSAGE, &mut body)?;
+        let method = if is_handshake { "handshake" } else { wire::split(&body)?.0 }.to_owned();
+        let link = |from: usize, to: usize| {
+            let link = state.lock().links[from][to].link;
+            if is_handshake && link == Link::Lossy { Link::Up } else { link }
+        };
+        state.lock().links[from][to].calls.entry(method.clone()).or_default().0 += 1;
+        let result =
+            pass(link(from, to), &frame::encode(number, &[&body])?, server).and_then(|()| {
+                let number = frame::read(server, wire::MAX_MESSAGE, &mut body)?;
+                pass(link(to, from), &frame::encode(number, &[&body])?, caller)
+            });
+        if result.as_ref().is_err_and(|error| error.kind() == ErrorKind::TimedOut) {
+            let _ = io::copy(caller, &mut io::sink()); // until the caller gives up
+        }
+        state.lock().links[from][to].calls.entry(method).or_default().1 += 1;
+        result?;
+        is_handshake = false;
+    }
+}
+
+/// Sends a frame over a link. TCP loses a message only together with its connection.
+fn pass(link: Link, frame: &[u8], to: &mut Connection) -> io::Result<()> {
+    match link {
+        Link::Cut => return Err(ErrorKind::ConnectionReset.into()),
+        Link::Lossy if random().is_multiple_of(5) => return Err(ErrorKind::ConnectionReset.into()),
+        Link::HalfOpen => return Err(ErrorKind::TimedOut.into()),
+        Link::Delayed => sleep(Duration::from_millis(random() % 300)),
+        Link::Slow => {
+            return frame.chunks(100).try_for_each(|chunk| {
+                sleep(Duration::from_micros(100 * chunk.len() as u64));
+                to.get_mut().send(chunk)
+            });
+        }
+        Link::Up | Link::Lossy => {}
+    }
+    to.get_mut().send(frame)
+}

@@ -1,0 +1,103 @@
+//! What is known about a cluster, and the rules that are checked as its servers report.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use labhost::{Event, Status};
+use labstress::real::Link;
+use labtester::report::{Failure, Verdict};
+use serde::Serialize;
+
+/// The live page gets this as JSON.
+#[derive(Default, Serialize)]
+pub(crate) struct State {
+    pub(crate) servers: Vec<Server>,
+    /// By sender and receiver.
+    pub(crate) links: Vec<Vec<Traffic>>,
+    /// The first violation of a rule.
+    #[serde(skip)]
+    pub(crate) failure: Option<Failure>,
+    /// The leader of each term.
+    #[serde(skip)]
+    pub(crate) leaders: BTreeMap<u64, usize>,
+    /// For each index, the first server that applied it, and the CRC of the command.
+    #[serde(skip)]
+    pub(crate) applied: BTreeMap<u64, (usize, u32)>,
+}
+
+#[derive(Clone, Default, Serialize)]
+pub(crate) struct Server {
+    /// Where it listens for servers and for clients; `None` while it is down.
+    pub(crate) addresses: Option<(SocketAddr, SocketAddr)>,
+    pub(crate) paused: bool,
+    pub(crate) status: Status,
+}
+
+#[derive(Clone, Default, Serialize)]
+pub(crate) struct Traffic {
+    pub(crate) link: Link,
+    /// For each method, the numbers of calls that have begun and ended.
+    pub(crate) calls: BTreeMap<String, (u64, u64)>,
+}
+
+impl State {
+    pub(crate) fn new(size: usize) -> State {
+        let links = vec![vec![Traffic::default(); size]; size];
+        State { servers: vec![Server::default(); size], links, ..State::default() }
+    }
+
+    pub(crate) fn hear(&mut self, me: usize, event: Event) {
+        let failure = match event {
+            Event::Ready(servers, clients) => {
+                self.servers[me].addresses = Some((servers, clients));
+                return;
+            }
+            Event::Status(status) => {
+                let Status { term, leads, .. } = status;
+                self.servers[me].status = status;
+                if !leads || *self.leaders.entry(term).or_insert(me) == me {
+                    return;
+                }
+                Failure::safety("two leaders in one term")
+                    .expected("at most one leader in each term (Raft 5.2, Election Safety)")
+                    .observed(format!("S{} and S{me} both led T{term}", self.leaders[&term]))
+                    .hint("when a vote is granted, saved and counted")
+            }
+            Event::Applied(index, crc) => {
+                let (first, expected) = *self.applied.entry(index).or_insert((me, crc));
+                if crc == expected {
+                    return;
+                }
+                Failure::safety("different commands were applied at one index")
+                    .expected("all servers apply the same commands (Raft 5.4.3)")
+                    .observed(format!("at i{index}, S{me} contradicts what S{first} had applied"))
+                    .hint("when an entry is committed, and what is saved before a reply")
+            }
+            Event::Panicked(message) => Failure::new(Verdict::Panic, "a server panicked")
+                .expected("no panic")
+                .observed(format!("S{me}: {message}"))
+                .hint("the place that the message names"),
+        };
+        self.failure.get_or_insert(failure);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn servers_that_contradict_each_other_fail() {
+        let fails = |first, second| {
+            let mut state = State::new(2);
+            state.hear(0, first);
+            state.hear(1, second);
+            state.failure.is_some()
+        };
+        let leads = |term| Event::Status(Status { term, leads: true, ..Status::default() });
+        assert!(fails(leads(1), leads(1)));
+        assert!(!fails(leads(1), leads(2)));
+        assert!(fails(Event::Applied(1, 7), Event::Applied(1, 8)));
+        assert!(!fails(Event::Applied(1, 7), Event::Applied(1, 7)));
+    }
+}

@@ -1,0 +1,108 @@
+//! Runs with real processes, as `cargo test` sees them.
+//!
+//! ```text
+//!  cargo test real ──▶ raftd test ──fails──▶ target/lab/real.NAME/schedule ──▶ cargo test from_real
+//! ```
+//!
+//! `raftd` is built only when it is needed, so that the graded tests do not depend on it.
+
+mod schedule;
+mod story;
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::{env, fs, panic};
+
+use labrunner::log::print;
+use labrunner::{Lab, Settings};
+
+pub use schedule::{CLIENTS, KEYS, Link, Op, Rank, Schedule, Step};
+pub use story::follow;
+
+/// A test in the module `real`, and the one with the same name in `from_real`.
+#[derive(Debug, Clone, Copy)]
+pub struct RealTest {
+    /// The name, without the module.
+    pub name: &'static str,
+    /// The number of servers.
+    pub servers: usize,
+    /// The limit of the Raft state; `None` for no snapshots.
+    pub max_raft_state: Option<usize>,
+}
+
+impl RealTest {
+    /// Builds `raftd`, and has it run three seeds, or as many as `LAB_RUNS` says.
+    ///
+    /// # Panics
+    ///
+    /// If a run fails, or cannot be started.
+    pub fn run(self) {
+        if !self.is_requested("real") {
+            return;
+        }
+        let test = format!("real::{}", self.name);
+        let settings = Settings::from_env().unwrap_or_else(|error| panic!("{error}"));
+        let runs = if env::var_os("LAB_RUNS").is_some() { usize::MAX } else { 3 };
+        print(&format!("{test}: building raftd (minutes at first), then 15 s for each seed\n"));
+        for seed in settings.seeds_of(&test).take(runs) {
+            let mut raftd = raftd();
+            raftd.args(["test", "--name", &test, "--seed", &seed.to_string()]);
+            raftd.args(["-n", &self.servers.to_string(), "--data"]).arg(self.folder());
+            raftd.args(["--max-raft-state", &self.max_raft_state.unwrap_or(0).to_string()]);
+            if !raftd.status().expect("cargo can be run").success() {
+                panic::resume_unwind(Box::new("the report is above"));
+            }
+        }
+    }
+
+    /// Returns the simulated test, and the schedule of the last real run that failed, if there is one.
+    ///
+    /// # Panics
+    ///
+    /// If the schedule is invalid.
+    pub fn last_failure(self, lab: Lab) -> Option<(Lab, Schedule)> {
+        if !self.is_requested("from_real") {
+            return None;
+        }
+        let (name, file) = (self.name, self.folder().join("schedule"));
+        let Ok(text) = fs::read_to_string(&file) else {
+            print(&format!("from_real::{name}: skipped, since real::{name} has not failed\n"));
+            return None;
+        };
+        let schedule = text.parse().unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+        let lab = lab.servers(self.servers).kv(self.max_raft_state);
+        Some((lab.virtual_time_only().default_runs(100), schedule))
+    }
+
+    /// Returns `true` if a filter names the module. A plain `cargo test` stays fast and deterministic.
+    fn is_requested(self, module: &str) -> bool {
+        let is_requested = env::args().skip(1).any(|filter| filter.starts_with(module));
+        if !is_requested {
+            print(&format!("{module}::{}: skipped; `cargo test {module}` runs it\n", self.name));
+        }
+        is_requested
+    }
+
+    fn folder(self) -> PathBuf {
+        labrunner::artefact_folder().join(format!("real.{}", self.name))
+    }
+}
+
+/// Returns the command that runs `raftd`: the program in the variable `RAFTD`, or else a fresh build.
+fn raftd() -> Command {
+    if let Some(program) = env::var_os("RAFTD") {
+        return Command::new(program);
+    }
+    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or("cargo".into()));
+    // Cargo has set these for the test. Build scripts that watch them would run again.
+    for (name, _) in env::vars_os() {
+        if ["CARGO_PKG_", "CARGO_MANIFEST_"]
+            .iter()
+            .any(|own| name.to_string_lossy().starts_with(own))
+        {
+            cargo.env_remove(name);
+        }
+    }
+    cargo.args(["run", "--quiet", "--package", "raftd", "--"]).current_dir("..");
+    cargo
+}

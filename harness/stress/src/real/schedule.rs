@@ -1,0 +1,144 @@
+//! Faults and commands, in a form that both real processes and the simulation can follow.
+
+use std::fmt;
+use std::str::FromStr;
+
+use labrt::rand::Stream;
+use rand::RngExt;
+use rand::seq::SliceRandom as _;
+use serde::{Deserialize, Serialize};
+
+/// The keys of commands. They are few, so that clients share them.
+pub const KEYS: [&str; 3] = ["x", "y", "z"];
+
+/// A server, as its distance from the leader at the last [`Step::FindLeader`]: 0 is that leader, and 1 is the next
+/// server. Two runs elect different servers, so a fault has the same effect only if it hits the same role.
+pub type Rank = usize;
+
+/// The condition of the link from one server to another, for requests and replies in this direction.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Link {
+    /// No fault.
+    #[default]
+    Up,
+    /// Nothing arrives, and callers notice immediately.
+    Cut,
+    /// Nothing arrives, and callers wait until they time out.
+    HalfOpen,
+    /// One message in five is lost.
+    Lossy,
+    /// Messages take up to 300 ms, and overtake each other.
+    Delayed,
+    /// A message takes 100 ms for each kilobyte.
+    Slow,
+}
+
+/// A command of a client.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Op {
+    /// Reads a key.
+    Get(String),
+    /// Sets a key to a value.
+    Put(String, String),
+    /// Appends a value to a key.
+    Append(String, String),
+}
+
+/// The number of clients of each server.
+pub const CLIENTS: usize = 3;
+
+/// Something that happens to a cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Step {
+    /// Ranks count from the current leader, if there is one. No server is paused at this step.
+    FindLeader,
+    /// A client of a server gets a command, unless another one is still waiting for that client.
+    Command(Rank, usize, Op),
+    /// A server is killed.
+    Kill(Rank),
+    /// All servers are killed, and lose what they have not synced.
+    PowerLoss,
+    /// A server is paused.
+    Pause(Rank),
+    /// The links from the first servers to the second ones change.
+    Links(Vec<Rank>, Vec<Rank>, Link),
+    /// Servers are restarted and resumed, and all links are up again.
+    Heal,
+}
+
+/// Steps with their times in milliseconds, in order. As text, each is a line of JSON.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Schedule(pub Vec<(u64, Step)>);
+
+impl Schedule {
+    /// Draws steps for `length` milliseconds, for at least three servers.
+    pub fn draw(seed: u64, servers: usize, length: u64) -> Schedule {
+        let mut dice = Stream::new(seed, "real").fixed_rng();
+        let (mut steps, mut kinds) = (Vec::new(), Vec::new());
+        let mut at = 1200;
+        while at < length {
+            if kinds.is_empty() {
+                kinds.extend(0..8);
+                kinds.shuffle(&mut dice);
+            }
+            let (faults, duration) = fault(kinds.remove(0), servers, &mut dice);
+            steps.push((at, Step::FindLeader));
+            steps.extend(faults.into_iter().map(|fault| (at, fault)));
+            at += dice.random_range(duration * 2 / 3..duration * 4 / 3);
+            steps.push((at.min(length), Step::Heal));
+            at += dice.random_range(50..900);
+        }
+        for at in (0..length).step_by(15) {
+            let (key, value) =
+                (KEYS[dice.random_range(0..KEYS.len())].to_owned(), format!("({at})"));
+            // One client only reads, so that a server whose writes hang is still asked.
+            let client = dice.random_range(0..CLIENTS);
+            let op = match client {
+                0 => Op::Get(key),
+                _ if dice.random_bool(0.05) => Op::Put(key, value),
+                _ => Op::Append(key, value),
+            };
+            steps.push((at, Step::Command(dice.random_range(0..servers), client, op)));
+        }
+        steps.sort_by_key(|(at, _)| *at);
+        Schedule(steps)
+    }
+}
+
+/// Returns the steps that begin a fault, and its average duration.
+fn fault(kind: u8, servers: usize, dice: &mut impl RngExt) -> (Vec<Step>, u64) {
+    let all: Vec<Rank> = (0..servers).collect();
+    let (minority, majority) = all.split_at(dice.random_range(1..=(servers - 1) / 2));
+    let links = |from: &[Rank], to: &[Rank], link| Step::Links(from.to_vec(), to.to_vec(), link);
+    let dead = if dice.random() { Link::Cut } else { Link::HalfOpen };
+    let follower = dice.random_range(1..servers);
+    let victim = if dice.random() { 0 } else { follower };
+    match kind {
+        0 => (vec![links(minority, majority, dead), links(majority, minority, dead)], 2000),
+        1 => (vec![links(&all, &[follower], dead)], 1200),
+        2 => (vec![links(&all, &all, Link::Lossy)], 1200),
+        3 => (vec![links(&all, &all, Link::Slow), links(&[victim], &all, Link::Delayed)], 1200),
+        4 => (vec![Step::Pause(victim)], 1200),
+        5 => (minority.iter().map(|rank| Step::Kill(rank + victim)).collect(), 1200),
+        6 => (vec![links(&all, &[0], dead), Step::Kill(follower)], 600),
+        _ => (vec![Step::PowerLoss], 100),
+    }
+}
+
+impl fmt::Display for Schedule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for step in &self.0 {
+            writeln!(f, "{}", serde_json::to_string(step).map_err(|_| fmt::Error)?)?;
+        }
+        Ok(())
+    }
+}
+
+impl FromStr for Schedule {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Schedule, String> {
+        let step = |line| serde_json::from_str(line).map_err(|error| format!("`{line}`: {error}"));
+        text.lines().map(step).collect::<Result<_, _>>().map(Schedule)
+    }
+}

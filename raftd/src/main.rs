@@ -1,0 +1,198 @@
+//! The lab's key/value service as a program. `labhost` runs a server, and `labreal` a cluster of them; only this file
+//! is compiled again when `raft` or `kvraft` changes.
+
+#![expect(clippy::print_stdout, reason = "a program")]
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, Parser, value_parser};
+use labhost::tls::{self, Tls};
+use labhost::{Config, net, resp};
+use labreal::trial::{self, Outcome};
+use labreal::{Cluster, Options, page};
+use labrecord::Seed;
+use labstress::real::Schedule;
+use signal_hook::consts::{SIGINT, SIGTERM};
+
+/// Your Raft and your key/value service, with real processes, sockets and disks. Any Redis client can use it.
+#[derive(Parser)]
+enum Command {
+    /// Run a cluster on this machine until Ctrl-C.
+    Cluster {
+        #[command(flatten)]
+        size: Size,
+        /// The folder for settings, logs and data.
+        #[arg(long, default_value = "target/cluster")]
+        data: PathBuf,
+        /// The first server's port for clients; 0 for any free ports.
+        #[arg(long, default_value_t = 6380)]
+        port: u16,
+        /// Serve a page that shows the cluster and injects faults.
+        #[arg(long)]
+        page: bool,
+    },
+    /// Run one server as a TOML file says.
+    Serve { file: PathBuf },
+    /// Print the value of a key.
+    Get {
+        key: String,
+        #[command(flatten)]
+        server: Server,
+    },
+    /// Set the value of a key.
+    Put(Write),
+    /// Append to the value of a key.
+    Append(Write),
+    /// Create the certificates for a cluster on several machines.
+    Certs {
+        /// The folder to write.
+        folder: PathBuf,
+        /// The IP address or name of each server, in order.
+        #[arg(required = true)]
+        hosts: Vec<String>,
+    },
+    /// One run of `cargo test real`. It deletes the data in its folder.
+    #[command(hide = true)]
+    Test {
+        #[command(flatten)]
+        size: Size,
+        #[arg(long)]
+        data: PathBuf,
+        #[arg(long)]
+        name: String,
+        #[arg(long)]
+        seed: Seed,
+    },
+}
+
+#[derive(Args)]
+struct Size {
+    /// The number of servers.
+    #[arg(short = 'n', long, default_value_t = 3, value_parser = value_parser!(u8).range(1..=9))]
+    servers: u8,
+    /// The limit of the saved Raft state in bytes; 0 for no snapshots.
+    #[arg(long, default_value_t = Config::MAX_RAFT_STATE)]
+    max_raft_state: usize,
+}
+
+impl Size {
+    fn options(&self, folder: PathBuf) -> Result<Options> {
+        Ok(Options {
+            program: std::env::current_exe()?,
+            folder,
+            servers: self.servers.into(),
+            max_raft_state: self.max_raft_state,
+            port: None,
+            proxies: true,
+            checked: true,
+        })
+    }
+}
+
+#[derive(Args)]
+struct Write {
+    key: String,
+    value: String,
+    #[command(flatten)]
+    server: Server,
+}
+
+#[derive(Args)]
+struct Server {
+    /// The address of any server.
+    #[arg(long, default_value = "127.0.0.1:6380")]
+    server: SocketAddr,
+    /// The folder that `raftd certs` has written, if the cluster uses it.
+    #[arg(long)]
+    certs: Option<PathBuf>,
+}
+
+impl Server {
+    fn call(&self, command: &[&str]) -> Result<()> {
+        let tls = self.certs.as_ref().map(|certs| Tls::load(certs, "client")).transpose()?;
+        net::ensure_protected(self.server, tls.as_ref())?;
+        let tls = tls.as_ref().map(|tls| (tls, tls::ANY_SERVER));
+        let mut connection = net::connect(self.server, tls, Duration::from_secs(30))
+            .with_context(|| format!("cannot connect to {}", self.server))?;
+        let reply = resp::call(&mut connection, command);
+        println!("{}", reply.context("no result; the command may still take effect")?);
+        Ok(())
+    }
+}
+
+fn main() -> ExitCode {
+    run(Command::parse()).unwrap_or_else(|error| {
+        eprintln!("raftd: {error:#}");
+        ExitCode::from(2)
+    })
+}
+
+fn run(command: Command) -> Result<ExitCode> {
+    match command {
+        Command::Cluster { size, data, port, page } => {
+            let (port, proxies) = ((port != 0).then_some(port), page || port == 0);
+            cluster(Options { port, proxies, checked: false, ..size.options(data)? }, page)?;
+        }
+        Command::Serve { file } => labhost::serve(labsystem::SYSTEM, Config::read(&file)?)?,
+        Command::Get { key, server } => server.call(&["GET", &key])?,
+        Command::Put(Write { key, value, server }) => server.call(&["SET", &key, &value])?,
+        Command::Append(Write { key, value, server }) => server.call(&["APPEND", &key, &value])?,
+        Command::Certs { folder, hosts } => tls::make_certs(&folder, &hosts)?,
+        Command::Test { size, data, name, seed } => return test(&size.options(data)?, &name, seed),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn cluster(options: Options, with_page: bool) -> Result<()> {
+    let stop = Arc::new(AtomicBool::new(false));
+    for signal in [SIGINT, SIGTERM] {
+        signal_hook::flag::register(signal, Arc::clone(&stop))?;
+    }
+    println!("data and logs are in {}; Ctrl-C stops the cluster", options.folder.display());
+    let cluster = Arc::new(Cluster::start(options)?);
+    if with_page {
+        println!("page: {}", page::serve(Arc::clone(&cluster))?);
+    }
+    let mut shown = Vec::new();
+    while !stop.load(Relaxed) {
+        if let Err(error) = cluster.ensure_running() {
+            println!("{error}");
+            ensure!(
+                cluster.servers().any(|server| cluster.pid(server).is_some()),
+                "no server is left"
+            );
+        }
+        let server = |n| {
+            let (pid, address) = cluster.pid(n).zip(cluster.address(n))?;
+            Some(format!("S{n} is process {pid}, with clients at {address}"))
+        };
+        let leader = cluster.leader().map(|(term, leader)| format!("S{leader} leads T{term}"));
+        let lines: Vec<String> = cluster.servers().filter_map(server).chain(leader).collect();
+        lines.iter().filter(|line| !shown.contains(*line)).for_each(|line| println!("{line}"));
+        shown = lines;
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    cluster.stop();
+    Ok(())
+}
+
+fn test(options: &Options, name: &str, seed: Seed) -> Result<ExitCode> {
+    ensure!(options.servers >= 3, "a test needs at least three servers");
+    let schedule = Schedule::draw(seed.0, options.servers, 14_000);
+    let Outcome { failure, operations, leaders, .. } =
+        trial::run(&Cluster::start_empty(options.clone())?, &schedule)?;
+    let Some(failure) = failure else {
+        println!("{name}, seed {seed}: passed, with {operations} operations and {leaders} leaders");
+        return Ok(ExitCode::SUCCESS);
+    };
+    let report = failure.report(format!("LAB_SEED={seed} cargo test {name} -- --exact"));
+    let files = format!("  files      {}", options.folder.display());
+    println!("{name}, seed {seed}: FAILED: {report}\n{files}\n  simulate   cargo test from_{name}");
+    Ok(ExitCode::FAILURE)
+}
