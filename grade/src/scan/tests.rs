@@ -82,6 +82,8 @@ fn code_outside_the_simulation_is_found() {
     one("use labrt::channel::*;", Kind::Foreign, "labrt::channel::*");
     let twice = ["harness", "raftapi::harness"].map(|what| (Kind::Foreign, what.to_owned()));
     assert_eq!(found("use raftapi::harness::Disk as _;"), twice);
+    let twice = ["harness", "labrpc::harness"].map(|what| (Kind::Foreign, what.to_owned()));
+    assert_eq!(found("use labrpc::harness::dispatch;"), twice);
     one("use raftapi::*; use harness::Disk as _;", Kind::Foreign, "harness");
     one("use raftapi::*; use self::{harness as h};", Kind::Foreign, "harness");
     one("fn f() { crate::harness::Disk::copy(d) }", Kind::Foreign, "harness");
