@@ -164,7 +164,7 @@ impl<F: Files> Store<F> {
         let at = self.end;
         self.end += frame.len();
         if self.end > self.size {
-            frame.extend_from_slice(&vec![0; GROWTH]);
+            frame.resize(frame.len() + GROWTH, 0);
             self.size = self.end + GROWTH;
         }
         self.files.write(at, &frame)?;

@@ -196,7 +196,7 @@ impl Cluster {
 
     /// Kills all servers at the same time.
     pub fn kill_all(&self) {
-        self.end(&Vec::from_iter(self.servers()), Signal::SIGKILL);
+        self.end(&self.servers().collect::<Vec<_>>(), Signal::SIGKILL);
     }
 
     /// Kills all servers, and drops the changes that they have not synced.
@@ -207,7 +207,7 @@ impl Cluster {
 
     /// Stops all servers with SIGTERM.
     pub fn stop(&self) {
-        self.end(&Vec::from_iter(self.servers()), Signal::SIGTERM);
+        self.end(&self.servers().collect::<Vec<_>>(), Signal::SIGTERM);
     }
 
     /// Pauses a server with SIGSTOP.

@@ -23,7 +23,7 @@ fn main() -> Result<()> {
         "rpc" => versus::rpc(),
         "puts" => versus::puts(),
         "failover" => versus::failover(),
-        "volume" => [10_000_000, 1_000_000].into_iter().try_for_each(alone::volume),
+        "volume" => alone::volume(10_000_000),
         "recovery" => alone::recovery(),
         "kills" => alone::kills(),
         _ => bail!("there is no figure `{name}`"),

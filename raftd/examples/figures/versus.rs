@@ -22,7 +22,8 @@ const NAMES: [&str; 2] = ["raftd", "etcd"];
 pub(crate) fn puts() -> Result<()> {
     let stores: [&dyn Store; 2] =
         [&raftd(21_000, Config::MAX_RAFT_STATE)?, &Etcd::start(21_010, &[])?];
-    for (clients, keys) in [(1, 1000), (16, 1000), (256, 1000), (256, 100_000)] {
+    let keys = 1000;
+    for clients in [1, 16, 256] {
         let mut results: [(Vec<Duration>, Duration); 2] = Default::default();
         for store in stores {
             store.load(256, 100, &|n, _| (n < keys).then_some(n))?;

@@ -15,7 +15,7 @@ use crate::sources::Sources;
 use crate::working_copy::now;
 
 /// The number of clusters at a time. They mostly sleep.
-const SIDE_BY_SIDE: usize = 10;
+const SIDE_BY_SIDE: usize = 12;
 
 /// Prints a line for each server and test. Returns true if no correct server failed. Buggy ones may pass.
 pub(crate) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> Result<bool> {
