@@ -89,6 +89,21 @@ impl ClientEnd {
             labrt::time::sleep(Duration::from_millis(100));
             return Err(NoReply);
         };
+        match self.send(network, method, bytes, content).wait() {
+            Some(Answer::Reply(bytes)) => Ok(Ok(bytes)),
+            Some(Answer::Refused(refusal)) => Ok(Err(refusal)),
+            Some(Answer::NoReply) | None => Err(NoReply),
+        }
+    }
+
+    #[inline(never)] // keeps the frame of a waiting caller small, and so cheap to unwind
+    fn send(
+        &self,
+        network: Arc<Shared>,
+        method: &'static str,
+        bytes: Vec<u8>,
+        content: &dyn Fn() -> Arc<str>,
+    ) -> oneshot::Receiver<Answer> {
         let (sender, receiver) = oneshot::channel();
         let content = network.watch.shows_contents().then(content);
         let message = Message {
@@ -101,12 +116,8 @@ impl ClientEnd {
             is_second_copy: false,
             body: Body { bytes, content },
         };
-        message.send_request(sender, self.owner.is_alive());
-        match receiver.wait() {
-            Some(Answer::Reply(bytes)) => Ok(Ok(bytes)),
-            Some(Answer::Refused(refusal)) => Ok(Err(refusal)),
-            Some(Answer::NoReply) | None => Err(NoReply),
-        }
+        Box::new(message).send_request(sender, self.owner.is_alive());
+        receiver
     }
 
     #[track_caller]

@@ -1,5 +1,6 @@
 //! A channel for a single value, such as the reply to a call.
 
+use std::mem;
 use std::panic::Location;
 use std::sync::Arc;
 
@@ -7,20 +8,22 @@ use parking_lot::Mutex;
 
 use crate::kernel::{self, TaskRef};
 use crate::mode::{Mode, mode};
+use crate::node::LiveTask;
 use crate::real::{self, Never};
-use crate::task::{Woken, park};
+use crate::task::{Unwinding, Woken, or_unwind, try_park};
 
 /// Creates a channel for a single value.
 pub fn channel<T: Send>() -> (Sender<T>, Receiver<T>) {
     let slot = Arc::new(Mutex::new(Slot { value: None, is_closed: false, waiter: None }));
     let (end, ended) = (mode() == Mode::Real).then(|| crossbeam_channel::bounded(0)).unzip();
-    (Sender { slot: slot.clone(), _end: end }, Receiver { slot, ended })
+    (Sender { slot: Some(slot.clone()), _end: end }, Receiver { slot, ended })
 }
 
 /// The sending side of the channel. If it is dropped without sending, the receiver gets `None`.
 #[derive(Debug)]
 pub struct Sender<T> {
-    slot: Arc<Mutex<Slot<T>>>,
+    /// `None` once the value has been sent.
+    slot: Option<Arc<Mutex<Slot<T>>>>,
     /// On the real engine: disconnected after the slot has been closed, to wake the receiver.
     _end: Option<crossbeam_channel::Sender<Never>>,
 }
@@ -42,28 +45,24 @@ struct Slot<T> {
 
 impl<T> Sender<T> {
     /// Sends the value. Never blocks, and may be called in events. The value is dropped if the receiver is gone.
-    pub fn send(self, value: T) {
-        finish(&self.slot, Some(value));
+    pub fn send(mut self, value: T) {
+        self.close(Some(value));
+    }
+
+    /// Stores the value, if there is one, and wakes the waiting task.
+    #[inline]
+    fn close(&mut self, value: Option<T>) {
+        let Some(slot) = self.slot.take() else { return };
+        let open = mem::replace(&mut *slot.lock(), Slot { value, is_closed: true, waiter: None });
+        if let Some(waiter) = open.waiter {
+            kernel::try_with(|kernel| kernel.wake(waiter, false));
+        }
     }
 }
 
 impl<T> Drop for Sender<T> {
     fn drop(&mut self) {
-        finish(&self.slot, None);
-    }
-}
-
-/// Stores the value, if there is one, and wakes the waiting task.
-fn finish<T>(slot: &Mutex<Slot<T>>, value: Option<T>) {
-    let mut slot = slot.lock();
-    if !slot.is_closed {
-        slot.value = value;
-        slot.is_closed = true;
-    }
-    let waiter = slot.waiter.take();
-    drop(slot);
-    if let Some(waiter) = waiter {
-        kernel::try_with(|kernel| kernel.wake(waiter, false));
+        self.close(None);
     }
 }
 
@@ -84,25 +83,31 @@ impl<T> Receiver<T> {
             let location = Location::caller();
             kernel::with(|kernel| kernel.note_locks_held("a call", location));
         }
-        self.wait_for("a reply")
+        self.wait_for(LiveTask::REPLY)
     }
 
     /// Like [`wait`](Self::wait), for something other than a call. `what` completes "waits for" in reports.
     #[track_caller]
     pub(crate) fn wait_for(self, what: &'static str) -> Option<T> {
+        or_unwind(self.try_wait_for(what))
+    }
+
+    #[inline(never)]
+    #[track_caller]
+    fn try_wait_for(self, what: &'static str) -> Result<Option<T>, Unwinding> {
         if let Some(ended) = &self.ended {
             real::wait_for_end(ended);
-            return self.slot.lock().value.take();
+            return Ok(self.slot.lock().value.take());
         }
         loop {
             let mut open = self.slot.lock();
             if open.is_closed {
-                return open.value.take();
+                return Ok(open.value.take());
             }
             open.waiter = kernel::with(|kernel| kernel.next_park_ref());
             drop(open);
-            if park(what, &[], None) == Woken::Refused {
-                return None;
+            if try_park(what, &[], None)? == Woken::Refused {
+                return Ok(None);
             }
         }
     }

@@ -39,6 +39,7 @@
 #![expect(clippy::missing_errors_doc, reason = "a check returns the violation that it found")]
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 
+mod allocator;
 pub mod applied;
 pub mod checker;
 pub mod choices;
@@ -78,6 +79,7 @@ pub use kv::KvCluster;
 pub use recorder::Recorder;
 pub use report::{Attachment, Failure, Report, Verdict};
 pub use service::takes_snapshot_at;
+pub use timeline::model::Resource;
 pub use timeline::titles;
 pub use views::Views;
 pub use votes::Votes;
