@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 
 use labrpc::ClientEnd;
 use labtester::system::{Clerk, RaftServer, System};
@@ -28,7 +29,8 @@ pub(crate) struct Clients {
 
 impl Clients {
     pub(crate) fn serve(&self, connection: &mut Connection) -> io::Result<()> {
-        connection.get_ref().socket().set_read_timeout(None)?;
+        // Otherwise a client that vanishes would keep its thread and its clerk forever.
+        connection.get_ref().socket().set_read_timeout(Some(Duration::from_hours(1)))?;
         let spare = self.spare.lock().pop();
         let mut clerk = spare.unwrap_or_else(|| (self.system.clerk)(self.ends.clone()));
         let result = self.converse(connection, &mut *clerk);

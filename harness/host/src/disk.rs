@@ -72,7 +72,9 @@ pub fn open(folder: &Path, owner: &str) -> Result<Arc<Persister>> {
 /// Does to the folder of a dead server what a power failure may do: tears the change that was not yet synced, if any.
 pub fn lose_power(folder: &Path) -> Result<()> {
     let path = folder.join(folder::CURRENT);
-    if let Some(synced) = Folder::lock(folder)?.read()?.and_then(|file| mark(&file)) {
+    if path.exists()
+        && let Some(synced) = mark(&std::fs::read(&path)?)
+    {
         std::fs::File::options().write(true).open(path)?.set_len(synced + 9)?;
     }
     Ok(())

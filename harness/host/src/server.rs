@@ -55,7 +55,12 @@ fn exit_on_panic(supervised: bool) {
 
 fn run(system: System, config: &Config) -> Result<()> {
     exit_on_panic(config.supervised);
-    let stop = stop_flag(config.supervised)?;
+    if config.supervised {
+        std::thread::spawn(|| {
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            std::process::exit(0)
+        });
+    }
     let (me, size) = (config.me, config.servers.len());
     let tls = config.certs.as_ref().map(|certs| Tls::load(certs, &format!("S{me}"))).transpose()?;
     let member = Member { cluster: config.cluster.clone(), size, me, tls: tls.clone() };
@@ -76,6 +81,8 @@ fn run(system: System, config: &Config) -> Result<()> {
     let clients =
         Arc::new(Clients { system, ends, raft: server.raft(), disk, spare, commands, open });
 
+    // Until here a signal ends the process immediately, even if the lab's code never returns.
+    let stop = stop_flag()?;
     let address = config.listen.unwrap_or(config.servers[me]);
     let for_servers =
         net::listen(address, tls.clone(), spawn_task, move |to| member.answer(to, &service))?;
@@ -103,16 +110,10 @@ fn run(system: System, config: &Config) -> Result<()> {
 }
 
 /// Returns a flag that is set when the server should stop.
-fn stop_flag(supervised: bool) -> io::Result<Arc<AtomicBool>> {
+fn stop_flag() -> io::Result<Arc<AtomicBool>> {
     let stop = Arc::new(AtomicBool::new(false));
     for signal in [SIGINT, SIGTERM] {
         signal_hook::flag::register(signal, Arc::clone(&stop))?;
-    }
-    if supervised {
-        std::thread::spawn(|| {
-            let _ = io::copy(&mut io::stdin(), &mut io::sink());
-            std::process::exit(0)
-        });
     }
     Ok(stop)
 }

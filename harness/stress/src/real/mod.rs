@@ -76,7 +76,9 @@ impl RealTest {
 
     /// Returns `true` if a filter names the module. A plain `cargo test` stays fast and deterministic.
     fn is_requested(self, module: &str) -> bool {
-        let is_requested = env::args().skip(1).any(|filter| filter.starts_with(module));
+        // Nextest names every test that it runs.
+        let is_requested = env::var_os("NEXTEST").is_none()
+            && env::args().skip(1).any(|filter| filter.starts_with(module));
         if !is_requested {
             print(&format!("{module}::{}: skipped; `cargo test {module}` runs it\n", self.name));
         }
