@@ -95,7 +95,7 @@ pub(crate) fn park(what: &'static str, keys: &[Key], deadline: Option<Instant>) 
 }
 
 /// Begins to unwind a killed task. Returning the payload to a caller is much cheaper than unwinding to it: each frame
-/// and each destructor on the way costs thousands of instructions.
+/// and each destructor costs thousands of instructions.
 #[inline]
 pub(crate) fn or_unwind<T>(result: Result<T, Unwinding>) -> T {
     match result {
