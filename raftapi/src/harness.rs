@@ -15,6 +15,9 @@ pub trait Disk {
     #[must_use]
     fn copy(&self) -> Persister;
 
+    /// Returns the Raft state and the snapshot of the last save, without copying them.
+    fn contents(&self) -> (Arc<Vec<u8>>, Arc<Vec<u8>>);
+
     /// Returns the number of saves, over all incarnations of the server.
     fn saves(&self) -> u64;
 
@@ -42,6 +45,11 @@ impl Disk for Persister {
         let successor = saved.clone();
         saved.sealed = true;
         Persister { saved: Mutex::new(successor) }
+    }
+
+    fn contents(&self) -> (Arc<Vec<u8>>, Arc<Vec<u8>>) {
+        let saved = self.saved.lock();
+        (Arc::clone(&saved.raft_state), Arc::clone(&saved.snapshot))
     }
 
     fn saves(&self) -> u64 {

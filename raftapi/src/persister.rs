@@ -44,8 +44,8 @@ type OnSave = dyn Fn(&Persister) + Send + Sync;
 
 #[derive(Clone, Default)]
 pub(crate) struct Saved {
-    raft_state: Vec<u8>,
-    snapshot: Vec<u8>,
+    pub(crate) raft_state: Arc<Vec<u8>>,
+    pub(crate) snapshot: Arc<Vec<u8>>,
     /// Number of saves, over all incarnations.
     pub(crate) saves: u64,
     /// Number of saves that changed the snapshot.
@@ -79,11 +79,11 @@ impl Persister {
             if saved.sealed {
                 return;
             }
-            saved.raft_state = raft_state;
+            saved.raft_state = Arc::new(raft_state);
             if let SnapshotWrite::Replace(bytes) = snapshot
-                && bytes != saved.snapshot
+                && bytes != *saved.snapshot
             {
-                saved.snapshot = bytes;
+                saved.snapshot = Arc::new(bytes);
                 saved.snapshots += 1;
             }
             saved.saves += 1;
@@ -97,12 +97,12 @@ impl Persister {
 
     /// Returns the last saved Raft state, which is empty if there is none.
     pub fn read_raft_state(&self) -> Vec<u8> {
-        self.saved.lock().raft_state.clone()
+        self.saved.lock().raft_state.to_vec()
     }
 
     /// Returns the last saved snapshot, which is empty if there is none.
     pub fn read_snapshot(&self) -> Vec<u8> {
-        self.saved.lock().snapshot.clone()
+        self.saved.lock().snapshot.to_vec()
     }
 
     /// Returns the size of the Raft state in bytes, without the snapshot.

@@ -45,22 +45,15 @@ const GROWTH: usize = if cfg!(test) { 64 } else { 64 << 10 };
 pub fn open(folder: &Path, owner: &str) -> Result<Arc<Persister>> {
     let place = folder.join(folder::CURRENT).display().to_string();
     let opened = Folder::lock(folder).and_then(|folder| Store::open(folder, owner));
-    let store = opened.with_context(|| place.clone())?;
+    let mut store = opened.with_context(|| place.clone())?;
     let persister = Persister::new();
-    persister.save(store.state.clone(), SnapshotWrite::Replace(store.snapshot.clone()));
-    let shared = Mutex::new((store, persister.snapshots()));
+    persister.save(store.state.to_vec(), SnapshotWrite::Replace(store.snapshot.to_vec()));
+    (store.state, store.snapshot) = persister.contents();
+    let store = Mutex::new(store);
     persister.on_save(move |persister| {
-        let (store, stored) = &mut *shared.lock();
-        // Another task may save meanwhile, and the state must be stored with its own snapshot.
-        let (state, snapshot) = loop {
-            let snapshots = persister.snapshots();
-            let snapshot = (snapshots != *stored).then(|| persister.read_snapshot());
-            let state = persister.read_raft_state();
-            if persister.snapshots() == snapshots {
-                *stored = snapshots;
-                break (state, snapshot);
-            }
-        };
+        let mut store = store.lock();
+        let (state, snapshot) = persister.contents();
+        let snapshot = (!Arc::ptr_eq(&snapshot, &store.snapshot)).then_some(snapshot);
         if let Err(error) = store.save(state, snapshot) {
             tracing::error!(target: TOPIC, "stops, because it cannot save {place}: {error}");
             std::process::exit(2);
@@ -89,8 +82,8 @@ struct Store<F> {
     files: F,
     owner: String,
     generation: u64,
-    state: Vec<u8>,
-    snapshot: Vec<u8>,
+    state: Arc<Vec<u8>>,
+    snapshot: Arc<Vec<u8>>,
     /// The end of the last frame.
     end: usize,
     /// The end of the zeros.
@@ -99,7 +92,7 @@ struct Store<F> {
 
 impl<F: Files> Store<F> {
     fn open(files: F, owner: &str) -> Result<Store<F>> {
-        let (owner, state, snapshot) = (owner.to_owned(), Vec::new(), Vec::new());
+        let (owner, state, snapshot) = (owner.to_owned(), Arc::default(), Arc::default());
         let mut store = Store { files, owner, generation: 0, state, snapshot, end: 0, size: 0 };
         if let Some(file) = store.files.read()? {
             store.recover(&file)?;
@@ -119,8 +112,8 @@ impl<F: Files> Store<F> {
         let mut body = Vec::new();
         for (name, part) in [
             ("header", &mut body),
-            ("snapshot", &mut self.snapshot),
-            ("Raft state", &mut self.state),
+            ("snapshot", Arc::make_mut(&mut self.snapshot)),
+            ("Raft state", Arc::make_mut(&mut self.state)),
         ] {
             self.generation = frame::read(&mut rest, file.len(), part)
                 .with_context(|| format!("the {name} is damaged"))?;
@@ -133,7 +126,7 @@ impl<F: Files> Store<F> {
             match frame::read(&mut rest, file.len(), &mut body) {
                 Ok(generation) => {
                     ensure!(generation == next, "{}: its number is {generation}", damaged());
-                    change::apply(&mut self.state, &body).with_context(damaged)?;
+                    change::apply(Arc::make_mut(&mut self.state), &body).with_context(damaged)?;
                     self.generation = next;
                 }
                 Err(error) if mark(file) > Some(at as u64) => {
@@ -149,7 +142,7 @@ impl<F: Files> Store<F> {
         }
     }
 
-    fn save(&mut self, state: Vec<u8>, snapshot: Option<Vec<u8>>) -> std::io::Result<()> {
+    fn save(&mut self, state: Arc<Vec<u8>>, snapshot: Option<Arc<Vec<u8>>>) -> std::io::Result<()> {
         if snapshot.is_none() && state == self.state {
             return Ok(());
         }

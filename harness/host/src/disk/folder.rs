@@ -26,6 +26,8 @@ pub(super) trait Files {
 pub(super) struct Folder {
     path: PathBuf,
     file: Option<File>,
+    /// The file that is being replaced.
+    old: Option<File>,
     _lock: File,
 }
 
@@ -39,7 +41,7 @@ impl Folder {
         }
         let lock = File::create(path.join("lock"))?;
         match lock.try_lock() {
-            Ok(()) => Ok(Folder { path, file: None, _lock: lock }),
+            Ok(()) => Ok(Folder { path, file: None, old: None, _lock: lock }),
             Err(TryLockError::WouldBlock) => bail!("another process is using it"),
             Err(TryLockError::Error(error)) => Err(error.into()),
         }
@@ -59,7 +61,7 @@ impl Files for Folder {
     }
 
     fn create(&mut self) -> io::Result<()> {
-        self.file = Some(File::create(self.path.join(NEW))?);
+        self.old = self.file.replace(File::create(self.path.join(NEW))?);
         Ok(())
     }
 
@@ -76,6 +78,10 @@ impl Files for Folder {
     }
 
     fn sync_folder(&mut self) -> io::Result<()> {
-        File::open(&self.path)?.sync_all()
+        File::open(&self.path)?.sync_all()?;
+        // Closing the old file frees its blocks, which takes about a millisecond for each megabyte.
+        let old = self.old.take();
+        let _ = std::thread::Builder::new().spawn(move || drop(old));
+        Ok(())
     }
 }

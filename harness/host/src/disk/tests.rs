@@ -106,7 +106,7 @@ fn recovered(file: Option<Vec<u8>>) -> Result<(Vec<u8>, Vec<u8>)> {
     let current = file.as_ref().map(|_| 0);
     let files = vec![ModelFile { synced: file.unwrap_or_default(), writes: Vec::new() }];
     let store = Store::open(Model { files, current, ..Model::default() }, "S0")?;
-    Ok((store.state, store.snapshot))
+    Ok((store.state.to_vec(), store.snapshot.to_vec()))
 }
 
 fn state(header: &str, entries: u8) -> Vec<u8> {
@@ -118,12 +118,12 @@ fn crash_everywhere(skipped: &'static str) -> Result<()> {
     let saves =
         [("a", 5, None), ("a", 90, None), ("bb", 99, None), ("c", 9, Some("one")), ("c", 8, None)];
     for (header, entries, snapshot) in saves {
-        let old = (store.state.clone(), store.snapshot.clone());
+        let old = (store.state.to_vec(), store.snapshot.to_vec());
         let new = (state(header, entries), snapshot.map_or(old.1.clone(), Vec::from));
         for file in store.files.crash_now() {
             ensure!(recovered(file)? == old, "a completed save is lost");
         }
-        store.save(new.0.clone(), snapshot.map(Vec::from))?;
+        store.save(new.0.clone().into(), snapshot.map(|text| Arc::new(text.into())))?;
         if header == "bb" {
             store = Store::open(store.files, "S0")?; // a restart can crash as well
         }
@@ -148,9 +148,9 @@ fn the_model_notices_a_missing_sync() {
 #[test]
 fn damage_to_any_saved_byte_is_reported() {
     let mut store = Store::open(Model::default(), "S0").unwrap();
-    store.save(state("a", 9), Some("snapshot".into())).unwrap();
-    store.save(state("a", 10), None).unwrap();
-    store.save(state("b", 11), None).unwrap();
+    store.save(state("a", 9).into(), Some(Arc::new("snapshot".into()))).unwrap();
+    store.save(state("a", 10).into(), None).unwrap();
+    store.save(state("b", 11).into(), None).unwrap();
     let file = store.files.read().unwrap().unwrap();
     for at in (0..FORMAT.len()).chain(START..store.end) {
         for damaged in [written(&file, at, &[file[at] ^ 1]), file[..at].to_vec()] {
