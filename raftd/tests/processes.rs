@@ -43,6 +43,12 @@ fn raftd(arguments: &[&str]) -> String {
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
+/// Sends a signal to S0.
+fn signal(cluster: &Cluster, name: &str) {
+    let kill = format!("kill -{name} {}", cluster.pid(0).unwrap());
+    assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+}
+
 /// Sends bytes to the address that follows `label` in the log of S0, and returns the escaped answer.
 fn converse(cluster: &Cluster, label: &str, request: &[u8]) -> String {
     eventually(|| cluster.address(0));
@@ -75,7 +81,8 @@ fn writes_through_any_server_survive_a_power_loss() {
     let cluster = cluster("power", 3);
     let address = |server| eventually(|| cluster.address(server)).to_string();
     for server in cluster.servers() {
-        raftd(&["append", "k", &server.to_string(), "--server", &address(server)]);
+        let length = raftd(&["append", "k", &server.to_string(), "--server", &address(server)]);
+        assert_eq!(length, format!("{}\n", server + 1));
     }
     cluster.lose_power().unwrap();
     cluster.heal().unwrap();
@@ -83,13 +90,70 @@ fn writes_through_any_server_survive_a_power_loss() {
 }
 
 #[test]
-fn a_leader_whose_links_are_dead_is_replaced() {
-    let cluster = cluster("links", 3);
-    for link in [Link::Cut, Link::HalfOpen] {
+fn a_power_loss_drops_a_save_that_was_not_synced() {
+    let cluster = cluster("unsynced", 1);
+    let call = |words| resp::call(&mut eventually(|| cluster.connect(0).ok()), words).unwrap();
+    call(&["SET", "k", "synced"]);
+    let file = cluster.path(0, "/state");
+    let before = fs::read(&file).unwrap();
+    call(&["SET", "k", "cached"]);
+    // Puts the mark back to where it is until the sync returns.
+    fs::File::options().write(true).open(file).unwrap().write_all(&before[..24]).unwrap();
+    trial::run(&cluster, &Schedule(vec![(0, Step::PowerLoss)])).unwrap();
+    cluster.heal().unwrap();
+    assert_eq!(call(&["GET", "k"]), "synced");
+}
+
+#[test]
+fn a_leader_that_is_killed_paused_or_cut_off_is_replaced() {
+    let cluster = cluster("faults", 3);
+    for fault in [Step::Kill(0), Step::Pause(0), Step::Links(vec![0], vec![1, 2], Link::Cut)] {
         let (_, old) = eventually(|| cluster.leader());
-        cluster.servers().for_each(|to| cluster.set_link(old, to, link));
+        trial::inject(&cluster, old, &fault).unwrap();
         eventually(|| cluster.leader().filter(|(_, leader)| *leader != old));
-        cluster.heal().unwrap();
+        trial::inject(&cluster, old, &Step::Heal).unwrap();
+        resp::call(&mut eventually(|| cluster.connect(old).ok()), &["GET", "k"]).unwrap();
+    }
+}
+
+#[test]
+fn a_signal_stops_a_server_that_is_still_starting() {
+    let cluster = cluster("starting", 1);
+    eventually(|| cluster.address(0));
+    cluster.kill(0);
+    let file = cluster.path(0, "/state");
+    fs::remove_file(&file).unwrap();
+    assert!(Command::new("mkfifo").arg(&file).status().unwrap().success());
+    cluster.revive(0).unwrap();
+    // This returns when the server opens its state, which it then reads indefinitely.
+    let _pipe = fs::File::create(&file).unwrap();
+    fs::remove_file(&file).unwrap();
+    signal(&cluster, "TERM");
+    assert!(eventually(|| cluster.ensure_running().err()).to_string().contains("SIGTERM"));
+}
+
+#[test]
+fn the_settings_limit_idle_clients_and_messages() {
+    let cluster = cluster("settings", 2);
+    cluster.kill_all();
+    let mut config = fs::File::options().append(true).open(cluster.path(0, ".toml")).unwrap();
+    config.write_all(b"client_timeout_ms = 50\nmax_message = 5\n").unwrap();
+    cluster.revive(0).unwrap();
+    let mut silent = TcpStream::connect(eventually(|| cluster.address(0))).unwrap();
+    silent.set_nonblocking(true).unwrap();
+    assert_eq!(eventually(|| silent.read(&mut [0]).ok()), 0);
+    let log = || fs::read_to_string(cluster.path(0, ".log")).unwrap();
+    eventually(|| log().find("more than 5 bytes"));
+}
+
+#[test]
+fn a_server_that_ends_leaves_the_schedule_but_is_blamed_only_for_an_abort() {
+    for (name, title) in [("ABRT", Some("a server aborted")), ("KILL", None)] {
+        let cluster = cluster(name, 1);
+        signal(&cluster, name);
+        let outcome = trial::run(&cluster, &Schedule::default()).ok();
+        assert_eq!(outcome.map(|outcome| outcome.failure.unwrap().title).as_deref(), title);
+        fs::remove_file(cluster.path(0, "").with_file_name("schedule")).unwrap();
     }
 }
 

@@ -20,6 +20,7 @@ pub(crate) struct Clients {
     pub(crate) ends: Vec<ClientEnd>,
     pub(crate) raft: Arc<dyn RaftServer>,
     pub(crate) disk: Arc<Persister>,
+    pub(crate) idle_limit: Duration,
     /// The clerks of closed connections. They are reused, because servers remember every clerk.
     pub(crate) spare: Mutex<Vec<Box<dyn Clerk>>>,
     pub(crate) commands: AtomicU64,
@@ -30,7 +31,7 @@ pub(crate) struct Clients {
 impl Clients {
     pub(crate) fn serve(&self, connection: &mut Connection) -> io::Result<()> {
         // Otherwise a client that vanishes would keep its thread and its clerk forever.
-        connection.get_ref().socket().set_read_timeout(Some(Duration::from_hours(1)))?;
+        connection.get_mut().socket().set_idle_limit(Some(self.idle_limit))?;
         let spare = self.spare.lock().pop();
         let mut clerk = spare.unwrap_or_else(|| (self.system.clerk)(self.ends.clone()));
         let result = self.converse(connection, &mut *clerk);

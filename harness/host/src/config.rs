@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::SocketAddr;
+use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
@@ -30,7 +31,12 @@ pub struct Config {
     /// The limit of the saved Raft state in bytes; 0 for no snapshots. Default: [`Config::MAX_RAFT_STATE`].
     pub max_raft_state: Option<usize>,
     /// How long a call waits for a silent server, in milliseconds. Default: 2,000.
-    pub call_timeout_ms: Option<std::num::NonZeroU64>,
+    pub call_timeout_ms: Option<NonZeroU64>,
+    /// How long a client may be silent before it is disconnected, in milliseconds. Default: an hour.
+    pub client_timeout_ms: Option<NonZeroU64>,
+    /// The size limit of a request or a reply, and so of a snapshot, in bytes. It must be below 4 GiB, and the same on
+    /// all servers. Default: 256 MiB.
+    pub max_message: Option<u32>,
     /// If set, the server prints [`Event`](crate::Event)s, and stops when its standard input is closed.
     #[serde(default)]
     pub supervised: bool,

@@ -27,6 +27,7 @@ mod log;
 pub mod net;
 pub mod resp;
 mod server;
+mod socket;
 mod status;
 pub mod tls;
 pub mod wire;

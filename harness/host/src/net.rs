@@ -3,23 +3,24 @@
 use std::io::{self, BufReader, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
 use crate::log::Complaints;
+pub use crate::socket::Socket;
 use crate::tls::Tls;
 
 /// The limit of connections to one listener. Each has a thread.
 const MAX_CONNECTIONS: usize = 2048;
 
-/// How long a new connection may be silent.
+/// How long a new connection has in all, until its handler calls [`Socket::set_idle_limit`].
 const HANDSHAKE: Duration = Duration::from_secs(10);
 
 /// A socket, with or without encryption.
 pub trait Stream: Read + Write + Send {
     /// Returns the socket below.
-    fn socket(&self) -> &TcpStream;
+    fn socket(&mut self) -> &mut Socket;
 
     /// Returns `false` if the caller has a certificate that is not this server's.
     fn may_be(&self, _server: usize) -> bool {
@@ -33,8 +34,8 @@ pub trait Stream: Read + Write + Send {
     }
 }
 
-impl Stream for TcpStream {
-    fn socket(&self) -> &TcpStream {
+impl Stream for Socket {
+    fn socket(&mut self) -> &mut Socket {
         self
     }
 }
@@ -49,18 +50,24 @@ pub fn connect(
     tls: Option<(&Tls, &str)>,
     timeout: Duration,
 ) -> io::Result<Connection> {
-    let socket = TcpStream::connect_timeout(&address, timeout)?;
-    configure(&socket, timeout)?;
+    let socket = Socket::new(TcpStream::connect_timeout(&address, timeout)?, timeout, None)?;
     Ok(BufReader::new(match tls {
         Some((tls, name)) => tls.connect(socket, name)?,
         None => Box::new(socket),
     }))
 }
 
-fn configure(socket: &TcpStream, timeout: Duration) -> io::Result<()> {
-    socket.set_nodelay(true)?;
-    socket.set_read_timeout(Some(timeout))?;
-    socket.set_write_timeout(Some(timeout))
+/// Takes a caller's connection, whose handshakes must end within `limit`.
+pub(crate) fn accept(
+    socket: TcpStream,
+    tls: Option<&Tls>,
+    limit: Duration,
+) -> io::Result<Connection> {
+    let socket = Socket::new(socket, limit, Some(Instant::now() + limit))?;
+    Ok(BufReader::new(match tls {
+        Some(tls) => tls.accept(socket)?,
+        None => Box::new(socket),
+    }))
 }
 
 /// Fails if traffic to or from this address could leave the machine unprotected.
@@ -85,13 +92,7 @@ pub fn listen(
     let listener =
         TcpListener::bind(address).with_context(|| format!("cannot listen on {address}"))?;
     let address = listener.local_addr()?;
-    let handle = Arc::new(move |socket: TcpStream| {
-        configure(&socket, HANDSHAKE)?;
-        serve(&mut BufReader::new(match &tls {
-            Some(tls) => tls.accept(socket)?,
-            None => Box::new(socket),
-        }))
-    });
+    let handle = Arc::new(move |socket| serve(&mut accept(socket, tls.as_ref(), HANDSHAKE)?));
     let complaints = Arc::new(Complaints::default());
     let accept = move || loop {
         match listener.accept() {

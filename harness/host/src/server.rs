@@ -18,7 +18,7 @@ use crate::clients::Clients;
 use crate::log::{self, TOPIC};
 use crate::net::{self, spawn_task};
 use crate::tls::Tls;
-use crate::wire::{Member, Peer};
+use crate::wire::{MAX_MESSAGE, Member, Peer};
 use crate::{Config, Event, Status, disk};
 
 /// How long a server that stops waits for the commands in progress.
@@ -63,7 +63,9 @@ fn run(system: System, config: &Config) -> Result<()> {
     }
     let (me, size) = (config.me, config.servers.len());
     let tls = config.certs.as_ref().map(|certs| Tls::load(certs, &format!("S{me}"))).transpose()?;
-    let member = Member { cluster: config.cluster.clone(), size, me, tls: tls.clone() };
+    let max_message = config.max_message.map_or(MAX_MESSAGE, |limit| limit as usize);
+    let member =
+        Member { cluster: config.cluster.clone(), size, me, max_message, tls: tls.clone() };
     let local = Arc::new(Local::default());
     let ends = ends(config, &member, &local)?;
     let disk = disk::open(&config.data, &format!("S{me} of {size} in {:?}", config.cluster))?;
@@ -78,8 +80,9 @@ fn run(system: System, config: &Config) -> Result<()> {
     let server = (system.kv)(ends.clone(), me, Arc::clone(&disk), (limit > 0).then_some(limit));
     let service = local.0.get_or_init(|| server.service()).clone();
     let (spare, commands, open) = Default::default();
-    let clients =
-        Arc::new(Clients { system, ends, raft: server.raft(), disk, spare, commands, open });
+    let idle_limit = Duration::from_millis(config.client_timeout_ms.map_or(3_600_000, u64::from));
+    let raft = server.raft();
+    let clients = Arc::new(Clients { system, ends, raft, disk, idle_limit, spare, commands, open });
 
     // Until here a signal ends the process immediately, even if the lab's code never returns.
     let stop = stop_flag()?;

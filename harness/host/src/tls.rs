@@ -2,7 +2,6 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::net::TcpStream;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -17,7 +16,7 @@ use rustls::{
 };
 
 use crate::frame::invalid;
-use crate::net::Stream;
+use crate::net::{Socket, Stream};
 
 /// A name in the certificate of every server.
 pub const ANY_SERVER: &str = "server.raftd";
@@ -89,29 +88,29 @@ impl Tls {
         Ok(Tls { client: client.into(), server: server.into() })
     }
 
-    pub(crate) fn connect(&self, mut socket: TcpStream, name: &str) -> io::Result<Box<dyn Stream>> {
+    pub(crate) fn connect(&self, mut socket: Socket, name: &str) -> io::Result<Box<dyn Stream>> {
         let name = name.to_owned().try_into().map_err(invalid)?;
         let mut session = ClientConnection::new(Arc::clone(&self.client), name).map_err(invalid)?;
         session.complete_io(&mut socket)?;
         Ok(Box::new(StreamOwned::new(session, socket)))
     }
 
-    pub(crate) fn accept(&self, mut socket: TcpStream) -> io::Result<Box<dyn Stream>> {
+    pub(crate) fn accept(&self, mut socket: Socket) -> io::Result<Box<dyn Stream>> {
         let mut session = ServerConnection::new(Arc::clone(&self.server)).map_err(invalid)?;
         session.complete_io(&mut socket)?;
         Ok(Box::new(StreamOwned::new(session, socket)))
     }
 }
 
-impl Stream for StreamOwned<ClientConnection, TcpStream> {
-    fn socket(&self) -> &TcpStream {
-        &self.sock
+impl Stream for StreamOwned<ClientConnection, Socket> {
+    fn socket(&mut self) -> &mut Socket {
+        &mut self.sock
     }
 }
 
-impl Stream for StreamOwned<ServerConnection, TcpStream> {
-    fn socket(&self) -> &TcpStream {
-        &self.sock
+impl Stream for StreamOwned<ServerConnection, Socket> {
+    fn socket(&mut self) -> &mut Socket {
+        &mut self.sock
     }
 
     fn may_be(&self, server: usize) -> bool {

@@ -25,7 +25,7 @@ use crate::tls::{self, Tls};
 
 const VERSION: u64 = 1;
 
-/// The size limit of a request or a reply, and so of a snapshot, in bytes.
+/// The default of [`Member::max_message`].
 pub const MAX_MESSAGE: usize = 256 << 20;
 
 /// The size limit before the caller is known.
@@ -33,6 +33,9 @@ const MAX_HELLO: usize = 1024;
 
 /// A server closes a connection that is idle for this time. Callers reuse one only within half of it.
 const IDLE: Duration = Duration::from_mins(1);
+
+/// No server restarts within this time, so a connection that has just been used needs no check.
+const FRESH: Duration = Duration::from_millis(1);
 
 /// The pause after a failed attempt to connect, which doubles. The maximum is well below an election timeout, so
 /// that a restarted server hears from its leader in time.
@@ -48,6 +51,8 @@ pub struct Member {
     pub size: usize,
     /// This server's number.
     pub me: usize,
+    /// The size limit of a request or a reply, in bytes.
+    pub max_message: usize,
     /// Its certificates, if the cluster uses TLS.
     pub tls: Option<Tls>,
 }
@@ -61,9 +66,9 @@ impl Member {
         let refusal = verdict.clone().err().unwrap_or_default();
         connection.get_mut().send(&frame::encode(VERSION, &[refusal.as_bytes()])?)?;
         verdict.map_err(invalid)?;
-        connection.get_ref().socket().set_read_timeout(Some(IDLE))?;
+        connection.get_mut().socket().set_idle_limit(Some(IDLE))?;
         loop {
-            let number = frame::read(connection, MAX_MESSAGE, &mut body)?;
+            let number = frame::read(connection, self.max_message, &mut body)?;
             let (method, request) = split(&body)?;
             let reply = dispatch(service, method, request).map_err(invalid)?;
             body = Vec::new(); // an idle connection must not hold on to a snapshot
@@ -153,8 +158,11 @@ impl Peer {
         let mut idle = self.idle.lock();
         let expired = idle.iter().take_while(|(_, _, used)| used.elapsed() > IDLE / 2).count();
         idle.drain(..expired);
-        if let Some((connection, number, _)) = idle.pop() {
-            return Ok((connection, number));
+        while let Some((mut connection, number, used)) = idle.pop() {
+            // The server may have restarted. A vote request that is lost in this way costs an election timeout.
+            if used.elapsed() < FRESH || connection.get_mut().socket().is_quiet()? {
+                return Ok((connection, number));
+            }
         }
         drop(idle);
         let back_off = *self.back_off.lock();
@@ -168,10 +176,15 @@ impl Peer {
     }
 
     fn exchange(&self, method: &str, request: &[u8]) -> io::Result<Vec<u8>> {
+        let (size, limit) = (method.len() + 1 + request.len(), self.member.max_message);
+        if size > limit {
+            let advice = "raise `max_message` on all servers";
+            return Err(invalid(format!("{method} has more than {limit} bytes: {advice}")));
+        }
         let (mut connection, last) = self.take()?;
         let (number, mut reply) = (last + 1, Vec::new());
         connection.get_mut().send(&frame::encode(number, &[method.as_bytes(), &[0], request])?)?;
-        if frame::read(&mut connection, MAX_MESSAGE, &mut reply)? != number {
+        if frame::read(&mut connection, self.member.max_message, &mut reply)? != number {
             return Err(invalid("a reply belongs to another call"));
         }
         self.idle.lock().push((connection, number, Instant::now()));
@@ -182,7 +195,7 @@ impl Peer {
 impl Transport for Peer {
     fn call(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
         self.exchange(method, request).map_err(|error| {
-            // If the server has restarted, each of these would make another call fail.
+            // If the server's machine has restarted, each of these would make another call fail.
             self.idle.lock().clear();
             let why = match error.kind() {
                 ErrorKind::InvalidData => error.to_string(),

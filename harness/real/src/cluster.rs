@@ -182,11 +182,21 @@ impl Cluster {
         }
         for server in servers {
             let mut process = self.processes[*server].lock();
-            if let Some(Process { mut child, listener }) = process.take() {
-                let _ = listener.join(); // first, because `wait` closes the standard input
-                let _ = child.wait();
+            if let Some(process) = process.take() {
+                let _ = self.reap(*server, process);
             }
         }
+    }
+
+    /// Waits for a process to end, and describes its end.
+    fn reap(&self, server: usize, Process { mut child, listener }: Process) -> Result<String> {
+        let _ = listener.join(); // first, because `wait` closes the standard input
+        let (status, log) = (child.wait()?, fs::read(self.path(server, ".log"))?);
+        let log = String::from_utf8_lossy(&log);
+        let end =
+            format!("S{server} has ended ({status}): {}", log.lines().last().unwrap_or_default());
+        self.state.lock().ended(status, &end);
+        Ok(end)
     }
 
     /// Kills a server with SIGKILL.
@@ -238,10 +248,8 @@ impl Cluster {
         for server in self.servers() {
             let ended =
                 self.processes[server].lock().take_if(|process| process.listener.is_finished());
-            if let Some(mut process) = ended {
-                let (status, log) = (process.child.wait()?, fs::read(self.path(server, ".log"))?);
-                let log = String::from_utf8_lossy(&log);
-                bail!("S{server} has ended ({status}): {}", log.lines().last().unwrap_or_default());
+            if let Some(process) = ended {
+                bail!(self.reap(server, process)?);
             }
         }
         Ok(())
@@ -255,8 +263,8 @@ impl Cluster {
     /// Connects to a server as a client. Commands on the connection wait for as long as the server lives.
     pub fn connect(&self, server: usize) -> io::Result<Connection> {
         let address = self.address(server).ok_or(ErrorKind::NotConnected)?;
-        let connection = net::connect(address, None, Duration::from_secs(10))?;
-        connection.get_ref().socket().set_read_timeout(None)?;
+        let mut connection = net::connect(address, None, Duration::from_secs(10))?;
+        connection.get_mut().socket().set_idle_limit(None)?;
         // If the server was killed meanwhile, its port may now belong to another cluster.
         if self.address(server) == Some(address) {
             Ok(connection)

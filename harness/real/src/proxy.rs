@@ -29,7 +29,7 @@ pub(crate) fn start(state: &Arc<Mutex<State>>, from: usize, to: usize) -> Result
 fn relay(state: &Mutex<State>, from: usize, to: usize, caller: &mut Connection) -> io::Result<()> {
     let (address, _) = state.lock().servers[to].addresses.ok_or(ErrorKind::NotConnected)?;
     let server = &mut net::connect(address, None, TIMEOUT)?;
-    caller.get_ref().socket().set_read_timeout(Some(TIMEOUT))?;
+    caller.get_mut().socket().set_idle_limit(Some(TIMEOUT))?;
     let mut is_handshake = true;
     loop {
         let mut body = Vec::new();
@@ -71,3 +71,6 @@ fn pass(link: Link, frame: &[u8], to: &mut Connection) -> io::Result<()> {
     }
     to.get_mut().send(frame)
 }
+
+#[cfg(test)]
+mod tests;

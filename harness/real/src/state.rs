@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::ExitStatus;
 
 use labhost::{Event, Status};
 use labstress::real::Link;
 use labtester::report::{Failure, Verdict};
+use nix::sys::signal::Signal::{self, SIGABRT, SIGBUS, SIGILL, SIGSEGV, SIGXCPU, SIGXFSZ};
 use serde::Serialize;
 
 /// The live page gets this as JSON.
@@ -44,6 +47,20 @@ impl State {
     pub(crate) fn new(size: usize) -> State {
         let links = vec![vec![Traffic::default(); size]; size];
         State { servers: vec![Server::default(); size], links, ..State::default() }
+    }
+
+    /// Records a failure if a server has ended with a signal that its own code causes.
+    pub(crate) fn ended(&mut self, status: ExitStatus, description: &str) {
+        let signal = status.signal().and_then(|signal| Signal::try_from(signal).ok());
+        if matches!(signal, Some(SIGABRT | SIGBUS | SIGILL | SIGSEGV | SIGXCPU | SIGXFSZ)) {
+            let failure = Failure::new(Verdict::Panic, "a server aborted")
+                .expected("a server runs until it is killed")
+                .observed(description)
+                .hint(
+                    "for endless recursion or loops, and for memory or output that keeps growing",
+                );
+            self.failure.get_or_insert(failure);
+        }
     }
 
     pub(crate) fn hear(&mut self, me: usize, event: Event) {

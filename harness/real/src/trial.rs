@@ -31,7 +31,7 @@ pub struct Outcome {
 
 /// Follows a schedule on an empty cluster, heals it, reads all keys through every server, and kills it.
 ///
-/// After a failure, the cluster's folder has the files `history` and `schedule`: the steps that were taken, with their
+/// Unless it passes, the cluster's folder has the files `history` and `schedule`: the steps that were taken, with their
 /// actual times. An error means that there is no verdict.
 pub fn run(cluster: &Cluster, schedule: &Schedule) -> Result<Outcome> {
     let (history, answered, is_over) = Default::default();
@@ -54,16 +54,34 @@ pub fn run(cluster: &Cluster, schedule: &Schedule) -> Result<Outcome> {
     });
     let state = cluster.state.lock();
     let failure = match &state.failure {
-        Some(failure) => Some(failure.clone()),
-        None => trial.judge(in_time?)?,
+        Some(failure) => Ok(Some(failure.clone())),
+        None => in_time.and_then(|in_time| trial.judge(in_time)),
     };
-    if failure.is_some() {
+    if !matches!(failure, Ok(None)) {
         let folder = &cluster.options.folder;
         fs::write(folder.join("schedule"), taken.to_string())?;
         fs::write(folder.join("history"), linearize::format::write(&trial.history.history()))?;
     }
     let (entries, leaders) = (state.applied.len(), state.leaders.len());
-    Ok(Outcome { failure, operations: trial.answered.load(SeqCst), entries, leaders })
+    Ok(Outcome { failure: failure?, operations: trial.answered.load(SeqCst), entries, leaders })
+}
+
+/// Takes a step that begins or ends a fault, with ranks that count from `leader`. Other steps do nothing.
+pub fn inject(cluster: &Cluster, leader: usize, step: &Step) -> Result<()> {
+    let server = |rank: &Rank| (leader + rank) % cluster.options.servers;
+    match step {
+        Step::Kill(rank) => cluster.kill(server(rank)),
+        Step::PowerLoss => cluster.lose_power()?,
+        Step::Pause(rank) => cluster.pause(server(rank)),
+        Step::Links(from, to, link) => {
+            for from in from.iter().map(server) {
+                to.iter().map(server).for_each(|to| cluster.set_link(from, to, *link));
+            }
+        }
+        Step::Heal => cluster.heal()?,
+        Step::FindLeader | Step::Command(..) => {}
+    }
+    Ok(())
 }
 
 struct Trial<'a> {
@@ -93,21 +111,13 @@ impl Trial<'_> {
             thread::sleep(Duration::from_millis(*at).saturating_sub(self.began.elapsed()));
             self.ensure_intact()?;
             taken.0.push((self.began.elapsed().as_millis().try_into()?, step.clone()));
-            let server = move |rank: &Rank| (leader + rank) % cluster.options.servers;
             match step {
                 Step::FindLeader => leader = cluster.leader().map_or(leader, |(_, leader)| leader),
                 Step::Command(rank, client, op) => {
-                    let _ = queues[server(rank) * CLIENTS + client].try_send(op.clone());
+                    let server = (leader + rank) % cluster.options.servers;
+                    let _ = queues[server * CLIENTS + client].try_send(op.clone());
                 }
-                Step::Kill(rank) => cluster.kill(server(rank)),
-                Step::PowerLoss => cluster.lose_power()?,
-                Step::Pause(rank) => cluster.pause(server(rank)),
-                Step::Links(from, to, link) => {
-                    for from in from.iter().map(server) {
-                        to.iter().map(server).for_each(|to| cluster.set_link(from, to, *link));
-                    }
-                }
-                Step::Heal => cluster.heal()?,
+                fault => inject(cluster, leader, fault)?,
             }
         }
         cluster.heal()

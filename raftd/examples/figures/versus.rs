@@ -70,8 +70,12 @@ pub(crate) fn failover() -> Result<()> {
         store.restart(leader)?;
     }
     for (name, mut times) in NAMES.into_iter().zip(results) {
+        // With 100 samples, the true median is between these two with a confidence of 95 %.
+        let [low, high] = [40, 60].map(|percent| percentile(&mut times, percent));
         let [p50, p99] = [50, 99].map(|percent| percentile(&mut times, percent));
-        println!("without a leader, {name}: p50 {p50:.0?}, p99 {p99:.0?}");
+        println!(
+            "without a leader, {name}: p50 {p50:.0?} ({low:.0?} to {high:.0?}), p99 {p99:.0?}"
+        );
     }
     Ok(())
 }
@@ -98,7 +102,8 @@ fn round_trips() -> Result<()> {
         move || while echo.read_exact(&mut bytes).is_ok() && echo.write_all(&bytes).is_ok() {},
     );
 
-    let member = |me| Member { cluster: "bench".to_owned(), size: 2, me, tls: None };
+    let member =
+        |me| Member { cluster: "bench".to_owned(), size: 2, me, max_message: 1000, tls: None };
     let service = Service::new().on(|Echo(bytes)| bytes);
     let address = net::listen(net::loopback(0), None, net::spawn_task, move |to| {
         member(0).answer(to, &service)

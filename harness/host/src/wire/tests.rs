@@ -1,3 +1,7 @@
+use std::io::Write as _;
+use std::net::{TcpListener, TcpStream};
+use std::thread;
+
 use labrpc::Rpc;
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +21,7 @@ fn service() -> Service {
 }
 
 fn member(me: usize) -> Member {
-    Member { cluster: "ours".to_owned(), size: 3, me, tls: None }
+    Member { cluster: "ours".to_owned(), size: 3, me, max_message: 100, tls: None }
 }
 
 fn listen(member: Member) -> SocketAddr {
@@ -74,9 +78,68 @@ fn with_tls_both_sides_prove_who_they_are() {
 
 #[test]
 fn a_call_to_a_silent_server_ends() {
-    let silent = std::net::TcpListener::bind(net::loopback(0)).unwrap();
+    let silent = TcpListener::bind(net::loopback(0)).unwrap();
     let peer = Peer::new(member(1), 0, silent.local_addr().unwrap(), BACK_OFF_MIN);
     assert_eq!(peer.call("Join", &[0]), Err(NoReply));
+}
+
+#[test]
+fn both_sides_enforce_the_size_limit() {
+    let strict = |me| Member { max_message: 9, ..member(me) };
+    let refusal = "Join has more than 9 bytes: raise `max_message` on all servers";
+    assert_eq!(join(strict(1), 0, listen(member(0))), refusal);
+    assert_ne!(join(member(1), 0, listen(strict(0))), "ab");
+}
+
+/// Returns both ends of a connection.
+fn pair() -> (TcpStream, TcpStream) {
+    let listener = TcpListener::bind(net::loopback(0)).unwrap();
+    (TcpStream::connect(listener.local_addr().unwrap()).unwrap(), listener.accept().unwrap().0)
+}
+
+#[test]
+fn a_handshake_that_trickles_in_is_cut_off() {
+    let folder = std::env::temp_dir().join(format!("labhost-slow-{}", std::process::id()));
+    tls::make_certs(&folder, &[]).unwrap();
+    let record = [&[22, 3, 1, 4, 0][..], &[0; 1024]].concat(); // the handshake of TLS, with 1,024 bytes
+    let hello = frame::encode(VERSION, &[&[0; MAX_HELLO]]).unwrap();
+    for (tls, bytes) in [(None, hello), (Some(Tls::load(&folder, "client").unwrap()), record)] {
+        let (mut caller, server) = pair();
+        thread::spawn(move || {
+            bytes.chunks(1).try_for_each(|byte| {
+                thread::sleep(Duration::from_millis(10));
+                caller.write_all(byte)
+            })
+        });
+        let connection = net::accept(server, tls.as_ref(), Duration::from_millis(200));
+        let error =
+            connection.and_then(|mut to| member(0).answer(&mut to, &service())).unwrap_err();
+        assert!(matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::WouldBlock), "{error}");
+    }
+    std::fs::remove_dir_all(&folder).unwrap();
+}
+
+#[test]
+fn the_deadline_ends_with_the_handshake() {
+    let (mut caller, server) = pair();
+    let mut connection = net::accept(server, None, FRESH).unwrap();
+    connection.get_mut().socket().set_idle_limit(None).unwrap();
+    thread::sleep(2 * FRESH);
+    caller.write_all(&frame::encode(7, &[]).unwrap()).unwrap();
+    assert_eq!(frame::read(&mut connection, 0, &mut Vec::new()).unwrap(), 7);
+}
+
+#[test]
+fn no_call_is_lost_on_a_connection_from_before_a_restart() {
+    let (closed, _) = pair();
+    assert_eq!(closed.peek(&mut [0]).unwrap(), 0);
+    let peer = Peer::new(member(1), 0, listen(member(0)), IDLE);
+    peer.idle.lock().push((net::accept(closed, None, IDLE).unwrap(), 9, Instant::now()));
+    for calls in 1..=2 {
+        thread::sleep(FRESH);
+        assert!(peer.call("Join", &[0]).is_ok());
+        assert_eq!(peer.idle.lock()[0].1, calls, "an open connection is reused");
+    }
 }
 
 #[test]
