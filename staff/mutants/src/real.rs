@@ -1,7 +1,7 @@
 //! Runs servers in real processes, and tries to repeat each failure in the simulation.
 
-use std::fs;
-use std::process::Command;
+use std::process::{Command, Output};
+use std::{fmt, fs};
 
 use anyhow::{Result, ensure};
 use grade::print::print;
@@ -17,7 +17,8 @@ use crate::working_copy::now;
 /// The number of clusters at a time. They mostly sleep.
 const SIDE_BY_SIDE: usize = 12;
 
-/// Prints a line for each server and test. Returns true if no correct server failed. Buggy ones may pass.
+/// Prints a line for each server and test. Returns true if no correct server failed, and every run had a verdict.
+/// Buggy servers may pass.
 pub(crate) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> Result<bool> {
     let copy = options.copy(sources, 0);
     let mut work = Vec::new();
@@ -44,32 +45,81 @@ pub(crate) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> 
     let good = Mutex::new(true);
     parallel::each(SIDE_BY_SIDE, work, |_, (id, is_buggy, test, tests)| {
         let began = now();
-        let line = match failure(&tests.clone().with("LAB_RUNS", options.runs), test)? {
-            None => format!("passes {} runs", options.runs),
-            Some(title) => {
-                *good.lock() &= is_buggy;
-                let seconds = began.elapsed().as_secs();
-                let tests = tests.with("LAB_RUNS", 100).with("LAB_TRACE", "never");
-                let again = failure(&tests, &format!("from_{test}"))?;
-                format!(
-                    "fails after {seconds} s: {title} | simulated: {}",
-                    again.as_deref().unwrap_or("passes")
-                )
-            }
-        };
+        let real = ending(&tests.clone().with("LAB_RUNS", options.runs), test)?;
+        *good.lock() &= real.is_acceptable(is_buggy);
+        let mut line = format!("after {} s, {real}", began.elapsed().as_secs());
+        if matches!(real, Ending::Fails(_)) {
+            let tests = tests.with("LAB_RUNS", 100).with("LAB_TRACE", "never");
+            let simulated = ending(&tests, &format!("from_{test}"))?;
+            *good.lock() &= simulated.is_acceptable(is_buggy);
+            line = format!("{line} | simulated, {simulated}");
+        }
         print(&format!("{id:<36} {test:<19} {line}\n"));
         Ok(())
     })?;
     Ok(good.into_inner())
 }
 
-/// Runs a test, and returns the title of its report if it fails.
-fn failure(tests: &Tests, test: &str) -> Result<Option<String>> {
-    let output = tests.command().args([test, "--exact"]).output()?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    let title = text
-        .split_once("\n  expected ")
-        .and_then(|(before, _)| before.lines().last()?.rsplit("FAILED: ").next());
-    let no_report = || format!("NO REPORT: {:?}", String::from_utf8_lossy(&output.stderr));
-    Ok((!output.status.success()).then(|| title.map_or_else(no_report, str::to_owned)))
+fn ending(tests: &Tests, test: &str) -> Result<Ending> {
+    Ok(Ending::of(&tests.command().args([test, "--exact"]).output()?))
+}
+
+/// How a test has ended.
+enum Ending {
+    Passes,
+    /// The title of its report.
+    Fails(String),
+    /// The errors of a test that has failed without a report, which says nothing about the server.
+    NoVerdict(String),
+}
+
+impl Ending {
+    fn of(output: &Output) -> Ending {
+        let text = String::from_utf8_lossy(&output.stdout);
+        let title = text
+            .split_once("\n  expected ")
+            .and_then(|(before, _)| before.lines().last()?.rsplit("FAILED: ").next());
+        match title {
+            _ if output.status.success() => Ending::Passes,
+            Some(title) => Ending::Fails(title.to_owned()),
+            None => Ending::NoVerdict(String::from_utf8_lossy(&output.stderr).into_owned()),
+        }
+    }
+
+    fn is_acceptable(&self, is_buggy: bool) -> bool {
+        match self {
+            Ending::Passes => true,
+            Ending::Fails(_) => is_buggy,
+            Ending::NoVerdict(_) => false,
+        }
+    }
+}
+
+impl fmt::Display for Ending {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Ending::Passes => write!(f, "passes"),
+            Ending::Fails(title) => write!(f, "fails: {title}"),
+            Ending::NoVerdict(errors) => write!(f, "NO VERDICT: {errors:?}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::process::ExitStatusExt as _;
+    use std::process::ExitStatus;
+
+    use super::*;
+
+    #[test]
+    fn a_bug_is_caught_only_by_a_report() {
+        let status = ExitStatus::from_raw(1 << 8);
+        let failed =
+            |text: &str| Ending::of(&Output { status, stdout: text.into(), stderr: Vec::new() });
+        let caught = failed("seed 0x1: FAILED: two leaders\n  expected   one");
+        assert_eq!(caught.to_string(), "fails: two leaders");
+        assert!(caught.is_acceptable(true) && !caught.is_acceptable(false));
+        assert!(!failed("test real::three_servers ... FAILED").is_acceptable(true));
+    }
 }
