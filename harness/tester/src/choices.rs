@@ -176,13 +176,14 @@ impl Choices {
     }
 
     /// Returns the name of this command, for [`given`](Self::given), or `None` if it is left out.
-    pub(crate) fn command(&self, verb: Verb) -> Option<Step> {
+    pub fn command(&self, verb: Verb) -> Option<Step> {
         let step = self.progress.lock().next(verb);
         let happens = self.kept.commands.as_ref().is_none_or(|kept| kept.contains(&step));
         happens.then_some(step)
     }
 
-    pub(crate) fn given(&self, step: Step, about: impl FnOnce() -> String) {
+    /// Records that a command was given. `about` describes it for a replay file.
+    pub fn given(&self, step: Step, about: impl FnOnce() -> String) {
         if self.record {
             let entry = (step, sim::elapsed(), about());
             self.progress.lock().happened.commands.push(entry);

@@ -22,7 +22,7 @@ pub fn follow(kv: &KvCluster, schedule: &Schedule) {
     }
     run.step(&Step::Heal);
     kv.settle();
-    let mut reader = kv.client();
+    let mut reader = kv.client().unshrinkable();
     for key in KEYS {
         reader.get(key);
     }
@@ -34,7 +34,7 @@ pub fn follow(kv: &KvCluster, schedule: &Schedule) {
 
 fn client(kv: &KvCluster) -> (Sender<Op>, Begun<()>) {
     let (send, commands) = channel::bounded(1);
-    let begun = kv.client_with(&kv.all_but(&[])).begin(move |client| {
+    let begun = kv.client_with(&kv.all_but(&[])).unshrinkable().begin(move |client| {
         for op in &commands {
             match op {
                 Op::Get(key) => drop(client.get(&key)),
@@ -66,7 +66,13 @@ impl Run<'_> {
         match step {
             Step::FindLeader => self.leader = kv.leader_now().map_or(leader, |(_, leader)| leader),
             Step::Command(rank, client, op) => {
-                let _ = self.clients[server(rank).0 * CLIENTS + client].0.try_send(op.clone());
+                let (commands, client) = &self.clients[server(rank).0 * CLIENTS + client];
+                // Commands are numbered here, since the order in which clients get to them changes as a run shrinks.
+                if let Some(name) = kv.choices().command(Verb::Operation)
+                    && commands.try_send(op.clone()).is_ok()
+                {
+                    kv.choices().given(name, || format!("{op:?} by {}", client.client()));
+                }
             }
             Step::Kill(rank) => kv.crash(server(rank)),
             Step::PowerLoss => kv.servers().for_each(|server| kv.crash(server)),

@@ -32,6 +32,8 @@ pub struct Client {
     servers: Vec<ServerId>,
     clerk: Box<dyn Clerk>,
     is_new: bool,
+    /// `true` if shrinking may leave out its operations.
+    is_shrinkable: bool,
     done: Arc<AtomicU64>,
     /// The time limit for each operation, which applies even during faults. If `None`, the limit of the
     /// cluster applies.
@@ -61,6 +63,7 @@ impl KvCluster {
             servers: servers.to_vec(),
             clerk,
             is_new: true,
+            is_shrinkable: true,
             done: Arc::default(),
             promise: None,
         }
@@ -99,6 +102,12 @@ impl Client {
         self.is_new = true;
     }
 
+    /// Keeps all operations of this client when a run is shrunk, for a story that leaves out commands itself.
+    #[must_use]
+    pub fn unshrinkable(self) -> Client {
+        Client { is_shrinkable: false, ..self }
+    }
+
     /// Limits the time of each operation, even during faults.
     #[must_use]
     pub fn with_promise(self, promise: Duration) -> Client {
@@ -135,11 +144,13 @@ impl Client {
     ) -> T {
         let shared = Arc::clone(&self.kv.shared);
         let what = op.to_string();
-        let Some(step) = self.kv.choices().command(Verb::Operation) else {
-            time::sleep(LEFT_OUT);
-            return T::default();
-        };
-        self.kv.choices().given(step, || format!("{what} by {}", self.name));
+        if self.is_shrinkable {
+            let Some(step) = self.kv.choices().command(Verb::Operation) else {
+                time::sleep(LEFT_OUT);
+                return T::default();
+            };
+            self.kv.choices().given(step, || format!("{what} by {}", self.name));
+        }
         tracing::debug!(target: topic::CLIENT, "{} calls {what}", self.name);
         self.kv.measures().commands.fetch_add(1, Ordering::Relaxed);
         let began = Instant::now();
