@@ -108,7 +108,7 @@ gradescope: ## pack the autograder for Gradescope: target/gradescope.zip
 	cargo run -p gradescope
 
 attacks: ## grade submissions that try to cheat (some minutes)
-	cargo test -p grade --test attacks -- --ignored
+	cargo test -p grade --test attacks --test real -- --ignored
 
 class-trials: ## grade a toy class of 200, cut gradings off, and run the Slurm jobs (as root; needs slurm-wlm and strace)
 	cargo test -p grade --test class -- --ignored --nocapture --test-threads=1

@@ -12,23 +12,25 @@ use std::process::{Command, Output};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::About;
 
 use crate::cargo::{self, Build, CompileError};
 use crate::confine::Sandbox;
-use crate::policy::Limits;
+use crate::policy::Policy;
 use crate::process::{self, End};
-use crate::scan;
 use crate::scratch::{self, Binary, Scratch};
 use crate::submission::Submission;
 use crate::workspace::{self, Files, LAB_CRATES, SKELETON};
+use crate::{real, scan};
 
 /// A build may take this many times its CPU limit in wall time.
 const WALL_PER_CPU: u64 = 4;
 
 /// The lock file, which also marks a folder as a build folder.
 pub(crate) const LOCK: &str = "target/grade.lock";
+
+const RAFTD: &str = "target/debug/raftd";
 
 const WITHHELD: &str = "The tests do not compile with this submission. The errors are not shown, because they could \
     quote hidden tests. If `cargo test` compiles on your machine, please tell the staff.";
@@ -43,7 +45,8 @@ pub(crate) struct Builder {
     work: PathBuf,
     sandbox: Sandbox,
     own: PathBuf,
-    /// The graded tests and the stress tests.
+    with_raftd: bool,
+    /// The graded tests, the stress tests, and the real tests if the policy names them.
     pub(crate) suite: Vec<About>,
     /// Prevents other gradings from building here.
     _lock: File,
@@ -52,7 +55,8 @@ pub(crate) struct Builder {
 impl Builder {
     /// Builds the unmodified workspace. Submissions then compile quickly, and the tests are known even if no
     /// submission compiles.
-    pub(crate) fn open(root: &Path, pristine: Files, limits: &Limits) -> Result<Builder> {
+    pub(crate) fn open(root: &Path, pristine: Files, policy: &Policy) -> Result<Builder> {
+        let (limits, with_raftd) = (&policy.limits, real::is_wanted(policy)?);
         let tmp = root.join("target/tmp");
         fs::create_dir_all(&tmp).with_context(|| root.display().to_string())?;
         let lock = File::create(root.join(LOCK))?;
@@ -66,11 +70,19 @@ impl Builder {
         let pristine = hardened(pristine)?;
         workspace::write(&pristine, root)?;
         let build = Build { root: root.to_owned() };
-        let mut cargo = build.command();
-        cargo.arg("--locked").env_remove("CARGO_TARGET_DIR");
-        configure(&mut cargo, root);
-        let own = build.run(cargo).context("the workspace itself")?;
-        let suite = process::describe(own.command(), &own.graded_and_stress()?)?;
+        let command = |arguments: &[&str]| {
+            let mut cargo = build.command_with(arguments);
+            cargo.arg("--locked").env_remove("CARGO_TARGET_DIR");
+            configure(&mut cargo, root);
+            cargo
+        };
+        let own = build.run(command(&cargo::ARGUMENTS)).context("the workspace itself")?;
+        let mut tests = own.graded_and_stress()?;
+        if with_raftd {
+            ensure_raftd(&command(&cargo::RAFTD_ARGUMENTS).output()?)?;
+            tests.extend(own.tests(real::is_real)?);
+        }
+        let suite = process::describe(own.command(), &tests)?;
         let cargo_home =
             home_of("CARGO_HOME", ".cargo").context("cargo's home folder is unknown")?;
         let mut read = vec![cargo_home, sysroot()?];
@@ -84,6 +96,7 @@ impl Builder {
             uid: None,
             read,
             write: Vec::new(),
+            cluster: false,
         };
         // Otherwise a compile error could quote the solution of a lab that was not handed in.
         let skeleton = Submission::read(&root.join(SKELETON)).unwrap_or_default();
@@ -103,6 +116,7 @@ impl Builder {
             work,
             sandbox,
             own: own.path,
+            with_raftd,
             suite,
             _lock: lock,
         })
@@ -110,14 +124,23 @@ impl Builder {
 
     /// Returns the test binary of the unmodified workspace.
     pub(crate) fn own(&self) -> Result<Binary> {
-        Binary::take(&self.own, &self.work)
+        self.take(&self.own, &self.root)
+    }
+
+    /// Copies the programs that were built in the workspace at `root`.
+    fn take(&self, tests: &Path, root: &Path) -> Result<Binary> {
+        let binary = Binary::take(tests, &self.work)?;
+        if self.with_raftd {
+            binary.add(&root.join(RAFTD), real::RAFTD)?;
+        }
+        Ok(binary)
     }
 
     /// Builds a submission offline. The error is a [`CompileError`] if its sources are to blame.
     pub(crate) fn build(&self, submission: &Submission, stop: &AtomicBool) -> Result<Binary> {
         let copy = Scratch::new(&self.work)?;
         let (root, target) = (&copy.0, copy.0.join("target"));
-        scratch::copy(&self.root, root, &[&self.work, &self.own])?;
+        scratch::copy(&self.root, root, &[&self.work, &self.own, &self.root.join(RAFTD)])?;
         let mut files = workspace::overlay(&self.base, &scan::scanned(&submission.files));
         workspace::write(&files, root)?;
         // Cargo compares times. If the clock were behind that of the first build, the solution would be graded.
@@ -128,28 +151,31 @@ impl Builder {
                 fs::remove_dir_all(entry.path())?;
             }
         }
-        let mut output = self.cargo(root, stop)?;
+        let mut output = self.cargo(&cargo::ARGUMENTS, root, stop)?;
+        if self.with_raftd && cargo::reached_tests(&output) {
+            ensure_raftd(&self.cargo(&cargo::RAFTD_ARGUMENTS, root, stop)?)?;
+        }
         // In case the scan misses a `#[path]`, the hidden tests are added only after the student's crates are built.
         let adds_hidden = !self.hidden.is_empty() && cargo::reached_tests(&output);
         if adds_hidden {
             files.extend(self.hidden.clone());
             workspace::write(&files, root)?;
-            output = self.cargo(root, stop)?;
+            output = self.cargo(&cargo::ARGUMENTS, root, stop)?;
         }
         let built = Build { root: root.clone() }.result(&output);
         if adds_hidden && built.as_ref().is_err_and(anyhow::Error::is::<CompileError>) {
             bail!(CompileError(WITHHELD.to_owned()));
         }
-        Binary::take(&built?.path, &self.work)
+        self.take(&built?.path, root)
     }
 
     /// Runs cargo in the sandbox, in a copy of the workspace.
-    fn cargo(&self, root: &Path, stop: &AtomicBool) -> Result<Output> {
+    fn cargo(&self, arguments: &[&str], root: &Path, stop: &AtomicBool) -> Result<Output> {
         let mut sandbox = self.sandbox.clone();
         sandbox.read.push(root.to_owned());
         sandbox.write.push(root.join("target"));
         let mut command = sandbox.command(&which(&cargo::program())?)?;
-        command.args(cargo::ARGUMENTS).args(["--frozen", "--jobs=1"]).current_dir(root);
+        command.args(arguments).args(["--frozen", "--jobs=1"]).current_dir(root);
         for name in ["PATH", "HOME", "CARGO_HOME", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN"] {
             if let Some(value) = env::var_os(name) {
                 command.env(name, value);
@@ -166,6 +192,16 @@ impl Builder {
         };
         Ok(Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? })
     }
+}
+
+/// Checks a build of `raftd`. It uses no more of a submission than the tests do, so a failure is for staff to look at.
+fn ensure_raftd(built: &Output) -> Result<()> {
+    ensure!(
+        built.status.success(),
+        "raftd does not build:\n{}",
+        String::from_utf8_lossy(&built.stderr)
+    );
+    Ok(())
 }
 
 /// Sets what the first build and those of submissions must have in common, so that cargo reuses its results.

@@ -15,6 +15,9 @@ use crate::suite::TestBinary;
 pub(crate) const ARGUMENTS: [&str; 7] =
     ["test", "--no-run", "-p", "labtests", "--test", "lab", "--message-format=json"];
 
+/// The arguments of the cargo command that builds `target/debug/raftd`.
+pub(crate) const RAFTD_ARGUMENTS: [&str; 4] = ["build", "-p", "raftd", "--message-format=json"];
+
 pub(crate) const BUILDING: &str = "building the tests (about a minute the first time)";
 
 /// What cargo prints if the compiler exceeds a resource limit; 24 is SIGXCPU. A machine that is out of memory sends
@@ -47,8 +50,12 @@ impl Build {
     /// Returns the cargo command that builds the graded tests and prints JSON, without variables that cargo or the user
     /// set for this process only.
     pub fn command(&self) -> Command {
+        self.command_with(&ARGUMENTS)
+    }
+
+    pub(crate) fn command_with(&self, arguments: &[&str]) -> Command {
         let mut cargo = Command::new(program());
-        cargo.args(ARGUMENTS).current_dir(&self.root);
+        cargo.args(arguments).current_dir(&self.root);
         let ours = ["CARGO_PKG_", "CARGO_MANIFEST", "CARGO_BIN_", "LAB_"];
         for (name, _) in env::vars_os() {
             if name.to_str().is_some_and(|name| ours.iter().any(|start| name.starts_with(start))) {

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, ExitStatus};
 
 use anyhow::{Context as _, Result};
-use nix::sys::resource::{Resource, setrlimit};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{Signal, raise};
 use nix::unistd::geteuid;
 use serde::{Deserialize, Serialize};
@@ -85,6 +85,8 @@ pub struct Sandbox {
     pub read: Vec<PathBuf>,
     /// Paths that it can also write.
     pub write: Vec<PathBuf>,
+    /// If set, it gets a loopback network and a small `/tmp`, both private. Where that is impossible, it does not run.
+    pub cluster: bool,
 }
 
 impl Sandbox {
@@ -117,7 +119,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
         let confinement = Confinement {
             user: geteuid().is_root(),
             namespaces: system::isolate(),
-            files: system::restrict_files(None, &[], &[])?,
+            files: system::restrict_files(None, &[], &[], false)?,
         };
         print(&format!("{}\n", serde_json::to_string(&confinement)?));
         return Ok(ExitCode::SUCCESS);
@@ -144,8 +146,14 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     }
     system::end_with_parent();
     let (program, arguments) = options.command.split_first().context("no program to run")?;
-    let Sandbox { cpu_seconds, memory_mib, file_mib, processes, uid, read, write } =
+    let Sandbox { cpu_seconds, memory_mib, file_mib, processes, uid, read, mut write, cluster } =
         serde_json::from_str(sandbox)?;
+    let mut open_files = 1024;
+    if cluster {
+        system::prepare_cluster()?;
+        write.push("/tmp".into());
+        open_files = getrlimit(Resource::RLIMIT_NOFILE)?.1.min(8192);
+    }
     let mut command = Command::new(program);
     command.args(arguments);
     if let Some(uid) = uid {
@@ -154,7 +162,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     for (resource, limit) in [
         (Resource::RLIMIT_CORE, 0),
         (Resource::RLIMIT_FSIZE, file_mib << 20),
-        (Resource::RLIMIT_NOFILE, 1024),
+        (Resource::RLIMIT_NOFILE, open_files),
         (Resource::RLIMIT_AS, memory_mib << 20),
     ] {
         setrlimit(resource, limit, limit).with_context(|| format!("{resource:?}"))?;
@@ -166,7 +174,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     if uid.is_some() || options.own_users {
         setrlimit(Resource::RLIMIT_NPROC, processes, processes).context("RLIMIT_NPROC")?;
     }
-    system::restrict_files(Some(Path::new(program)), &read, &write)?;
+    system::restrict_files(Some(Path::new(program)), &read, &write, cluster)?;
     let status = command.status().with_context(|| program.display().to_string())?;
     Ok(ExitCode::from(code(status)))
 }
@@ -180,8 +188,9 @@ fn code(status: ExitStatus) -> u8 {
 #[cfg(target_os = "linux")]
 mod system {
     use std::path::{Path, PathBuf};
+    use std::process::Command;
 
-    use anyhow::Result;
+    use anyhow::{Context as _, Result, ensure};
     use landlock::{
         ABI, Access as _, AccessFs, AccessNet, Ruleset, RulesetAttr as _, RulesetCreatedAttr as _,
         RulesetStatus, Scope, path_beneath_rules,
@@ -198,24 +207,45 @@ mod system {
         unshare(flags).or_else(|_| unshare(flags | CloneFlags::CLONE_NEWUSER)).is_ok()
     }
 
+    /// Gives this process a network with nothing but loopback, and an empty `/tmp` in memory.
+    pub(super) fn prepare_cluster() -> Result<()> {
+        ensure!(std::process::id() == 1, "there is no process namespace");
+        unshare(CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS)
+            .context("cannot create namespaces")?;
+        for (program, arguments) in [
+            ("ip", "link set lo up"),
+            ("mount", "-n --make-rprivate /"),
+            ("mount", "-n -t tmpfs -o size=256m,nr_inodes=1k,noexec,nosuid,nodev tmpfs /tmp"),
+        ] {
+            let mut command = Command::new(program);
+            command.args(arguments.split(' ')).env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
+            let status = command.status().with_context(|| format!("cannot run `{program}`"))?;
+            ensure!(status.success(), "`{program} {arguments}` has failed");
+        }
+        Ok(())
+    }
+
     /// Has this process killed when its parent ends, so that the sandbox does not outlive a grader that is killed.
     pub(super) fn end_with_parent() {
         let _ = nix::sys::prctl::set_pdeathsig(super::Signal::SIGKILL);
     }
 
     /// Restricts this process: it can execute `run`, read and execute libraries and the paths in `read`, and also
-    /// write the paths in `write`. Returns whether the system supports that.
+    /// write the paths in `write`. It can use TCP only if `tcp` is set. Returns whether the system supports that.
     pub(super) fn restrict_files(
         run: Option<&Path>,
         read: &[PathBuf],
         write: &[PathBuf],
+        tcp: bool,
     ) -> Result<bool> {
         let abi = ABI::V6;
         let reading = AccessFs::from_read(abi);
         let everything = AccessFs::from_all(abi);
-        let status = Ruleset::default()
-            .handle_access(everything)?
-            .handle_access(AccessNet::from_all(abi))?
+        let mut ruleset = Ruleset::default().handle_access(everything)?;
+        if !tcp {
+            ruleset = ruleset.handle_access(AccessNet::from_all(abi))?;
+        }
+        let status = ruleset
             .scope(Scope::from_all(abi))?
             .create()?
             .add_rules(path_beneath_rules(LIBRARIES, reading))?
@@ -239,12 +269,17 @@ mod system {
         false
     }
 
+    pub(super) fn prepare_cluster() -> Result<()> {
+        anyhow::bail!("only Linux has namespaces")
+    }
+
     pub(super) fn end_with_parent() {}
 
     pub(super) fn restrict_files(
         _run: Option<&Path>,
         _read: &[PathBuf],
         _write: &[PathBuf],
+        _tcp: bool,
     ) -> Result<bool> {
         Ok(false)
     }

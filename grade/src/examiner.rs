@@ -19,7 +19,7 @@ use crate::process::{self, Limits};
 use crate::scratch::{Binary, create_folder};
 use crate::trial::{Notes, Trial};
 use crate::user::User;
-use crate::{hash, outputs};
+use crate::{hash, outputs, real};
 
 /// Seconds for which a failing run is shrunk.
 const SHRINK_SECONDS: &str = "3";
@@ -54,10 +54,14 @@ impl Examiner<'_> {
     fn attempt(&self, binary: &Binary, terms: &Terms) -> Result<TestGrade> {
         let seed = |n| hash::seed(self.secret, &terms.about.test, n);
         let seeds: Vec<Seed> = (0..terms.seeds).map(seed).collect();
-        let limits = self.supervision(terms.seeds);
+        let is_real = real::is_real(&terms.about.test);
+        let allowed = if is_real { &real::limits(self.limits) } else { self.limits };
+        let examiner = Examiner { limits: allowed, ..*self };
+        let limits = examiner.supervision(terms.seeds);
         let trial = Trial { about: &terms.about, seeds: &seeds, check_determinism: false, limits };
         let user = User::reserve()?;
-        let sandbox = self.limits.sandbox(terms.seeds, user.uid);
+        let sandbox = allowed.sandbox(terms.seeds, user.uid);
+        let sandbox = if is_real { real::sandbox(sandbox) } else { sandbox };
         let (mut records, mut possible) = (Vec::new(), terms.seeds);
         let Notes { forged, printed, disturbed } = trial.run_while(
             || binary.command(&sandbox),

@@ -190,7 +190,8 @@ impl TestGrade {
         use Verdict::{Budget, Deadlock, Liveness, Panic, Safety};
         let is_shown = !self.terms.hidden && self.terms.detail == Detail::Everything;
         let is_valid = self.forged.is_none() && self.trouble().is_none();
-        let failed = self.first_failure().filter(|_| is_shown && is_valid)?;
+        let repeats = !crate::real::is_real(&self.terms.about.test);
+        let failed = self.first_failure().filter(|_| is_shown && is_valid && repeats)?;
         matches!(failed.verdict, Safety | Liveness | Budget | Panic | Deadlock).then_some(failed)
     }
 

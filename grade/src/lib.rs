@@ -46,6 +46,7 @@ pub mod parallel;
 pub mod policy;
 pub mod print;
 pub mod process;
+mod real;
 pub mod run;
 pub mod scan;
 mod scratch;

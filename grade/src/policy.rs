@@ -170,6 +170,7 @@ impl Limits {
             uid,
             read: Vec::new(),
             write: Vec::new(),
+            cluster: false,
         }
     }
 }

@@ -123,11 +123,11 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     pristine.remove("grade.toml");
     let grading = options.grading(&out.join("grading.json"), hash::of_files(&pristine), &policy)?;
     let building = (!options.quiet).then(|| phase(cargo::BUILDING, None));
-    let builder = Builder::open(&build, pristine, &policy.limits)?;
+    let builder = Builder::open(&build, pristine, &policy)?;
     drop(building);
     let tests = suite::select(&builder.suite, &options.tests)?;
     let mut terms = policy.terms(&builder.suite)?;
-    // Stress tests are graded if the policy gives them points.
+    // Stress tests and real tests are graded if the policy gives them points.
     let has_points = |terms: &Terms| options.tests.is_empty() && terms.points > 0.0;
     terms.retain(|terms| tests.contains(&terms.about) || has_points(terms));
     let confinement = confine::probe()?;

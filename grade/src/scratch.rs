@@ -12,7 +12,7 @@ use nix::unistd::geteuid;
 use walkdir::WalkDir;
 
 use crate::confine::Sandbox;
-use crate::hash;
+use crate::{hash, real};
 
 /// A folder that is deleted when this is dropped.
 pub(crate) struct Scratch(pub(crate) PathBuf);
@@ -66,12 +66,17 @@ pub(crate) struct Binary(Scratch);
 impl Binary {
     pub(crate) fn take(built: &Path, parent: &Path) -> Result<Binary> {
         let binary = Binary(Scratch::new(parent)?);
-        let path = binary.folder().join("lab");
+        binary.add(built, "lab")?;
+        Ok(binary)
+    }
+
+    /// Copies a program to the folder.
+    pub(crate) fn add(&self, built: &Path, name: &str) -> Result<()> {
+        let path = self.folder().join(name);
         fs::copy(built, &path).with_context(|| path.display().to_string())?;
         // If `grade` is not root, the binary runs as its owner, who must not read it either.
         let mode = if geteuid().is_root() { 0o711 } else { 0o111 };
-        fs::set_permissions(&path, Permissions::from_mode(mode))?;
-        Ok(binary)
+        Ok(fs::set_permissions(&path, Permissions::from_mode(mode))?)
     }
 
     pub(crate) fn folder(&self) -> &Path {
@@ -83,6 +88,10 @@ impl Binary {
         // The path is relative, because the sandbox's user may not enter the folders above.
         let mut command = sandbox.command(Path::new("./lab"))?;
         command.current_dir(self.folder());
+        if sandbox.cluster {
+            // Otherwise malloc would reserve address space for many of the threads.
+            command.env("RAFTD", real::RAFTD).env("MALLOC_ARENA_MAX", "1");
+        }
         Ok(command)
     }
 }

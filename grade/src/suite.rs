@@ -32,7 +32,7 @@ impl TestBinary {
         self.tests(|name| is_graded(name) || name.starts_with("torture"))
     }
 
-    fn tests(&self, which: fn(&str) -> bool) -> Result<Vec<String>> {
+    pub(crate) fn tests(&self, which: fn(&str) -> bool) -> Result<Vec<String>> {
         let all = self.list(&[])?;
         let ignored = self.list(&["--ignored"])?;
         let chosen = |name: &String| which(name) && !ignored.contains(name);

@@ -1,6 +1,5 @@
 //! Runs a test on a list of seeds, in as many processes as necessary, so that every seed has a record.
 
-use std::collections::BTreeMap;
 use std::process::Command;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -142,7 +141,7 @@ pub fn run_all(
 
 /// Returns a record for a run that ended without one.
 pub fn no_record(about: &About, seed: Seed, why: &str) -> Record {
-    let About { test, part, title, points, .. } = about.clone();
+    let test = &about.test;
     Record {
         signature: Some(format!("no record: {why}")),
         report: Some(Report {
@@ -153,29 +152,7 @@ pub fn no_record(about: &About, seed: Seed, why: &str) -> Record {
                 .to_owned(),
             rerun: format!("LAB_SEED={seed} cargo test {test} -- --exact"),
         }),
-        test,
-        part,
-        title,
-        points,
-        seed,
         verdict: Verdict::Missing,
-        virtual_seconds: 0.0,
-        wall_seconds: 0.0,
-        servers: 0,
-        rpcs: 0,
-        bytes: 0,
-        commands: 0,
-        switches: 0,
-        trace: String::new(),
-        warnings: Vec::new(),
-        artefacts: BTreeMap::new(),
-        environment: None,
-        coverage: BTreeMap::new(),
-        earlier: None,
-        spec: None,
-        lost: None,
-        shrunk: None,
-        budgets: BTreeMap::new(),
-        cpu: None,
+        ..Record::new(about, seed)
     }
 }

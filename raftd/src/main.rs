@@ -17,7 +17,7 @@ use labhost::{Config, net, resp};
 use labreal::trial::{self, Outcome};
 use labreal::{Cluster, Options, page};
 use labrecord::Seed;
-use labstress::real::Schedule;
+use labstress::real::{Schedule, verdict_line};
 use signal_hook::consts::{SIGINT, SIGTERM};
 
 /// Your Raft and your key/value service, with real processes, sockets and disks. Any Redis client can use it.
@@ -68,6 +68,8 @@ enum Command {
         name: String,
         #[arg(long)]
         seed: Seed,
+        #[arg(long)]
+        json: bool,
     },
 }
 
@@ -84,7 +86,8 @@ struct Size {
 impl Size {
     fn options(&self, folder: PathBuf) -> Result<Options> {
         Ok(Options {
-            program: std::env::current_exe()?,
+            // In the sandbox of `grade`, only the relative path is accessible.
+            program: std::env::args_os().next().context("this program has no name")?.into(),
             folder,
             servers: self.servers.into(),
             max_raft_state: self.max_raft_state,
@@ -144,7 +147,9 @@ fn run(command: Command) -> Result<ExitCode> {
         Command::Put(Write { key, value, server }) => server.call(&["SET", &key, &value])?,
         Command::Append(Write { key, value, server }) => server.call(&["APPEND", &key, &value])?,
         Command::Certs { folder, hosts } => tls::make_certs(&folder, &hosts)?,
-        Command::Test { size, data, name, seed } => return test(&size.options(data)?, &name, seed),
+        Command::Test { size, data, name, seed, json } => {
+            return test(&size.options(data)?, &name, seed, json);
+        }
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -182,16 +187,21 @@ fn cluster(options: Options, with_page: bool) -> Result<()> {
     Ok(())
 }
 
-fn test(options: &Options, name: &str, seed: Seed) -> Result<ExitCode> {
+fn test(options: &Options, name: &str, seed: Seed, json: bool) -> Result<ExitCode> {
     ensure!(options.servers >= 3, "a test needs at least three servers");
     let schedule = Schedule::draw(seed.0, options.servers, 14_000);
     let Outcome { failure, operations, leaders, .. } =
         trial::run(&Cluster::start_empty(options.clone())?, &schedule)?;
-    let Some(failure) = failure else {
+    let rerun = format!("LAB_SEED={seed} cargo test {name} -- --exact");
+    let failure = failure.map(|failure| (failure.verdict, failure.report(rerun)));
+    if json {
+        println!("{}", verdict_line(failure.as_ref()));
+        return Ok(ExitCode::SUCCESS);
+    }
+    let Some((_, report)) = failure else {
         println!("{name}, seed {seed}: passed, with {operations} operations and {leaders} leaders");
         return Ok(ExitCode::SUCCESS);
     };
-    let report = failure.report(format!("LAB_SEED={seed} cargo test {name} -- --exact"));
     let files = format!("  files      {}", options.folder.display());
     println!("{name}, seed {seed}: FAILED: {report}\n{files}\n  simulate   cargo test from_{name}");
     Ok(ExitCode::FAILURE)

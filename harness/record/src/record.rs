@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::order::About;
 use crate::report::{Report, Verdict};
 use crate::shrunk::{EarlierViolation, Shrunk};
 
@@ -135,6 +136,40 @@ pub struct Record {
 }
 
 impl Record {
+    /// Creates the record of a run that has passed, without any measurements.
+    #[must_use]
+    pub fn new(about: &About, seed: Seed) -> Record {
+        let About { test, part, title, points, .. } = about.clone();
+        Record {
+            test,
+            part,
+            title,
+            points,
+            seed,
+            verdict: Verdict::Pass,
+            signature: None,
+            report: None,
+            virtual_seconds: 0.0,
+            wall_seconds: 0.0,
+            servers: 0,
+            rpcs: 0,
+            bytes: 0,
+            commands: 0,
+            switches: 0,
+            trace: String::new(),
+            warnings: Vec::new(),
+            artefacts: BTreeMap::new(),
+            environment: None,
+            coverage: BTreeMap::new(),
+            earlier: None,
+            spec: None,
+            lost: None,
+            shrunk: None,
+            budgets: BTreeMap::new(),
+            cpu: None,
+        }
+    }
+
     /// Adds the record to a file, as one line of JSON.
     ///
     /// # Errors

@@ -40,7 +40,8 @@ mod when;
 
 pub use artefacts::folder as artefact_folder;
 pub use lab::Lab;
-pub use labrecord::{Passes, Record, Seed};
+pub use labrecord::{About, Passes, Record, Report, Seed};
 pub use replay::Replay;
 pub use settings::{LogSettings, Seeds, Settings, Timelines};
+pub use supervisor::answer_supervisor;
 pub use topics::Topics;

@@ -11,7 +11,7 @@ use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::sync::OnceLock;
 
-use labrecord::{Message, Order};
+use labrecord::{About, Message, Order, Record, Seed};
 use parking_lot::Mutex;
 
 /// The connection to the supervisor, and its order.
@@ -41,6 +41,21 @@ impl Supervisor {
         let sent = self.socket.lock().write_all(line.as_bytes());
         sent.map_err(|error| format!("LAB_SUPERVISOR=stdin: {error}"))
     }
+}
+
+/// Carries out the supervisor's order for a test that is not simulated. `run` runs one seed.
+pub fn answer_supervisor(about: &About, run: impl Fn(Seed) -> Record) -> Result<(), String> {
+    let supervisor = Supervisor::of_this_process()?;
+    supervisor.send(&Message::About(about.clone()))?;
+    for seed in &supervisor.order.seeds {
+        let record = run(*seed);
+        let has_failed = record.report.is_some();
+        supervisor.send(&Message::Record(Box::new(record)))?;
+        if has_failed && !supervisor.order.keep_going {
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// Reads a line from the socket on standard input, and replaces standard input with an empty file.

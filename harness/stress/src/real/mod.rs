@@ -6,16 +6,18 @@
 //!
 //! `raftd` is built only when it is needed, so that the graded tests do not depend on it.
 
+mod graded;
 mod schedule;
 mod story;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs, panic};
 
 use labrunner::log::print;
-use labrunner::{Lab, Settings};
+use labrunner::{Lab, Seed, Settings};
 
+pub use graded::verdict_line;
 pub use schedule::{CLIENTS, KEYS, Link, Op, Rank, Schedule, Step};
 pub use story::follow;
 
@@ -42,17 +44,31 @@ impl RealTest {
         }
         let test = format!("real::{}", self.name);
         let settings = Settings::from_env().unwrap_or_else(|error| panic!("{error}"));
+        if settings.supervised {
+            return graded::run(self).unwrap_or_else(|error| panic!("{error}"));
+        }
         let runs = if env::var_os("LAB_RUNS").is_some() { usize::MAX } else { 3 };
         print(&format!("{test}: building raftd (minutes at first), then 15 s for each seed\n"));
         for seed in settings.seeds_of(&test).take(runs) {
-            let mut raftd = raftd();
-            raftd.args(["test", "--name", &test, "--seed", &seed.to_string()]);
-            raftd.args(["-n", &self.servers.to_string(), "--data"]).arg(self.folder());
-            raftd.args(["--max-raft-state", &self.max_raft_state.unwrap_or(0).to_string()]);
-            if !raftd.status().expect("cargo can be run").success() {
+            if !self.command(seed, &self.folder()).status().expect("cargo can be run").success() {
                 panic::resume_unwind(Box::new("the report is above"));
             }
         }
+    }
+
+    /// Returns the command that runs one seed, with its files in `folder`.
+    fn command(self, seed: Seed, folder: &Path) -> Command {
+        let mut raftd = raftd();
+        raftd.args([
+            "test",
+            "--name",
+            &format!("real::{}", self.name),
+            "--seed",
+            &seed.to_string(),
+        ]);
+        raftd.args(["-n", &self.servers.to_string(), "--data"]).arg(folder);
+        raftd.args(["--max-raft-state", &self.max_raft_state.unwrap_or(0).to_string()]);
+        raftd
     }
 
     /// Returns the simulated test, and the schedule of the last real run that failed, if there is one.

@@ -1,0 +1,65 @@
+//! Grading with real processes.
+
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
+
+mod common;
+
+use std::fs;
+use std::net::TcpListener;
+
+use common::{build_folder, command, graded, read_grade, refused, root, scratch, sources, text};
+use grade::confine::Sandbox;
+use grade::policy::Limits;
+use grade::workspace;
+
+const POLICY: &str = "[parts.real]\npoints = 10\nseeds = 1";
+
+#[test]
+#[ignore = "it needs root and the whole sandbox: make attacks"]
+fn a_cluster_reaches_nothing_outside() {
+    let folder = scratch("cluster-sandbox");
+    let outside = TcpListener::bind("127.0.0.1:0").unwrap();
+    let connect = format!(": > /dev/tcp/127.0.0.1/{}", outside.local_addr().unwrap().port());
+    for (cluster, script, expected) in [
+        (true, &*connect, "Connection refused"),
+        (true, ": > /dev/tcp/192.0.2.1/80", "Network is unreachable"),
+        (true, "echo > /tmp/raftlab-cluster; echo [ /tmp/* ]", "[ /tmp/raftlab-cluster ]"),
+        (true, "echo > /var/tmp/raftlab-cluster", "Permission denied"),
+        (true, ": < /etc/passwd", "Permission denied"),
+        (false, &*connect, "Permission denied"),
+        (false, "echo > /tmp/raftlab-cluster", "Permission denied"),
+    ] {
+        let sandbox =
+            Sandbox { cluster, file_mib: 1, ..Limits::default().sandbox(1, Some(63_999)) };
+        let sandbox = serde_json::to_string(&sandbox).unwrap();
+        let arguments = ["confine", "--sandbox", &sandbox, "--", "/bin/bash", "-c", script];
+        let output = command(&folder, &arguments).env_clear().output().unwrap();
+        let printed = text(&[output.stdout, output.stderr].concat());
+        assert!(printed.contains(expected), "{script}: {printed}");
+    }
+    assert!(!fs::exists("/tmp/raftlab-cluster").unwrap());
+}
+
+#[test]
+#[ignore = "it builds raftd, which takes minutes: make attacks"]
+fn real_tests_earn_the_points_of_the_policy_or_are_refused() {
+    let folder = scratch("real");
+    let path = |name| folder.join(name).display().to_string();
+    fs::write(path("policy"), POLICY).unwrap();
+    let mut files = sources(root(), &["raft", "kvraft"]);
+    workspace::write(&files, &folder.join("correct")).unwrap();
+    let persist = files.get_mut("raft/src/persist.rs").unwrap();
+    *persist = text(persist).replace("self.persister.save(bytes, snapshot);", "").into();
+    workspace::write(&files, &folder.join("forgetful")).unwrap();
+
+    let [policy, out, correct, forgetful] = ["policy", "out", "correct", "forgetful"].map(path);
+    let options =
+        ["--policy", &policy, "--out", &out, "--build", &build_folder(), "--secret", "fixed"];
+    let arguments = [&["run", &correct, &forgetful, "--tests", "real::"][..], &options].concat();
+    if graded(root(), &["confine"]).contains("false") {
+        return assert!(refused(root(), &arguments).contains("need the whole sandbox"));
+    }
+    graded(root(), &arguments);
+    let score = |name| read_grade(out.as_ref(), name).score();
+    assert!(score("correct") > 9.9 && score("forgetful") < 0.1);
+}
