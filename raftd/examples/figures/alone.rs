@@ -1,5 +1,7 @@
 //! Large data, and crashes.
 
+use std::os::unix::fs::FileExt as _;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -14,6 +16,9 @@ use crate::{Client as _, Store as _, eventually, percentile, raftd};
 pub(crate) fn volume(limit: usize) -> Result<()> {
     let cluster = raftd(21_040, limit)?;
     for part in 1..=4 {
+        let ((stop, stopped), file) =
+            (mpsc::channel(), fs::File::create(cluster.path(0, ".probe"))?);
+        let probe = thread::spawn(move || slowest_sync(&file, &stopped));
         let largest = std::sync::atomic::AtomicU64::new(0);
         let (mut times, total) = cluster.load(16, 25_000, &|n, _| {
             let size = |name| fs::metadata(cluster.path(n % 3, name)).map_or(0, |file| file.len());
@@ -23,15 +28,31 @@ pub(crate) fn volume(limit: usize) -> Result<()> {
             );
             (n < 10_000).then_some(n % 100)
         })?;
+        drop(stop);
+        let sync = probe.join().expect("no panic")?;
         let memory = cluster.servers().filter_map(|server| peak_kib(&cluster, server)).max();
         let (memory, disk) = (memory.context("no /proc")? >> 10, largest.into_inner() >> 20);
         let [p50, p99, most] = [50, 99, 100].map(|percent| percentile(&mut times, percent));
         print!(
             "log limit {limit}, part {part}: {total:.0?}, memory {memory} MiB, disk {disk} MiB, "
         );
-        println!("p50 {p50:.0?}, p99 {p99:.0?}, longest {most:.0?}");
+        println!(
+            "p50 {p50:.0?}, p99 {p99:.0?}, longest {most:.0?}; slowest sync of a byte {sync:.0?}"
+        );
     }
     Ok(())
+}
+
+/// Syncs one byte 20 times a second, to tell a stall of the disk from a stall of the servers.
+fn slowest_sync(file: &fs::File, stopped: &Receiver<()>) -> Result<Duration> {
+    let mut slowest = Duration::ZERO;
+    while stopped.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
+        let began = Instant::now();
+        file.write_all_at(b".", 0)?;
+        file.sync_data()?;
+        slowest = slowest.max(began.elapsed());
+    }
+    Ok(slowest)
 }
 
 fn peak_kib(cluster: &Cluster, server: usize) -> Option<u64> {
