@@ -14,7 +14,8 @@
 //! | its own memory and descriptors under `/proc` | the binary cannot be read, so the process is not dumpable; and Landlock | Linux |
 //! | other users' files and processes | a separate user | as root |
 //!
-//! Mechanisms that a machine lacks are skipped. [`probe`] reports them, and each grade lists them.
+//! Mechanisms that a machine lacks are skipped. [`probe`] reports them, and each grade lists them. A
+//! [cluster](Sandbox::cluster) of real processes needs all of them.
 
 use std::env;
 use std::ffi::OsString;

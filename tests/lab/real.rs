@@ -1,4 +1,5 @@
-//! The service in real processes, with sockets and disks. Only `cargo test real` runs these, and they have no points.
+//! The service in real processes, with sockets and disks. Only `cargo test real` runs these, and only a grading
+//! policy can give them points.
 
 use labstress::real::RealTest;
 
