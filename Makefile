@@ -58,7 +58,7 @@ budgets: ## print how close runs come to the limits of the Lab 3 tests: make bud
 	cargo run -p labrecord --example budgets -- target/budgets.jsonl
 
 doctor: ## check this machine: toolchain, cores, memory, speed, determinism
-	cargo run -p grade -- doctor
+	$(GRADE) doctor
 
 determinism: ## check that a seed gives the same run every time, in debug and release builds and on OS threads
 	LAB_CHECK=determinism cargo test
@@ -102,7 +102,7 @@ dead-faults: ## check that tests notice when one of the tester's faults does not
 	.ci/dead-faults
 
 handout: ## write the tree for students to target/handout, and check it
-	cargo run -p grade -- handout
+	$(GRADE) handout
 
 gradescope: ## pack the autograder for Gradescope: target/gradescope.zip
 	cargo run -p gradescope
