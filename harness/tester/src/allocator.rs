@@ -96,6 +96,11 @@ unsafe impl GlobalAlloc for Cached {
         }
     }
 
+    /// Bypasses the cache: the system provides the pages of a large block only when they are used.
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        unsafe { System.alloc_zeroed(class_of(layout).map_or(layout, layout_of)) }
+    }
+
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         let Some(class) = class_of(layout) else { return unsafe { System.dealloc(block, layout) } };
         LISTS.with(|lists| {
