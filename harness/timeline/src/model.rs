@@ -389,6 +389,12 @@ pub struct Operation {
     /// `true` if it changes nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reads: bool,
+    /// `true` if it replaces the whole value of its key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replaces: bool,
+    /// The value that it writes, quoted and shortened like an answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
     /// The answer that it got.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answer: Option<String>,

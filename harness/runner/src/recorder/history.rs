@@ -54,6 +54,11 @@ pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
             key: operation.op.key().to_string(),
             call: clip(operation.op.to_string()),
             reads: matches!(operation.op, KvOp::Get(_)),
+            replaces: matches!(operation.op, KvOp::Put(..)),
+            value: match &operation.op {
+                KvOp::Put(_, value) | KvOp::Append(_, value) => Some(clip(format!("{value:?}"))),
+                KvOp::Get(_) => None,
+            },
             answer: answer.map(clip),
             from: micros(operation.called.time),
             to: to.map(micros),

@@ -70,6 +70,8 @@ impl Script {
                     operation.answer = Some(format!("{value:?}"));
                 } else {
                     operation.call = format!("{verb} {value:?}");
+                    operation.replaces = verb == "put";
+                    operation.value = Some(format!("{value:?}"));
                 }
                 self.0.operations.push(operation);
             }

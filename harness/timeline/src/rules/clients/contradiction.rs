@@ -82,14 +82,13 @@ impl<'a> Clients<'a> {
         writes.sort_by_cached_key(|op| self.committed(op)[0]);
         let has = |op: &Operation| shows(get, op);
         let is_over = |op: &Operation| op.to.is_some_and(|to| to <= get.from);
-        let put =
-            writes.iter().rposition(|op| op.call.starts_with("put") && (is_over(op) || has(op)));
+        let put = writes.iter().rposition(|op| op.replaces && (is_over(op) || has(op)));
         let mut missing = writes.split_off(put.unwrap_or(0));
         writes.retain(|op| has(op) && self.committed(op).len() > 1);
         // Only the beginning of a long answer is recorded, which is where the first write belongs.
         if !value.ends_with('"') {
             missing.truncate(1);
-            missing.retain(|op| op.call.ends_with('"'));
+            missing.retain(|op| op.value.as_ref().is_some_and(|value| value.ends_with('"')));
         }
         missing.retain(|op| writes.is_empty() && is_over(op) && !has(op));
         (missing, writes)
@@ -282,7 +281,7 @@ impl<'a> Clients<'a> {
 /// Returns `true` if the recorded answer of a get contains the value of a write.
 fn shows(get: &Operation, write: &Operation) -> bool {
     let value = get.answer.as_deref().unwrap_or_default();
-    write.call.split('"').nth(1).is_none_or(|part| value.contains(part))
+    write.value.as_ref().is_none_or(|part| value.contains(part.trim_matches('"')))
 }
 
 fn name((index, term): (u64, u64)) -> String {
