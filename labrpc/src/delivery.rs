@@ -34,7 +34,7 @@ pub(crate) struct Shared {
 
 pub(crate) type Interceptor = dyn Fn(&Outgoing<'_>) -> Decision + Send + Sync;
 
-/// A request or a reply in flight. It stays in one box on its way through events and tasks.
+/// A request or a reply in flight. It stays in one box as it passes through events and tasks.
 #[derive(Clone)]
 pub(crate) struct Message {
     pub(crate) network: Arc<Shared>,

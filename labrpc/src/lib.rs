@@ -53,7 +53,7 @@
 //! arrives. A reply is sent only if its link is up. Otherwise, the caller gets [`NoReply`] after
 //! [`Conditions::no_path_delay`]. After the request has arrived, the caller gets [`NoReply`] within 100 ms if
 //! the server is unregistered, replaced or killed, or if the link of the reply goes down. A reply that is already
-//! on its way is then lost too, unless it was delayed ([`Conditions::late_reply`]). If a handler never returns, its
+//! in flight is then lost too, unless it was delayed ([`Conditions::late_reply`]). If a handler never returns, its
 //! caller waits until the server or the link is lost in one of these ways.
 //!
 //! Every message has its own random numbers, which depend only on the seed, the link, and the number of the message

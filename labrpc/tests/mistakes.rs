@@ -63,7 +63,7 @@ fn assert_fails<R: Rpc + Clone + Sync>(request: &R, prepare: fn(&Pair), message:
         let _ = pair.end.call(&request);
         time::sleep(Duration::from_mins(4));
     }) {
-        assert!(failure.message.contains(message), "{failure}");
+        assert!(failure.to_string().contains(message), "{failure}");
     }
 }
 

@@ -59,6 +59,7 @@ impl Registered {
             at,
             task: None,
             message,
+            place: None,
             payload: None,
             tasks: Vec::new(),
         })

@@ -2,7 +2,7 @@
 
 use std::backtrace::Backtrace;
 use std::env;
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::panic::{self, PanicHookInfo};
 use std::sync::Once;
 use std::time::Duration;
@@ -12,6 +12,21 @@ use crate::kernel;
 use crate::mode::{Mode, mode};
 use crate::outcome::seconds;
 use crate::real;
+
+/// A panic, as the hook saw it.
+#[derive(Clone)]
+pub(crate) struct Panic {
+    pub(crate) message: String,
+    /// The source line, as `file:line`.
+    pub(crate) place: Option<String>,
+}
+
+impl fmt::Display for Panic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)?;
+        self.place.iter().try_for_each(|place| write!(f, ", at {place}"))
+    }
+}
 
 /// Installs the hook, once per process. Outside a run it only calls the previous hook.
 pub(crate) fn install() {
@@ -83,22 +98,18 @@ pub(crate) fn frames_of_lab_code() -> Vec<(String, String)> {
     lines.windows(2).filter_map(frame).collect()
 }
 
-/// Records the message for the failure's report. Returns the text to print, with the task and the time, or `None`
+/// Records the panic for the failure's report. Returns the text to print, with the task and the time, or `None`
 /// outside a run.
 fn note(info: &PanicHookInfo<'_>) -> Option<String> {
     let message = kernel::panic_message(info.payload());
-    let message = match info.location() {
-        Some(location) => format!("{message}, at {}", kernel::file_line(location)),
-        None => message,
-    };
+    let panic = Panic { message, place: info.location().map(kernel::file_line) };
     if mode() == Mode::Real {
-        return Some(real::note_panic(message));
+        return Some(real::note_panic(panic));
     }
     // If the kernel itself panicked, it is borrowed, and there is nothing to add.
     kernel::try_with_unborrowed(|kernel| {
         let task = kernel.current.map(|slot| kernel.task_info(slot));
-        let text = message.clone();
-        kernel.last_panic = Some((message, task.clone()));
+        kernel.last_panic = Some((panic.clone(), task.clone()));
         if let Some(task) = kernel.current_mut() {
             task.unwinding = true;
             if let Some(place) = task.just_woken_at().map(kernel::file_line) {
@@ -109,7 +120,7 @@ fn note(info: &PanicHookInfo<'_>) -> Option<String> {
             }
         }
         let now = seconds(Duration::from_nanos(kernel.now));
-        task.map(|task| format!("[{now}] {task} panicked: {text}"))
+        task.map(|task| format!("[{now}] {task} panicked: {panic}"))
     })
     .flatten()
 }

@@ -75,26 +75,33 @@ impl<T> Receiver<T> {
     /// Blocks until the value is sent, and returns it. Returns `None` if the sender is dropped first, or if
     /// this task is being unwound.
     ///
-    /// Locks that the task holds meanwhile are listed in the report's warnings: the sender may be waiting
-    /// for them.
+    /// Locks that the task holds meanwhile are listed in [`Summary::locked_calls`](crate::sim::Summary::locked_calls): the
+    /// sender may be waiting for them.
     #[track_caller]
     pub fn wait(self) -> Option<T> {
         if mode() == Mode::Simulated {
             let location = Location::caller();
-            kernel::with(|kernel| kernel.note_locks_held("a call", location));
+            kernel::with(|kernel| kernel.note_locks_held(location));
         }
-        self.wait_for(LiveTask::REPLY)
+        or_unwind(self.into_reply())
+    }
+
+    /// Drops the receiver before a killed caller unwinds, which is cheaper.
+    #[inline(never)]
+    #[track_caller]
+    fn into_reply(self) -> Result<Option<T>, Unwinding> {
+        self.try_wait_for(LiveTask::REPLY)
     }
 
     /// Like [`wait`](Self::wait), for something other than a call. `what` completes "waits for" in reports.
     #[track_caller]
-    pub(crate) fn wait_for(self, what: &'static str) -> Option<T> {
+    pub(crate) fn wait_for(&self, what: &'static str) -> Option<T> {
         or_unwind(self.try_wait_for(what))
     }
 
-    #[inline(never)]
+    #[inline]
     #[track_caller]
-    fn try_wait_for(self, what: &'static str) -> Result<Option<T>, Unwinding> {
+    fn try_wait_for(&self, what: &'static str) -> Result<Option<T>, Unwinding> {
         if let Some(ended) = &self.ended {
             real::wait_for_end(ended);
             return Ok(self.slot.lock().value.take());

@@ -29,6 +29,8 @@ pub struct Summary {
     pub trace_hash: u64,
     /// Problems that did not fail the run but are worth checking, in alphabetical order, without duplicates.
     pub warnings: Vec<String>,
+    /// A warning for each lock that was held across a call, in alphabetical order.
+    pub locked_calls: Vec<String>,
 }
 
 /// The failure that ended a run before its main closure returned.
@@ -43,6 +45,8 @@ pub struct Failure {
     /// A description of the failure. For a deadlock, livelock or stuck task, the subject is missing if `task` is
     /// set: it is that task, as in "waits at ... for a lock that it already holds".
     pub message: String,
+    /// The source line of a panic, as `file:line`, if it is known.
+    pub place: Option<String>,
     /// The payload, if a task panicked.
     pub payload: Option<Box<dyn Any + Send>>,
     /// The live tasks, if a simulation ended in a deadlock or at its time limit; otherwise empty.
@@ -101,7 +105,8 @@ impl fmt::Display for Failure {
                 write!(f, "{task} {}", self.message)
             }
             _ => f.write_str(&self.message),
-        }
+        }?;
+        self.place.iter().try_for_each(|place| write!(f, ", at {place}"))
     }
 }
 

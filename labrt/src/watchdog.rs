@@ -241,6 +241,7 @@ impl Watchdog {
             at: Duration::from_nanos(self.progress.now.load(Relaxed)),
             task,
             message,
+            place: None,
             payload: None,
             tasks: Vec::new(),
         })

@@ -275,8 +275,9 @@ fn some_mistakes_are_only_noted() {
     for (name, mistake) in mistakes {
         let outcome = run(Config::default(), mistake);
         outcome.result.expect("that is no failure");
-        assert_eq!(outcome.report.warnings.len(), 1);
-        expect_message(name, &outcome.report.warnings[0]);
+        let warnings = [outcome.report.warnings, outcome.report.locked_calls].concat();
+        assert_eq!(warnings.len(), 1);
+        expect_message(name, &warnings[0]);
     }
 }
 

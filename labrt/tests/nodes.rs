@@ -135,6 +135,28 @@ fn a_node_can_kill_itself_and_events_can_kill() {
     });
 }
 
+/// The destructor of a result that a killed task was about to receive runs to its end.
+#[test]
+fn a_killed_joiner_drops_the_result_while_it_unwinds() {
+    for_many_seeds(|| {
+        let (node, dropped) = (Node::new("S1"), Arc::new(AtomicU32::new(0)));
+        let count = dropped.clone();
+        let worker = thread::spawn(move || {
+            sleep(2 * MS);
+            OnDrop(move || {
+                sleep(MS);
+                count.fetch_add(1, Relaxed);
+            })
+        });
+        node.spawn(move || drop(worker.join()));
+        sleep(MS);
+        node.pause();
+        sleep(2 * MS);
+        node.kill();
+        assert_eq!(dropped.load(Relaxed), 1);
+    });
+}
+
 /// A destructor cannot wait for a lock that a live node holds. The task is abandoned, with a warning.
 #[test]
 fn a_destructor_that_needs_a_living_nodes_lock_is_abandoned() {

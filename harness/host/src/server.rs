@@ -35,7 +35,7 @@ pub fn serve(system: System, config: Config) -> Result<()> {
     let engine =
         sim::Config { engine: Engine::Real, stack_size: 1 << 20, ..sim::Config::with_seed(seed) };
     let main = move || Node::new(&format!("S{}", config.me)).run(|| run(system, &config))?;
-    sim::run(engine, main).result.map_err(|failure| anyhow!("{}", failure.message))?
+    sim::run(engine, main).result.map_err(|failure| anyhow!("{failure}"))?
 }
 
 /// Makes a panic in any task end the process before it unwinds, so that no other task sees half an update.

@@ -11,15 +11,10 @@ use timeline::titles;
 use crate::unwritten;
 
 /// Returns the failure for a run that ended in this way.
-pub(crate) fn unforeseen(
-    kind: FailureKind,
-    when: Duration,
-    task: Option<&TaskInfo>,
-    message: &str,
-    time_limit: Duration,
-) -> Failure {
-    match kind {
-        FailureKind::Panic => panicked(task, when, message),
+pub(crate) fn unforeseen(end: &sim::Failure, time_limit: Duration) -> Failure {
+    let (when, task, message) = (end.at, end.task.as_ref(), &end.message);
+    match end.kind {
+        FailureKind::Panic => panicked(task, when, message, end.place.as_deref()),
         FailureKind::Deadlock if task.is_some() => Failure::new(Verdict::Deadlock, "deadlock")
             .expected("every lock that a task waits for is eventually released")
             .observed(format!("{}, {} {message}", at(when), of(task)))
@@ -55,12 +50,9 @@ pub(crate) fn unforeseen(
     }
 }
 
-/// The words by which labrt's warning about a lock that is held during a call is recognized.
-pub(crate) const LOCKED_CALL: &str = "is held across";
-
 /// Returns a failure if a lock was held across a call.
 pub(crate) fn locked_call(report: &sim::Summary) -> Option<Failure> {
-    let warning = report.warnings.iter().find(|warning| warning.contains(LOCKED_CALL))?;
+    let warning = report.locked_calls.first()?;
     Some(
         Failure::liveness("a lock is held across a call")
             .expected("no lock is held across a call: until the reply arrives, it blocks the rest of the server")
@@ -82,8 +74,8 @@ fn is_testers(task: Option<&TaskInfo>, place: &str) -> bool {
         || place.starts_with("harness/")
 }
 
-fn panicked(task: Option<&TaskInfo>, when: Duration, message: &str) -> Failure {
-    let (what, place) = message.rsplit_once(", at ").unwrap_or((message, "the message above"));
+fn panicked(task: Option<&TaskInfo>, when: Duration, what: &str, place: Option<&str>) -> Failure {
+    let place = place.unwrap_or("the message above");
     if let Some(failure) = unwritten::failure(&of(task), when, what, place) {
         return failure;
     }
@@ -148,7 +140,7 @@ mod tests {
                 node: node.to_owned(),
                 spawned_at: Location::caller(),
             };
-            let failure = panicked(Some(&task), Duration::ZERO, &format!("no entry, at {place}"));
+            let failure = panicked(Some(&task), Duration::ZERO, "no entry", Some(place));
             (failure.verdict, failure.title)
         };
         let std = "/rustc/0123/library/alloc/src/collections/btree/map.rs:1:1";

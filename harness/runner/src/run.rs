@@ -208,21 +208,14 @@ impl Test {
     }
 
     /// Returns the failure that ended the run early, and its signature.
-    fn explain(&self, end: sim::Failure) -> (Failure, String) {
-        let sim::Failure { kind, at, task, message, payload, .. } = end;
-        let failure = match payload.map(<Box<dyn Any + Send>>::downcast::<Failure>) {
+    fn explain(&self, mut end: sim::Failure) -> (Failure, String) {
+        let failure = match end.payload.take().map(<Box<dyn Any + Send>>::downcast::<Failure>) {
             Some(Ok(failure)) => *failure,
-            _ => failures::unforeseen(kind, at, task.as_ref(), &message, self.lab.time_limit),
+            _ => failures::unforeseen(&end, self.lab.time_limit),
         };
-        // A panic is identified by its location, at the end of the first line of its message.
-        let place = match failure.verdict {
-            Verdict::Panic | Verdict::Tester => {
-                message.lines().next().and_then(|line| line.rsplit_once(", at "))
-            }
-            _ => None,
-        };
-        let signature = match place {
-            Some((_, place)) => format!("{} at {place}", failure.title),
+        let is_panic = matches!(failure.verdict, Verdict::Panic | Verdict::Tester);
+        let signature = match end.place.filter(|_| is_panic) {
+            Some(place) => format!("{} at {place}", failure.title),
             None => failure.title.clone(),
         };
         (failure, signature)

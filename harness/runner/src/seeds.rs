@@ -13,7 +13,7 @@ use labtester::effort;
 use labtester::report::{Attachment, Failure, Verdict};
 use parking_lot::Mutex;
 
-use crate::failures::{self, LOCKED_CALL};
+use crate::failures;
 use crate::lab::Method;
 use crate::progress::Progress;
 use crate::replay::Replay;
@@ -234,11 +234,11 @@ impl Test {
                 if settings.replay.is_some() { "replay.html" } else { timeline.page.ending };
             page = Some(Attachment { ending, ..timeline.page });
         }
-        let mut warnings = report.warnings.clone();
+        let mut locked_calls = report.locked_calls.as_slice();
         if let Some(report) = five_lines.as_mut().filter(|_| verdict == Verdict::Liveness)
-            && let Some(cause) = warnings.iter().position(|warning| warning.contains(LOCKED_CALL))
+            && let Some(cause) = locked_calls.split_off_first()
         {
-            report.hint = format!("{}: drop the guard before the call", warnings.remove(cause));
+            report.hint = format!("{cause}: drop the guard before the call");
         }
         let attachment = failure.as_ref().and_then(|failure| failure.attachment.as_deref());
         let coverage =
@@ -261,7 +261,8 @@ impl Test {
             switches: report.switches,
             trace: format!("{:016x}", report.trace_hash),
             warnings: [
-                warnings.as_slice(),
+                &report.warnings,
+                locked_calls,
                 &measures.remarks.lock(),
                 &measures.notes.lock(),
                 search::list(&run.happened.points).as_slice(),

@@ -179,6 +179,7 @@ pub(crate) fn really(story: impl FnOnce() + Send + 'static) {
         panic!("on the real engine: {failure}");
     }
     assert_eq!(outcome.report.warnings, Vec::<String>::new());
+    assert_eq!(outcome.report.locked_calls, Vec::<String>::new());
 }
 
 /// Runs the story with a new network, in the simulation with several seeds, and once on the real engine.

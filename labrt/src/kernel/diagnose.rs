@@ -234,11 +234,11 @@ impl Kernel {
     }
 
     /// Warns about the locks that the running task holds while it waits for an answer from another task.
-    pub(crate) fn note_locks_held(&mut self, during: &'static str, at: &Location<'_>) {
+    pub(crate) fn note_locks_held(&mut self, at: &Location<'_>) {
         let Some(slot) = self.current else { return };
         for held in &self.tasks[slot as usize].held {
-            self.warnings.insert(format!(
-                "the lock taken at {} is held across {during} at {}",
+            self.locked_calls.insert(format!(
+                "the lock taken at {} is held across a call at {}",
                 file_line(held.taken_at),
                 file_line(at)
             ));

@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use crate::foreign;
 use crate::gap;
+use crate::hook::Panic;
 use crate::mode::{Mode, set_mode};
 use crate::rand::{BRANCH, mix};
 use crate::sim::{Config, Failure, FailureKind, Summary, TaskInfo};
@@ -153,10 +154,11 @@ pub(crate) struct Kernel {
     pub(crate) failure: Option<Failure>,
     /// The latest panic, as recorded by the panic hook: the message with its source line, and the task. By the
     /// time the panic reaches the root of the task, the node on which it occurred is no longer known.
-    pub(crate) last_panic: Option<(String, Option<TaskInfo>)>,
+    pub(crate) last_panic: Option<(Panic, Option<TaskInfo>)>,
     /// Nodes that the running task or event has asked to kill.
     pub(crate) kill_requests: Vec<NodeId>,
     pub(crate) warnings: BTreeSet<String>,
+    locked_calls: BTreeSet<String>,
     pub(crate) progress: Arc<Progress>,
 }
 
@@ -188,6 +190,7 @@ impl Kernel {
             last_panic: None,
             kill_requests: Vec::new(),
             warnings: BTreeSet::new(),
+            locked_calls: BTreeSet::new(),
             progress,
         }
     }
@@ -361,6 +364,7 @@ impl Kernel {
             at,
             task,
             message,
+            place: None,
             payload: None,
             tasks: Vec::new(),
         });
@@ -371,12 +375,14 @@ impl Kernel {
         if self.failure.is_some() {
             return;
         }
-        let (message, task) = self.last_panic.take().unwrap_or_else(|| {
-            (payload.as_deref().map_or("a task panicked".to_owned(), panic_message), None)
+        let (Panic { message, place }, task) = self.last_panic.take().unwrap_or_else(|| {
+            let message = payload.as_deref().map_or("a task panicked".to_owned(), panic_message);
+            (Panic { message, place: None }, None)
         });
         self.fail(FailureKind::Panic, message);
         if let Some(failure) = &mut self.failure {
             failure.task = task.or(failure.task.take());
+            failure.place = place;
             failure.payload = payload;
         }
     }
@@ -392,6 +398,7 @@ impl Kernel {
             switches: self.switches,
             trace_hash: self.hash,
             warnings: self.warnings.into_iter().collect(),
+            locked_calls: self.locked_calls.into_iter().collect(),
         }
     }
 }

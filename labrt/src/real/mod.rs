@@ -18,6 +18,7 @@ use crossbeam_channel::Sender;
 use parking_lot::Mutex;
 
 use crate::backend::{Job, Signal};
+use crate::hook::Panic;
 use crate::kernel::{self, MAIN_NODE, NodeId, to_nanos};
 use crate::mode::{Mode, set_mode};
 use crate::node::Killed;
@@ -58,7 +59,7 @@ struct Context {
     /// The nodes that the task works for: the one it lives on, then those it visits, innermost last.
     nodes: Vec<Arc<Node>>,
     /// The latest panic, as recorded by the panic hook.
-    last_panic: Option<(String, TaskInfo)>,
+    last_panic: Option<(Panic, TaskInfo)>,
 }
 
 thread_local! {
@@ -245,12 +246,11 @@ fn start(
 }
 
 /// Records the message of a panic. Returns a line with the task and the time, which the panic hook prints.
-pub(crate) fn note_panic(message: String) -> String {
+pub(crate) fn note_panic(panic: Panic) -> String {
     with(|context| {
         let info = context.info();
-        let line =
-            format!("[{}] {info} panicked: {message}", seconds(context.run.started.elapsed()));
-        context.last_panic = Some((message, info));
+        let line = format!("[{}] {info} panicked: {panic}", seconds(context.run.started.elapsed()));
+        context.last_panic = Some((panic, info));
         line
     })
 }
@@ -259,13 +259,15 @@ pub(crate) fn note_panic(message: String) -> String {
 pub(crate) fn fail_with_panic(payload: Box<dyn Any + Send>) {
     with(|context| {
         let noted = context.last_panic.take();
-        let (message, task) =
-            noted.unwrap_or_else(|| (kernel::panic_message(&*payload), context.info()));
+        let (Panic { message, place }, task) = noted.unwrap_or_else(|| {
+            (Panic { message: kernel::panic_message(&*payload), place: None }, context.info())
+        });
         context.run.failure.lock().get_or_insert(Failure {
             kind: FailureKind::Panic,
             at: context.run.started.elapsed(),
             task: Some(task),
             message,
+            place,
             payload: Some(payload),
             tasks: Vec::new(),
         });
@@ -320,6 +322,7 @@ pub(crate) fn run(
                 seconds(virtual_time),
                 run.live.load(SeqCst)
             ),
+            place: None,
             payload: None,
             tasks: Vec::new(),
         });

@@ -23,6 +23,7 @@ pub(crate) fn for_many_seeds(scenario: impl Fn() + Clone + Send + 'static) {
             panic!("seed {seed}: {failure}");
         }
         assert_eq!(outcome.report.warnings, Vec::<String>::new(), "seed {seed}");
+        assert_eq!(outcome.report.locked_calls, Vec::<String>::new(), "seed {seed}");
         if seed < 3 {
             let config = Config { backend: Backend::Threads, ..Config::with_seed(seed) };
             let other = run(config, scenario.clone());
@@ -39,6 +40,7 @@ pub(crate) fn really<T: Send + 'static>(scenario: impl FnOnce() -> T + Send + 's
         scenario()
     });
     assert_eq!(outcome.report.warnings, Vec::<String>::new());
+    assert_eq!(outcome.report.locked_calls, Vec::<String>::new());
     outcome.result.unwrap_or_else(|failure| panic!("{failure}"))
 }
 
