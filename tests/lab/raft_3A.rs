@@ -142,7 +142,7 @@ fn a_leader_is_replaced_in_one_election() {
         }
         let terms = cluster.newest_term().0 - before.0;
         cluster.expect_at_most(
-Resource::Terms,
+            Resource::Terms,
             &format!("terms for {LEADERS} new leaders"),
             terms,
             LEADERS * 17 / 10,

@@ -314,7 +314,7 @@ fn count() {
     lab("3B", "RPC counts are not too high").points(2).run(|cluster| {
         cluster.expect_one_leader();
         cluster.expect_at_most(
-Resource::Requests,
+            Resource::Requests,
             "requests before the first command",
             cluster.requests_served(),
             // The limit of the Go test. By now a leader may have led for half a second: 25 heartbeats a second to each

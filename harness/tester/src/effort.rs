@@ -36,7 +36,7 @@ impl Rpc for Echo {
 /// Returns the CPU time that the reference would need for a run of this length with this load, on this machine.
 /// Returns `None` if the system does not measure CPU time.
 ///
-/// The factors are fitted to the graded tests, and the result is within a factor of two for each of them.
+/// The factors are fitted to the graded tests, in each of which the reference needs 0.4 to 1.3 times the result.
 pub fn of_the_reference(servers: usize, length: Duration, measures: &Measures) -> Option<Duration> {
     static ECHO: OnceLock<Option<Duration>> = OnceLock::new();
     let all = (*ECHO.get_or_init(|| (0..MEASUREMENTS).map(|_| echoes()).min().flatten()))?;

@@ -148,7 +148,7 @@ fn entries_in_flight_are_not_sent_again() {
         let what = "a burst of a hundred commands is applied";
         let bytes = cluster.in_one_term(what, burst);
         cluster.expect_at_most(
-Resource::Bytes,
+            Resource::Bytes,
             &format!("bytes to one follower for {BURST} commands at once"),
             bytes.into_iter().max().unwrap_or_default(),
             // A leader whose timer often resends everything unacknowledged needs up to 4.7 MB.
@@ -196,7 +196,7 @@ fn an_unreachable_follower_is_not_flooded() {
         let before = cluster.stats().requests;
         cluster.sleep(2 * ELECTION_TIMEOUT);
         cluster.expect_at_most(
-Resource::Requests,
+            Resource::Requests,
             "requests sent in 2 s with a follower away",
             cluster.stats().requests - before,
             150,

@@ -22,7 +22,7 @@ impl Cluster {
         self.expect_stable(leader, length);
         let followers = self.len() as u64 - 1;
         self.expect_at_most(
-Resource::Requests,
+            Resource::Requests,
             "requests while idle",
             self.requests_served() - before,
             followers * HEARTBEATS_PER_SECOND * length.as_secs(),
@@ -44,7 +44,7 @@ Resource::Requests,
         let followers = self.len() as u64 - 1;
         let millis = u64::try_from(length.as_millis()).unwrap_or(u64::MAX);
         self.expect_at_most(
-Resource::Bytes,
+            Resource::Bytes,
             "bytes while idle",
             self.stats().bytes - before,
             followers * HEARTBEATS_PER_SECOND * millis * HEARTBEAT_BYTES / 1000,

@@ -158,7 +158,7 @@ impl KvCluster {
         self.sleep(Duration::from_secs(1));
         let requests = self.requests_of_clients() - before;
         self.expect_at_most(
-Resource::Requests,
+            Resource::Requests,
             "requests without a leader",
             requests,
             REQUESTS_WITHOUT_A_LEADER,
