@@ -63,7 +63,7 @@ impl Examiner<'_> {
         let sandbox = allowed.sandbox(terms.seeds, user.uid);
         let sandbox = if is_real { real::sandbox(sandbox) } else { sandbox };
         let (mut records, mut possible) = (Vec::new(), terms.seeds);
-        let Notes { forged, printed, disturbed } = trial.run_while(
+        let Notes { forged, printed, disturbed, timed_out } = trial.run_while(
             || binary.command(&sandbox),
             |record| {
                 possible -= u64::from(record.verdict != Verdict::Pass);
@@ -73,7 +73,7 @@ impl Examiner<'_> {
             },
         )?;
         let test = TestGrade::new(terms.clone());
-        Ok(TestGrade { graded: true, records, forged, printed, disturbed, ..test })
+        Ok(TestGrade { graded: true, records, forged, printed, disturbed, timed_out, ..test })
     }
 
     fn supervision(&self, seeds: u64) -> Limits<'_> {

@@ -83,6 +83,8 @@ pub struct TestGrade {
     pub printed: String,
     /// How the grader or its machine failed during the test.
     pub disturbed: Option<String>,
+    /// `true` if a run was stuck, or was stopped at the limit on wall time or CPU time.
+    pub timed_out: bool,
     /// The full report of the first failure, if its run was repeated for a replay.
     pub analysis: Option<String>,
 }
@@ -141,6 +143,7 @@ impl TestGrade {
             forged: None,
             printed: String::new(),
             disturbed: None,
+            timed_out: false,
             analysis: None,
         }
     }
@@ -174,15 +177,6 @@ impl TestGrade {
         let tester = self.records.iter().any(|record| record.verdict == Verdict::Tester);
         let trouble = self.disturbed.as_deref().or(tester.then_some("the tester itself failed"));
         trouble.filter(|_| self.forged.is_none())
-    }
-
-    /// Returns `true` if a run was stuck, or was stopped at the limit on wall time or CPU time.
-    pub fn timed_out(&self) -> bool {
-        let is_limit = |why: &String| why.ends_with("of wall time") || why.ends_with("SIGXCPU");
-        self.records.iter().any(|record| match record.verdict {
-            Verdict::Missing => record.signature.as_ref().is_some_and(is_limit),
-            verdict => verdict == Verdict::Stuck,
-        })
     }
 
     /// Returns the first failure, if the student may see all of it, and if repeating it can show more.

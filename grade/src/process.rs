@@ -57,6 +57,14 @@ impl End {
         matches!(self, End::Ended(status) if outside.iter().any(|one| status.signal() == Some(*one as i32)))
     }
 
+    /// Returns `true` if the process was stopped at the limit on wall time or CPU time.
+    pub(crate) fn is_timeout(&self) -> bool {
+        match self {
+            End::Ended(status) => status.signal() == Some(Signal::SIGXCPU as i32),
+            end => *end == End::OutOfTime,
+        }
+    }
+
     /// Describes the end in a few words, without numbers that differ between runs.
     pub fn words(&self, limits: &Limits) -> String {
         match self {

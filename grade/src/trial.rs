@@ -34,6 +34,8 @@ pub struct Notes {
     pub printed: String,
     /// How a process ended for which the servers are not to blame: it was killed from outside, or its test never began.
     pub disturbed: Option<String>,
+    /// `true` if a run was stuck, or was stopped at the limit on wall time or CPU time.
+    pub timed_out: bool,
 }
 
 impl Trial<'_> {
@@ -82,12 +84,14 @@ impl Trial<'_> {
                 }
                 received += 1;
                 stuck = next.verdict == Verdict::Stuck;
+                notes.timed_out |= stuck;
                 go_on &= record(*next);
                 Ok(())
             };
             let (end, printed) =
                 process::supervise(command()?, tests, seeds, check_determinism, &rest, receive)?;
             seeds = &seeds[received..];
+            notes.timed_out |= end.is_timeout() && !seeds.is_empty();
             match &end {
                 End::Stopped => return Ok(notes),
                 // After a stuck task the tester ends its process.

@@ -66,7 +66,7 @@ impl Marks {
             problem: grade.problem.as_ref().map(|problem| problem.title().to_owned()),
             findings: grade.findings.len(),
             needs_staff: grade.needs_staff(),
-            timed_out: grade.tests.iter().any(TestGrade::timed_out),
+            timed_out: grade.tests.iter().any(|test| test.timed_out),
             passed: grade.tests.iter().map(passed).collect(),
         }
     }
