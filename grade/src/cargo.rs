@@ -16,7 +16,7 @@ pub(crate) const ARGUMENTS: [&str; 7] =
     ["test", "--no-run", "-p", "labtests", "--test", "lab", "--message-format=json"];
 
 /// The arguments of the cargo command that builds `target/debug/raftd`.
-pub(crate) const RAFTD_ARGUMENTS: [&str; 4] = ["build", "-p", "raftd", "--message-format=json"];
+pub(crate) const RAFTD_ARGUMENTS: [&str; 3] = ["build", "-p", "raftd"];
 
 pub(crate) const BUILDING: &str = "building the tests (about a minute the first time)";
 

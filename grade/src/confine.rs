@@ -196,7 +196,7 @@ mod system {
         ABI, Access as _, AccessFs, AccessNet, Ruleset, RulesetAttr as _, RulesetCreatedAttr as _,
         RulesetStatus, Scope, path_beneath_rules,
     };
-    use nix::sched::{CloneFlags, unshare};
+    use nix::sched::{CloneFlags, CpuSet, sched_getcpu, sched_setaffinity, unshare};
 
     /// Libraries, and what every program opens.
     const LIBRARIES: [&str; 6] =
@@ -208,9 +208,13 @@ mod system {
         unshare(flags).or_else(|_| unshare(flags | CloneFlags::CLONE_NEWUSER)).is_ok()
     }
 
-    /// Gives this process a network with nothing but loopback, and an empty `/tmp` in memory.
+    /// Gives this process one core, a network with nothing but loopback, and an empty `/tmp` in memory.
     pub(super) fn prepare_cluster() -> Result<()> {
         ensure!(std::process::id() == 1, "there is no process namespace");
+        // Otherwise a thousand busy threads could starve the tests of other submissions.
+        let mut core = CpuSet::new();
+        core.set(sched_getcpu()?)?;
+        sched_setaffinity(nix::unistd::Pid::this(), &core)?;
         unshare(CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS)
             .context("cannot create namespaces")?;
         for (program, arguments) in [

@@ -14,7 +14,7 @@ use labrecord::{Record, Seed, Verdict};
 
 use crate::confine::Sandbox;
 use crate::grade::TestGrade;
-use crate::policy::{self, Terms};
+use crate::policy;
 use crate::process::{self, Limits};
 use crate::scratch::{Binary, create_folder};
 use crate::trial::{Notes, Trial};
@@ -38,22 +38,24 @@ pub(crate) struct Examiner<'a> {
 }
 
 impl Examiner<'_> {
-    /// Runs a test on its seeds. If the harness or the machine fails, the test is run once more.
-    pub(crate) fn test(&self, binary: &Binary, terms: &Terms) -> TestGrade {
-        let attempt = || {
-            self.attempt(binary, terms).unwrap_or_else(|error| TestGrade {
+    /// Runs a test on the seeds for which it has no record. If the harness or the machine fails, it is run once more.
+    pub(crate) fn test(&self, binary: &Binary, open: TestGrade) -> TestGrade {
+        let attempt = |open: TestGrade| {
+            self.attempt(binary, &open).unwrap_or_else(|error| TestGrade {
                 graded: true,
                 disturbed: Some(format!("{error:#}")),
-                ..TestGrade::new(terms.clone())
+                ..open
             })
         };
-        let first = attempt();
-        if first.trouble().is_some() { attempt() } else { first }
+        let first = attempt(open);
+        if first.trouble().is_some() { attempt(first.reopened()) } else { first }
     }
 
-    fn attempt(&self, binary: &Binary, terms: &Terms) -> Result<TestGrade> {
+    fn attempt(&self, binary: &Binary, open: &TestGrade) -> Result<TestGrade> {
+        let (terms, mut records) = (&open.terms, open.records.clone());
         let seed = |n| hash::seed(self.secret, &terms.about.test, n);
-        let seeds: Vec<Seed> = (0..terms.seeds).map(seed).collect();
+        let is_open = |seed: &Seed| records.iter().all(|record| record.seed != *seed);
+        let seeds: Vec<Seed> = (0..terms.seeds).map(seed).filter(is_open).collect();
         let is_real = real::is_real(&terms.about.test);
         let allowed = if is_real { &real::limits(self.limits) } else { self.limits };
         let examiner = Examiner { limits: allowed, ..*self };
@@ -61,8 +63,8 @@ impl Examiner<'_> {
         let trial = Trial { about: &terms.about, seeds: &seeds, check_determinism: false, limits };
         let user = User::reserve()?;
         let sandbox = allowed.sandbox(terms.seeds, user.uid);
-        let sandbox = if is_real { real::sandbox(sandbox) } else { sandbox };
-        let (mut records, mut possible) = (Vec::new(), terms.seeds);
+        let sandbox = if is_real { real::sandbox(sandbox, allowed) } else { sandbox };
+        let mut possible = seeds.len() as u64;
         let Notes { forged, printed, disturbed, timed_out } = trial.run_while(
             || binary.command(&sandbox),
             |record| {

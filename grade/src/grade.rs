@@ -110,7 +110,7 @@ impl Grade {
             (self.complete, self.problem) = (false, None);
         }
         for test in self.tests.iter_mut().filter(|test| test.trouble().is_some()) {
-            *test = TestGrade::new(test.terms.clone());
+            *test = test.reopened();
         }
     }
 
@@ -146,6 +146,16 @@ impl TestGrade {
             timed_out: false,
             analysis: None,
         }
+    }
+
+    /// Returns this test as it is before another attempt. The failures of real runs are kept, since they may not repeat.
+    pub(crate) fn reopened(&self) -> TestGrade {
+        use Verdict::{Missing, Pass, Tester};
+        let is_real = crate::real::is_real(&self.terms.about.test);
+        let is_kept =
+            |record: &&Record| is_real && !matches!(record.verdict, Pass | Tester | Missing);
+        let records = self.records.iter().filter(is_kept).cloned().collect();
+        TestGrade { records, ..TestGrade::new(self.terms.clone()) }
     }
 
     pub(crate) fn is_left(&self) -> bool {
@@ -225,3 +235,6 @@ impl TestGrade {
         text
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -80,7 +80,8 @@ impl Grader<'_> {
     /// submission would have one either. The test need not pass: on Gradescope, the workspace only has the skeleton.
     pub(crate) fn try_sandbox(&self) -> Result<()> {
         let first = self.terms.first().context("there is no graded test")?;
-        let tried = self.examiner.test(&self.builder.own()?, &Terms { seeds: 1, ..first.clone() });
+        let open = TestGrade::new(Terms { seeds: 1, ..first.clone() });
+        let tried = self.examiner.test(&self.builder.own()?, open);
         let missing = tried.records.iter().find(|record| record.verdict == Verdict::Missing);
         let why = missing.and_then(|record| Some(&record.report.as_ref()?.observed));
         if let Some(why) = why.or(tried.disturbed.as_ref()) {
@@ -194,8 +195,8 @@ impl Grader<'_> {
     }
 
     fn test(&self, binary: &Binary, underway: &Mutex<Underway>, n: usize) -> Result<()> {
-        let terms = underway.lock().grade.tests[n].terms.clone();
-        let graded = self.examiner.test(binary, &terms);
+        let open = underway.lock().grade.tests[n].clone();
+        let graded = self.examiner.test(binary, open);
         let Underway { grade, left, counted, next_checkpoint } = &mut *underway.lock();
         // A test that was stopped does not count as run.
         let counts = !self.is_stopped();

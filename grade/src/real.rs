@@ -29,7 +29,7 @@ pub(crate) fn is_wanted(policy: &Policy) -> Result<bool> {
     let refusal = "the policy names tests of part `real`, which need the whole sandbox";
     let missing = confine::probe()?.missing();
     ensure!(missing.is_empty(), "{refusal}; this machine lacks {}", missing.join(", and "));
-    let sandbox = sandbox(policy.limits.sandbox(1, None));
+    let sandbox = sandbox(policy.limits.sandbox(1, None), &policy.limits);
     let tried = sandbox.command(Path::new("/bin/true"))?.output()?;
     ensure!(tried.status.success(), "{refusal}: {}", String::from_utf8_lossy(&tried.stderr).trim());
     Ok(true)
@@ -48,6 +48,8 @@ pub(crate) fn limits(usual: &Limits) -> Limits {
 }
 
 /// Returns the sandbox of these tests.
-pub(crate) fn sandbox(usual: Sandbox) -> Sandbox {
-    Sandbox { cluster: true, file_mib: 16, read: vec![RAFTD.into()], ..usual }
+pub(crate) fn sandbox(usual: Sandbox, limits: &Limits) -> Sandbox {
+    // What a server prints to standard error goes to a file.
+    let file_mib = limits.print_mib.max(16);
+    Sandbox { cluster: true, file_mib, read: vec![RAFTD.into()], ..usual }
 }

@@ -14,7 +14,7 @@ use crate::tls::Tls;
 /// The limit of connections to one listener. Each has a thread.
 const MAX_CONNECTIONS: usize = 2048;
 
-/// How long a new connection has in all, until its handler calls [`Socket::set_idle_limit`].
+/// The total time allowed for a handshake, which ends when the handler calls [`Socket::set_idle_limit`].
 const HANDSHAKE: Duration = Duration::from_secs(10);
 
 /// A socket, with or without encryption.

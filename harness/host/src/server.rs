@@ -24,6 +24,9 @@ use crate::{Config, Event, Status, disk};
 /// How long a server that stops waits for the commands in progress.
 const GRACE: Duration = Duration::from_secs(2);
 
+/// How many bytes of the message of a panic a supervisor gets.
+const LONGEST_PANIC: usize = 2000;
+
 const POLL: Duration = Duration::from_millis(50);
 
 /// Runs a server until SIGINT or SIGTERM arrives, and then exits the process. Returns only after a failure.
@@ -43,10 +46,13 @@ fn exit_on_panic(supervised: bool) {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         print(panic);
-        let message = panic.to_string().replace('\n', " ");
+        let mut message = panic.to_string().replace('\n', " ");
         tracing::error!(target: TOPIC, "{message}");
         // A machine that has run out of threads proves nothing about the server.
-        if supervised && !message.contains("room for another thread") {
+        let lacks_threads = panic.location().is_some_and(|at| at.file() == "labrt/src/real/mod.rs")
+            && message.contains("room for another thread");
+        if supervised && !lacks_threads {
+            message.truncate(message.floor_char_boundary(LONGEST_PANIC));
             Event::Panicked(message).print();
         }
         std::process::exit(101)

@@ -1,7 +1,7 @@
 //! The processes of a cluster.
 
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader, ErrorKind};
+use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -19,6 +19,9 @@ use parking_lot::Mutex;
 
 use crate::proxy;
 use crate::state::{Server, State};
+
+/// Longer lines of a server are read in pieces, and so are ignored.
+const LONGEST_LINE: u64 = 1 << 20;
 
 /// How a cluster is started.
 #[derive(Debug, Clone)]
@@ -142,14 +145,16 @@ impl Cluster {
             .process_group(0)
             .spawn()
             .with_context(|| self.options.program.display().to_string())?;
-        let events = BufReader::new(child.stdout.take().context("a server has no output")?);
+        let mut events = BufReader::new(child.stdout.take().context("a server has no output")?);
         let state = Arc::clone(&self.state);
         let listener = thread::spawn(move || {
             // Other lines were printed by the lab's code.
-            for line in events.split(b'\n').map_while(Result::ok).filter(|line| !line.is_empty()) {
+            let mut line = Vec::new();
+            while let Ok(1..) = events.by_ref().take(LONGEST_LINE).read_until(b'\n', &mut line) {
                 if let Ok(event) = serde_json::from_slice(&line) {
                     state.lock().hear(server, event);
                 }
+                line.clear();
             }
             state.lock().servers[server] = Server::default();
         });

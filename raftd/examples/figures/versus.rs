@@ -90,7 +90,7 @@ impl Rpc for Echo {
 
 pub(crate) fn rpc() -> Result<()> {
     let config = sim::Config { engine: Engine::Real, ..sim::Config::default() };
-    sim::run(config, round_trips).result.map_err(|failure| anyhow!("{}", failure.message))?
+    sim::run(config, round_trips).result.map_err(|failure| anyhow!("{failure}"))?
 }
 
 fn round_trips() -> Result<()> {
