@@ -170,16 +170,21 @@ impl Explorer {
             return blocked.unwrap_or(Decision::Default);
         }
         let what = Trigger::Message { kind, method, from, to };
-        if let Some(decision) = blocked {
+        let decision = if let Some(decision) = blocked {
             if let Some(cluster) = self.cluster.upgrade().filter(|_| self.scope.is_hunt()) {
                 self.scope.observe(&cluster, what, &mut self.now.lock());
             }
-            return decision;
-        }
-        let decision = decide(what, self.offer(what));
+            if decision == Decision::Lost {
+                return decision;
+            }
+            decision
+        } else {
+            decide(what, self.offer(what))
+        };
         let now = &mut *self.now.lock();
         let (term, is_late) = (now.servers[from.0].term, matches!(decision, Decision::Late(_)));
-        now.leaving = Some(Message { hash, kind, to, point: now.points, term, is_late });
+        let point = if blocked.is_some() { now.servers[from.0].cause } else { now.points };
+        now.leaving = Some(Message { hash, kind, to, point, term, is_late });
         decision
     }
 

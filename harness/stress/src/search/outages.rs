@@ -54,16 +54,25 @@ impl Outages {
         self.0.iter().any(|outage| outage.kind == Kind::Isolated(server))
     }
 
-    /// Returns what happens to a message that leaves now, if an outage affects it.
+    /// Returns what happens to a message that leaves now, if outages affect it. The worst one counts.
     pub(super) fn decide(&self, from: ServerId, to: ServerId, now: Duration) -> Option<Decision> {
-        self.0.iter().find_map(|&Outage { kind, since, until }| match kind {
-            _ if until <= now => None,
-            Kind::Isolated(server) if server == from || server == to => Some(Decision::Lost),
-            Kind::Held(server) if server == from || server == to => {
-                let arrival = until + now.saturating_sub(since) / CATCH_UP;
-                Some(Decision::Late(arrival.saturating_sub(now)))
+        let mut arrival = None;
+        for &Outage { kind, since, until } in &self.0 {
+            match kind {
+                _ if until <= now => {}
+                Kind::Held(server) if server == from || server == to => {
+                    arrival = arrival.max(Some(until + now.saturating_sub(since) / CATCH_UP));
+                }
+                Kind::Isolated(server) if server == from || server == to => {
+                    return Some(Decision::Lost);
+                }
+                _ if kind == (Kind::Cut { from, to }) => return Some(Decision::Lost),
+                _ => {}
             }
-            _ => (kind == Kind::Cut { from, to }).then_some(Decision::Lost),
-        })
+        }
+        arrival.map(|arrival| Decision::Late(arrival.saturating_sub(now)))
     }
 }
+
+#[cfg(test)]
+mod tests;

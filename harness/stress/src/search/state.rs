@@ -46,7 +46,7 @@ pub(super) struct Message {
     pub(super) hash: u64,
     pub(super) kind: MessageKind,
     pub(super) to: ServerId,
-    /// The point at which it left, and the term of its sender then.
+    /// The point at which it left (its cause, if it was held), and the term of its sender then.
     pub(super) point: u32,
     pub(super) term: Term,
     pub(super) is_late: bool,
