@@ -1,6 +1,7 @@
 //! Compares the ways of finding bugs, by the CPU time until the first failure.
 
 use std::fs;
+use std::num::NonZeroUsize;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -24,6 +25,9 @@ pub(crate) struct Comparison {
     /// CPU seconds for each method and server.
     #[arg(long, default_value_t = 2)]
     seconds: u64,
+    /// How often each time is measured, on different seeds. The median is printed.
+    #[arg(long, default_value = "1")]
+    samples: NonZeroUsize,
     /// The word from which the seeds are derived.
     #[arg(long, default_value = "methods")]
     seeds: String,
@@ -94,15 +98,21 @@ impl Comparison {
                     cells.push(String::new());
                     continue;
                 };
-                cells.push(match self.first_failure(&tests, &filters)? {
-                    None => format!(">{}", self.seconds),
-                    Some((time, record)) => {
-                        if let Some(report) = record.report.filter(|_| !mutant.is_buggy()) {
-                            eprintln!("{} is correct, but: {report}", mutant.id());
-                            good = false;
-                        }
-                        format!("{:.2}", time.as_secs_f64())
+                let mut times = Vec::new();
+                for sample in 0..self.samples.get() {
+                    let Some((time, record)) = self.first_failure(&tests, &filters, sample)? else {
+                        continue;
+                    };
+                    if let Some(report) = record.report.filter(|_| !mutant.is_buggy()) {
+                        eprintln!("{} is correct, but: {report}", mutant.id());
+                        good = false;
                     }
+                    times.push(time);
+                }
+                times.sort_unstable();
+                cells.push(match times.get(self.samples.get() / 2) {
+                    Some(median) => format!("{:.2}", median.as_secs_f64()),
+                    None => format!(">{}", self.seconds),
                 });
             }
             print(&(cells.join(",") + "\n"));
@@ -112,11 +122,16 @@ impl Comparison {
     }
 
     /// Runs the tests on one seed after the other. Returns the first failure, and the CPU time up to it.
-    fn first_failure(&self, tests: &Tests, filters: &[&str]) -> Result<Option<(Duration, Record)>> {
+    fn first_failure(
+        &self,
+        tests: &Tests,
+        filters: &[&str],
+        sample: usize,
+    ) -> Result<Option<(Duration, Record)>> {
         let file = tests.binary.path.with_extension("jsonl");
         let began = cpu_of_children()?;
         let spent = || anyhow::Ok(cpu_of_children()?.saturating_sub(began));
-        for round in 0.. {
+        for round in (sample as u64..).step_by(self.samples.get()) {
             let left = self.seconds.saturating_sub(spent()?.as_secs());
             if left == 0 {
                 break;
