@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use labrpc::Conditions;
 use labrt::sim::{self, Config, Outcome};
@@ -12,9 +12,11 @@ use labsystem::{SYSTEM, lab};
 use labtester::choices::{Choices, Subset};
 use labtester::cluster::{ServiceKind, Setup};
 use labtester::forced::{Choice, Forced, Point};
+use labtester::kv::KvCluster;
 use labtester::system::System;
 use labtester::{Cluster, Failure};
 use raftapi::Persister;
+use raftapi::harness::Disk as _;
 
 use crate::child::{fails, report};
 
@@ -106,4 +108,26 @@ fn checking_disks_exposes_a_raft_that_saves_nothing() {
     let payload = run(system, forced).result.unwrap_err().payload.unwrap();
     let title = payload.downcast::<Failure>().unwrap().title;
     assert_eq!(title, "an applied entry is not on the disks of a majority");
+}
+
+#[test]
+fn a_stalled_service_is_not_blamed_for_its_long_log() {
+    const LIMIT: usize = 100;
+    static LARGEST: AtomicUsize = AtomicUsize::new(0);
+    let choice = |point| if point % 4 == 0 { Choice::Stall } else { Choice::Propose };
+    let forced = (1..900).map(|point| (point, choice(point))).collect();
+    let choices = Arc::new(Choices::new(Subset { forced, ..Subset::EVERYTHING }, false));
+    let service = ServiceKind::Kv { max_raft_state: Some(LIMIT) };
+    let setup = Setup { system: SYSTEM, servers: 3, conditions: Conditions::reliable(), service };
+    let outcome = sim::run(Config::with_seed(1), move || {
+        let kv = KvCluster::of(&Cluster::start_up(&setup, Arc::default(), choices, Arc::new(())));
+        for server in kv.servers() {
+            kv.persister(server)
+                .on_save(|disk| _ = LARGEST.fetch_max(disk.raft_state_size(), Ordering::Relaxed));
+        }
+        hunt::kv(&kv);
+        kv.finish();
+    });
+    outcome.result.unwrap();
+    assert!(LARGEST.load(Ordering::Relaxed) > 8 * LIMIT, "{LARGEST:?}");
 }

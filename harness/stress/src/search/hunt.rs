@@ -98,6 +98,7 @@ pub fn kv(kv: &KvCluster) {
     const CLIENTS: u64 = 4;
     let (load, explorer) = Load::begin(kv, CLIENTS);
     kv.disturb();
+    kv.allow_long_logs(); // a service may be stalled while any number of commands arrive
     let begin = |n| {
         let (load, mut dice) = (load.clone(), kv.dice(&format!("hunt/client {n}")));
         kv.client().begin(move |client| {

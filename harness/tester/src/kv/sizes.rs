@@ -22,6 +22,7 @@ const TIMES_LIMIT: usize = 8;
 pub(super) struct Sizes {
     state: Peak,
     snapshot: Peak,
+    allows_long_logs: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -67,9 +68,14 @@ pub(super) fn watch(cluster: &Cluster) -> Arc<Mutex<Sizes>> {
 }
 
 impl KvCluster {
+    /// Lifts the limit on the Raft state, for stories whose faults can keep a correct service from taking snapshots.
+    pub fn allow_long_logs(&self) {
+        self.shared.sizes.lock().allows_long_logs = true;
+    }
+
     /// Checks that everything saved so far is within the limits. Called after each operation.
     pub(super) fn expect_sizes(&self) {
-        let Sizes { state, snapshot } = *self.shared.sizes.lock();
+        let Sizes { state, snapshot, allows_long_logs } = *self.shared.sizes.lock();
         let ServiceKind::Kv { max_raft_state } = self.setup().service else { return };
         match max_raft_state {
             None if snapshot.bytes > 0 => snapshot
@@ -77,7 +83,7 @@ impl KvCluster {
                 .expected("no snapshot is saved if `max_raft_state` is `None`")
                 .hint("that no snapshot is taken if `max_raft_state` is `None`")
                 .raise(),
-            Some(limit) if state.bytes > TIMES_LIMIT * limit => state
+            Some(limit) if !allows_long_logs && state.bytes > TIMES_LIMIT * limit => state
                 .log_too_large()
                 .expected(format!(
                     "the saved Raft state never exceeds {} bytes, {TIMES_LIMIT} times its limit (Raft 7)",
