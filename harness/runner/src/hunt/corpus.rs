@@ -11,7 +11,8 @@ use labtester::forced::{Choice, Point, Trigger};
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
-use super::input::{HORIZON, Input};
+use super::input::Input;
+use super::mix::Mix;
 
 /// The next run starts from the rarest and cheapest of this many random states.
 const TOURNAMENT: usize = 4;
@@ -85,16 +86,15 @@ impl Corpus {
     }
 
     /// Returns a run that goes on from a rare state, or `None` if the corpus is empty.
-    pub(super) fn child(&self, dice: &mut Rng) -> Option<Input> {
-        // It takes many faults to get from one shape to the next. After a rare event, they could hide its effect.
-        let (states, horizon) = if dice.random_bool(0.5) {
-            (&self.shapes, HORIZON)
-        } else {
-            (self.outlines.values().choose(dice)?, HORIZON >> dice.random_range(0..5))
+    pub(super) fn child(&self, mix: Mix, dice: &mut Rng) -> Option<Input> {
+        // It takes new leaders to get from one shape to the next.
+        let states = match mix {
+            Mix::Harsh if dice.random_bool(0.75) => &self.shapes,
+            _ => self.outlines.values().choose(dice)?,
         };
         let some = (0..TOURNAMENT).filter_map(|_| states.all.choose(dice));
         let rare = some.min_by_key(|state| state.visits * u64::from(state.point + OVERHEAD))?;
-        Some(rare.input.child(rare.point, rare.offered, horizon, dice))
+        Some(rare.input.child(rare.point, rare.offered, mix, dice))
     }
 
     /// Reads a file with one run on each line. A file that does not exist is an empty corpus.

@@ -7,6 +7,7 @@ use rand::RngExt as _;
 use super::corpus::Corpus;
 use super::input::Input;
 use super::lineage::Lineage;
+use super::mix::Mix;
 use super::{Guide, Tried};
 use crate::repeat::{in_parallel, workers};
 
@@ -24,6 +25,7 @@ const WARM_UP: u64 = 100;
 pub(super) struct Hunter {
     dice: Rng,
     guide: Guide,
+    mixes: &'static [Mix],
     pub(super) corpus: Corpus,
     lineage: Lineage,
     pub(super) runs: u64,
@@ -32,9 +34,9 @@ pub(super) struct Hunter {
 }
 
 impl Hunter {
-    pub(super) fn new(seed: Seed, guide: Guide, corpus: Corpus) -> Hunter {
+    pub(super) fn new(seed: Seed, guide: Guide, mixes: &'static [Mix], corpus: Corpus) -> Hunter {
         let (dice, lineage) = (Stream::new(seed.0, "hunt").rng(), Lineage::new(seed));
-        Hunter { dice, guide, corpus, lineage, runs: 0, novel: None }
+        Hunter { dice, guide, mixes, corpus, lineage, runs: 0, novel: None }
     }
 
     /// Makes a batch of runs, and returns the first that fails, with the kind of its failure.
@@ -71,14 +73,15 @@ impl Hunter {
         if !inherited.is_empty() && self.dice.random_bool(INHERITED) {
             return inherited.swap_remove(self.dice.random_range(0..inherited.len()));
         }
+        let mix = self.mixes[self.dice.random_range(0..self.mixes.len())];
         if let Guide::Both | Guide::Coverage = self.guide
             && self.dice.random_range(0..self.runs + WARM_UP) >= WARM_UP
             && self.dice.random_bool(CONTINUED)
-            && let Some(input) = self.corpus.child(&mut self.dice)
+            && let Some(input) = self.corpus.child(mix, &mut self.dice)
         {
             return input;
         }
-        Input::random(&mut self.dice)
+        Input::random(mix, &mut self.dice)
     }
 
     /// Adds a run to the corpus, or returns it if it failed.

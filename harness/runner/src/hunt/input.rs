@@ -9,8 +9,10 @@ use labtester::forced::{Choice, Forced, ForcedChoice, Point};
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
-/// Random choices are drawn for at most this many points.
-pub(super) const HORIZON: u32 = 300;
+use super::mix::Mix;
+
+/// Random choices are drawn for this many points.
+const HORIZON: u32 = 300;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Input {
@@ -26,24 +28,17 @@ impl Input {
         Input { seed, forced: chosen.collect() }
     }
 
-    pub(super) fn random(dice: &mut Rng) -> Input {
+    pub(super) fn random(mix: Mix, dice: &mut Rng) -> Input {
         let mut input = Input { seed: Seed(dice.random::<u32>().into()), forced: Forced::new() };
-        input.redraw_after(0, HORIZON, dice);
+        input.redraw_after(0, mix, dice);
         input
     }
 
     /// Returns a run that reaches `point` in the same way and continues differently, or occasionally one in which a
-    /// choice before it has changed. `offered` are the choices at the point, and further ones are drawn for
-    /// `horizon` points.
-    pub(super) fn child(
-        &self,
-        point: u32,
-        offered: &[Choice],
-        horizon: u32,
-        dice: &mut Rng,
-    ) -> Input {
+    /// choice before it has changed. `offered` are the choices at the point.
+    pub(super) fn child(&self, point: u32, offered: &[Choice], mix: Mix, dice: &mut Rng) -> Input {
         let mut child = self.clone();
-        child.redraw_after(point, horizon, dice);
+        child.redraw_after(point, mix, dice);
         if dice.random_bool(0.2) {
             child.mutate_before(point, dice);
         } else if dice.random_bool(0.7) {
@@ -52,15 +47,12 @@ impl Input {
         child
     }
 
-    /// Replaces all choices after a point. Each run has only some kinds of them, because one kind of fault can hide
-    /// the effect of another (swarm testing; Groce et al., ISSTA 2012).
-    fn redraw_after(&mut self, point: u32, horizon: u32, dice: &mut Rng) {
-        let kinds: Vec<Choice> =
-            Choice::ALL.into_iter().filter(|_| dice.random_bool(0.5)).collect();
-        let spacing = 1 << dice.random_range(1..5);
+    /// Replaces all choices after a point.
+    fn redraw_after(&mut self, point: u32, mix: Mix, dice: &mut Rng) {
+        let (kinds, spacing) = mix.draw(dice);
         self.forced.split_off(&(point + 1));
         let mut next = point;
-        while next < point + horizon {
+        while next < point + HORIZON {
             next += dice.random_range(1..=spacing);
             self.forced.extend(kinds.choose(dice).map(|choice| (next, *choice)));
         }

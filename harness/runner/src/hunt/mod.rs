@@ -15,6 +15,7 @@ mod corpus;
 mod hunter;
 mod input;
 mod lineage;
+mod mix;
 mod shrink;
 #[cfg(test)]
 mod tests;
@@ -29,6 +30,7 @@ use labtester::forced::{Forced, Point};
 use self::corpus::Corpus;
 use self::hunter::Hunter;
 use self::input::Input;
+use self::mix::Mix;
 use crate::repeat::now;
 use crate::run::{How, Run, Test};
 use crate::search::Found;
@@ -85,8 +87,9 @@ pub(crate) fn hunt(test: &Test, seed: Seed, settings: &Settings) -> Result<Found
         let [outlines, shapes] = hunter.corpus.states();
         format!("{} runs, {outlines} outlines, {shapes} shapes, {seconds:.1} s", hunter.runs)
     };
-    let (mut hunter, mut failed) = (Hunter::new(seed, settings.guide, corpus), None);
     let is_raft = matches!(test.lab.setup.service, ServiceKind::Tester { .. });
+    let mixes = if is_raft { Mix::RAFT } else { Mix::SERVICE };
+    let (mut hunter, mut failed) = (Hunter::new(seed, settings.guide, mixes, corpus), None);
     let (mut spec, mut checked) = (settings.spec, 0);
     while failed.is_none()
         && hunter.runs < most

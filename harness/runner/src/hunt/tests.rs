@@ -38,7 +38,8 @@ fn try_for(batches: u32, hunter: &mut Hunter) -> Option<(Input, String)> {
 
 #[test]
 fn coverage_finds_what_chance_does_not() {
-    let find = |guide| try_for(100, &mut Hunter::new(Seed(1), guide, Corpus::default()));
+    let find =
+        |guide| try_for(100, &mut Hunter::new(Seed(1), guide, &[Mix::Harsh], Corpus::default()));
     assert_eq!(find(Guide::None), None);
     assert!(find(Guide::Both).is_some());
     assert_eq!(find(Guide::Both), find(Guide::Both));
@@ -47,7 +48,8 @@ fn coverage_finds_what_chance_does_not() {
 #[test]
 fn a_hunt_continues_from_its_corpus() {
     let file = env::temp_dir().join(format!("raftlab-{}.corpus", process::id()));
-    let begin = |seed| Hunter::new(Seed(seed), Guide::Both, Corpus::read(&file).unwrap());
+    let begin =
+        |seed| Hunter::new(Seed(seed), Guide::Both, &[Mix::Harsh], Corpus::read(&file).unwrap());
     let mut first = begin(1);
     try_for(100, &mut first);
     first.corpus.write(&file).unwrap();
@@ -65,7 +67,7 @@ fn a_hunt_continues_from_its_corpus() {
 fn a_large_corpus_does_not_hold_up_new_runs() {
     let mut corpus = Corpus::default();
     corpus.inherited = vec!["0x1".parse().unwrap(); 1000];
-    let mut hunter = Hunter::new(Seed(1), Guide::Coverage, corpus);
+    let mut hunter = Hunter::new(Seed(1), Guide::Coverage, &[Mix::Harsh], corpus);
     try_for(5, &mut hunter);
     let repeated = 1000 - hunter.corpus.inherited.len() as u64;
     assert!((1..hunter.runs / 2).contains(&repeated), "{repeated} of {}", hunter.runs);
