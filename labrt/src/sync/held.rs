@@ -62,9 +62,6 @@ fn wait<G>(
     try_take: impl Fn() -> Option<G>,
     try_take_for: impl Fn(Duration) -> Option<G>,
 ) -> G {
-    /// How often a waiting task of the real engine checks whether it was killed. Usually the lock is released
-    /// earlier, because the task that holds it is killed as well.
-    const LOOK: Duration = Duration::from_millis(20);
     if let Some(interruption) = interruption {
         task::interrupt(interruption);
     }
@@ -75,15 +72,19 @@ fn wait<G>(
         }
         wait_for(lock, what);
     }
+    // A killed task must stop waiting, even if the lock is never released. It checks less and less often: otherwise
+    // a long queue on a busy machine would leave no CPU time for the task that holds the lock.
+    let mut pause = Duration::from_millis(20);
     loop {
         if mode() == Mode::Real {
             real::checkpoint();
         } else {
             foreign::end_this_thread();
         }
-        if let Some(guard) = try_take_for(LOOK) {
+        if let Some(guard) = try_take_for(pause) {
             return guard;
         }
+        pause = (4 * pause).min(Duration::from_secs(1));
     }
 }
 
