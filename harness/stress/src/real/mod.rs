@@ -12,6 +12,7 @@ mod story;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 use std::{env, fs, panic};
 
 use labrunner::log::print;
@@ -85,8 +86,12 @@ impl RealTest {
             print(&format!("from_real::{name}: skipped, since real::{name} has not failed\n"));
             return None;
         };
-        let schedule = text.parse().unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-        let lab = lab.servers(self.servers).kv(self.max_raft_state);
+        let schedule: Schedule =
+            text.parse().unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+        // A busy machine can stretch a schedule to any length.
+        let length = Duration::from_millis(schedule.0.last().map_or(0, |(at, _)| *at));
+        let lab =
+            lab.servers(self.servers).kv(self.max_raft_state).time_limit(length + Lab::TIME_LIMIT);
         Some((lab.virtual_time_only().default_runs(100), schedule))
     }
 
