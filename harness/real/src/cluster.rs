@@ -6,7 +6,6 @@ use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -18,7 +17,7 @@ use nix::unistd::Pid;
 use parking_lot::Mutex;
 
 use crate::proxy;
-use crate::state::{Server, State};
+use crate::state::{Server, Shared, State};
 
 /// Longer lines of a server are read in pieces, and so are ignored.
 const LONGEST_LINE: u64 = 1 << 20;
@@ -46,7 +45,7 @@ pub struct Options {
 /// Servers in child processes. They are killed when this is dropped, and exit if this process dies.
 pub struct Cluster {
     pub(crate) options: Options,
-    pub(crate) state: Arc<Mutex<State>>,
+    pub(crate) state: Shared,
     processes: Vec<Mutex<Option<Process>>>,
     _lock: File,
 }
@@ -86,7 +85,7 @@ impl Cluster {
             File::open(folder.join("name"))?.sync_all()?;
         }
         let name = fs::read_to_string(folder.join("name"))?;
-        let state = Arc::new(Mutex::new(State::new(options.servers)));
+        let state = Shared::new(State::new(options.servers));
         let processes = (0..options.servers).map(|_| Mutex::default()).collect();
         let cluster = Cluster { options, state, processes, _lock: lock };
         for me in cluster.servers() {
@@ -103,7 +102,7 @@ impl Cluster {
         };
         let peer = |to| {
             let peer = if proxies && to != me {
-                proxy::start(&self.state, me, to)
+                proxy::start(self.state.clone(), me, to)
             } else {
                 address(100 + to)
             };
@@ -146,7 +145,7 @@ impl Cluster {
             .spawn()
             .with_context(|| self.options.program.display().to_string())?;
         let mut events = BufReader::new(child.stdout.take().context("a server has no output")?);
-        let state = Arc::clone(&self.state);
+        let state = self.state.clone();
         let listener = thread::spawn(move || {
             // Other lines were printed by the lab's code.
             let mut line = Vec::new();

@@ -13,8 +13,8 @@ const TICK: Duration = Duration::from_millis(50);
 /// Waits until `is_done`, and returns `false` if that takes more than `limit` of good time.
 ///
 /// Each tick does what a server must do to answer: it wakes up, starts a thread, and syncs a file in `folder`. Any
-/// delay counts against the time that has passed, since it may have cost the cluster its leader. If the machine stays
-/// too busy for a verdict, that is an error.
+/// delay counts against the time that has passed, since it may have cost the cluster its leader. That includes a delay
+/// in `is_done`, which shares a lock with the proxies. If the machine stays too busy for a verdict, that is an error.
 pub(crate) fn wait(
     folder: &Path,
     limit: Duration,
@@ -22,17 +22,37 @@ pub(crate) fn wait(
 ) -> Result<bool> {
     let probe = File::create(folder.join("probe"))?;
     let (began, mut good) = (Instant::now(), Duration::ZERO);
-    while !is_done()? {
+    loop {
+        let tick = Instant::now();
+        if is_done()? {
+            return Ok(true);
+        }
         if good > limit {
             return Ok(false);
         }
         ensure!(began.elapsed() < 30 * limit, "no verdict: this machine is too busy");
-        let tick = Instant::now();
         thread::sleep(TICK);
         let _ = thread::spawn(|| ()).join();
         probe.write_all_at(b".", 0)?;
         probe.sync_data()?;
         good = (good + 2 * TICK).saturating_sub(tick.elapsed());
     }
-    Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tester_that_stalls_has_no_verdict() {
+        let folder = std::env::temp_dir().join(format!("labreal-{}", std::process::id()));
+        std::fs::create_dir_all(&folder).unwrap();
+        let stall = || {
+            thread::sleep(TICK);
+            Ok(false)
+        };
+        let verdict = wait(&folder, TICK / 5, stall);
+        std::fs::remove_dir_all(folder).unwrap();
+        assert!(verdict.unwrap_err().to_string().contains("too busy"));
+    }
 }

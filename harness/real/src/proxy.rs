@@ -2,7 +2,6 @@
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -10,23 +9,21 @@ use anyhow::Result;
 use labhost::net::{self, Connection};
 use labhost::{frame, wire};
 use labstress::real::Link;
-use parking_lot::Mutex;
 
 use crate::random;
-use crate::state::State;
+use crate::state::Shared;
 
 /// Longer than servers keep an idle connection.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Starts a proxy, which runs until the process ends, and returns its address.
-pub(crate) fn start(state: &Arc<Mutex<State>>, from: usize, to: usize) -> Result<SocketAddr> {
-    let state = Arc::clone(state);
+pub(crate) fn start(state: Shared, from: usize, to: usize) -> Result<SocketAddr> {
     net::listen(net::loopback(0), None, net::spawn_thread, move |caller| {
         relay(&state, from, to, caller)
     })
 }
 
-fn relay(state: &Mutex<State>, from: usize, to: usize, caller: &mut Connection) -> io::Result<()> {
+fn relay(state: &Shared, from: usize, to: usize, caller: &mut Connection) -> io::Result<()> {
     let (address, _) = state.lock().servers[to].addresses.ok_or(ErrorKind::NotConnected)?;
     let server = &mut net::connect(address, None, TIMEOUT)?;
     caller.get_mut().socket().set_idle_limit(Some(TIMEOUT))?;

@@ -4,12 +4,31 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use labhost::{Event, Status};
 use labstress::real::Link;
 use labtester::report::{Failure, Verdict};
 use nix::sys::signal::Signal::{self, SIGABRT, SIGBUS, SIGILL, SIGSEGV, SIGXCPU, SIGXFSZ};
 use serde::Serialize;
+
+/// The state, as the threads of a cluster share it.
+///
+/// The mutex must not be fair, as that of `parking_lot` is. On a busy machine, a lock that is handed to a sleeping
+/// thread stays unused for milliseconds. Calls then time out, each retry adds a proxy thread to the queue, and the
+/// cluster never recovers.
+#[derive(Clone)]
+pub(crate) struct Shared(Arc<Mutex<State>>);
+
+impl Shared {
+    pub(crate) fn new(state: State) -> Shared {
+        Shared(Arc::new(Mutex::new(state)))
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 /// The live page gets this as JSON.
 #[derive(Default, Serialize)]

@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use super::*;
+use crate::state::State;
 
 /// Returns the addresses of two proxies to a server that echoes frames, each with the fault in one direction.
 fn proxies(link: Link) -> [SocketAddr; 2] {
@@ -16,7 +17,7 @@ fn proxies(link: Link) -> [SocketAddr; 2] {
         let mut state = State::new(2);
         state.servers[1].addresses = Some((server, server));
         state.links[from][to].link = link;
-        start(&Arc::new(Mutex::new(state)), 0, 1).unwrap()
+        start(Shared::new(state), 0, 1).unwrap()
     })
 }
 
