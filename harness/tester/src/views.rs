@@ -99,7 +99,9 @@ impl Views {
         now: Duration,
     ) -> Result<(), Failure> {
         let seen = Seen { server, incarnation, view, when: now };
-        if !self.believes(&seen, state) {
+        // The task that took this view may have been preempted, while another one recorded a newer view.
+        let is_stale = self.servers[server.0].last.as_ref().is_some_and(|last| now < last.when);
+        if is_stale || !self.believes(&seen, state) {
             return Ok(());
         }
         let shown = &mut self.servers[server.0];

@@ -81,6 +81,17 @@ fn a_leader_that_lacks_an_entry_is_named_with_it() {
     );
 }
 
+#[test]
+fn a_view_that_is_recorded_after_a_newer_one_is_ignored() {
+    let mut history = Views::new(2);
+    let mut saw = |terms: &[u64], at| {
+        history.saw((S0, 0), (Term(2), true), leader(terms, 0), (None, &Applied::new(2)), ms(at))
+    };
+    saw(&[2, 2], 2).unwrap();
+    saw(&[2], 1).unwrap();
+    assert_eq!(saw(&[2], 3).unwrap_err().title, "a leader changed its own log");
+}
+
 /// A student's view has a term, a role and a vote before it has a log.
 #[test]
 fn a_log_that_is_never_shown_is_not_checked() {

@@ -29,6 +29,8 @@ impl Cluster {
     /// Checks a server's log against the history, if the server is up and shows its log. This takes
     /// time in proportion to the log.
     pub fn look_at_log(&self, server: ServerId) {
+        // On the wall clock, the time at which a view is recorded does not show when it was taken.
+        let _looking = (!sim::active()).then(|| self.shared.looking[server.0].lock());
         if let Some(Incarnation { node, raft, .. }) = self.running(server).as_deref()
             && let Ok(view) = node.run(|| crate::views::of(&**raft))
         {
