@@ -66,11 +66,15 @@ fn a_search_fails_even_if_its_find_does_not_repeat() {
 }
 
 fn run(system: System, forced: Forced) -> Outcome<Vec<Point>> {
+    run_story(system, forced, hunt::raft)
+}
+
+fn run_story(system: System, forced: Forced, story: fn(&Cluster)) -> Outcome<Vec<Point>> {
     let choices = Arc::new(Choices::new(Subset { forced, ..Subset::EVERYTHING }, false));
     let service = ServiceKind::Tester { snapshots: false };
     let setup = Setup { system, servers: 3, conditions: Conditions::reliable(), service };
     sim::run(Config::with_seed(1), move || {
-        hunt::raft(&Cluster::start_up(&setup, Arc::default(), choices.clone(), Arc::new(())));
+        story(&Cluster::start_up(&setup, Arc::default(), choices.clone(), Arc::new(())));
         choices.happened().points
     })
 }
@@ -108,6 +112,25 @@ fn checking_disks_exposes_a_raft_that_saves_nothing() {
     let payload = run(system, forced).result.unwrap_err().payload.unwrap();
     let title = payload.downcast::<Failure>().unwrap().title;
     assert_eq!(title, "an applied entry is not on the disks of a majority");
+}
+
+/// This happens to a server that crashes between its restart and its connection.
+#[test]
+fn a_server_that_is_down_but_connected_is_restarted_in_the_end() {
+    let story = |cluster: &Cluster| {
+        let other = cluster.clone();
+        labrt::thread::spawn(move || {
+            loop {
+                other.sleep(super::ms(10));
+                other.connect_all();
+            }
+        });
+        hunt::raft(cluster);
+    };
+    for count in 1..20 {
+        let crashes = (1..=count).map(|n| (11 * n, Choice::Crash)).collect();
+        run_story(SYSTEM, crashes, story).result.unwrap();
+    }
 }
 
 #[test]

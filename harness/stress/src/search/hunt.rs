@@ -86,7 +86,7 @@ pub fn raft(cluster: &Cluster) {
         }
     }
     end_faults(cluster, &explorer);
-    if cluster.connected().len() < cluster.len() {
+    if cluster.count_up() < cluster.len() {
         cluster.expect_agreement_on(&cluster.command(), cluster.len() - 1, PROGRESS);
         explorer.bring_back(cluster);
     }
