@@ -115,7 +115,12 @@ pub fn listen(
             }
         }
     };
-    spawn(Box::new(accept));
+    let (started, has_started) = std::sync::mpsc::channel();
+    spawn(Box::new(move || {
+        let _ = started.send(());
+        accept();
+    }));
+    has_started.recv().with_context(|| format!("no thread is left to listen on {address}"))?;
     Ok(address)
 }
 
@@ -124,9 +129,9 @@ pub fn spawn_task(job: Box<dyn FnOnce() + Send>) {
     labrt::thread::spawn(job);
 }
 
-/// Starts a plain thread.
+/// Starts a plain thread. If the system has none left, drops the job, so that a listener loses only one connection.
 pub fn spawn_thread(job: Box<dyn FnOnce() + Send>) {
-    std::thread::spawn(job);
+    let _ = std::thread::Builder::new().spawn(job);
 }
 
 /// Returns a loopback address. With port 0, a listener gets a free port.

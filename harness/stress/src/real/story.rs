@@ -15,6 +15,7 @@ pub fn follow(kv: &KvCluster, schedule: &Schedule) {
     let clients = (0..kv.len() * CLIENTS).map(|_| client(kv)).collect();
     let mut run = Run { kv, clients, leader: ServerId(0), paused: Vec::new(), links: Vec::new() };
     kv.disturb();
+    kv.allow_long_logs(); // a leader may be cut off for any length of time, and log every retry
     let began = Instant::now();
     for (at, step) in &schedule.0 {
         time::sleep_until(began + Duration::from_millis(*at));
