@@ -95,6 +95,12 @@ impl Class {
                 entries.iter_mut().find(|entry| harmless(&entry.name) == harmless(&submission))
             {
                 entry.time = time;
+            } else {
+                let prefix = format!("{submission}@");
+                ensure!(
+                    !entries.iter().any(|entry| entry.name.starts_with(&prefix)),
+                    "`{submission}` in --times now has several submissions: --list without --times shows their names"
+                );
             }
         }
         // Shorter names first, so that `ada@9` comes before `ada@10`.

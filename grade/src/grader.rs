@@ -46,6 +46,9 @@ pub(crate) struct Grading {
     /// A hash of the workspace.
     pub(crate) sources: String,
     pub(crate) policy: Policy,
+    /// The filters of `--tests`.
+    #[serde(default)]
+    pub(crate) tests: Vec<String>,
 }
 
 pub(crate) struct Grader<'a> {
@@ -90,7 +93,7 @@ impl Grader<'_> {
         Ok(())
     }
 
-    /// Grades submissions. It fails only if results cannot be written.
+    /// Grades submissions. It fails only if results cannot be written, or a replay cannot be started.
     pub(crate) fn grade_all(&self, entries: &[&Entry], jobs: usize) -> Result<()> {
         self.gradebook.lock().write(&self.out)?;
         let tasks = entries.iter().map(|entry| Task::Prepare(entry));

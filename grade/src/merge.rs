@@ -62,7 +62,7 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
             workspace::resolved(shard)? != workspace::resolved(out)?,
             "--out is the shard {name}"
         );
-        ensure!(grading_of(shard)? == grading, "{name} has other sources, policy or secret");
+        ensure!(grading_of(shard)? == grading, "{name} has other sources, tests, policy or secret");
         let part = Gradebook::read(shard)?;
         whole.merge(&part).with_context(|| name.to_string())?;
         graded.extend(

@@ -212,11 +212,16 @@ impl Policy {
         file.or(usual.as_deref()).map_or_else(|| Ok(Policy::default()), Policy::read)
     }
 
-    /// Returns the policy for the grading after the deadline.
+    /// Returns the policy for the grading after the deadline. Real tests keep their number of seeds, which take 15 s each.
     #[must_use]
     pub fn after_deadline(mut self) -> Policy {
-        let exceptions = self.parts.values_mut().chain(self.tests.values_mut());
-        for seeds in exceptions.filter_map(|one| one.seeds.as_mut()).chain([&mut self.seeds]) {
+        let is_real = |name: &String| name == "real" || name.starts_with("real::");
+        if self.parts.keys().chain(self.tests.keys()).any(is_real) {
+            self.parts.entry("real".to_owned()).or_default().seeds.get_or_insert(self.seeds);
+        }
+        let exceptions =
+            self.parts.iter_mut().chain(&mut self.tests).filter(|(name, _)| !is_real(name));
+        for seeds in exceptions.filter_map(|(_, one)| one.seeds.as_mut()).chain([&mut self.seeds]) {
             *seeds = self.final_seeds.unwrap_or(0).max(*seeds);
         }
         self

@@ -108,7 +108,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         class.entries[0].earlier = metadata.earlier();
         class.entries[0].time = Some(metadata.created_at);
     }
-    if options.is_final || metadata.is_some_and(|one| one.is_closed(Time(SystemTime::now()))) {
+    if options.is_final || metadata.is_some_and(|one| one.is_final(Time(SystemTime::now()))) {
         policy = policy.after_deadline();
     }
     let out = resolved(out)?;
@@ -243,10 +243,10 @@ impl Options {
         ensure!(!secret.is_empty(), "the secret is empty");
         // These two apply to finished grades, so they can change without a test being run again.
         let policy = Policy { late: None, counts: Counts::default(), ..policy.clone() };
-        let grading = Grading { secret, sources, policy };
+        let grading = Grading { secret, sources, policy, tests: self.tests.clone() };
         ensure!(
             before.is_none_or(|before| before == grading),
-            "{} belongs to another grading, with other sources, policy or secret",
+            "{} belongs to another grading, with other sources, tests, policy or secret",
             file.display()
         );
         outputs::write(file, &(serde_json::to_string_pretty(&grading)? + "\n"))?;

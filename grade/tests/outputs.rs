@@ -153,8 +153,16 @@ fn results_begin_with_what_concerns_the_whole_submission() {
     let ungraded: Value = serde_json::from_str(&prairielearn::results(&unsure).unwrap()).unwrap();
     assert_eq!(ungraded, json!({ "gradable": false, "message": said }));
     assert_eq!(results(&rejected())["output"], format!("rejected\n\n{NASTY}"));
+    assert!(classroom50::results(&unsure, &json!({})).unwrap().contains(said));
     let junit = junit::report(&rejected()).unwrap();
     assert!(junit.contains(r#"tests="5" skipped="0" failures="0" errors="5">"#), "{junit}");
+}
+
+#[test]
+fn a_grading_that_ends_before_its_first_test_costs_no_attempt() {
+    let tests = perfect().tests.into_iter().map(|test| TestGrade::new(test.terms)).collect();
+    let results = prairielearn::results(&Grade { tests, ..Grade::default() }).unwrap();
+    assert!(results.contains(r#""gradable": false"#), "{results}");
 }
 
 #[test]

@@ -88,6 +88,8 @@ fn a_class_of_four() {
     fs::write(folder.join("other.toml"), "seeds = 3").unwrap();
     let said = refused(&workspace, &run("../other.toml"));
     assert!(said.contains("belongs to another grading"), "{said}");
+    let fewer = ["run", "../ada", "--out=../out", "--policy=../policy.toml", "--tests=3A"];
+    assert!(refused(&workspace, &fewer).contains("belongs to another grading"));
 }
 
 /// Checks the arguments of `grade sweep` and `grade merge` as well.

@@ -168,13 +168,16 @@ impl Gradebook {
                 own.iter().copied().rev().max_by(|a, b| at_most(a).total_cmp(&at_most(b)))
             }
         };
-        let score = row.map_or(Some(0.0), worth);
         let time_matters = self.late.is_some() || (self.counts == Counts::Last && own.len() > 1);
+        let lacks_time = time_matters && own.iter().any(|row| row.time.is_none());
+        // Submissions with and without a time cannot be compared.
+        let is_mixed = lacks_time && own.iter().any(|row| row.time.is_some());
+        let score = row.map_or(Some(0.0), worth).filter(|_| !is_mixed);
         let notes = [
             (own.is_empty(), "nothing handed in"),
             (score.is_none(), "no score yet"),
             (extra_days.is_none() && !self.roster.is_empty(), "not on the roster"),
-            (time_matters && own.iter().any(|row| row.time.is_none()), "time unknown"),
+            (lacks_time, "time unknown"),
         ];
         let notes =
             notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect();

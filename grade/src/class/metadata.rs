@@ -1,8 +1,13 @@
 //! Gradescope's `submission_metadata.json`.
 
+use std::time::Duration;
+
 use serde::Deserialize;
 
 use super::late::Time;
+
+/// How long a submission may wait in Gradescope's queue. A later grading is taken for a regrade.
+const QUEUE: Duration = Duration::from_hours(2);
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct Metadata {
@@ -40,11 +45,11 @@ impl Metadata {
         graded.filter(|one| one.submission_time < self.created_at).count()
     }
 
-    /// Returns `true` if these students can hand in nothing more.
-    pub(crate) fn is_closed(&self, now: Time) -> bool {
+    /// Returns `true` if this is a regrade, and these students can hand in nothing more.
+    pub(crate) fn is_final(&self, now: Time) -> bool {
         let own = self.users.iter().filter_map(|user| user.assignment.as_ref());
         let dates =
             own.chain([&self.assignment]).flat_map(|dates| [dates.due_date, dates.late_due_date]);
-        dates.flatten().max().is_some_and(|last| now > last)
+        now.0 > self.created_at.0 + QUEUE && dates.flatten().max().is_some_and(|last| now > last)
     }
 }

@@ -156,6 +156,23 @@ fn late_days_are_deducted_before_the_best_is_chosen() {
 }
 
 #[test]
+fn a_resubmission_without_a_time_does_not_lose_to_older_work() {
+    let rows = [("ada", "", Some(90)), ("ada", "01T00:00:00", Some(10))];
+    let table = students(&book("", &rows)).unwrap();
+    assert!(table.contains("ada,,100,ada@2,10,0,no score yet; time unknown"), "{table}");
+}
+
+#[test]
+fn a_time_is_not_lost_when_a_second_submission_renames_the_first() {
+    let folder = Scratch::new(&env::temp_dir()).unwrap();
+    let times = "submission,time\nada,2026-11-10T00:00:00Z\n";
+    let files = crate::fixtures::files([("ada/1.tgz", ""), ("ada/2.tgz", ""), ("times", times)]);
+    workspace::write(&files, &folder.0).unwrap();
+    let found = Class::find(&[folder.0.join("ada")], None, Some(&folder.0.join("times")));
+    assert!(found.unwrap_err().to_string().contains("now has several submissions"));
+}
+
+#[test]
 fn the_summary_points_out_a_test_that_nearly_all_fail() {
     let summary = |best| {
         let rows = [Some(0), Some(10), Some(20), Some(30), Some(best), None];
@@ -196,5 +213,9 @@ fn metadata_counts_earlier_submissions_and_respects_extensions() {
     });
     let metadata: Metadata = serde_json::from_value(metadata).unwrap();
     assert_eq!(metadata.earlier(), 1);
-    assert!(!metadata.is_closed(time(&day(21))) && metadata.is_closed(time(&day(23))));
+    assert!(!metadata.is_final(time(&day(21))) && metadata.is_final(time(&day(23))));
+
+    let just_in_time = json!({ "created_at": day(20), "assignment": { "due_date": day(20) } });
+    let metadata: Metadata = serde_json::from_value(just_in_time).unwrap();
+    assert!(!metadata.is_final(time("2026-11-20T12:30:00-07:00")));
 }

@@ -34,6 +34,9 @@ pub fn identity(
 pub fn results(grade: &Grade, identity: &Value) -> Result<String> {
     let (mut score, mut max_score) = (0, 0);
     let mut tests = Vec::new();
+    // The format has no text for the whole submission, so the first test carries it.
+    let mut notice =
+        (grade.problem.is_some() || grade.needs_staff()).then(|| grade.notice() + "\n\n");
     for shown in shown(grade).flat_map(|(_, tests)| tests) {
         let (points, most) = (whole(shown.test.score()), whole(shown.test.terms.points));
         score += points;
@@ -43,7 +46,7 @@ pub fn results(grade: &Grade, identity: &Value) -> Result<String> {
             "passed": shown.test.is_clean(),
             "score": points,
             "max-score": most,
-            "message": shown.text,
+            "message": notice.take().unwrap_or_default() + &shown.text,
         }));
     }
     let mut results = identity.clone();

@@ -14,7 +14,8 @@ const LONGEST: usize = 6000;
 pub fn results(grade: &Grade) -> Result<String> {
     let cut = |text: &str| text[..text.floor_char_boundary(LONGEST)].to_owned();
     let mut results = json!({ "gradable": false, "message": cut(&grade.notice()) });
-    if grade.problem.is_none() && !grade.needs_staff() {
+    let has_begun = grade.complete || grade.tests.iter().any(|test| test.graded);
+    if has_begun && grade.problem.is_none() && !grade.needs_staff() {
         let test = |Shown { name, text, test, .. }| {
             let (points, most) = (rounded(test.score()), rounded(test.terms.points));
             json!({ "name": name, "points": points, "max_points": most, "output": cut(&text) })

@@ -115,3 +115,19 @@ fn the_final_grading_never_has_fewer_seeds() {
     let terms = Policy::parse(text).unwrap().after_deadline().terms(&suite).unwrap();
     assert_eq!(terms.iter().map(|terms| terms.seeds).collect::<Vec<_>>(), [50, 80, 50]);
 }
+
+#[test]
+fn the_final_grading_has_no_more_real_runs() {
+    let text = "final_seeds = 50\ntests.'real::a'.seeds = 3\ntests.'real::b'.points = 1";
+    let real = |test: &str| About {
+        test: test.to_owned(),
+        part: "real".to_owned(),
+        ..about("raft_3A::a", 0)
+    };
+    let terms = Policy::parse(text)
+        .unwrap()
+        .after_deadline()
+        .terms(&["real::a", "real::b"].map(real))
+        .unwrap();
+    assert_eq!([terms[0].seeds, terms[1].seeds], [3, 20]);
+}
