@@ -33,9 +33,10 @@ pub fn at_gaps(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static)
 pub(crate) fn offer(before: &'static Location<'static>) {
     let find = |kernel: &mut Kernel| {
         let folder = kernel.gap_hook.as_ref()?.folder;
-        let task = kernel.current_mut().filter(|task| task.held.is_empty())?;
+        let slot = kernel.current.filter(|slot| !kernel.holds_a_lock(*slot))?;
         let inside = |place: &Location<'_>| place.file().contains(folder);
-        let after = task.released.take_if(|after| inside(after) && inside(before))?;
+        let released = &mut kernel.task_mut(slot).released;
+        let after = released.take_if(|after| inside(before) && inside(after))?;
         Some((Arc::clone(&kernel.gap_hook.as_ref()?.call), Gap { after, before }))
     };
     if let Some((hook, gap)) = kernel::with(find)

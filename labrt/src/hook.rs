@@ -110,9 +110,9 @@ fn note(info: &PanicHookInfo<'_>) -> Option<String> {
     kernel::try_with_unborrowed(|kernel| {
         let task = kernel.current.map(|slot| kernel.task_info(slot));
         kernel.last_panic = Some((panic.clone(), task.clone()));
-        if let Some(task) = kernel.current_mut() {
-            task.unwinding = true;
-            if let Some(place) = task.just_woken_at().map(kernel::file_line) {
+        if let Some(slot) = kernel.current {
+            kernel.task_mut(slot).unwinding = true;
+            if let Some(place) = kernel.just_woken_at(slot).map(kernel::file_line) {
                 kernel.warnings.insert(format!(
                     "the task that panicked had just waited on a condition variable, at {place}: unless that wait \
                      is in a loop, its condition may be false"

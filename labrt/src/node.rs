@@ -85,7 +85,7 @@ impl Node {
     /// Returns the node of the running task: `main` for the test's own tasks and for events.
     #[track_caller]
     pub fn current() -> Self {
-        Node::of(ask(real::current_node, |kernel| kernel.current_node()))
+        Node::of(ask(real::current_node, |kernel| kernel.node))
     }
 
     fn of(id: NodeId) -> Self {
@@ -108,6 +108,7 @@ impl Node {
     }
 
     /// Returns `true` until the node is killed.
+    #[inline]
     pub fn is_alive(&self) -> bool {
         ask(|| real::node(self.id).is_alive(), |kernel| kernel.is_alive(self.id))
     }

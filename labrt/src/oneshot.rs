@@ -77,12 +77,9 @@ impl<T> Receiver<T> {
     ///
     /// Locks that the task holds meanwhile are listed in [`Summary::locked_calls`](crate::sim::Summary::locked_calls): the
     /// sender may be waiting for them.
+    #[inline(always)]
     #[track_caller]
     pub fn wait(self) -> Option<T> {
-        if mode() == Mode::Simulated {
-            let location = Location::caller();
-            kernel::with(|kernel| kernel.note_locks_held(location));
-        }
         or_unwind(self.into_reply())
     }
 
@@ -90,6 +87,10 @@ impl<T> Receiver<T> {
     #[inline(never)]
     #[track_caller]
     fn into_reply(self) -> Result<Option<T>, Unwinding> {
+        if mode() == Mode::Simulated {
+            let location = Location::caller();
+            kernel::with(|kernel| kernel.note_locks_held(location));
+        }
         self.try_wait_for(LiveTask::REPLY)
     }
 

@@ -94,7 +94,7 @@ impl Scheduler {
             Err((problem, job)) => {
                 kernel::with(|kernel| {
                     kernel.fail_no_stack(&problem);
-                    kernel.current = None; // so a destructor panics if it would have to wait
+                    (kernel.current, kernel.node) = (None, MAIN_NODE); // so a destructor panics if it would have to wait
                 });
                 drop(panic::catch_unwind(AssertUnwindSafe(|| drop(job))));
                 None

@@ -141,6 +141,7 @@ pub fn waitables() -> Option<usize> {
 }
 
 /// Returns the virtual time since the start of the run, independent of any node's own clock.
+#[inline]
 #[track_caller]
 pub fn elapsed() -> Duration {
     Duration::from_nanos(ask(real::now, |kernel| kernel.now))

@@ -172,7 +172,7 @@ pub(crate) fn preemption_point() {
 
 #[inline(never)]
 #[track_caller]
-pub(crate) fn interrupt(interruption: Interruption) {
+fn interrupt(interruption: Interruption) {
     match interruption {
         Interruption::Polls => end_this_task(),
         Interruption::Preempted => preempt(),
@@ -251,6 +251,7 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
         let alive = kernel.is_alive(node);
         if alive && let Some(task) = kernel.current_mut() {
             task.nodes.push(node);
+            kernel.node = node;
         }
         (alive, kernel.is_paused(node))
     });
@@ -273,6 +274,7 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
             task.unwinding = false;
             task.swallowed = 0;
         }
+        kernel.node = task.node();
         (depth, unwound)
     });
     match result {

@@ -79,7 +79,7 @@ impl Builder {
 
 #[track_caller]
 fn here() -> NodeId {
-    ask(real::current_node, |kernel| kernel.current_node())
+    ask(real::current_node, |kernel| kernel.node)
 }
 
 pub(crate) fn spawn_on<T, F>(

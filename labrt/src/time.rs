@@ -81,6 +81,7 @@ impl Instant {
     }
 
     /// Returns the time elapsed since this instant, or zero if it is in the future.
+    #[inline]
     #[track_caller]
     pub fn elapsed(&self) -> Duration {
         Instant::now().duration_since(*self)

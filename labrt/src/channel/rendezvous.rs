@@ -300,22 +300,23 @@ impl<T> Meeting for Rendezvous<T> {
     }
 
     fn unregister(&self, side: Side, claim: &Arc<Claim>, arm: Option<usize>) {
-        let mut withdrawn = Vec::new();
+        let mut withdrawn = None;
         let mut state = self.state.lock();
         let State { waiting, begun, .. } = &mut *state;
-        let is_own = |waiter: &mut Waiter<T>| Arc::ptr_eq(&waiter.claim, claim);
-        for waiter in waiting[side as usize].extract_if(.., is_own) {
+        let waiting = &mut waiting[side as usize];
+        while let Some(own) = waiting.iter().position(|waiter| Arc::ptr_eq(&waiter.claim, claim)) {
+            let waiter = waiting.remove(own);
             if claim.claimed() != Some(waiter.arm) {
                 continue;
             }
             if arm == Some(waiter.arm) {
                 begun.push((Arc::clone(claim), waiter));
             } else {
-                withdrawn.push(waiter);
+                withdrawn = Some(waiter);
             }
         }
         drop(state);
-        for waiter in withdrawn {
+        if let Some(waiter) = withdrawn {
             waiter.packet.withdraw(side);
             waiter.notify();
         }

@@ -191,7 +191,8 @@ impl<'a> Select<'a> {
             if late {
                 return None;
             }
-            let mut keys: Vec<Key> = self.arms.iter().filter_map(|arm| arm.wait_key()).collect();
+            let mut keys = Vec::with_capacity(self.arms.len());
+            keys.extend(self.arms.iter().filter_map(|arm| arm.wait_key()));
             let waiting = Waiting::new(&self.arms, &mut keys);
             let due = self.arms.iter().filter_map(|arm| arm.due()).chain(deadline).min();
             let woken = park("one of several channel operations", &keys, due);
@@ -229,15 +230,13 @@ impl<'a> Select<'a> {
     }
 
     fn ready(&self) -> Option<SelectedOperation<'_>> {
-        let ready: Vec<usize> = (0..self.arms.len()).filter(|&i| self.arms[i].is_ready()).collect();
-        let index = match ready.len() {
-            0 => return None,
-            1 => ready[0],
-            n => {
-                let by_node = || real::with_node_rng(|rng| rng.random_range(0..n));
-                ready[act(by_node, |kernel| kernel.choose(n))]
-            }
-        };
+        let mut ready = (0..self.arms.len()).filter(|&i| self.arms[i].is_ready());
+        let mut index = ready.next()?;
+        if let Some(second) = ready.next() {
+            let all: Vec<usize> = [index, second].into_iter().chain(ready).collect();
+            let by_node = || real::with_node_rng(|rng| rng.random_range(0..all.len()));
+            index = all[act(by_node, |kernel| kernel.choose(all.len()))];
+        }
         let claim = self.arms[index].meeting().and_then(|(channel, side)| {
             Some(Claim::new()).filter(|claim| channel.begin(side, claim))
         });

@@ -139,8 +139,8 @@ impl<T> Waiter<T> {
 
     /// Wakes the tasks of both sides, which check again.
     pub(super) fn notify(&self) {
-        kernel::wake_all(self.packet.key());
-        kernel::wake_all(self.claim.key());
+        let (packet, claim) = (self.packet.key(), self.claim.key());
+        kernel::try_with(|kernel| kernel.wake_all(packet) + kernel.wake_all(claim));
     }
 }
 

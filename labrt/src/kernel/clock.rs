@@ -26,7 +26,12 @@ impl Rate {
         if self.millionths == Rate::TRUE.millionths {
             return self.local + (now - self.since);
         }
-        std::hint::cold_path();
+        self.drifted_at(now)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn drifted_at(self, now: u64) -> u64 {
         let passed = u128::from(now - self.since) * u128::from(self.millionths) / 1_000_000;
         self.local + u64::try_from(passed).unwrap_or(u64::MAX / 4)
     }
@@ -56,12 +61,12 @@ impl Kernel {
     /// Returns the time on the clock of the running task's node.
     #[inline(always)]
     pub(crate) fn local_now(&self) -> u64 {
-        self.nodes[self.current_node().0].rate.local_at(self.now)
+        self.nodes[self.node.0].rate.local_at(self.now)
     }
 
     /// Returns the virtual time at which the clock of the running task's node will show `local`.
     pub(crate) fn to_true(&self, local: u64) -> u64 {
-        self.nodes[self.current_node().0].rate.true_at(local)
+        self.nodes[self.node.0].rate.true_at(local)
     }
 
     pub(crate) fn set_clock_rate(&mut self, node: NodeId, rate: f64) {

@@ -33,7 +33,7 @@ impl Kernel {
             waits_for: waits.then_some(task.wait.what),
             at: if waits { task.wait.location } else { None },
             will_run: !waits || task.wait.has_deadline,
-            holds: task.held.iter().map(|held| held.taken_at).collect(),
+            holds: self.held_by(slot).map(|held| held.taken_at).collect(),
         }
     }
 
@@ -65,7 +65,7 @@ impl Kernel {
     pub(crate) fn describe_tasks(&self) -> String {
         // List tasks that hold locks first: the others may be waiting for them.
         let (others, mut tasks): (Vec<_>, Vec<_>) =
-            self.live_tasks().into_iter().partition(|&(_, slot)| self.task(slot).held.is_empty());
+            self.live_tasks().into_iter().partition(|&(_, slot)| !self.holds_a_lock(slot));
         tasks.extend(others);
         let mut text = String::new();
         for &(_, slot) in tasks.iter().take(LISTED) {
@@ -88,7 +88,7 @@ impl Kernel {
         let since = seconds(Duration::from_nanos(wait.since));
         let location = wait.location.map(file_line).unwrap_or_default();
         write!(text, "has waited for {} since {since}, at {location}", wait.what)?;
-        for held in &self.task(slot).held {
+        for held in self.held_by(slot) {
             write!(text, ", and holds the lock taken at {}", file_line(held.taken_at))?;
         }
         Ok(())
@@ -228,21 +228,27 @@ impl Kernel {
     /// hold the lock.
     fn owner_of(&self, lock: Key, first: u32) -> Option<(u32, &'static Location<'static>)> {
         iter::once(first).chain((0..).take(self.tasks.len())).find_map(|slot| {
-            let held = self.task(slot).held.iter().find(|held| held.lock == lock)?;
+            let held = self.held_by(slot).find(|held| held.lock == lock)?;
             Some((slot, held.taken_at))
         })
     }
 
     /// Warns about the locks that the running task holds while it waits for an answer from another task.
+    #[inline]
     pub(crate) fn note_locks_held(&mut self, at: &Location<'_>) {
-        let Some(slot) = self.current else { return };
-        for held in &self.tasks[slot as usize].held {
-            self.locked_calls.insert(format!(
-                "the lock taken at {} is held across a call at {}",
-                file_line(held.taken_at),
-                file_line(at)
-            ));
+        if let Some(slot) = self.current.filter(|slot| self.holds_a_lock(*slot)) {
+            self.note_locked_call(slot, at);
         }
+    }
+
+    #[cold]
+    fn note_locked_call(&mut self, slot: u32, at: &Location<'_>) {
+        let describe = |held: &super::Held| {
+            let [taken_at, at] = [held.taken_at, at].map(file_line);
+            format!("the lock taken at {taken_at} is held across a call at {at}")
+        };
+        let calls: Vec<_> = self.held_by(slot).map(describe).collect();
+        self.locked_calls.extend(calls);
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod clock;
 mod diagnose;
+mod locks;
 mod nodes;
 mod schedule;
 mod tasks;
@@ -37,6 +38,7 @@ pub(crate) use timers::EventFn;
 pub(crate) use trace::{Trace, TraceStep, TraceWhat};
 pub(crate) use waits::{Key, Kind};
 
+use locks::Held;
 use nodes::NodeState;
 use schedule::Scheduling;
 use timers::{Due, Timers};
@@ -127,12 +129,20 @@ pub(crate) struct Kernel {
     /// Virtual time since the run began, in nanoseconds. Never decreases.
     pub(crate) now: u64,
     time_limit: u64,
+    /// The time at which the run exceeds its time limit or forks, whichever comes first.
+    horizon: u64,
     /// The branch of [`Config::fork`], once its time has come.
     branch: Option<u64>,
     tasks: Vec<Task>,
     free: Vec<u32>,
     /// The running task; `None` while the scheduler or an event runs.
     pub(crate) current: Option<u32>,
+    /// The node that the running task works for, or the main node outside any task.
+    pub(crate) node: NodeId,
+    /// Number of labrt calls since the running task last waited.
+    calls: u32,
+    /// The locks that tasks hold, in the order in which they were acquired.
+    held: Vec<Held>,
     queue: Vec<Runnable>,
     timers: Timers,
     waits: Waits,
@@ -171,10 +181,14 @@ impl Kernel {
             time_limit: config.time_limit.map_or(u64::MAX, to_nanos),
             config,
             now: 0,
+            horizon: 0,
             branch: None,
             tasks: Vec::new(),
             free: Vec::new(),
             current: None,
+            node: MAIN_NODE,
+            calls: 0,
+            held: Vec::new(),
             queue: Vec::new(),
             timers: Timers::default(),
             waits: Waits::default(),
@@ -200,15 +214,15 @@ impl Kernel {
     #[inline]
     pub(crate) fn next(&mut self) -> Option<Runnable> {
         loop {
-            if self.now > self.time_limit {
-                self.fail_time_limit();
+            if self.now >= self.horizon && !self.pass_horizon() {
                 return None;
             }
-            if let Some(fork) = self.config.fork.take_if(|fork| self.now >= to_nanos(fork.at)) {
-                self.branch = Some(fork.branch);
-                BRANCH.set(self.branch);
+            while let Some(due) = self.timers.pop_due(self.now) {
+                match due {
+                    Due::Wake(task) => self.wake(task, true),
+                    Due::Event(event) => self.queue.push(Runnable::Event(event)),
+                }
             }
-            self.fire_due_timers();
             if let Some(next) = self.chooser.pick(&mut self.queue, &self.tasks) {
                 if let Runnable::Task(slot) = next
                     && self.stall_if_paused(slot)
@@ -227,13 +241,20 @@ impl Kernel {
         }
     }
 
-    fn fire_due_timers(&mut self) {
-        while let Some(due) = self.timers.pop_due(self.now) {
-            match due {
-                Due::Wake(task) => self.wake(task, true),
-                Due::Event(event) => self.queue.push(Runnable::Event(event)),
-            }
+    /// Forks the run if it is time to. Returns `false` if the run has exceeded its time limit, and so has failed.
+    #[cold]
+    fn pass_horizon(&mut self) -> bool {
+        if self.now > self.time_limit {
+            self.fail_time_limit();
+            return false;
         }
+        if let Some(fork) = self.config.fork.take_if(|fork| self.now >= to_nanos(fork.at)) {
+            self.branch = Some(fork.branch);
+            BRANCH.set(self.branch);
+        }
+        let fork_at = self.config.fork.map_or(u64::MAX, |fork| to_nanos(fork.at));
+        self.horizon = self.time_limit.min(fork_at);
+        true
     }
 
     #[inline(always)]
@@ -244,6 +265,8 @@ impl Kernel {
         let task = &mut self.tasks[slot as usize];
         task.state = State::Running;
         task.notified = false;
+        self.node = task.node();
+        self.calls = std::mem::take(&mut task.calls);
         let (serial, from) = (task.serial, task.wait.location);
         self.progress.at(from);
         self.current = Some(slot);
@@ -254,7 +277,7 @@ impl Kernel {
     /// Ends a step. Returns `true` if there are [`kill_requests`](Self::kill_requests).
     #[inline]
     pub(crate) fn end_step(&mut self) -> bool {
-        self.current = None;
+        (self.current, self.node) = (None, MAIN_NODE);
         if self.last_panic.is_some() {
             std::hint::cold_path();
             self.last_panic = None; // a panic that was caught must not be reported with the next one
@@ -292,20 +315,22 @@ impl Kernel {
     /// waiting; the run has then failed.
     #[inline(always)]
     pub(crate) fn polls(&mut self, location: &'static Location<'static>) -> bool {
-        let Some(slot) = self.current else { return false };
-        self.progress.at(Some(location));
-        let calls = &mut self.tasks[slot as usize].calls;
-        *calls += 1;
-        if *calls <= MAX_OPERATIONS {
+        if self.current.is_none() {
             return false;
         }
-        *calls = 0;
+        self.progress.at(Some(location));
+        if self.calls < MAX_OPERATIONS {
+            self.calls += 1;
+            return false;
+        }
         self.fail_polling(location);
         true
     }
 
     #[cold]
+    #[inline(never)]
     fn fail_polling(&mut self, location: &'static Location<'static>) {
+        self.calls = 0;
         let place = file_line(location);
         self.fail(
             FailureKind::Livelock,
@@ -347,8 +372,9 @@ impl Kernel {
             return false;
         }
         if voluntary {
-            task.calls = 0;
             task.priority = self.chooser.priority_after_yield();
+        } else {
+            task.calls = self.calls;
         }
         task.state = State::Ready;
         self.queue.push(Runnable::Task(slot));

@@ -52,19 +52,13 @@ impl Kernel {
         NodeId(self.nodes.len() - 1)
     }
 
-    /// Returns the node that the running task works for, or the main node outside any task.
-    pub(crate) fn current_node(&self) -> NodeId {
-        self.current.map_or(MAIN_NODE, |slot| self.tasks[slot as usize].node())
-    }
-
     pub(crate) fn node_name(&self, node: NodeId) -> (Arc<str>, u32) {
         let node = &self.nodes[node.0];
         (node.name.clone(), node.incarnation)
     }
 
     pub(crate) fn node_rng(&mut self) -> &mut Rng {
-        let node = self.current_node();
-        &mut self.nodes[node.0].rng
+        &mut self.nodes[self.node.0].rng
     }
 
     pub(crate) fn is_alive(&self, node: NodeId) -> bool {
@@ -97,8 +91,7 @@ impl Kernel {
 
     /// Sets a task aside if the node that it works for is paused. Returns `true` if it is.
     pub(super) fn stall_if_paused(&mut self, slot: u32) -> bool {
-        let node = self.tasks[slot as usize].node();
-        let node = &mut self.nodes[node.0];
+        let node = &mut self.nodes[self.tasks[slot as usize].node().0];
         if node.paused {
             node.stalled.push(slot);
         }

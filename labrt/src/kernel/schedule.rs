@@ -46,8 +46,10 @@ impl Scheduling {
         Scheduling { rng, policy }
     }
 
+    #[inline]
     pub(super) fn one_of(&mut self, n: usize) -> usize {
-        if n > 1 { self.rng.random_range(0..n) } else { 0 }
+        let n = u32::try_from(n).expect("tasks and events are capped far below 2^32");
+        if n > 1 { self.rng.random_range(0..n) as usize } else { 0 }
     }
 
     #[inline]
@@ -74,12 +76,19 @@ impl Scheduling {
     pub(super) fn pick(&mut self, queue: &mut Vec<Runnable>, tasks: &[Task]) -> Option<Runnable> {
         match (queue.len(), &self.policy) {
             (0 | 1, _) => queue.pop(),
-            (n, Policy::Random { .. }) => Some(queue.swap_remove(self.rng.random_range(0..n))),
+            (n, Policy::Random { .. }) => Some(queue.swap_remove(self.one_of(n))),
             (n, Policy::Pct { .. } | Policy::Pos) => {
                 let first = (0..n).rev().max_by_key(|&place| priority_of(&queue[place], tasks))?;
                 Some(queue.remove(first))
             }
         }
+    }
+
+    /// Returns `false` if [`preempts`](Self::preempts) would do nothing.
+    #[inline]
+    pub(super) fn may_preempt(&self, queue: &[Runnable]) -> bool {
+        let Policy::Random { preempt_below } = self.policy else { return true };
+        preempt_below > 0 && !queue.is_empty()
     }
 
     /// Returns whether to preempt the running task, which is in `slot`, at this operation.
@@ -88,12 +97,11 @@ impl Scheduling {
         let Policy::Random { preempt_below } = self.policy else {
             return self.preempts_by_priority(queue, tasks, slot);
         };
-        preempt_below > 0
-            && !queue.is_empty()
-            && u64::from(self.rng.random::<u32>()) < preempt_below
+        self.may_preempt(queue) && u64::from(self.rng.random::<u32>()) < preempt_below
     }
 
     #[cold]
+    #[inline(never)]
     fn preempts_by_priority(&mut self, queue: &[Runnable], tasks: &mut [Task], slot: u32) -> bool {
         let own = &mut tasks[slot as usize].priority;
         if let Policy::Pct { changes, operations, lowest } = &mut self.policy {

@@ -1,6 +1,5 @@
 //! The tasks of a run, in reusable slots.
 
-use std::mem::take;
 use std::panic::Location;
 use std::sync::Arc;
 
@@ -28,12 +27,6 @@ pub(crate) enum State {
 pub(crate) struct TaskRef {
     pub(crate) slot: u32,
     pub(crate) epoch: u32,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Held {
-    pub(crate) lock: Key,
-    pub(crate) taken_at: &'static Location<'static>,
 }
 
 /// A wait of a task; see [`park`](crate::task::park).
@@ -73,25 +66,39 @@ pub(crate) struct Task {
     pub(crate) unwinding: bool,
     /// How often the task was made to unwind. More than once means that lab code caught the unwinding.
     pub(crate) swallowed: u32,
-    /// Number of labrt calls since it last waited.
-    pub(crate) calls: u32,
-    pub(crate) held: Vec<Held>,
-    /// Where it acquired the lock that it released last, unless it has waited since.
+    /// While it is preempted: the number of its labrt calls since it last waited.
+    pub(super) calls: u32,
+    /// Where it acquired the lock that it released last, unless it has waited since. Only gaps need this.
     pub(crate) released: Option<&'static Location<'static>>,
     /// Unless the schedule is random, the task with the highest priority runs first.
     pub(crate) priority: u64,
 }
 
 impl Task {
-    pub(crate) fn reference(&self, slot: u32) -> TaskRef {
-        TaskRef { slot, epoch: self.epoch }
+    /// Creates an empty slot.
+    fn free(spawned_at: &'static Location<'static>) -> Task {
+        Task {
+            serial: 0,
+            epoch: 0,
+            state: State::Free,
+            job: None,
+            name: None,
+            spawned_at,
+            nodes: Vec::new(),
+            wait: Waiting::default(),
+            timed_out: false,
+            notified: false,
+            unwind_to: None,
+            unwinding: false,
+            swallowed: 0,
+            calls: 0,
+            released: None,
+            priority: 0,
+        }
     }
 
-    /// Returns where the task waited on a condition variable, if it has held the lock ever since.
-    pub(crate) fn just_woken_at(&self) -> Option<&'static Location<'static>> {
-        let is_condvar = [Waiting::CONDVAR, Waiting::RELOCK].contains(&self.wait.what);
-        let holds = |place: &&Location<'_>| self.held.iter().any(|held| held.taken_at == *place);
-        self.wait.location.filter(|place| is_condvar && holds(place))
+    pub(crate) fn reference(&self, slot: u32) -> TaskRef {
+        TaskRef { slot, epoch: self.epoch }
     }
 
     /// Returns the node that the task currently works for.
@@ -113,44 +120,16 @@ impl Kernel {
         let serial = self.spawned;
         self.spawned += 1;
         self.live += 1;
-        let free = self.free.pop();
-        let slot = free.unwrap_or_else(|| {
-            u32::try_from(self.tasks.len()).expect("tasks are capped far below 2^32")
+        let slot = self.free.pop().unwrap_or_else(|| {
+            self.tasks.push(Task::free(spawned_at));
+            u32::try_from(self.tasks.len() - 1).expect("tasks are capped far below 2^32")
         });
         self.progress.spawned(slot, serial, name.clone(), &self.nodes[node.0].name, spawned_at);
-        // Reuse the memory of the lists.
-        let (epoch, mut nodes, held, keys) = match free {
-            None => Default::default(),
-            Some(slot) => {
-                let old = &mut self.tasks[slot as usize];
-                (old.epoch, take(&mut old.nodes), take(&mut old.held), take(&mut old.wait.keys))
-            }
-        };
-        nodes.clear();
-        nodes.push(node);
-        let task = Task {
-            serial,
-            epoch,
-            state: State::Ready,
-            job: Some(job),
-            name,
-            spawned_at,
-            nodes,
-            wait: Waiting { keys, ..Waiting::default() },
-            timed_out: false,
-            notified: false,
-            unwind_to: None,
-            unwinding: false,
-            swallowed: 0,
-            calls: 0,
-            held,
-            released: None,
-            priority: self.chooser.priority(),
-        };
-        match free {
-            None => self.tasks.push(task),
-            Some(slot) => self.tasks[slot as usize] = task,
-        }
+        let task = &mut self.tasks[slot as usize];
+        (task.serial, task.name, task.spawned_at) = (serial, name, spawned_at);
+        (task.state, task.job, task.priority) = (State::Ready, Some(job), self.chooser.priority());
+        task.nodes.clear();
+        task.nodes.push(node);
         if self.trace.is_some() {
             let info = self.task_info(slot);
             self.trace.get_or_insert_default().tasks.push(info);
@@ -167,7 +146,9 @@ impl Kernel {
         let task = &mut self.tasks[slot as usize];
         task.state = State::Free;
         task.epoch = task.epoch.wrapping_add(1);
-        task.held.clear();
+        (task.wait.what, task.wait.location, task.released) = ("", None, None);
+        (task.unwind_to, task.unwinding, task.swallowed) = (None, false, 0);
+        self.release_all(slot);
         self.free.push(slot);
         self.live -= 1;
     }
@@ -183,14 +164,6 @@ impl Kernel {
     #[inline]
     pub(crate) fn current_mut(&mut self) -> Option<&mut Task> {
         self.current.map(|slot| &mut self.tasks[slot as usize])
-    }
-
-    /// Records that the running task has acquired a lock.
-    #[inline]
-    pub(crate) fn hold(&mut self, lock: Key, taken_at: &'static Location<'static>) {
-        if let Some(task) = self.current_mut() {
-            task.held.push(Held { lock, taken_at });
-        }
     }
 
     /// Returns a reference that wakes the running task from the wait that it is about to begin.

@@ -79,7 +79,6 @@ impl Kernel {
         let task = &mut self.tasks[slot as usize];
         task.state = State::Parked;
         task.timed_out = false;
-        task.calls = 0;
         task.released = None;
         task.wait.what = what;
         task.wait.since = now;
@@ -154,6 +153,7 @@ impl Kernel {
         woken
     }
 
+    #[inline]
     pub(crate) fn is_waited_for(&self, key: Key) -> bool {
         self.waits.of(key).next().is_some()
     }

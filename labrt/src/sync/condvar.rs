@@ -3,7 +3,7 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use crossbeam_channel::{Receiver, Sender};
+use crossbeam_channel::Sender;
 
 use super::MutexGuard;
 use crate::kernel::{self, Kernel, Key, Kind, Waiting};
@@ -11,7 +11,7 @@ use crate::live::Live;
 use crate::mode::{Mode, mode};
 use crate::observe;
 use crate::real::{self, Parcel};
-use crate::task::{Woken, park, preemption_point};
+use crate::task::{Unwinding, Woken, or_unwind, preemption_point, try_park};
 use crate::time::Instant;
 
 /// A condition variable, like `parking_lot::Condvar`.
@@ -158,63 +158,65 @@ impl Condvar {
         woken
     }
 
+    /// Is inlined, so that a killed task has one frame less to unwind.
+    #[inline(always)]
     #[track_caller]
     fn wait_to<T: ?Sized>(
         &self,
         guard: &mut MutexGuard<'_, T>,
         deadline: Option<Instant>,
     ) -> WaitTimeoutResult {
-        let real = self.begin_wait(guard.key());
-        guard.unlock_to_wait();
-        let timed_out = match &real {
-            None => park(Waiting::CONDVAR, &[self.key()], deadline) != Woken::Notified,
-            Some((waiter, notified)) => self.wait_real(waiter, notified, deadline),
-        };
-        guard.relock();
-        // A wait that is refused because this task is unwinding counts as timed out.
-        WaitTimeoutResult { timed_out }
+        WaitTimeoutResult { timed_out: or_unwind(self.try_wait(guard, deadline)) }
     }
 
-    /// Registers this task as waiting with `mutex`. Returns the channel that notifies it on the real engine.
+    /// Returns `true` if there was no notification in time, or the wait is refused because this task is unwinding.
     ///
     /// # Panics
     ///
     /// Panics if other tasks wait with another mutex.
+    #[inline(never)]
     #[track_caller]
-    fn begin_wait(&self, mutex: Key) -> Option<(Sender<Parcel>, Receiver<Parcel>)> {
-        if mode() != Mode::Real {
+    fn try_wait<T: ?Sized>(
+        &self,
+        guard: &mut MutexGuard<'_, T>,
+        deadline: Option<Instant>,
+    ) -> Result<bool, Unwinding> {
+        let timed_out = if mode() == Mode::Real {
+            self.wait_real(guard.key(), &mut || guard.unlock_to_wait(), deadline)
+        } else {
             observe::abort_if_observing();
             self.live.note();
             let key = self.key();
-            self.use_with(mutex, kernel::with(|kernel| kernel.is_waited_for(key)));
-            return None;
-        }
+            self.use_with(guard.key(), kernel::with(|kernel| kernel.is_waited_for(key)));
+            guard.unlock_to_wait();
+            try_park(Waiting::CONDVAR, &[key], deadline)? != Woken::Notified
+        };
+        guard.relock();
+        Ok(timed_out)
+    }
+
+    #[inline]
+    #[track_caller]
+    fn use_with(&self, mutex: Key, is_waited_for: bool) {
+        assert!(
+            !is_waited_for || self.mutex.load(Relaxed) == mutex.0 || std::thread::panicking(),
+            "attempted to use a condition variable with more than one mutex"
+        );
+        self.mutex.store(mutex.0, Relaxed);
+    }
+
+    /// Waits on the real engine. Returns `true` if there was no notification in time.
+    #[track_caller]
+    fn wait_real(&self, mutex: Key, unlock: &mut dyn FnMut(), deadline: Option<Instant>) -> bool {
         let (waiter, notified) = crossbeam_channel::bounded(1);
         let mut waiters = self.waiters.lock();
         self.use_with(mutex, !waiters.is_empty());
         waiters.push_back(waiter.clone());
-        Some((waiter, notified))
-    }
-
-    #[track_caller]
-    fn use_with(&self, mutex: Key, is_waited_for: bool) {
-        let before = self.mutex.swap(mutex.0, Relaxed);
-        if is_waited_for && before != mutex.0 && !std::thread::panicking() {
-            self.mutex.store(before, Relaxed);
-            panic!("attempted to use a condition variable with more than one mutex");
-        }
-    }
-
-    /// Waits on the real engine. Returns `true` if there was no notification in time.
-    fn wait_real(
-        &self,
-        waiter: &Sender<Parcel>,
-        notified: &Receiver<Parcel>,
-        deadline: Option<Instant>,
-    ) -> bool {
-        let in_time = real::recv(notified, deadline).is_ok();
+        drop(waiters);
+        unlock();
+        let in_time = real::recv(&notified, deadline).is_ok();
         let mut waiters = self.waiters.lock();
-        let unnoticed = waiters.iter().position(|other| other.same_channel(waiter));
+        let unnoticed = waiters.iter().position(|other| other.same_channel(&waiter));
         if let Some(place) = unnoticed {
             waiters.remove(place);
         }

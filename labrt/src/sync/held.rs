@@ -4,7 +4,7 @@ use std::panic::Location;
 use std::time::Duration;
 
 use crate::foreign;
-use crate::kernel::{self, Interruption, Key};
+use crate::kernel::{self, Key};
 use crate::mode::{Mode, mode};
 use crate::observe;
 use crate::real;
@@ -23,33 +23,20 @@ pub(super) fn acquire<G>(
     try_take: impl Fn() -> Option<G>,
     try_take_for: impl Fn(Duration) -> Option<G>,
 ) -> G {
-    let interruption = match mode() {
-        Mode::Simulated => {
-            let guard = try_take();
-            match (attempt(lock, guard.is_some()), guard) {
-                (None, Some(guard)) => return guard,
-                // The guard is dropped: a task is interrupted before it acquires the lock.
-                (interruption, _) => interruption,
-            }
-        }
-        Mode::Observing => return try_take().unwrap_or_else(|| observe::abort()),
-        Mode::Real | Mode::Outside => None,
-    };
-    wait(lock, what, interruption, try_take, try_take_for)
+    if mode() == Mode::Simulated
+        && let Some(guard) = try_take()
+        && hold_if_undisturbed(lock)
+    {
+        return guard;
+    }
+    wait(lock, what, try_take, try_take_for)
 }
 
-/// Counts the attempt to acquire a lock as an operation. Unless that interrupts the task, records that it holds the
-/// lock if it `was_free`.
+/// Counts the acquisition of a free lock, and returns `true`, unless the task may have to be interrupted first.
 #[track_caller]
-fn attempt(lock: Key, was_free: bool) -> Option<Interruption> {
+fn hold_if_undisturbed(lock: Key) -> bool {
     let taken_at = Location::caller();
-    kernel::with(|kernel| {
-        let interruption = kernel.interruption(taken_at);
-        if interruption.is_none() && was_free {
-            kernel.hold(lock, taken_at);
-        }
-        interruption
-    })
+    kernel::with(|kernel| kernel.hold_if_undisturbed(lock, taken_at))
 }
 
 /// The slow path of [`acquire`].
@@ -58,12 +45,13 @@ fn attempt(lock: Key, was_free: bool) -> Option<Interruption> {
 fn wait<G>(
     lock: Key,
     what: &'static str,
-    interruption: Option<Interruption>,
     try_take: impl Fn() -> Option<G>,
     try_take_for: impl Fn(Duration) -> Option<G>,
 ) -> G {
-    if let Some(interruption) = interruption {
-        task::interrupt(interruption);
+    match mode() {
+        Mode::Simulated => task::preemption_point(),
+        Mode::Observing => return try_take().unwrap_or_else(|| observe::abort()),
+        Mode::Real | Mode::Outside => {}
     }
     while mode() == Mode::Simulated {
         if let Some(guard) = try_take() {
@@ -138,14 +126,7 @@ pub(super) fn released(lock: Key, wake: Wake) {
 /// Like [`released`], but never yields. Returns `true` if another task should run first.
 pub(super) fn release(lock: Key, wake: Wake) -> bool {
     kernel::with(|kernel| {
-        if let Some(task) = kernel.current_mut() {
-            let held = task.held.pop_if(|held| held.lock == lock).or_else(|| {
-                std::hint::cold_path();
-                let place = task.held.iter().rposition(|held| held.lock == lock)?;
-                Some(task.held.swap_remove(place))
-            });
-            task.released = held.map(|held| held.taken_at).or(task.released);
-        }
+        kernel.release(lock);
         match wake {
             Wake::One => _ = kernel.wake_one(lock),
             Wake::All => _ = kernel.wake_all(lock),
