@@ -24,6 +24,7 @@ pub struct Bytes(Arc<[u8]>);
 
 impl Bytes {
     /// Copies the bytes into a new `Vec`.
+    #[inline]
     pub fn to_vec(&self) -> Vec<u8> {
         self.0.to_vec()
     }
@@ -32,6 +33,7 @@ impl Bytes {
 impl Deref for Bytes {
     type Target = [u8];
 
+    #[inline]
     fn deref(&self) -> &[u8] {
         &self.0
     }

@@ -28,6 +28,7 @@ pub struct Encoder {
 
 impl Encoder {
     /// Creates an empty encoder.
+    #[inline]
     pub fn new() -> Encoder {
         Encoder { output: Vec::with_capacity(FIRST_ALLOCATION) }
     }
@@ -44,6 +45,7 @@ impl Encoder {
     }
 
     /// Returns the encoded bytes.
+    #[inline]
     pub fn finish(self) -> Vec<u8> {
         self.output
     }

@@ -59,53 +59,53 @@ impl ClientEnd {
     /// These are programming errors, so retrying cannot help.
     #[track_caller]
     pub fn call<R: Rpc>(&self, request: &R) -> Result<R::Reply, NoReply> {
-        let bytes = labgob::to_bytes(request);
-        let refusal = match self.exchange(R::METHOD, bytes, &|| content::show(request))? {
-            Ok(reply) => match labgob::from_bytes(&reply) {
+        // A caller that is killed unwinds from here: each further frame would cost thousands of instructions.
+        let answer = match self.network.upgrade() {
+            Some(network) => self.begin(network, request).wait(),
+            None => self.call_without_network(R::METHOD, &labgob::to_bytes(request)),
+        };
+        self.finish::<R>(answer)
+    }
+
+    #[inline(never)]
+    fn begin<R: Rpc>(&self, network: Arc<Shared>, request: &R) -> oneshot::Receiver<Answer> {
+        let content = network.watch.shows_contents().then(|| content::show(request));
+        self.send(network, R::METHOD, Body { bytes: labgob::to_bytes(request), content })
+    }
+
+    #[inline(never)]
+    #[track_caller]
+    fn finish<R: Rpc>(&self, answer: Option<Answer>) -> Result<R::Reply, NoReply> {
+        let refusal = match answer {
+            Some(Answer::Reply(bytes)) => match labgob::from_bytes(&bytes) {
                 Ok(reply) => return Ok(reply),
                 Err(error) => {
                     format!("cannot read the reply as a {}: {error}", type_name::<R::Reply>())
                 }
             },
-            Err(refusal) => refusal,
+            Some(Answer::Refused(refusal)) => refusal,
+            Some(Answer::NoReply) | None => return Err(NoReply),
         };
         self.panic_with(R::METHOD, type_name::<R>(), &refusal)
     }
 
-    /// Sends an encoded request. `content` returns its contents as text, if observers want them. Returns the encoded
-    /// reply, or the reason why the server could not handle the request.
     #[track_caller]
-    fn exchange(
-        &self,
-        method: &'static str,
-        bytes: Vec<u8>,
-        content: &dyn Fn() -> Arc<str>,
-    ) -> Result<Result<Vec<u8>, String>, NoReply> {
-        let Some(network) = self.network.upgrade() else {
-            if let Some(transport) = &self.transport {
-                return transport.call(method, &bytes).map(Ok);
-            }
+    fn call_without_network(&self, method: &str, request: &[u8]) -> Option<Answer> {
+        let Some(transport) = &self.transport else {
             // The test has dropped its network. Sleep, so that a caller that retries does not spin.
             labrt::time::sleep(Duration::from_millis(100));
-            return Err(NoReply);
+            return None;
         };
-        match self.send(network, method, bytes, content).wait() {
-            Some(Answer::Reply(bytes)) => Ok(Ok(bytes)),
-            Some(Answer::Refused(refusal)) => Ok(Err(refusal)),
-            Some(Answer::NoReply) | None => Err(NoReply),
-        }
+        transport.call(method, request).ok().map(Answer::Reply)
     }
 
-    #[inline(never)] // keeps the frame of a waiting caller small, and so cheap to unwind
     fn send(
         &self,
         network: Arc<Shared>,
         method: &'static str,
-        bytes: Vec<u8>,
-        content: &dyn Fn() -> Arc<str>,
+        body: Body,
     ) -> oneshot::Receiver<Answer> {
         let (sender, receiver) = oneshot::channel();
-        let content = network.watch.shows_contents().then(content);
         let message = Message {
             network,
             route: self.route.clone(),
@@ -114,7 +114,7 @@ impl ClientEnd {
             on_link: 0,
             call: None,
             is_second_copy: false,
-            body: Body { bytes, content },
+            body,
         };
         Box::new(message).send_request(sender, self.owner.is_alive());
         receiver

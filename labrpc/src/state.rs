@@ -1,12 +1,8 @@
 //! The mutable state of a network: plain data behind one lock.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use labrt::{node::Node, rand::Stream};
+use labrt::{collections::HashMap, node::Node, rand::Stream};
 
 use crate::{
     Conditions, MessageId, MessageKind, Service, Stats,
@@ -15,7 +11,7 @@ use crate::{
 };
 
 /// The number of a name on the network.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct ServerId(usize);
 
 /// The number of a link, which is one direction between two names.
@@ -87,12 +83,12 @@ impl Link {
 #[derive(Default)]
 pub(crate) struct State {
     /// Names are numbered in order of first use.
-    ids: BTreeMap<Arc<str>, ServerId>,
+    ids: HashMap<Arc<str>, ServerId>,
     /// By [`ServerId`]: the registered server, and how many requests handlers under this name have received.
     servers: Vec<(Option<Arc<Server>>, u64)>,
-    link_ids: BTreeMap<(ServerId, ServerId), LinkId>,
+    link_ids: HashMap<(ServerId, ServerId), LinkId>,
     links: Vec<Link>,
-    routes: BTreeMap<(ServerId, ServerId), Arc<Route>>,
+    routes: HashMap<(ServerId, ServerId), Arc<Route>>,
     pub(crate) conditions: Conditions,
     /// The only messages that may have random faults; `None` for all.
     pub(crate) faulty: Option<BTreeSet<MessageId>>,
@@ -166,7 +162,9 @@ impl State {
         messages.sent += 1;
         let conditions = self.conditions_of(link);
         let mut fate = Fate::draw(kind, stream, number, conditions);
-        fate.delay += conditions.transmission(bytes);
+        if !conditions.per_kilobyte.is_zero() {
+            fate.delay += conditions.transmission(bytes);
+        }
         if let Some(faulty) = &self.faulty {
             let (from, to) = route.ends(kind);
             let id = MessageId { from: from.to_owned(), to: to.to_owned(), kind, number };

@@ -1,7 +1,7 @@
 //! Events of messages, for observers. They cost almost nothing if there are none.
 
 use std::{
-    fmt, iter,
+    fmt,
     sync::{
         OnceLock,
         atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -123,10 +123,11 @@ impl Watch {
         if count == 0 {
             return;
         }
-        let event = event();
-        let observers = iter::successors(self.observers.0.get(), |first| first.1.0.get());
-        for observer in observers.take(count) {
-            observer.0(&event);
+        let (event, mut rest) = (event(), &self.observers);
+        for _ in 0..count {
+            let Some((observer, next)) = rest.0.get().map(Box::as_ref) else { break };
+            observer(&event);
+            rest = next;
         }
     }
 }
