@@ -13,6 +13,7 @@ use labgob::Bytes;
 use labrpc::Conditions;
 use labrt::thread;
 use labsystem::lab;
+use labtester::applied::Applied;
 use labtester::cluster::UNRELIABLE;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
 use labtester::{Cluster, Failure};
@@ -278,7 +279,7 @@ fn churn(cluster: &Cluster) {
     cluster.set_conditions(Conditions::reliable());
     revive_all(cluster);
     stop.store(true, Ordering::Relaxed);
-    let seen: Vec<Bytes> = clients
+    let seen: Vec<_> = clients
         .into_iter()
         .flat_map(|client| client.join().expect("a client that fails ends the run"))
         .collect();
@@ -287,13 +288,12 @@ fn churn(cluster: &Cluster) {
     let last = cluster.expect_agreement_of(5);
     cluster.expect_applied(last, 5);
     // The checker compares every apply with all others, so this can fail only if the checker is wrong.
-    let applied: std::collections::BTreeSet<Bytes> =
-        cluster.checker().ask(|history| history.applied.commands().cloned().collect());
-    assert!(seen.iter().all(|command| applied.contains(command)), "a command was forgotten");
+    let is_kept = |applied: &Applied| seen.iter().all(|(i, seen)| applied.at(*i) == Some(seen));
+    assert!(cluster.checker().ask(|history| is_kept(&history.applied)), "a command was forgotten");
 }
 
-/// Gives commands to all servers until `stop` is set. Returns the commands that were applied.
-fn churn_client(cluster: &Cluster, client: u64, stop: &AtomicBool) -> Vec<Bytes> {
+/// Gives commands to all servers until `stop` is set. Returns the commands that were applied, and where.
+fn churn_client(cluster: &Cluster, client: u64, stop: &AtomicBool) -> Vec<(LogIndex, Bytes)> {
     let mut seen = Vec::new();
     while !stop.load(Ordering::Relaxed) {
         let command = cluster.command();
@@ -309,7 +309,7 @@ fn churn_client(cluster: &Cluster, client: u64, stop: &AtomicBool) -> Vec<Bytes>
         for pause in [10, 20, 50, 100, 200] {
             if let Some(applied) = cluster.checker().ask(|h| h.applied.at(index).cloned()) {
                 if applied == command {
-                    seen.push(command);
+                    seen.push((index, command));
                 }
                 break;
             }

@@ -15,8 +15,8 @@ const STEP: usize = 16;
 /// Number of sizes of small blocks.
 const CLASSES: usize = 16;
 
-/// Maximum number of blocks of each size that a thread keeps: about 2 MB in all.
-const KEPT: usize = 1024;
+/// Maximum number of blocks of each size that a thread keeps: at most 9 MB in all.
+const KEPT: usize = 4096;
 
 #[global_allocator]
 static ALLOCATOR: Cached = Cached;
@@ -84,6 +84,16 @@ fn new_block(class: usize) -> *mut u8 {
     unsafe { System.alloc(layout_of(class)) }
 }
 
+/// Is not inlined, so that the allocation of a small block saves no registers.
+///
+/// # Safety
+///
+/// As for [`GlobalAlloc::alloc`].
+#[inline(never)]
+unsafe fn large_block(layout: Layout) -> *mut u8 {
+    unsafe { System.alloc(layout) }
+}
+
 // SAFETY: every block comes from the system, with the layout of its class if it has one, and otherwise with the
 // caller's. It goes back with the same layout. A block is either in use or in one list.
 unsafe impl GlobalAlloc for Cached {
@@ -92,7 +102,7 @@ unsafe impl GlobalAlloc for Cached {
             Some(class) => {
                 LISTS.with(|lists| lists[class].pop()).unwrap_or_else(|| new_block(class))
             }
-            None => unsafe { System.alloc(layout) },
+            None => unsafe { large_block(layout) },
         }
     }
 

@@ -329,11 +329,6 @@ impl Applied {
         self.promises.keys().map(|id| id.index).max().unwrap_or_default()
     }
 
-    /// Returns every command that was ever applied, in log order.
-    pub fn commands(&self) -> impl Iterator<Item = &Bytes> {
-        self.entries.iter().map(|entry| &entry.command)
-    }
-
     /// Returns the last index that this server's current incarnation has applied; `None` while it is down.
     pub fn progress(&self, server: ServerId) -> Option<LogIndex> {
         let progress = &self.servers[server.0];

@@ -77,7 +77,7 @@ impl Elections {
         (term, leads): (Term, bool),
         now: Duration,
     ) -> Result<bool, Failure> {
-        let is_new_leader = leads && !self.leaders.contains_key(&term);
+        let known = self.leaders.len();
         if leads {
             let (first, since) = *self.leaders.entry(term).or_insert((server, now));
             if first != server {
@@ -95,6 +95,7 @@ impl Elections {
                 return Err(not_its_term(took, &leads_it(server, now)));
             }
         }
+        let is_new_leader = self.leaders.len() > known;
         let terms = &mut self.servers[server.0];
         if incarnation != terms.incarnation {
             return Ok(is_new_leader); // it answered before a crash that has been recorded already

@@ -4,7 +4,7 @@
 //! reply. Runs must be fast, so only some of these observations are made. The first violation ends the run.
 //! The timeline of a failed run, which is recorded in full, may show an earlier one.
 
-use labrpc::{NetEvent, NetEventKind, Network};
+use labrpc::{NetEvent, NetEventKind};
 use labrt::node::Node;
 use labrt::sim;
 use labrt::time::Duration;
@@ -44,9 +44,9 @@ struct Known {
     pause: u64,
 }
 
-/// Observes the servers of this cluster when something happens to a message, and checks that they keep the
-/// promises that their messages imply: not to change a vote, and to follow a leader. A violation ends the run.
-pub(crate) fn start(cluster: &Cluster, network: &Network) {
+/// Returns an observer of the network, which checks that servers keep the promises that their messages imply: not to
+/// change a vote, and to follow a leader. A violation ends the run.
+pub(crate) fn observer(cluster: &Cluster) -> impl Fn(&NetEvent<'_>) + Send + Sync + use<> {
     let servers = cluster.len();
     let known = Mutex::new(Known {
         views: Views::new(servers),
@@ -56,33 +56,51 @@ pub(crate) fn start(cluster: &Cluster, network: &Network) {
     });
     // The network must not own the cluster, which owns the network.
     let cluster = cluster.downgrade();
-    network.observe(move |event| {
+    move |event| {
+        let known = &mut *known.lock();
+        let is_due = known.pause == 0;
+        known.pause = known.pause.saturating_sub(1);
+        let Some(who) = place(event) else { return };
         let Some(cluster) = cluster.upgrade() else { return };
-        let outcome = {
-            let known = &mut *known.lock();
-            shown(known, &cluster, event)
-                .and_then(|()| followed(&mut known.following, &cluster, event))
-                .and_then(|()| voted(&mut known.votes, &cluster, event))
-        };
-        if let Err(failure) = outcome {
-            failure.always().raise()
+        if is_due {
+            enforce(shown(known, &cluster, who, event.at));
         }
-    });
+        if event.kind == NetEventKind::ReplyDelivered {
+            return;
+        }
+        enforce(followed(&mut known.following, &cluster, event));
+        if event.method == "Raft.RequestVote" || cluster.is_new(who) && acts(event) {
+            enforce(voted(&mut known.votes, &cluster, who, event));
+        }
+    }
 }
 
-/// Checks a server's view, unless one was checked a moment ago.
-fn shown(known: &mut Known, cluster: &Cluster, event: &NetEvent<'_>) -> Result<(), Failure> {
-    if known.pause > 0 {
-        known.pause -= 1;
-        return Ok(());
+#[inline]
+fn enforce(outcome: Result<(), Failure>) {
+    if let Err(failure) = outcome {
+        failure.always().raise()
     }
-    let Some(who) = place(event) else { return Ok(()) };
+}
+
+/// Returns `true` if a server sends something at this event.
+fn acts(event: &NetEvent<'_>) -> bool {
+    matches!(event.kind, NetEventKind::RequestSent | NetEventKind::ReplySent)
+}
+
+/// Checks a server's view, and sets the pause until the next one.
+#[cold]
+fn shown(
+    known: &mut Known,
+    cluster: &Cluster,
+    who: ServerId,
+    now: Duration,
+) -> Result<(), Failure> {
     let Some(observed) = cluster.observe(who) else { return Ok(()) };
     let length = observed.view.as_ref().map_or(0, |view| view.entries.len() as u64);
     known.pause = EVENTS_PER_LOOK + length;
     let outcome = sim::observe(|| {
         cluster.checker().ask(|History { elections, applied, .. }| {
-            observed.check(who, &mut known.views, (elections, applied), event.at)
+            observed.check(who, &mut known.views, (elections, applied), now)
         })
     });
     *cluster.measures().remarks.lock() = known.views.remarks();
@@ -131,14 +149,13 @@ fn followed(
 }
 
 /// Checks that a server keeps a vote that it has announced, even across a crash.
-fn voted(votes: &mut Votes, cluster: &Cluster, event: &NetEvent<'_>) -> Result<(), Failure> {
-    let Some(who) = place(event) else { return Ok(()) };
+fn voted(
+    votes: &mut Votes,
+    cluster: &Cluster,
+    who: ServerId,
+    event: &NetEvent<'_>,
+) -> Result<(), Failure> {
     let is_vote = event.method == "Raft.RequestVote";
-    let acts = matches!(event.kind, NetEventKind::RequestSent | NetEventKind::ReplySent);
-    let matters = is_vote && event.kind != NetEventKind::ReplyDelivered;
-    if !(matters || acts && cluster.is_new(who)) {
-        return Ok(());
-    }
     let observed = cluster.observe(who);
     let incarnation = observed.as_ref().map(|observed| observed.incarnation);
     let seen = observed.and_then(|Observation { incarnation, state, view }| {
@@ -146,7 +163,9 @@ fn voted(votes: &mut Votes, cluster: &Cluster, event: &NetEvent<'_>) -> Result<(
         let view = view.filter(|it| (it.current_term, it.role == RoleView::Leader) == state)?;
         Some(Seen { server: who, incarnation, view, when: event.at })
     });
-    if acts && let Some(seen) = &seen {
+    if acts(event)
+        && let Some(seen) = &seen
+    {
         cluster.clear_new(who);
         votes.acts_on(seen)?;
     }

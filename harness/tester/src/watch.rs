@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use labrpc::{NetEvent, NetEventKind, Network};
+use labrpc::{NetEvent, NetEventKind};
 use labrt::channel::{self, Sender};
 use labrt::event;
 use labrt::time::Duration;
@@ -28,14 +28,13 @@ struct Pending {
     bell: Sender<()>,
 }
 
-/// Counts what the network carries, and calls `look` for a server soon after each message that it received
-/// or sent. The second argument is `true` if one of them was about a snapshot, so that the server's log
-/// must be checked as well.
-pub(crate) fn start(
-    network: &Network,
-    measures: &Arc<Measures>,
+/// Returns an observer of the network, which counts what it carries, and calls `look` for a server soon after each
+/// message that the server received or sent. The second argument is `true` if one of them was about a snapshot, so
+/// that the server's log must be checked as well.
+pub(crate) fn observer(
+    measures: Arc<Measures>,
     look: impl Fn(ServerId, bool) + Send + 'static,
-) {
+) -> impl Fn(&NetEvent<'_>) + Send + Sync {
     let (bell, rings) = channel::unbounded();
     let pending = Arc::new(Pending { servers: AtomicU64::new(0), logs: AtomicU64::new(0), bell });
 
@@ -52,8 +51,7 @@ pub(crate) fn start(
         }
     });
 
-    let measures = Arc::clone(measures);
-    network.observe(move |event| {
+    move |event| {
         count(&measures, event);
         let may_change = matches!(
             event.kind,
@@ -72,7 +70,7 @@ pub(crate) fn start(
                 });
             }
         }
-    });
+    }
 }
 
 fn count(measures: &Measures, event: &NetEvent<'_>) {

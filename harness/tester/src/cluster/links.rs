@@ -86,7 +86,7 @@ impl Cluster {
         }
         for (from, to) in [(one, other), (other, one)] {
             self.shared.recorder.link(from, to, up);
-            self.shared.network.set_link(&from.to_string(), &to.to_string(), up);
+            self.shared.network.set_link(&self.shared.names[from.0], &self.shared.names[to.0], up);
         }
     }
 

@@ -110,6 +110,8 @@ impl WeakCluster {
 struct Shared {
     setup: Setup,
     network: Network,
+    /// The names of the servers on the network.
+    names: Vec<String>,
     /// `false` while the story wants messages to be lost or late.
     is_reliable: AtomicBool,
     checker: Arc<Checker>,
@@ -172,6 +174,7 @@ impl Cluster {
             shared: Arc::new(Shared {
                 setup: *setup,
                 network,
+                names: (0..setup.servers).map(|server| ServerId(server).to_string()).collect(),
                 is_reliable: AtomicBool::new(true),
                 checker: Arc::new(Checker::new(setup.servers)),
                 measures,
@@ -199,20 +202,21 @@ impl Cluster {
         }
         cluster.set_conditions_unseen(setup.conditions);
         let Shared { network, measures, requests, .. } = &*cluster.shared;
-        inspect::start(&cluster, network);
-        let requests = Arc::clone(requests);
-        network.observe(move |event| {
-            if let Some(request) = Request::of(event) {
-                requests.lock().push(request);
-            }
-        });
-        let watched = cluster.clone();
-        watch::start(network, measures, move |server, also_log| {
+        let (inspect, watched) = (inspect::observer(&cluster), cluster.clone());
+        let watch = watch::observer(Arc::clone(measures), move |server, also_log| {
             watched.look(server);
             watched.shared.recorder.look(server);
             if also_log {
                 watched.look_at_log(server);
             }
+        });
+        let requests = Arc::clone(requests);
+        network.observe(move |event| {
+            inspect(event);
+            if let Some(request) = Request::of(event) {
+                requests.lock().push(request);
+            }
+            watch(event);
         });
         for server in cluster.servers() {
             cluster.cut(server);
