@@ -145,6 +145,7 @@ impl Shared {
 
     /// Runs `event` with the lock held, so it must not wait for another server; then wakes the tasks
     /// that have something to do.
+    #[inline(never)] // a task with a small frame is quicker to unwind when its server crashes
     fn event<T>(&self, event: impl FnOnce(&mut State, Time) -> T) -> T {
         let mut state = self.state.lock();
         let result = event(&mut state, self.started_at.elapsed());

@@ -20,8 +20,6 @@ pub const MAX_SESSIONS: usize = 8192;
 #[derive(Debug, Clone)]
 pub(super) struct Sessions<T> {
     slots: RedBlackTreeMapSync<ClientId, Slot<T>>,
-    /// The same clients, ordered by the log index of their last operation.
-    by_age: RedBlackTreeMapSync<LogIndex, ClientId>,
     capacity: usize,
 }
 
@@ -48,8 +46,7 @@ pub(super) enum Lookup<T> {
 impl<T: Clone> Sessions<T> {
     /// Creates an empty table for `capacity` clients.
     pub(super) fn new(capacity: usize) -> Sessions<T> {
-        let (slots, by_age) = (RedBlackTreeMapSync::new_sync(), RedBlackTreeMapSync::new_sync());
-        Sessions { slots, by_age, capacity }
+        Sessions { slots: RedBlackTreeMapSync::new_sync(), capacity }
     }
 
     /// Returns whether this operation was executed.
@@ -65,8 +62,8 @@ impl<T: Clone> Sessions<T> {
     pub(super) fn record(&mut self, op: OpId, index: LogIndex, output: T) {
         self.insert(op.client, Slot { seq: op.seq, index, output });
         if self.slots.size() > self.capacity {
-            let (&index, &client) = self.by_age.first().expect("one entry for each slot");
-            self.by_age.remove_mut(&index);
+            let oldest = self.slots.iter().min_by_key(|(_, slot)| slot.index);
+            let (&client, _) = oldest.expect("the table is not empty");
             self.slots.remove_mut(&client);
         }
     }
@@ -86,9 +83,7 @@ impl<T: Clone> Sessions<T> {
     }
 
     fn insert(&mut self, client: ClientId, slot: Slot<T>) {
-        self.by_age.insert_mut(slot.index, client);
         if let Some(present) = self.slots.get_mut(&client) {
-            self.by_age.remove_mut(&present.index);
             *present = slot;
         } else {
             self.slots.insert_mut(client, slot);
@@ -127,7 +122,7 @@ mod tests {
         let sessions = after(2, &[(1, 1), (2, 1), (1, 2), (3, 1)]);
         let known = [op(1, 2), op(2, 1), op(3, 1)].map(|op| sessions.look_up(op));
         assert_eq!(known, [Lookup::Done(2), Lookup::New, Lookup::Done(1)]);
-        assert_eq!((sessions.slots.size(), sessions.by_age.size()), (2, 2));
+        assert_eq!(sessions.slots.size(), 2);
     }
 
     #[test]
