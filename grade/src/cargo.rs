@@ -18,6 +18,13 @@ pub(crate) const ARGUMENTS: [&str; 7] =
 /// The arguments of the cargo command that builds `target/debug/raftd`.
 pub(crate) const RAFTD_ARGUMENTS: [&str; 3] = ["build", "-p", "raftd"];
 
+/// Further arguments that optimize the code of hunts and stress tests, which `cargo test` does not. Hunts are then twice
+/// as fast, and the first build takes half a minute more of CPU time.
+pub const OPTIMIZED: [&str; 2] = [
+    "--config=profile.dev.package.labrunner.opt-level=2",
+    "--config=profile.dev.package.labstress.opt-level=2",
+];
+
 pub(crate) const BUILDING: &str = "building the tests (about a minute the first time)";
 
 /// What cargo prints if the compiler exceeds a resource limit; 24 is SIGXCPU. A machine that is out of memory sends
@@ -38,6 +45,14 @@ impl Build {
     pub fn tests(&self) -> Result<TestBinary> {
         let _phase = phase(BUILDING, None);
         self.run(self.command())
+    }
+
+    /// Like [`tests`](Self::tests), but [`OPTIMIZED`].
+    pub fn optimized_tests(&self) -> Result<TestBinary> {
+        let mut cargo = self.command();
+        cargo.args(OPTIMIZED);
+        let _phase = phase(BUILDING, None);
+        self.run(cargo)
     }
 
     pub fn tests_in(&self, target: &Path) -> Result<TestBinary> {

@@ -188,7 +188,8 @@ fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
         .filter(|hunt| options.tests.is_empty() || options.tests.iter().any(|test| test == *hunt));
     let seed = options.fresh_word(Shard::WHOLE)?.map(|word| Seed::derived(&word, 0));
     let seconds = options.time.map_or(60, |time| time.as_secs().max(1));
-    let mut command = Build { root: workspace::find(root)? }.tests()?.command();
+    let build = Build { root: workspace::find(root)? };
+    let mut command = if seconds < 60 { build.tests() } else { build.optimized_tests() }?.command();
     command.args(chosen.map(|hunt| format!("hunt::{hunt}"))).args([
         "--exact",
         "--nocapture",

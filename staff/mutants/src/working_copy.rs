@@ -91,7 +91,10 @@ impl WorkingCopy<'_> {
         let root = self.folder.clone();
         let build = Build { root };
         let mut cargo = build.command();
-        cargo.args(["--target-dir", "target"]).env_remove("CARGO_TARGET_DIR");
+        cargo
+            .args(cargo::OPTIMIZED)
+            .args(["--target-dir", "target"])
+            .env_remove("CARGO_TARGET_DIR");
         Ok(Tests { binary: build.run(cargo)?, variables: Vec::new() })
     }
 
