@@ -18,8 +18,8 @@ pub(crate) const ARGUMENTS: [&str; 7] =
 /// The arguments of the cargo command that builds `target/debug/raftd`.
 pub(crate) const RAFTD_ARGUMENTS: [&str; 3] = ["build", "-p", "raftd"];
 
-/// Further arguments that optimize the code of hunts and stress tests, which `cargo test` does not. Hunts are then twice
-/// as fast, and the first build takes half a minute more of CPU time.
+/// Further arguments that optimize the code of hunts and stress tests, which `cargo test` does not. Hunts are then
+/// twice as fast, and the first build takes half a minute more of CPU time.
 pub const OPTIMIZED: [&str; 2] = [
     "--config=profile.dev.package.labrunner.opt-level=2",
     "--config=profile.dev.package.labstress.opt-level=2",

@@ -68,6 +68,7 @@ impl ClientEnd {
     }
 
     #[inline(never)]
+    #[track_caller]
     fn begin<R: Rpc>(&self, network: Arc<Shared>, request: &R) -> oneshot::Receiver<Answer> {
         let content = network.watch.shows_contents().then(|| content::show(request));
         self.send(network, R::METHOD, Body { bytes: labgob::to_bytes(request), content })

@@ -130,3 +130,20 @@ fn a_call_that_can_never_be_answered_says_why() {
 fn two_handlers_for_one_method() {
     let _ = Service::new().on(|Length(_)| 1).and(Service::new().on(|Length(_)| 2));
 }
+
+#[test]
+fn a_request_that_cannot_be_encoded_is_reported_at_its_call() {
+    #[derive(Serialize, Deserialize)]
+    enum Unsendable {
+        #[serde(skip)]
+        Skipped,
+    }
+    impl Rpc for Unsendable {
+        const METHOD: &'static str = "Junk.Unsendable";
+        type Reply = ();
+    }
+    let place = format!("labrpc/tests/mistakes.rs:{}", line!() + 1);
+    for failure in failures(|| _ = pair().end.call(&Unsendable::Skipped)) {
+        assert_eq!(failure.place.as_ref(), Some(&place), "{failure}");
+    }
+}

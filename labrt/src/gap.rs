@@ -20,8 +20,8 @@ pub(crate) struct Hook {
     call: Arc<dyn Fn(Gap) + Send + Sync>,
 }
 
-/// Calls `hook` at every [`Gap`] in source files whose path contains `folder`. The hook runs in the task, and may
-/// sleep. Does nothing outside a simulation.
+/// Calls `hook` at every [`Gap`] that begins from now on, in source files whose path contains `folder`. The hook runs in
+/// the task, and may sleep. Does nothing outside a simulation.
 pub fn at_gaps(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static) {
     let hook = Hook { folder, call: Arc::new(hook) };
     let before = kernel::try_with(|kernel| kernel.gap_hook.replace(hook));

@@ -94,7 +94,8 @@ impl Scheduler {
             Err((problem, job)) => {
                 kernel::with(|kernel| {
                     kernel.fail_no_stack(&problem);
-                    (kernel.current, kernel.node) = (None, MAIN_NODE); // so a destructor panics if it would have to wait
+                    // A destructor then panics if it would have to wait.
+                    (kernel.current, kernel.node) = (None, MAIN_NODE);
                 });
                 drop(panic::catch_unwind(AssertUnwindSafe(|| drop(job))));
                 None

@@ -84,7 +84,7 @@ fn new_block(class: usize) -> *mut u8 {
     unsafe { System.alloc(layout_of(class)) }
 }
 
-/// Is not inlined, so that the allocation of a small block saves no registers.
+/// Not inlined, so that the allocation of a small block saves no registers.
 ///
 /// # Safety
 ///

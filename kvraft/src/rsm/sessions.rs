@@ -1,7 +1,8 @@
 //! Which operations have already been executed (§8).
 //!
 //! A client runs one operation at a time, so it is enough to remember its last one. The table is part
-//! of the replicated state, so a new leader recognizes retries of what the old one executed.
+//! of the replicated state, so a new leader recognizes retries of what the old one executed. When it
+//! is full, a new client costs a scan for the oldest one: cheaper than an index that every write updates.
 
 use raft::LogIndex;
 use rpds::RedBlackTreeMapSync;

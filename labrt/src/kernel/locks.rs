@@ -21,8 +21,8 @@ impl Kernel {
         }
     }
 
-    /// Counts an operation and calls [`hold`](Self::hold), unless there may be an [interruption](Self::interruption).
-    /// Returns `true` if it did, as in four cases out of five.
+    /// The fast path of acquiring a lock: counts the operation, and records the lock. Returns `false`, having done
+    /// nothing, if the task may be [interrupted](Self::interruption) or memory must be allocated.
     #[inline]
     pub(crate) fn hold_if_undisturbed(
         &mut self,
@@ -32,7 +32,7 @@ impl Kernel {
         let is_undisturbed = self.calls < MAX_OPERATIONS
             && self.gap_hook.is_none()
             && !self.chooser.may_preempt(&self.queue)
-            && self.held.len() < self.held.capacity(); // so that no function is called
+            && self.held.len() < self.held.capacity();
         if is_undisturbed {
             self.hold(lock, taken_at);
             self.polls(taken_at);
@@ -50,13 +50,12 @@ impl Kernel {
         }
     }
 
-    /// Like [`release`](Self::release), for a lock that need not be the latest, and where a gap may begin.
+    /// The slow path of [`release`](Self::release): the lock is not the last one acquired, or gaps are watched.
     #[cold]
     fn release_any(&mut self, slot: u32, lock: Key) {
         let place = self.held.iter().rposition(|held| (held.slot, held.lock) == (slot, lock));
         if let Some(place) = place {
-            let taken_at = self.held.remove(place).taken_at;
-            self.task_mut(slot).released = self.gap_hook.as_ref().map(|_| taken_at);
+            self.task_mut(slot).released = Some(self.held.remove(place).taken_at);
         }
     }
 

@@ -68,7 +68,8 @@ pub(crate) struct Task {
     pub(crate) swallowed: u32,
     /// While it is preempted: the number of its labrt calls since it last waited.
     pub(super) calls: u32,
-    /// Where it acquired the lock that it released last, unless it has waited since. Only gaps need this.
+    /// Where it acquired the lock that it released last, unless it has waited since. Up to date only while gaps
+    /// are watched.
     pub(crate) released: Option<&'static Location<'static>>,
     /// Unless the schedule is random, the task with the highest priority runs first.
     pub(crate) priority: u64,

@@ -158,7 +158,7 @@ impl Condvar {
         woken
     }
 
-    /// Is inlined, so that a killed task has one frame less to unwind.
+    /// Inlined, so that a killed task has one frame less to unwind.
     #[inline(always)]
     #[track_caller]
     fn wait_to<T: ?Sized>(
