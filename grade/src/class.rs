@@ -103,9 +103,7 @@ impl Class {
                 );
             }
         }
-        // Shorter names first, so that `ada@9` comes before `ada@10`.
-        entries
-            .sort_by_key(|one| (one.student.clone(), one.time, one.name.len(), one.name.clone()));
+        entries.sort_by_cached_key(|one| (one.student.clone(), one.time, names::order(&one.name)));
         for own in entries.chunk_by_mut(|a, b| a.student == b.student) {
             own.iter_mut().enumerate().for_each(|(n, entry)| entry.earlier = n);
         }

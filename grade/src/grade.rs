@@ -18,6 +18,9 @@ pub struct Grade {
     /// A hash of the submission and of everything else that decides its grade.
     pub key: String,
     pub complete: bool,
+    /// `true` if the grading was stopped before it had written all replays.
+    #[serde(default)]
+    pub lacks_replays: bool,
     pub problem: Option<Problem>,
     pub findings: Vec<Finding>,
     /// Files that were ignored: path and reason.

@@ -114,7 +114,7 @@ impl Grader<'_> {
         let submission = Submission::read(&entry.path);
         let mut grade = self.resume(entry, submission.as_ref().ok())?;
         let binary = match submission {
-            _ if grade.complete || self.is_stopped() => None,
+            _ if (grade.complete && !grade.lacks_replays) || self.is_stopped() => None,
             Ok(submission) => self.build(&submission, &mut grade)?,
             Err(error) => {
                 grade.problem = Some(Problem::unreadable(&error));
@@ -222,6 +222,7 @@ impl Grader<'_> {
     fn finish(&self, grade: &mut Grade, binary: Option<&Binary>) -> Result<()> {
         if let Some(binary) = binary {
             self.analyse(grade, binary)?;
+            grade.lacks_replays = self.is_stopped();
         }
         grade.complete = grade.problem.is_some() || !grade.tests.iter().any(TestGrade::is_left);
         self.save(grade)?;

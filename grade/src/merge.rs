@@ -73,6 +73,8 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
     scratch::create_folder(out, 0o700)?;
     std::fs::copy(shards[0].join("grading.json"), out.join("grading.json"))?;
     for (shard, name) in graded {
+        // An earlier merge may have left feedback that the policy no longer allows.
+        let _ = std::fs::remove_dir_all(out.join(&name).join(outputs::FEEDBACK));
         scratch::copy(&shard.join(&name), &out.join(&name), &[])?;
     }
     whole.write(out)?;

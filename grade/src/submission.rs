@@ -82,13 +82,15 @@ impl Submission {
     }
 }
 
-/// Returns true if a path can be written on every system, and cannot collide with that of another Rust file.
+/// Returns true if a path can be written on every system, and cannot collide with that of another Rust file. Hidden
+/// files are not plain: `tar` on macOS adds a `._lib.rs`, which is not Rust.
 fn is_plain(path: &str) -> bool {
     let is_folder = |name: &str| !name.is_empty() && !name.contains('.');
     path.len() <= 255
         && path.rsplit('/').skip(1).all(is_folder)
         && path.chars().all(|c| c.is_ascii_alphanumeric() || "/_-.".contains(c))
         && !path.contains("..")
+        && !path.contains("/.")
 }
 
 pub(crate) fn has_extension(path: &str, extension: &str) -> bool {
@@ -109,7 +111,7 @@ mod tests {
     #[test]
     fn paths_that_collide_or_cannot_be_written_are_ignored() {
         let mut submission = Submission::default();
-        for name in ["log/mod", "lib.rs/x", "./lib", "/lib", &"x".repeat(300)] {
+        for name in ["log/mod", "lib.rs/x", "./lib", "/lib", "._lib", &"x".repeat(300)] {
             submission.take(format!("raft/src/{name}.rs"), Vec::new());
         }
         assert_eq!(paths(&submission), ["raft/src/log/mod.rs"]);

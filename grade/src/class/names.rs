@@ -1,8 +1,8 @@
 //! Finds submissions, and their students, by the names of files and folders. `grade/CLASS.md` lists the layouts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, iter};
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -26,6 +26,12 @@ pub(super) fn entries(paths: &[PathBuf]) -> Result<Vec<Entry>> {
         let is_shared = stem(path) == "submission"
             || paths.iter().any(|other| other != path && other.file_name() == path.file_name());
         let named = path.parent().filter(|_| is_shared && path.is_file()).unwrap_or(path);
+        // The folders may be those of students, or of two exports.
+        ensure!(
+            named == path || owner(&stem(path)).1.is_empty(),
+            "{}: several folders have this file of an export; pass it once, or pass the students' folders",
+            path.display()
+        );
         let (student, aliases) = owner(&stem(named));
         let is_allowed =
             !student.starts_with('.') && !student.is_empty() && !RESERVED.contains(&&*student);
@@ -34,6 +40,13 @@ pub(super) fn entries(paths: &[PathBuf]) -> Result<Vec<Entry>> {
             let (name, student, aliases) = (student.clone(), student.clone(), aliases.clone());
             let entry = Entry { name, student, aliases, path, time: None, earlier: 0 };
             by_student.entry(entry.student.clone()).or_default().push(entry);
+        }
+    }
+    // An export may have a report beside an archive, which must not count as the last submission.
+    let is_work = |entry: &Entry| entry.path.is_dir() || is_packed(&entry.path);
+    for own in by_student.values_mut().filter(|own| own.iter().any(is_work)) {
+        for other in own.extract_if(.., |entry| !is_work(entry)) {
+            eprintln!("{}: skipped, since it is not a .tar.gz archive", other.path.display());
         }
     }
     for own in by_student.values_mut().filter(|own| own.len() > 1) {
@@ -67,16 +80,29 @@ fn submissions_at(path: &Path) -> Result<Vec<PathBuf>> {
             let child = child?;
             // This type is that of a link itself, which could lead to another student's work.
             let (kind, path) = (child.file_type()?, child.path());
-            let is_packed =
-                path.extension().is_some_and(|ending| ending == "gz" || ending == "tgz");
-            let is_work =
-                (kind.is_file() && is_packed) || (kind.is_dir() && path.join("raft/src").exists());
+            let is_work = (kind.is_file() && is_packed(&path))
+                || (kind.is_dir() && path.join("raft/src").exists());
             if is_work && !stem(&path).starts_with('.') {
                 found.push(path);
             }
         }
     }
     Ok(if found.is_empty() { vec![path.to_owned()] } else { found })
+}
+
+fn is_packed(path: &Path) -> bool {
+    path.extension().is_some_and(|ending| ending == "gz" || ending == "tgz")
+}
+
+/// Returns a key that orders names alphabetically, and the numbers in them by value: `ada@9` before `ada@10`.
+pub(super) fn order(name: &str) -> Vec<u8> {
+    let mut key = Vec::new();
+    for part in name.as_bytes().chunk_by(|a, b| a.is_ascii_digit() && b.is_ascii_digit()) {
+        let width = if part[0].is_ascii_digit() { 20_usize } else { 0 };
+        key.extend(iter::repeat_n(b'0', width.saturating_sub(part.len())));
+        key.extend(part);
+    }
+    key
 }
 
 fn stem(path: &Path) -> String {

@@ -48,6 +48,11 @@ fn students_are_recognized_in_each_layout() {
             &["B_7_assignsubmission_file_1.tgz", "B_7_assignsubmission_file_2.tgz"],
             "B_7@1=B_7 B_7@2=B_7",
         ),
+        (&["ada|11-25.tgz", "ada|11-20-draft.tgz"], "ada@11-20-draft=ada ada@11-25=ada"),
+        (
+            &["ada_18_900_submission.tar.gz", "ada_18_901_report.pdf", "bob_7_902_report.pdf"],
+            "ada_18=ada_18 bob_7=bob_7",
+        ),
         (&["eve_6_900_18_assignsubmission_file.tar.gz"], "eve_6=eve_6"),
         (
             &["A L_18_assignsubmission_file_|x.tar.gz", "B_7_assignsubmission_file_x.tar.gz"],
@@ -59,6 +64,12 @@ fn students_are_recognized_in_each_layout() {
     for name in ["...tar.gz", "build.tar.gz", "grades.csv.tgz"] {
         assert!(listed(&[name], "").unwrap_err().to_string().contains("cannot be named"), "{name}");
     }
+}
+
+#[test]
+fn the_folders_of_two_exports_are_not_taken_for_students() {
+    let error = listed(&["monday/ada_18_900_lab.tgz", "friday/ada_18_900_lab.tgz"], "");
+    assert!(error.unwrap_err().to_string().contains("pass it once"));
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! What students see, and what they do not.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
 
 use grade::workspace;
 
@@ -39,6 +41,25 @@ fn feedback_has_only_what_the_policy_allows() {
     assert_eq!(containing(&first, &[&hidden, &rule, "agrees", "s3cret"]), [""; 0]);
     assert_eq!(containing(&second, &["the rule"]), ["report.txt"]);
     assert_eq!(containing(&second, &["0x", "the details"]), [""; 0]);
+}
+
+#[test]
+fn a_grading_that_is_stopped_during_a_replay_writes_it_when_it_is_resumed() {
+    let course = Course::new("class-stopped-replay", "seeds = 1\nscan.foreign = 'allow'", 0);
+    let slow = r#"if std::env::var_os("LAB_SHRINK").is_some() { std::thread::sleep(std::time::Duration::from_secs(3)) }
+        "safety""#;
+    course.hand_in("ada", slow);
+    let mut grading = course.command("--out=out");
+    let mut grading = grading.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut stages = BufReader::new(grading.stderr.take().unwrap()).lines();
+    assert!(stages.any(|line| line.unwrap().contains("replaying")));
+    Command::new("sh").args(["-c", &format!("kill {}", grading.id())]).status().unwrap();
+    stages.for_each(drop);
+    grading.wait().unwrap();
+
+    course.run("--out=out", 0);
+    let feedback = workspace::read(&course.0.join("out/ada/feedback")).unwrap();
+    assert!(feedback.keys().any(|name| name.ends_with("replay")), "{:?}", feedback.keys());
 }
 
 /// The grading is a regrade on Gradescope, after the deadline.
