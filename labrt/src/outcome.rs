@@ -6,6 +6,10 @@ use std::time::Duration;
 use crate::kernel;
 use crate::node::LiveTask;
 
+/// The payload of the panic with which the real engine ends a task if the system refuses to start another thread.
+#[derive(Debug)]
+pub struct OutOfThreads(pub std::io::Error);
+
 /// The outcome of a run.
 #[derive(Debug)]
 pub struct Outcome<T> {

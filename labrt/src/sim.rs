@@ -16,7 +16,9 @@ pub use crate::gap::{Gap, at_gaps};
 use crate::kernel::{self, Kernel, Trace};
 use crate::mode::{Mode, ask, mode};
 pub use crate::observe::observe;
-pub use crate::outcome::{Difference, Failure, FailureKind, Outcome, Summary, TaskInfo};
+pub use crate::outcome::{
+    Difference, Failure, FailureKind, OutOfThreads, Outcome, Summary, TaskInfo,
+};
 use crate::real;
 use crate::scheduler::Scheduler;
 use crate::watchdog::{Progress, Watchdog, cpu_time};

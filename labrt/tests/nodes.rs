@@ -420,3 +420,10 @@ fn work_that_never_began_is_dropped_with_the_node() {
     });
     outcome.result.unwrap();
 }
+
+#[test]
+fn a_lack_of_threads_can_be_told_from_other_panics() {
+    let config = Config { engine: Engine::Real, stack_size: 1 << 60, ..Config::with_seed(1) };
+    let payload = std::panic::catch_unwind(|| run(config, || ()).result.is_ok()).unwrap_err();
+    assert!(payload.is::<labrt::sim::OutOfThreads>());
+}

@@ -11,13 +11,17 @@ use std::time::Duration;
 
 use labhost::resp;
 use labreal::{Cluster, Options, trial};
-use labstress::real::{Link, Schedule, Step, follow};
+use labstress::real::{Link, Op, RealTest, Schedule, Step, follow};
 
 const RAFTD: &str = env!("CARGO_BIN_EXE_raftd");
 
 fn cluster(name: &str, servers: usize) -> Cluster {
+    Cluster::start_empty(options(name, servers)).unwrap()
+}
+
+fn options(name: &str, servers: usize) -> Options {
     let (program, folder) = (RAFTD.into(), Path::new(env!("CARGO_TARGET_TMPDIR")).join(name));
-    let options = Options {
+    Options {
         program,
         folder,
         servers,
@@ -25,8 +29,7 @@ fn cluster(name: &str, servers: usize) -> Cluster {
         port: None,
         proxies: true,
         checked: true,
-    };
-    Cluster::start_empty(options).unwrap()
+    }
 }
 
 fn eventually<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
@@ -74,6 +77,21 @@ fn each_port_speaks_its_protocol() {
     eventually(|| log().find("S0 refuses 127.0.0.1: no valid handshake"));
     cluster.stop();
     assert!(log().ends_with("S0 stops\n"));
+}
+
+#[test]
+fn no_command_of_a_transaction_is_executed() {
+    let cluster = cluster("multi", 1);
+    let answer = converse(&cluster, "clients at ", b"MULTI\r\nSET k 1\r\nEXEC\r\nQUIT\r\n");
+    assert_eq!(answer, r"-ERR transactions are not supported\r\n");
+}
+
+#[test]
+fn a_cluster_cannot_change_its_size() {
+    drop(cluster("size", 1));
+    let error = Cluster::start(options("size", 3)).err().unwrap();
+    assert!(error.to_string().contains("use `-n 1`"), "{error}");
+    Cluster::start(options("size", 1)).unwrap();
 }
 
 #[test]
@@ -201,4 +219,18 @@ fn the_reference_passes_any_schedule_in_the_simulation() {
     labsystem::lab("real", "a schedule").kv(Some(2000)).virtual_time_only().run_kv(|kv| {
         follow(kv, &Schedule::draw(labrt::rand::seed(), kv.len(), 14_000));
     });
+}
+
+/// A busy machine has stretched this schedule: for minutes, a leader that is cut off logs the retries of its clients.
+#[test]
+fn the_reference_passes_a_stretched_schedule_in_the_simulation() {
+    let cut = [(vec![0], vec![1, 2]), (vec![1, 2], vec![0])];
+    let mut steps = vec![(2000, Step::FindLeader)];
+    steps.extend(cut.map(|(from, to)| (2000, Step::Links(from, to, Link::Cut))));
+    let put = Op::Put("x".to_owned(), "v".repeat(1000));
+    steps.extend((0..3).map(|client| (2001, Step::Command(0, client, put.clone()))));
+    steps.push((150_000, Step::Heal));
+    let (schedule, lab) = (Schedule(steps), labsystem::lab("real", "a stretched schedule"));
+    let test = RealTest { name: "stretched", servers: 3, max_raft_state: Some(200) };
+    test.simulated(lab, &schedule).run_kv(move |kv| follow(kv, &schedule));
 }

@@ -55,7 +55,8 @@ impl Clients {
             let _open = self.open.read();
             self.commands.fetch_add(1, Relaxed);
             connection.get_mut().send(&self.execute(clerk, &name, arguments).encode())?;
-            if name == "quit" {
+            // Otherwise the commands of a transaction that was refused would be executed one by one.
+            if name == "quit" || name == "multi" {
                 return Ok(());
             }
         }
@@ -83,6 +84,7 @@ impl Clients {
                 Reply::Bulk(format!("# Raft\r\n{}", lines.concat()).into())
             }
             ("quit", _) => Reply::Simple("OK"),
+            ("multi", _) => Reply::Error("transactions are not supported".to_owned()),
             ("set", [_, _, ..]) => Reply::Error("syntax error: SET has no options here".to_owned()),
             ("get" | "set" | "append" | "ping", _) => {
                 Reply::Error(format!("wrong number of arguments for '{name}' command"))

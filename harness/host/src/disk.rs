@@ -46,6 +46,7 @@ pub fn open(folder: &Path, owner: &str) -> Result<Arc<Persister>> {
     let place = folder.join(folder::CURRENT).display().to_string();
     let opened = Folder::lock(folder).and_then(|folder| Store::open(folder, owner));
     let mut store = opened.with_context(|| place.clone())?;
+    std::fs::write(folder.join(folder::USED), "").with_context(|| place.clone())?;
     let persister = Persister::new();
     persister.save(store.state.to_vec(), SnapshotWrite::Replace(store.snapshot.to_vec()));
     (store.state, store.snapshot) = persister.contents();
@@ -94,8 +95,9 @@ impl<F: Files> Store<F> {
     fn open(files: F, owner: &str) -> Result<Store<F>> {
         let (owner, state, snapshot) = (owner.to_owned(), Arc::default(), Arc::default());
         let mut store = Store { files, owner, generation: 0, state, snapshot, end: 0, size: 0 };
-        if let Some(file) = store.files.read()? {
-            store.recover(&file)?;
+        match store.files.read()? {
+            Some(file) => store.recover(&file)?,
+            None => tracing::info!(target: TOPIC, "starts without data"),
         }
         // What was read may not be durable yet, and may be followed by a torn frame.
         store.rewrite()?;

@@ -46,11 +46,13 @@ fn exit_on_panic(supervised: bool) {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         print(panic);
-        let mut message = panic.to_string().replace('\n', " ");
-        tracing::error!(target: TOPIC, "{message}");
         // A machine that has run out of threads proves nothing about the server.
-        let lacks_threads = panic.location().is_some_and(|at| at.file() == "labrt/src/real/mod.rs")
-            && message.contains("room for another thread");
+        let lacks_threads = panic.payload().is::<sim::OutOfThreads>();
+        let mut message = panic.to_string().replace('\n', " ");
+        if lacks_threads {
+            "stops, because the system cannot start another thread".clone_into(&mut message);
+        }
+        tracing::error!(target: TOPIC, "{message}");
         if supervised && !lacks_threads {
             message.truncate(message.floor_char_boundary(LONGEST_PANIC));
             Event::Panicked(message).print();

@@ -23,10 +23,11 @@ impl Socket {
         Ok(Socket { tcp, deadline })
     }
 
-    /// Lifts the deadline of the handshake, and sets how long each read may wait.
+    /// Lifts the deadline of the handshake, and sets how long each read or write may wait.
     pub fn set_idle_limit(&mut self, limit: Option<Duration>) -> io::Result<()> {
         self.deadline = None;
-        self.tcp.set_read_timeout(limit)
+        self.tcp.set_read_timeout(limit)?;
+        self.tcp.set_write_timeout(limit)
     }
 
     /// Returns `true` if the other side has neither closed the connection nor sent anything.

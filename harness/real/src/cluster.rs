@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use labhost::net::{self, Connection, loopback};
 use labstress::real::Link;
 use nix::sys::signal::{self, Signal};
@@ -59,6 +59,14 @@ struct Process {
 impl Cluster {
     /// Starts all servers with the data that the folder has, and does not wait for them.
     pub fn start(options: Options) -> Result<Cluster> {
+        // New servers would have no data, and could form a majority without the old ones.
+        if let Ok(size) = fs::read_to_string(options.folder.join("size")) {
+            let (folder, size) = (options.folder.display(), size.trim());
+            ensure!(
+                size.is_empty() || size == options.servers.to_string(),
+                "{folder} has the data of a cluster of {size}: use `-n {size}`, or another folder"
+            );
+        }
         Cluster::prepare(options).and_then(|cluster| cluster.heal().map(|()| cluster))
     }
 
@@ -85,6 +93,7 @@ impl Cluster {
             File::open(folder.join("name"))?.sync_all()?;
         }
         let name = fs::read_to_string(folder.join("name"))?;
+        fs::write(folder.join("size"), options.servers.to_string())?;
         let state = Shared::new(State::new(options.servers));
         let processes = (0..options.servers).map(|_| Mutex::default()).collect();
         let cluster = Cluster { options, state, processes, _lock: lock };

@@ -27,7 +27,7 @@ use crate::gap;
 use crate::hook::Panic;
 use crate::mode::{Mode, set_mode};
 use crate::rand::{BRANCH, mix};
-use crate::sim::{Config, Failure, FailureKind, Summary, TaskInfo};
+use crate::sim::{Config, Failure, FailureKind, OutOfThreads, Summary, TaskInfo};
 use crate::watchdog::Progress;
 
 pub(crate) use clock::{Rate, to_nanos};
@@ -434,5 +434,9 @@ pub(crate) fn panic_message(payload: &(dyn Any + Send)) -> String {
         .downcast_ref::<&str>()
         .map(ToString::to_string)
         .or_else(|| payload.downcast_ref::<String>().cloned())
+        .or_else(|| {
+            let OutOfThreads(error) = payload.downcast_ref()?;
+            Some(format!("the system cannot start another thread: {error}"))
+        })
         .unwrap_or_else(|| "a panic without a message".to_owned())
 }

@@ -85,7 +85,7 @@ impl Context {
     }
 
     fn start(self, stack_size: usize, body: impl FnOnce() + Send + 'static) {
-        thread::Builder::new()
+        let spawned = thread::Builder::new()
             .name(self.name.as_deref().unwrap_or("task").to_owned())
             .stack_size(stack_size)
             .spawn(move || {
@@ -94,8 +94,10 @@ impl Context {
                 body();
                 CONTEXT.set(None);
                 set_mode(Mode::Outside);
-            })
-            .expect("the system has room for another thread");
+            });
+        if let Err(error) = spawned {
+            panic::panic_any(crate::sim::OutOfThreads(error));
+        }
     }
 }
 

@@ -10,6 +10,9 @@ use anyhow::{Result, bail};
 pub(super) const CURRENT: &str = "state";
 const NEW: &str = "state.new";
 
+/// An empty file, which shows that the folder has had a current file.
+pub(super) const USED: &str = "used";
+
 pub(super) trait Files {
     /// Returns the contents of the current file, if there is one.
     fn read(&self) -> io::Result<Option<Vec<u8>>>;
@@ -55,7 +58,9 @@ impl Folder {
 impl Files for Folder {
     fn read(&self) -> io::Result<Option<Vec<u8>>> {
         match fs::read(self.path.join(CURRENT)) {
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) if error.kind() == ErrorKind::NotFound && !self.path.join(USED).exists() => {
+                Ok(None)
+            }
             contents => contents.map(Some),
         }
     }

@@ -184,5 +184,8 @@ fn a_folder_has_one_owner_and_one_user_and_stays_small() {
     lose_power(&folder).unwrap();
     let disk = open(&folder, "S0").unwrap();
     assert_eq!((disk.read_raft_state(), disk.read_snapshot()), (vec![50; 100], "snapshot".into()));
+    drop(disk);
+    std::fs::remove_file(folder.join("state")).unwrap();
+    assert!(error("S0").starts_with("No such file"));
     std::fs::remove_dir_all(&folder).unwrap();
 }

@@ -88,11 +88,15 @@ impl RealTest {
         };
         let schedule: Schedule =
             text.parse().unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+        Some((self.simulated(lab, &schedule).default_runs(100), schedule))
+    }
+
+    /// Returns the simulated test in which to [`follow`] this schedule.
+    pub fn simulated(self, lab: Lab, schedule: &Schedule) -> Lab {
         // A busy machine can stretch a schedule to any length.
         let length = Duration::from_millis(schedule.0.last().map_or(0, |(at, _)| *at));
-        let lab =
-            lab.servers(self.servers).kv(self.max_raft_state).time_limit(length + Lab::TIME_LIMIT);
-        Some((lab.virtual_time_only().default_runs(100), schedule))
+        let lab = lab.servers(self.servers).kv(self.max_raft_state);
+        lab.time_limit(length + Lab::TIME_LIMIT).virtual_time_only()
     }
 
     /// Returns `true` if a filter names the module. A plain `cargo test` stays fast and deterministic.
