@@ -95,9 +95,10 @@ impl<F: Files> Store<F> {
     fn open(files: F, owner: &str) -> Result<Store<F>> {
         let (owner, state, snapshot) = (owner.to_owned(), Arc::default(), Arc::default());
         let mut store = Store { files, owner, generation: 0, state, snapshot, end: 0, size: 0 };
-        match store.files.read()? {
-            Some(file) => store.recover(&file)?,
-            None => tracing::info!(target: TOPIC, "starts without data"),
+        if let Some(file) = store.files.read()? {
+            store.recover(&file)?;
+        } else {
+            tracing::info!(target: TOPIC, "starts without data");
         }
         // What was read may not be durable yet, and may be followed by a torn frame.
         store.rewrite()?;
