@@ -96,7 +96,8 @@ const ALLOWED: [(&str, &str); 9] = [
          collections::HashMap collections::HashSet println rand::NodeRng rand::Rng rand::rng select
          sync::Condvar sync::Mutex sync::MutexGuard sync::RwLock sync::RwLockReadGuard sync::RwLockWriteGuard
          sync::WaitTimeoutResult thread::Builder thread::JoinHandle thread::Result thread::Thread thread::current
-         thread::sleep thread::spawn thread::yield_now time::Duration time::Instant time::sleep time::sleep_until",
+         thread::sleep thread::spawn thread::yield_now time::Duration time::Instant time::Timer time::sleep
+         time::sleep_until",
     ),
     ("labgob", "Bytes DecodeError Decoder Encoder from_bytes to_bytes"),
     ("labrpc", "ClientEnd NoReply Rpc Service"),

@@ -39,7 +39,7 @@
 //!
 //! For lab code, which is what students write, with the most useful parts of familiar interfaces:
 //!
-//! - [`thread`] and [`time`]: as in `std`.
+//! - [`thread`] and [`time`]: as in `std`, and a [`time::Timer`] as in Go.
 //! - [`sync`]: as in `parking_lot`.
 //! - [`channel`]: as in `crossbeam_channel`, with [`channel::select!`].
 //! - [`rand`]: a random number generator for each node, and named streams.

@@ -6,6 +6,7 @@ use std::panic::Location;
 
 pub use std::time::Duration;
 
+pub use crate::channel::timer::Timer;
 use crate::kernel::to_nanos;
 use crate::mode::{Mode, ask, mode};
 use crate::real;

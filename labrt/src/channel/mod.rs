@@ -22,7 +22,7 @@ mod select;
 mod select_macro;
 mod sender;
 pub(crate) mod tap;
-mod timer;
+pub(crate) mod timer;
 mod waiter;
 
 use std::convert::identity;
@@ -44,7 +44,7 @@ use queue::Queue;
 use receiver::Source;
 use rendezvous::Rendezvous;
 use sender::Target;
-use timer::Timer;
+use timer::Ticks;
 
 /// Creates a channel of unbounded capacity: sending never blocks.
 pub fn unbounded<T: Send + 'static>() -> (Sender<T>, Receiver<T>) {
@@ -71,6 +71,8 @@ pub fn bounded<T: Send + 'static>(capacity: usize) -> (Sender<T>, Receiver<T>) {
 
 /// Creates a receiver that delivers a single message after `delay`: the time at which it was due.
 ///
+/// For a timer that can be reset and stopped, see [`Timer`](crate::time::Timer).
+///
 /// ```
 /// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
 /// use labrt::channel::{after, never, select};
@@ -86,7 +88,7 @@ pub fn bounded<T: Send + 'static>(capacity: usize) -> (Sender<T>, Receiver<T>) {
 /// ```
 #[track_caller]
 pub fn after(delay: Duration) -> Receiver<Instant> {
-    Receiver { source: Source::Timer(Arc::new(Timer::new(delay, None)), identity) }
+    Receiver { source: Source::Timer(Arc::new(Ticks::fixed(delay, None)), identity) }
 }
 
 /// Creates a receiver that delivers a message every `period`: the time at which it was due.
@@ -111,8 +113,8 @@ pub fn after(delay: Duration) -> Receiver<Instant> {
 /// Panics if `period` is zero.
 #[track_caller]
 pub fn tick(period: Duration) -> Receiver<Instant> {
-    assert!(!period.is_zero(), "the period of a ticker must not be zero");
-    Receiver { source: Source::Timer(Arc::new(Timer::new(period, Some(period))), identity) }
+    timer::assert_is_period(period);
+    Receiver { source: Source::Timer(Arc::new(Ticks::fixed(period, Some(period))), identity) }
 }
 
 /// Creates a receiver that never delivers messages.

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::queue::Queue;
 use super::real::RealReceiver;
 use super::rendezvous::Rendezvous;
-use super::select::Arm as _;
-use super::timer::Timer;
+use super::select::{Arm as _, Select};
+use super::timer::Ticks;
 use super::waiter::Side;
 use super::{RecvError, RecvTimeoutError, TryRecvError};
 use crate::mode::{Mode, mode};
@@ -24,7 +24,7 @@ pub(super) enum Source<T> {
     Rendezvous(Arc<Rendezvous<T>>),
     Real(RealReceiver<T>),
     /// A timer, and the conversion of its messages to `T`, which is [`Instant`].
-    Timer(Arc<Timer>, fn(Instant) -> T),
+    Timer(Arc<Ticks>, fn(Instant) -> T),
     Never,
 }
 
@@ -80,6 +80,9 @@ impl<T> Receiver<T> {
         if let Source::Rendezvous(channel) = &self.source {
             return channel.recv(deadline);
         }
+        if matches!(self.source, Source::Timer(..)) && mode() == Mode::Real {
+            return self.recv_real_tick(deadline);
+        }
         let mut late = false;
         loop {
             match self.try_take() {
@@ -96,10 +99,21 @@ impl<T> Receiver<T> {
         }
     }
 
+    /// Waits for a timer on the real engine, where only a [`Select`] notices that it is reset.
+    fn recv_real_tick(&self, deadline: Option<Instant>) -> Result<T, RecvTimeoutError> {
+        let mut select = Select::new();
+        select.recv(self);
+        match select.select_real(deadline) {
+            Some(chosen) => Ok(chosen.recv(self)?),
+            None if std::thread::panicking() => Err(RecvTimeoutError::Disconnected),
+            None => Err(RecvTimeoutError::Timeout),
+        }
+    }
+
     #[track_caller]
     fn wait(&self, until: Option<Instant>) -> Woken {
         if mode() == Mode::Real {
-            // Only timers and `never` get here: the real engine waits for other messages on its own channels.
+            // Only `never` gets here: the real engine waits for other messages in a select.
             real::wait_until(until);
             return if std::thread::panicking() { Woken::Refused } else { Woken::TimedOut };
         }

@@ -9,6 +9,7 @@ use rand::RngExt as _;
 use super::receiver::Source;
 use super::rendezvous::Meeting;
 use super::sender::Target;
+use super::timer::{Alarm, Ticks};
 use super::waiter::{Claim, Side};
 use super::{
     Receiver, RecvError, SelectTimeoutError, SendError, Sender, TryRecvError, TrySelectError,
@@ -26,6 +27,8 @@ pub struct Select<'a> {
     arms: Vec<&'a dyn Arm>,
     /// On the real engine: channels that are disconnected when this task is killed.
     kills: Vec<crossbeam_channel::Receiver<real::Never>>,
+    /// On the real engine: rings when one of the timers is reset.
+    alarm: Option<Arc<Alarm>>,
 }
 
 /// One operation of a [`Select`].
@@ -37,8 +40,12 @@ pub(super) trait Arm {
     /// Adds the operation to a `Select` of `crossbeam`. Returns `false` if its channel is not one of the
     /// real engine.
     fn add_to<'s>(&'s self, select: &mut crossbeam_channel::Select<'s>) -> bool;
+    /// Returns the timer that makes the operation ready, if it has one.
+    fn ticks(&self) -> Option<&Ticks>;
     /// Returns the time at which a timer makes the operation ready.
-    fn due(&self) -> Option<Instant>;
+    fn due(&self) -> Option<Instant> {
+        self.ticks()?.due()
+    }
     /// Returns the channel and the side of this operation, for a channel of capacity 0 in a simulation.
     fn meeting(&self) -> Option<(&dyn Meeting, Side)>;
 }
@@ -57,7 +64,8 @@ impl<T> Arm for Receiver<T> {
     fn wait_key(&self) -> Option<Key> {
         match &self.source {
             Source::Queue(queue) => Some(queue.receive_key()),
-            Source::Rendezvous(_) | Source::Real(_) | Source::Timer(..) | Source::Never => None,
+            Source::Timer(ticks, _) => ticks.wait_key(),
+            Source::Rendezvous(_) | Source::Real(_) | Source::Never => None,
         }
     }
 
@@ -68,9 +76,9 @@ impl<T> Arm for Receiver<T> {
         matches!(self.source, Source::Real(_))
     }
 
-    fn due(&self) -> Option<Instant> {
+    fn ticks(&self) -> Option<&Ticks> {
         match &self.source {
-            Source::Timer(timer, _) => timer.due(),
+            Source::Timer(ticks, _) => Some(ticks),
             Source::Queue(_) | Source::Rendezvous(_) | Source::Real(_) | Source::Never => None,
         }
     }
@@ -106,7 +114,7 @@ impl<T> Arm for Sender<T> {
         matches!(self.target, Target::Real(_))
     }
 
-    fn due(&self) -> Option<Instant> {
+    fn ticks(&self) -> Option<&Ticks> {
         None
     }
 
@@ -121,7 +129,7 @@ impl<T> Arm for Sender<T> {
 impl<'a> Select<'a> {
     /// Creates an empty list of operations.
     pub fn new() -> Self {
-        Select { arms: Vec::with_capacity(4), kills: Vec::new() }
+        Select { arms: Vec::with_capacity(4), kills: Vec::new(), alarm: None }
     }
 
     /// Adds a receive operation, and returns its index.
@@ -208,23 +216,56 @@ impl<'a> Select<'a> {
     }
 
     /// Selects on the real engine: `crossbeam` selects among the channels, and this function checks the timers.
-    fn select_real(&mut self, deadline: Option<Instant>) -> Option<SelectedOperation<'_>> {
+    pub(super) fn select_real(
+        &mut self,
+        deadline: Option<Instant>,
+    ) -> Option<SelectedOperation<'_>> {
         self.kills = real::kills();
+        self.alarm = None;
+        for ticks in self.arms.iter().filter_map(|arm| arm.ticks()) {
+            ticks.watch(self.alarm.get_or_insert_with(Alarm::new));
+        }
         loop {
-            if let Some(chosen) = self.ready() {
+            if let Some(chosen) = self.take_real_tick() {
                 return Some(chosen);
             }
             let due = self.arms.iter().filter_map(|arm| arm.due()).chain(deadline).min();
             let mut added = Vec::new();
             let chosen = real::select(&self.kills, due, |select| {
                 added = (0..self.arms.len()).filter(|&arm| self.arms[arm].add_to(select)).collect();
+                if let Some(alarm) = &self.alarm {
+                    select.recv(&alarm.rung);
+                }
             });
             if let Some(chosen) = chosen {
-                let index = added[chosen.index()];
-                return Some(SelectedOperation { index, real: Some(chosen), begun: None });
+                if let Some(&index) = added.get(chosen.index()) {
+                    return Some(SelectedOperation {
+                        index,
+                        real: Some(chosen),
+                        begun: None,
+                        tick: None,
+                    });
+                }
+                let alarm = self.alarm.as_ref().expect("the only other operation");
+                let _rung = chosen.recv(&alarm.rung);
+                continue;
             }
             if std::thread::panicking() || deadline.is_some_and(|limit| limit <= Instant::now()) {
-                return self.ready();
+                return self.take_real_tick();
+            }
+        }
+    }
+
+    /// Selects a timer that is due on the real engine, and takes its tick. If that were left to the completion,
+    /// another thread could reset the timer in between, and this task would wait for that timer alone.
+    fn take_real_tick(&self) -> Option<SelectedOperation<'_>> {
+        loop {
+            let mut chosen = self.ready()?;
+            let ticks =
+                self.arms[chosen.index].ticks().expect("`crossbeam` selects among all others");
+            chosen.tick = ticks.try_take();
+            if chosen.tick.is_some() {
+                return Some(chosen);
             }
         }
     }
@@ -248,6 +289,7 @@ impl<'a> Select<'a> {
     fn chosen(&self, index: usize, claim: Option<Arc<Claim>>) -> SelectedOperation<'_> {
         for (other, arm) in self.arms.iter().enumerate() {
             if other != index
+                && arm.ticks().is_none() // tasks that wait for a timer wake up by themselves
                 && let Some(key) = arm.wait_key()
                 && arm.is_ready()
             {
@@ -256,7 +298,7 @@ impl<'a> Select<'a> {
         }
         let meeting = claim.zip(self.arms[index].meeting());
         let begun = meeting.map(|(claim, (channel, side))| Begun { channel, side, claim });
-        SelectedOperation { index, real: None, begun }
+        SelectedOperation { index, real: None, begun, tick: None }
     }
 }
 
@@ -321,6 +363,8 @@ pub struct SelectedOperation<'s> {
     real: Option<crossbeam_channel::SelectedOperation<'s>>,
     /// In a simulation: the partner on a channel of capacity 0.
     begun: Option<Begun<'s>>,
+    /// On the real engine: the message of the selected timer.
+    tick: Option<Instant>,
 }
 
 /// An operation on a channel of capacity 0 that has found its partner, but has not passed the message yet.
@@ -357,6 +401,9 @@ impl SelectedOperation<'_> {
     pub fn recv<T>(self, receiver: &Receiver<T>) -> Result<T, RecvError> {
         if let (Some(chosen), Source::Real(receive)) = (self.real, &receiver.source) {
             return receive.complete(chosen);
+        }
+        if let (Some(tick), Source::Timer(_, convert)) = (self.tick, &receiver.source) {
+            return Ok(convert(tick));
         }
         if let (Some(begun), Source::Rendezvous(channel)) = (&self.begun, &receiver.source) {
             // If the partner is killed first, this waits for another one.

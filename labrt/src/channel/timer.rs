@@ -1,33 +1,206 @@
+//! Receivers whose messages become available at given times: `after`, `tick` and [`Timer`].
+
+use std::convert::identity;
+use std::fmt;
+use std::ops::Deref;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::receiver::{Receiver, Source};
+use crate::kernel::{self, Key, Kind};
+use crate::task;
 use crate::time::Instant;
 
-/// A source of messages that become available at given times.
-pub(super) struct Timer {
-    due: Mutex<Option<Instant>>,
-    period: Option<Duration>,
+/// A timer that can be reset and stopped, like `time.Timer` and `time.Ticker` in Go.
+///
+/// It dereferences to a [`Receiver`] of ticks, so a task waits for it with `timer.recv()`, or with `recv(timer)` in a
+/// [`select!`](crate::select!). A tick is the time at which it was due. Clones are handles to the same timer: one task
+/// can wait for it while another resets it.
+///
+/// [`reset`](Self::reset) and [`stop`](Self::stop) discard a tick that has not been received, so there is nothing to
+/// drain. They cannot take back one that has been: a task that receives a tick and then waits for a lock must check,
+/// under the lock, whether there is still something to do.
+///
+/// ```
+/// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
+/// use labrt::channel::{never, select};
+/// use labrt::thread;
+/// use labrt::time::{Duration, Instant, Timer, sleep};
+///
+/// let (start, second) = (Instant::now(), Duration::from_secs(1));
+/// let election_timer = Timer::new(2 * second);
+/// let handle = election_timer.clone();
+/// thread::spawn(move || {
+///     sleep(second);
+///     handle.reset(2 * second); // a heartbeat has arrived
+/// });
+///
+/// let shutdown = never::<()>();
+/// select! {
+///     recv(election_timer) -> _ => assert!(start.elapsed() >= 3 * second),
+///     recv(shutdown) -> _ => unreachable!(),
+/// }
+/// # }).result.unwrap();
+/// ```
+#[derive(Clone)]
+pub struct Timer {
+    ticks: Arc<Ticks>,
+    receiver: Receiver<Instant>,
 }
 
 impl Timer {
-    /// Creates a timer that fires after `delay`, and then every `period` if there is one.
+    /// Creates a timer that fires once, after `delay`.
     #[track_caller]
-    pub(super) fn new(delay: Duration, period: Option<Duration>) -> Self {
-        Timer { due: Mutex::new(Some(Instant::now() + delay)), period }
+    pub fn new(delay: Duration) -> Self {
+        Timer::with(Some(Instant::now() + delay), None)
+    }
+
+    /// Creates a timer that does not fire until it is reset.
+    pub fn stopped() -> Self {
+        Timer::with(None, None)
+    }
+
+    /// Creates a timer that fires every `period`. Late ticks are skipped, as with [`tick`](super::tick).
+    ///
+    /// # Panics
+    ///
+    /// Panics if `period` is zero.
+    #[track_caller]
+    pub fn repeating(period: Duration) -> Self {
+        assert_is_period(period);
+        Timer::with(Some(Instant::now() + period), Some(period))
+    }
+
+    fn with(due: Option<Instant>, period: Option<Duration>) -> Self {
+        let state = Mutex::new(State { due, period, alarms: Vec::new() });
+        let ticks = Arc::new(Ticks { state, can_be_reset: true });
+        let receiver = Receiver { source: Source::Timer(Arc::clone(&ticks), identity) };
+        Timer { ticks, receiver }
+    }
+
+    /// Makes the timer fire after `delay`, whether it was running, had fired or was stopped. For a
+    /// [`repeating`](Self::repeating) timer, `delay` is also the new period. Never blocks.
+    ///
+    /// Returns `true` if this replaces a tick that had not been received, whether or not it was due.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the timer is repeating and `delay` is zero.
+    #[track_caller]
+    pub fn reset(&self, delay: Duration) -> bool {
+        task::preemption_point();
+        let due = Instant::now() + delay;
+        let mut state = self.ticks.state.lock();
+        if let Some(period) = &mut state.period {
+            assert_is_period(delay);
+            *period = delay;
+        }
+        let replaced = state.due.replace(due);
+
+        // Waiting tasks check again no later than at the old time, so only an earlier time has to wake them.
+        if replaced.is_none_or(|old| due < old) {
+            for alarm in state.alarms.iter().filter_map(Weak::upgrade) {
+                let _rung_already = alarm.ring.try_send(());
+            }
+            drop(state);
+            kernel::wake_all(self.ticks.key());
+        }
+        replaced.is_some()
+    }
+
+    /// Stops the timer until it is reset. Tasks that wait for it keep waiting. Never blocks.
+    ///
+    /// Returns `true` if this discards a tick that had not been received, whether or not it was due.
+    #[track_caller]
+    pub fn stop(&self) -> bool {
+        task::preemption_point();
+        self.ticks.state.lock().due.take().is_some()
+    }
+}
+
+impl Deref for Timer {
+    type Target = Receiver<Instant>;
+
+    fn deref(&self) -> &Receiver<Instant> {
+        &self.receiver
+    }
+}
+
+impl fmt::Debug for Timer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Timer").field("due", &self.ticks.due()).finish_non_exhaustive()
+    }
+}
+
+#[track_caller]
+pub(super) fn assert_is_period(period: Duration) {
+    assert!(!period.is_zero(), "the period of a ticker must not be zero");
+}
+
+/// A source of messages that become available at given times.
+pub(super) struct Ticks {
+    state: Mutex<State>,
+    can_be_reset: bool,
+}
+
+struct State {
+    /// `None` if the last message has been taken, or the timer is stopped.
+    due: Option<Instant>,
+    period: Option<Duration>,
+    /// The tasks of the real engine that wait.
+    alarms: Vec<Weak<Alarm>>,
+}
+
+impl Ticks {
+    /// Creates a source that fires after `delay`, and then every `period` if there is one. It cannot be reset.
+    #[track_caller]
+    pub(super) fn fixed(delay: Duration, period: Option<Duration>) -> Self {
+        let state = State { due: Some(Instant::now() + delay), period, alarms: Vec::new() };
+        Ticks { state: Mutex::new(state), can_be_reset: false }
     }
 
     /// Takes the next message if it is due: the time at which it was due.
     pub(super) fn try_take(&self) -> Option<Instant> {
         let now = Instant::now();
-        let mut due = self.due.lock();
-        let at = due.filter(|at| *at <= now)?;
-        *due = self.period.map(|period| at.max(now) + period);
+        let mut state = self.state.lock();
+        let at = state.due.filter(|at| *at <= now)?;
+        state.due = state.period.map(|period| at.max(now) + period);
         Some(at)
     }
 
     /// Returns the time at which the next message is due.
     pub(super) fn due(&self) -> Option<Instant> {
-        *self.due.lock()
+        self.state.lock().due
+    }
+
+    /// Returns the key that a reset notifies in a simulation, if there can be one.
+    pub(super) fn wait_key(&self) -> Option<Key> {
+        self.can_be_reset.then(|| self.key())
+    }
+
+    fn key(&self) -> Key {
+        Key::of(&raw const self.state, Kind::Receive)
+    }
+
+    /// Makes resets ring `alarm`, until it is dropped.
+    pub(super) fn watch(&self, alarm: &Arc<Alarm>) {
+        let mut state = self.state.lock();
+        state.alarms.retain(|alarm| alarm.strong_count() > 0);
+        state.alarms.push(Arc::downgrade(alarm));
+    }
+}
+
+/// Wakes a task of the real engine when a timer that it waits for is reset.
+pub(super) struct Alarm {
+    ring: crossbeam_channel::Sender<()>,
+    pub(super) rung: crossbeam_channel::Receiver<()>,
+}
+
+impl Alarm {
+    pub(super) fn new() -> Arc<Self> {
+        let (ring, rung) = crossbeam_channel::bounded(1);
+        Arc::new(Alarm { ring, rung })
     }
 }
