@@ -146,6 +146,7 @@ impl Node {
     /// # Errors
     ///
     /// Returns [`Killed`] if the node is dead, or if it is killed while `f` runs, in which case `f` is unwound.
+    #[track_caller]
     pub fn run<T>(&self, f: impl FnOnce() -> T) -> Result<T, Killed> {
         task::run_on(self.id, f)
     }

@@ -49,7 +49,7 @@ pub struct Failure {
     /// A description of the failure. For a deadlock, livelock or stuck task, the subject is missing if `task` is
     /// set: it is that task, as in "waits at ... for a lock that it already holds".
     pub message: String,
-    /// The source line of a panic, as `file:line`, if it is known.
+    /// The source line of a panic, or the last one that a stuck task is known to have passed, as `file:line`.
     pub place: Option<String>,
     /// The payload, if a task panicked.
     pub payload: Option<Box<dyn Any + Send>>,
@@ -110,7 +110,9 @@ impl fmt::Display for Failure {
             }
             _ => f.write_str(&self.message),
         }?;
-        self.place.iter().try_for_each(|place| write!(f, ", at {place}"))
+        // The message about a stuck task contains the place.
+        let place = self.place.as_ref().filter(|_| self.kind != FailureKind::Stuck);
+        place.iter().try_for_each(|place| write!(f, ", at {place}"))
     }
 }
 

@@ -88,7 +88,7 @@ fn run_job(
         .stack_size(4 << 20)
         .spawn(simulation)
         .expect("the system can start a thread");
-    while let Err(RecvTimeoutError::Timeout) = finished.recv_timeout(Duration::from_millis(250)) {
+    while let Err(RecvTimeoutError::Timeout) = finished.recv_timeout(watchdog.interval()) {
         if let Some(stuck) = watchdog.check() {
             let failure = registered.failure(stuck.at, true).unwrap_or(stuck);
             let outcome = Outcome { result: Err(failure), report: Summary::default(), cpu: None };

@@ -235,6 +235,7 @@ fn check_killed() -> Result<(), Unwinding> {
 }
 
 /// Runs `f` on behalf of `node`. Returns an error if the node is dead, or is killed while `f` runs.
+#[track_caller]
 pub(crate) fn run_on<T>(node: NodeId, f: impl FnOnce() -> T) -> Result<T, Killed> {
     let mut value = None;
     visit(node, Box::new(|| value = Some(f())))?;
@@ -242,16 +243,19 @@ pub(crate) fn run_on<T>(node: NodeId, f: impl FnOnce() -> T) -> Result<T, Killed
 }
 
 /// Like [`run_on`], but is compiled once, and not again for each closure.
+#[track_caller]
 fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
     if mode() == Mode::Real {
         return real::visit(node, f);
     }
     observe::abort_if_observing();
+    let location = Location::caller();
     let (entered, is_paused) = kernel::with(|kernel| {
         let alive = kernel.is_alive(node);
         if alive && let Some(task) = kernel.current_mut() {
             task.nodes.push(node);
-            kernel.node = node;
+            kernel.progress.begin_visit(location);
+            kernel.work_for(node);
         }
         (alive, kernel.is_paused(node))
     });
@@ -274,7 +278,8 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
             task.unwinding = false;
             task.swallowed = 0;
         }
-        kernel.node = task.node();
+        let previous = task.node();
+        kernel.work_for(previous);
         (depth, unwound)
     });
     match result {

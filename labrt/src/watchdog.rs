@@ -3,7 +3,8 @@
 //! This is the only part of a simulation that uses real time. It considers the thread's CPU time and
 //! run-queue wait, so that a busy machine is not mistaken for a stuck task.
 
-use std::fs;
+mod gauge;
+
 use std::panic::Location;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
@@ -12,6 +13,8 @@ use std::time::{Duration, Instant};
 use crossbeam_utils::atomic::AtomicCell;
 use parking_lot::Mutex;
 
+use self::gauge::Gauge;
+pub(crate) use self::gauge::cpu_time;
 use crate::kernel::file_line;
 use crate::sim::{Failure, FailureKind, TaskInfo};
 
@@ -22,6 +25,10 @@ pub(crate) struct Progress {
     steps: AtomicU64,
     /// The slot of the running task; `u32::MAX` while an event runs.
     slot: AtomicU32,
+    /// Number of calls of `Node::run` so far.
+    visits: AtomicU64,
+    /// `true` while the running task works for another node than the main one.
+    is_away: AtomicBool,
     /// The task in each slot.
     tasks: Mutex<Vec<Identity>>,
     /// The latest labrt call of the running task.
@@ -32,8 +39,8 @@ pub(crate) struct Progress {
     pub(crate) foreign_call: Mutex<Option<String>>,
     /// Start of the current step, in nanoseconds of virtual time.
     now: AtomicU64,
-    /// The folder in `/proc` of the current simulation thread.
-    thread: Mutex<Option<Arc<str>>>,
+    /// The current simulation thread.
+    thread: Mutex<Option<Arc<Gauge>>>,
 }
 
 struct Identity {
@@ -47,17 +54,27 @@ impl Progress {
     /// Registers the calling thread as the one that runs the simulation.
     pub(crate) fn attach(&self) {
         thread_local! {
-            static PATH: Option<Arc<str>> = fs::read_link("/proc/thread-self")
-                .ok()
-                .map(|path| format!("/proc/{}", path.display()).into());
+            static GAUGE: Arc<Gauge> = Arc::new(Gauge::of_this_thread());
         }
-        PATH.with(|path| self.thread.lock().clone_from(path));
+        *self.thread.lock() = Some(GAUGE.with(Arc::clone));
     }
 
     pub(crate) fn running(&self, slot: u32, steps: u64, now: u64) {
         self.now.store(now, Relaxed);
         self.slot.store(slot, Relaxed);
         self.steps.store(steps, Relaxed);
+    }
+
+    /// Notes whether the running task works for another node than the main one.
+    #[inline]
+    pub(crate) fn set_away(&self, is_away: bool) {
+        self.is_away.store(is_away, Relaxed);
+    }
+
+    /// Notes that the running task calls `Node::run` at `location`.
+    pub(crate) fn begin_visit(&self, location: &'static Location<'static>) {
+        self.visits.store(self.visits.load(Relaxed) + 1, Relaxed);
+        self.at(Some(location));
     }
 
     /// Notes the latest labrt call of the running task.
@@ -93,54 +110,6 @@ impl Progress {
             spawned_at: task.spawned_at,
         })
     }
-
-    /// Reads the CPU usage of the simulation's thread. Returns `None` if the system does not report it.
-    fn cpu(&self) -> Option<Cpu> {
-        Cpu::parse(&self.read("schedstat")?)
-    }
-
-    /// Returns `true` if the simulation's thread sleeps right now, and does not wait for a core or for a page.
-    fn is_asleep(&self) -> bool {
-        self.read("stat").is_some_and(|stat| {
-            stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with('S'))
-        })
-    }
-
-    fn read(&self, file: &str) -> Option<String> {
-        let thread = self.thread.lock().clone()?;
-        fs::read_to_string(format!("{thread}/{file}")).ok()
-    }
-}
-
-/// CPU time and run-queue wait of a thread.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Cpu {
-    used: Duration,
-    /// Time in the run queue.
-    queued: Duration,
-}
-
-impl Cpu {
-    /// Parses `/proc/<pid>/task/<tid>/schedstat`: nanoseconds on a core, nanoseconds in a run queue, and how
-    /// many times the thread ran.
-    fn parse(schedstat: &str) -> Option<Cpu> {
-        let mut nanos = schedstat.split_whitespace().map(str::parse);
-        let mut next = || Some(Duration::from_nanos(nanos.next()?.ok()?));
-        Some(Cpu { used: next()?, queued: next()? })
-    }
-
-    fn since(self, then: Cpu) -> Cpu {
-        Cpu {
-            used: self.used.saturating_sub(then.used),
-            queued: self.queued.saturating_sub(then.queued),
-        }
-    }
-}
-
-/// Returns the CPU time that the calling thread has used, or `None` where the system does not report it.
-pub(crate) fn cpu_time() -> Option<Duration> {
-    std::thread::yield_now(); // Linux updates the figure when it schedules
-    Some(Cpu::parse(&fs::read_to_string("/proc/thread-self/schedstat").ok()?)?.used)
 }
 
 /// Tasks of the main node may compute this many times as long as others, since they run the test itself.
@@ -149,13 +118,18 @@ const MAIN: u32 = 4;
 /// If the watchdog was not called for this long, the whole process was stopped.
 const STOPPED: Duration = Duration::from_secs(1);
 
+/// If the system does not tell what a thread is doing, a step may take this many times its limit on the wall clock.
+const WALL: u32 = 20;
+
 pub(crate) struct Watchdog {
     progress: Arc<Progress>,
     patience: Duration,
     called: Instant,
-    /// The latest step.
+    /// The beginning of the latest step.
     step: Seen,
-    /// The step at the beginning of the latest period of `patience`.
+    /// Since when the running task has worked for another node than the main one, within this step.
+    visit: Seen,
+    /// The beginning of the latest period of `patience`.
     period: Seen,
 }
 
@@ -163,119 +137,146 @@ pub(crate) struct Watchdog {
 #[derive(Clone)]
 struct Seen {
     steps: u64,
+    visits: u64,
+    is_away: bool,
     at: Instant,
-    cpu: Option<Cpu>,
-    thread: Option<Arc<str>>,
+    thread: Option<Arc<Gauge>>,
+    used: Option<Duration>,
+    queued: Option<Duration>,
+}
+
+/// What the simulation's thread has done between two instants, as far as the system measures it.
+#[derive(Clone, Copy)]
+struct Spent {
+    wall: Duration,
+    /// CPU time.
+    used: Option<Duration>,
+    /// Time in the run queue.
+    queued: Option<Duration>,
 }
 
 impl Seen {
     fn now(progress: &Progress) -> Seen {
+        let thread = progress.thread.lock().clone();
         Seen {
-            steps: progress.steps.load(Relaxed),
             at: Instant::now(),
-            cpu: progress.cpu(),
-            thread: progress.thread.lock().clone(),
+            used: thread.as_deref().and_then(Gauge::used),
+            queued: thread.as_deref().and_then(Gauge::queued),
+            thread,
+            steps: progress.steps.load(Relaxed),
+            is_away: progress.is_away.load(Relaxed),
+            visits: progress.visits.load(Relaxed),
         }
     }
 
-    /// Returns the time since `then`, and the CPU time if the run was on one thread and the system measures it.
-    fn since(&self, then: &Seen) -> (Duration, Option<Cpu>) {
-        let cpu = self.cpu.zip(then.cpu).filter(|_| self.thread == then.thread);
-        (self.at - then.at, cpu.map(|(now, then)| now.since(then)))
+    /// Both instants must be of the same thread.
+    fn since(&self, then: &Seen) -> Spent {
+        let growth = |now: Option<Duration>, then| Some(now?.saturating_sub(then?));
+        Spent {
+            wall: self.at - then.at,
+            used: growth(self.used, then.used),
+            queued: growth(self.queued, then.queued),
+        }
+    }
+}
+
+impl Spent {
+    /// Returns `true` if the thread has hardly run, and hardly waited for a core.
+    fn is_idle(self) -> bool {
+        match (self.used, self.queued) {
+            (Some(used), Some(queued)) => (used + queued) * 4 < self.wall,
+            // Even on a very busy machine, a thread that can run gets more.
+            (Some(used), None) => used * 100 < self.wall,
+            (None, _) => false,
+        }
     }
 }
 
 impl Watchdog {
     pub(crate) fn new(progress: Arc<Progress>, patience: Duration) -> Self {
         let now = Seen::now(&progress);
-        Watchdog { progress, patience, called: now.at, step: now.clone(), period: now }
+        let (step, visit) = (now.clone(), now.clone());
+        Watchdog { progress, patience, called: now.at, step, visit, period: now }
+    }
+
+    /// Returns how often [`check`](Self::check) should be called.
+    pub(crate) fn interval(&self) -> Duration {
+        (self.patience / 24).clamp(Duration::from_millis(10), STOPPED / 4)
     }
 
     /// Aborts the run if it has been in one step for too long, or blocks outside labrt again and again. Returns the
     /// reason. Must be called regularly.
     pub(crate) fn check(&mut self) -> Option<Failure> {
-        let now = Seen::now(&self.progress);
-        if now.at - self.called > STOPPED || now.thread != self.period.thread {
-            (self.step, self.period) = (now.clone(), now.clone());
-        }
-        self.called = now.at;
-        if now.steps != self.step.steps {
-            self.step = now.clone();
-        }
+        let now = self.look();
         let task = self.progress.current_task();
         let is_main = task.as_ref().is_none_or(|task| task.node == "main");
         let longest = if is_main { self.patience * MAIN } else { self.patience };
-        // If a thread neither runs nor waits for a core, it is blocked. Linux counts a wait for a core only when it ends.
-        let is_blocked = |(time, cpu): (Duration, Option<Cpu>)| {
-            time >= self.patience
-                && cpu.is_some_and(|cpu| (cpu.used + cpu.queued) * 4 < time)
-                && self.progress.is_asleep()
+        let (step, visit) = (now.since(&self.step), now.since(&self.visit));
+        // A server that the test calls gets no more time than its own tasks do.
+        let too_long = visit.used.filter(|used| *used >= self.patience);
+        let too_long = too_long.or(step.used.filter(|used| *used >= longest));
+
+        // Linux counts a wait for a core only when it ends, so an idle thread may still be waiting for one.
+        let is_asleep = now.thread.as_deref().and_then(Gauge::is_asleep);
+        let is_blocked = |spent: Spent| {
+            spent.wall >= self.patience && spent.is_idle() && is_asleep == Some(true)
         };
-        let since = self.progress.at.load().map_or_else(
+        let is_measured = step.used.is_some() && is_asleep.is_some();
+
+        let call = self.progress.at.load();
+        let since = call.map_or_else(
             || "since it began".to_owned(),
             |place| format!("since its labrt call at {}", file_line(place)),
         );
-        let message = match now.since(&self.step) {
-            (_, Some(cpu)) if cpu.used >= longest => format!(
+        let message = if let Some(used) = too_long {
+            format!(
                 "has computed for {:.1} s {since}: is it an endless loop, or one that polls an atomic?",
-                cpu.used.as_secs_f64()
-            ),
-            (time, None) if time >= 20 * longest => {
-                format!("has not returned to labrt for {:.1} s {since}", time.as_secs_f64())
-            }
-            waited if is_blocked(waited) || is_blocked(now.since(&self.period)) => format!(
+                used.as_secs_f64()
+            )
+        } else if is_blocked(step) || is_blocked(now.since(&self.period)) {
+            format!(
                 "has been blocked outside labrt for most of the last {:.1} s, most recently {since}: in a \
                  sleep, lock or channel of std, or in I/O",
                 self.patience.as_secs_f64()
-            ),
-            _ => {
-                if now.at - self.period.at >= self.patience {
-                    self.period = now;
-                }
-                return None;
+            )
+        } else if !is_measured && step.wall >= WALL * longest {
+            format!("has not returned to labrt for {:.1} s {since}", step.wall.as_secs_f64())
+        } else {
+            if now.at - self.period.at >= self.patience {
+                self.period = now;
             }
+            return None;
         };
         self.progress.abandoned.store(true, Relaxed);
         Some(Failure {
             kind: FailureKind::Stuck,
             at: Duration::from_nanos(self.progress.now.load(Relaxed)),
+            place: call.or(task.as_ref().map(|task| task.spawned_at)).map(file_line),
             task,
             message,
-            place: None,
             payload: None,
             tasks: Vec::new(),
         })
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_thread_that_gets_no_core_is_not_blocked() {
-        let folder = std::env::temp_dir().join(format!("labrt-watchdog-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
-        fs::write(folder.join("schedstat"), "5 5 1").unwrap();
-        let is_stuck = |state: char| {
-            fs::write(folder.join("stat"), format!("7 (run 1) {state} 1")).unwrap();
-            let thread = Mutex::new(folder.to_str().map(Arc::from));
-            let progress = Arc::new(Progress { thread, ..Progress::default() });
-            let mut watchdog = Watchdog::new(progress, Duration::from_nanos(1));
-            (0..10).any(|_| watchdog.check().is_some())
-        };
-        assert_eq!(['R', 'D', 'S'].map(is_stuck), [false, false, true]);
-        fs::remove_dir_all(folder).unwrap();
-    }
-
-    #[cfg(target_os = "linux")]
-    #[test]
-    fn work_takes_cpu_time_and_sleep_takes_none() {
-        let start = cpu_time().unwrap();
-        std::thread::sleep(Duration::from_millis(200));
-        let slept = cpu_time().unwrap();
-        std::hint::black_box((0..20_000_000_u64).fold(0, |sum, n| std::hint::black_box(sum ^ n)));
-        let worked = cpu_time().unwrap();
-        assert!(worked + start > 2 * slept, "{start:?}, {slept:?}, {worked:?}");
+    /// Returns the state of the run, and restarts the measurements whose subject has ended.
+    fn look(&mut self) -> Seen {
+        let now = Seen::now(&self.progress);
+        let is_fresh = now.at - self.called > STOPPED || now.thread != self.period.thread;
+        self.called = now.at;
+        if is_fresh {
+            self.period = now.clone();
+        }
+        let is_new_step = is_fresh || now.steps != self.step.steps;
+        if is_new_step {
+            self.step = now.clone();
+        }
+        if is_new_step || now.visits != self.visit.visits || !now.is_away {
+            self.visit = now.clone();
+        }
+        now
     }
 }
+
+#[cfg(all(test, any(target_os = "linux", target_os = "macos")))]
+mod tests;

@@ -269,6 +269,7 @@ impl Kernel {
         self.calls = std::mem::take(&mut task.calls);
         let (serial, from) = (task.serial, task.wait.location);
         self.progress.at(from);
+        self.progress.set_away(self.node != MAIN_NODE);
         self.current = Some(slot);
         self.progress.running(slot, self.switches, self.now);
         self.record(TraceWhat::Task { serial, from }, serial);
@@ -285,6 +286,12 @@ impl Kernel {
         !self.kill_requests.is_empty()
     }
 
+    /// Sets the node that the running task works for, within a step.
+    pub(crate) fn work_for(&mut self, node: NodeId) {
+        self.node = node;
+        self.progress.set_away(node != MAIN_NODE);
+    }
+
     pub(crate) fn begin_event(&mut self) {
         self.events += 1;
         if self.events > MAX_OPERATIONS {
@@ -293,6 +300,7 @@ impl Kernel {
             self.fail(FailureKind::Livelock, message);
         }
         self.switches += 1;
+        self.progress.set_away(false);
         self.progress.running(u32::MAX, self.switches, self.now);
         self.record(TraceWhat::Event, u64::MAX);
     }

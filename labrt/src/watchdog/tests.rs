@@ -1,0 +1,72 @@
+use std::path::PathBuf;
+use std::{env, fs, process, thread};
+
+use super::*;
+
+const PATIENCE: Duration = Duration::from_millis(20);
+
+/// Returns a watchdog of the calling thread, for which `folder` stands for its folder in `/proc`.
+fn watchdog(folder: Option<PathBuf>) -> Watchdog {
+    let gauge = Gauge { folder, ..Gauge::of_this_thread() };
+    let progress = Progress { thread: Mutex::new(Some(Arc::new(gauge))), ..Progress::default() };
+    Watchdog::new(Arc::new(progress), PATIENCE)
+}
+
+fn compute(time: Duration) {
+    let now = || cpu_time().expect("this system measures it");
+    let end = now() + time;
+    while now() < end {}
+}
+
+#[test]
+fn a_thread_that_gets_no_core_is_not_blocked() {
+    let folder = env::temp_dir().join(format!("labrt-watchdog-{}", process::id()));
+    fs::create_dir_all(&folder).unwrap();
+    fs::write(folder.join("schedstat"), "5 5 1").unwrap();
+    let is_stuck = |state: char| {
+        fs::write(folder.join("stat"), format!("7 (run 1) {state} 1")).unwrap();
+        let mut watchdog = watchdog(Some(folder.clone()));
+        (0..5).any(|_| {
+            thread::sleep(PATIENCE);
+            watchdog.check().is_some()
+        })
+    };
+    assert_eq!(['R', 'D', 'S'].map(is_stuck), [false, false, true]);
+    fs::remove_dir_all(folder).unwrap();
+}
+
+#[test]
+fn an_endless_loop_is_found_without_proc() {
+    let mut watchdog = watchdog(None);
+    let failure = loop {
+        if let Some(failure) = watchdog.check() {
+            break failure;
+        }
+    };
+    assert!(failure.message.starts_with("has computed for "), "{failure}");
+}
+
+/// The test computes for longer than a server may, and then calls one.
+#[test]
+fn a_server_is_charged_only_for_its_own_time() {
+    let mut watchdog = watchdog(None);
+    compute(PATIENCE);
+    watchdog.progress.begin_visit(Location::caller());
+    watchdog.progress.set_away(true);
+    assert!(watchdog.check().is_none());
+    // This is still less than the test itself may compute.
+    assert!((0..2).any(|_| {
+        compute(PATIENCE * 11 / 10);
+        watchdog.check().is_some()
+    }));
+}
+
+#[test]
+fn work_takes_cpu_time_and_sleep_takes_none() {
+    let start = cpu_time().unwrap();
+    thread::sleep(Duration::from_millis(200));
+    let slept = cpu_time().unwrap();
+    std::hint::black_box((0..20_000_000_u64).fold(0, |sum, n| std::hint::black_box(sum ^ n)));
+    let worked = cpu_time().unwrap();
+    assert!(worked + start > 2 * slept, "{start:?}, {slept:?}, {worked:?}");
+}
