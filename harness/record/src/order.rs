@@ -24,6 +24,11 @@ pub struct Order {
     pub check_determinism: bool,
 }
 
+impl Order {
+    /// A variable that a supervisor can set: after how many milliseconds of CPU time a task counts as stuck.
+    pub const PATIENCE_MS: &str = "SUPERVISOR_PATIENCE_MS";
+}
+
 /// The description of a test, sent before it runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct About {

@@ -167,6 +167,8 @@ impl Test {
     pub(crate) fn config(&self, seed: Seed, how: &How) -> Config {
         let own_limit = self.lab.time_limit;
         let time_limit = how.time_limit.map_or(own_limit, |limit| limit.min(own_limit));
+        let usual = Config::with_seed(seed.0);
+        let patience = how.settings.supervised.then(crate::supervisor::patience).flatten();
         Config {
             name: self.name.clone(),
             time_limit: Some(time_limit),
@@ -175,7 +177,8 @@ impl Test {
             schedule: how.settings.schedule,
             quiet: how.quiet,
             fork: how.fork,
-            ..Config::with_seed(seed.0)
+            patience: patience.unwrap_or(usual.patience),
+            ..usual
         }
     }
 
@@ -213,8 +216,8 @@ impl Test {
             Some(Ok(failure)) => *failure,
             _ => failures::unforeseen(&end, self.lab.time_limit),
         };
-        let is_panic = matches!(failure.verdict, Verdict::Panic | Verdict::Tester);
-        let signature = match end.place.filter(|_| is_panic) {
+        let is_local = matches!(failure.verdict, Verdict::Panic | Verdict::Tester | Verdict::Stuck);
+        let signature = match end.place.filter(|_| is_local) {
             Some(place) => format!("{} at {place}", failure.title),
             None => failure.title.clone(),
         };

@@ -5,11 +5,13 @@
 //! is read, and the socket removed from standard input, before the first server starts; the socket is not
 //! passed on to other programs; and each answer contains the order's token, which is stored nowhere else.
 
+use std::env;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use labrecord::{About, Message, Order, Record, Seed};
 use parking_lot::Mutex;
@@ -56,6 +58,11 @@ pub fn answer_supervisor(about: &About, run: impl Fn(Seed) -> Record) -> Result<
         }
     }
     Ok(())
+}
+
+/// Returns how long a task may compute, if the supervisor has set a limit of its own.
+pub(crate) fn patience() -> Option<Duration> {
+    env::var(Order::PATIENCE_MS).ok()?.parse().ok().map(Duration::from_millis)
 }
 
 /// Reads a line from the socket on standard input, and replaces standard input with an empty file.
