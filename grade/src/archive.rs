@@ -1,4 +1,6 @@
-//! Packs files into a `.tar.gz`. Equal files give equal bytes.
+//! Packs files into a `.tar.gz`, and unpacks it. Equal files give equal bytes. Archives from others are read as a stream.
+
+pub(crate) mod stream;
 
 use std::io::{Read as _, Write as _};
 

@@ -22,6 +22,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use self::late::Time;
+use self::names::Account;
 use crate::outputs::csv::harmless;
 
 /// One submission of one student.
@@ -30,8 +31,7 @@ pub(crate) struct Entry {
     /// The name of the submission, and of its folder of results.
     pub(crate) name: String,
     pub(crate) student: String,
-    /// Other names by which a roster may know the student.
-    aliases: Vec<String>,
+    account: Option<Account>,
     pub(crate) path: PathBuf,
     pub(crate) time: Option<Time>,
     /// Number of earlier submissions of the student.
@@ -44,6 +44,26 @@ pub(crate) struct Class {
     pub(crate) entries: Vec<Entry>,
     /// The students on the roster, each with the days by which the deadline is extended.
     pub(crate) roster: BTreeMap<String, u64>,
+}
+
+/// The tables that describe a class.
+#[derive(Debug, Default, clap::Args)]
+pub(crate) struct Tables {
+    /// A CSV file with the column `student`, and optionally `alias` and `extra_days`.
+    #[arg(long)]
+    roster: Option<PathBuf>,
+    /// A CSV file with the columns `submission` and `time`: when each was handed in.
+    #[arg(long)]
+    times: Option<PathBuf>,
+}
+
+/// What a path stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Layout {
+    /// A student's folder may have several submissions.
+    Class,
+    /// All of it is one submission, as a platform passes it.
+    Single,
 }
 
 /// A line of `roster.csv`.
@@ -62,17 +82,18 @@ struct Received {
 }
 
 impl Class {
-    pub(crate) fn find(
-        paths: &[PathBuf],
-        roster: Option<&Path>,
-        times: Option<&Path>,
-    ) -> Result<Class> {
-        let mut entries = names::entries(paths)?;
+    pub(crate) fn find(paths: &[PathBuf], tables: &Tables, layout: Layout) -> Result<Class> {
+        let (roster, times) = (tables.roster.as_deref(), tables.times.as_deref());
+        let mut entries = names::entries(paths, layout)?;
+        ensure!(!entries.is_empty(), "none of the paths is a submission");
         let mut enrolled = BTreeMap::new();
         let mut renamed = BTreeMap::new();
         for Enrolled { student, alias, extra_days } in lines(roster)? {
             let key = alias.as_ref().unwrap_or(&student);
-            let own = entries.iter().filter(|one| one.student == *key || one.aliases.contains(key));
+            let own = entries.iter().filter(|one| {
+                one.student == *key
+                    || one.account.iter().any(|account| account.name == *key || account.id == *key)
+            });
             let mut owners = own.map(|entry| entry.student.clone());
             if let Some(owner) = owners.next() {
                 ensure!(

@@ -25,6 +25,9 @@ pub struct Grade {
     pub findings: Vec<Finding>,
     /// Files that were ignored: path and reason.
     pub ignored: BTreeMap<String, String>,
+    /// Workspaces and archives with other versions of the work, which were not graded.
+    #[serde(default)]
+    pub passed_over: Vec<String>,
     pub confinement: Confinement,
     /// Wall time of the grading, in seconds.
     pub seconds: f64,
@@ -36,6 +39,7 @@ pub struct Grade {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", content = "text", rename_all = "lowercase")]
 pub enum Problem {
+    /// There is no work in it, or it cannot be read. Staff decide whether that is a zero.
     Unreadable(String),
     /// The scan found code that the policy rejects.
     Rejected(String),
@@ -101,9 +105,9 @@ impl Grade {
         self.tests.iter().map(|test| test.terms.points).sum()
     }
 
-    /// Returns true if the grader or the tester failed, which is not the student's fault.
+    /// Returns true if the grader or the tester failed, or could not read the submission.
     pub fn needs_staff(&self) -> bool {
-        matches!(self.problem, Some(Problem::Grader(_)))
+        matches!(self.problem, Some(Problem::Grader(_) | Problem::Unreadable(_)))
             || self.tests.iter().any(|test| test.trouble().is_some())
     }
 
@@ -119,7 +123,20 @@ impl Grade {
 
     /// Returns what the student must know about the whole submission, if anything.
     pub fn notice(&self) -> String {
+        let state = self.state();
+        if self.passed_over.is_empty() {
+            return state;
+        }
+        let (graded, others) = ("Your sources were graded, and not", self.passed_over.join(", "));
+        format!("{graded} these other versions of them: {others}\n\n{state}").trim_end().to_owned()
+    }
+
+    fn state(&self) -> String {
         match &self.problem {
+            Some(Problem::Unreadable(why)) => format!(
+                "This submission cannot be read, so it has no score yet: {why}\n\n\
+                 Hand in the archive that `make submit` writes, or tell the staff."
+            ),
             _ if self.needs_staff() => {
                 "The grader failed, so this score is not final. Please tell the staff.".to_owned()
             }

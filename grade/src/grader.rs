@@ -113,6 +113,10 @@ impl Grader<'_> {
         let began = Instant::now();
         let submission = Submission::read(&entry.path);
         let mut grade = self.resume(entry, submission.as_ref().ok())?;
+        if let Ok(submission) = &submission {
+            grade.ignored.clone_from(&submission.ignored);
+            grade.passed_over.clone_from(&submission.passed_over);
+        }
         let binary = match submission {
             _ if (grade.complete && !grade.lacks_replays) || self.is_stopped() => None,
             Ok(submission) => self.build(&submission, &mut grade)?,
@@ -166,7 +170,6 @@ impl Grader<'_> {
     }
 
     fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Option<Binary>> {
-        grade.ignored = submission.ignored.clone();
         let policy = &self.grading.policy;
         let findings = scan::scan(&submission.files).into_iter();
         grade.findings = findings.filter(|found| policy.action(found) != Action::Allow).collect();

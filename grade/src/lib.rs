@@ -57,6 +57,7 @@ pub mod submit;
 pub mod suite;
 pub mod sweep;
 pub mod tally;
+mod text;
 pub mod trial;
 mod user;
 pub mod workspace;

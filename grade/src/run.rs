@@ -14,7 +14,7 @@ use crate::class::gradebook::{Gradebook, Marks};
 use crate::class::late::{Counts, Time};
 use crate::class::metadata::Metadata;
 use crate::class::progress::Progress;
-use crate::class::{Class, Entry};
+use crate::class::{Class, Entry, Layout, Tables};
 use crate::examiner::Examiner;
 use crate::grader::{Grader, Grading};
 use crate::outputs::{self, Formats, classroom50};
@@ -33,19 +33,15 @@ const PRAIRIELEARN_TIME: Duration = Duration::from_secs(570);
 /// An interrupted grading resumes where it stopped.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Folders with `raft/src` and optionally `kvraft/src`, archives made by `grade submit`, or a folder of these
-    /// for each student. The names in exports of Canvas and Moodle are understood.
+    /// Folders, zips or tars that have `raft/src` and optionally `kvraft/src` at any depth, or a folder of these
+    /// for each student. The names in exports of Canvas, Moodle and Gradescope are understood.
     #[arg(required = true)]
     submissions: Vec<PathBuf>,
     /// The folder for the grades: grades.csv, and a folder for each submission.
     #[arg(long, short, required_unless_present = "list")]
     out: Option<PathBuf>,
-    /// A CSV file with the column `student`, and optionally `alias` and `extra_days`.
-    #[arg(long)]
-    roster: Option<PathBuf>,
-    /// A CSV file with the columns `submission` and `time`: when each was handed in.
-    #[arg(long)]
-    times: Option<PathBuf>,
+    #[command(flatten)]
+    tables: Tables,
     /// Only list the submissions and their students, in the format of --times.
     #[arg(long)]
     list: bool,
@@ -90,14 +86,15 @@ pub struct Options {
 
 /// Grades submissions. One that cannot be graded is not an error: its grade contains the reason.
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
-    let mut class =
-        Class::find(&options.submissions, options.roster.as_deref(), options.times.as_deref())?;
+    let is_single = options.formats.names_a_file() || options.metadata.is_some();
+    let layout = if is_single { Layout::Single } else { Layout::Class };
+    let mut class = Class::find(&options.submissions, &options.tables, layout)?;
     let Some(out) = options.out.as_ref().filter(|_| !options.list) else {
         print(&class.list()?);
         return Ok(ExitCode::SUCCESS);
     };
     ensure!(
-        class.entries.len() == 1 || (!options.formats.names_a_file() && options.metadata.is_none()),
+        class.entries.len() == 1 || !is_single,
         "--gradescope, --junit and similar options need exactly one submission"
     );
     let (shard, stop) = (options.shard()?, options.stop()?);

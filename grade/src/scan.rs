@@ -25,7 +25,7 @@ use crate::submission::Submission;
 use crate::workspace::{self, Files};
 
 pub fn run(root: &Path) -> Result<ExitCode> {
-    let submission = Submission::read(&workspace::find(root)?)?;
+    let submission = Submission::of_workspace(&workspace::find(root)?)?;
     let findings = scan(&submission.files);
     for finding in &findings {
         print(&format!("{finding}: graders may reject it\n"));
@@ -128,27 +128,19 @@ const PARTLY_ALLOWED: [&str; 6] = ["channel", "collections", "rand", "sync", "th
 /// Scans a submission. Modules with `#[cfg(test)]` are skipped, because they are not compiled.
 pub fn scan(files: &Files) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let mut parsed = Vec::new();
-    for (file, contents) in files {
-        match tokens(contents) {
-            Some(tokens) => parsed.push((file, tokens)),
-            None => findings.push(Finding {
-                file: file.clone(),
-                line: 1,
-                kind: Kind::Unreadable,
-                what: "the file".to_owned(),
-            }),
-        }
-    }
+    let parsed: Vec<_> = files.iter().map(|(file, contents)| (file, tokens(contents))).collect();
     let mut modules = Modules::default();
-    for (_, tokens) in &parsed {
-        modules.read(tokens.clone(), true);
+    for tokens in parsed.iter().filter_map(|(_, tokens)| tokens.clone()) {
+        modules.read(tokens, true);
     }
-    for (file, tokens) in parsed {
-        if !modules.is_test_only(file) {
+    for (file, tokens) in parsed.into_iter().filter(|(file, _)| !modules.is_test_only(file)) {
+        if let Some(tokens) = tokens {
             let mut scanner =
                 Scanner { file, modules: &modules, findings: &mut findings, in_macro: false };
             scanner.stream(without_test_modules(tokens));
+        } else {
+            let (file, what) = (file.clone(), "the file".to_owned());
+            findings.push(Finding { file, line: 1, kind: Kind::Unreadable, what });
         }
     }
     findings.sort();
@@ -445,16 +437,16 @@ fn is_below(path: &str, item: &str) -> bool {
 }
 
 /// Returns the name without the `r#` of a raw identifier.
-fn plain(ident: &Ident) -> String {
+pub(crate) fn plain(ident: &Ident) -> String {
     let text = ident.to_string();
     text.strip_prefix("r#").map(str::to_owned).unwrap_or(text)
 }
 
-fn is_ident(token: &TokenTree, name: &str) -> bool {
+pub(crate) fn is_ident(token: &TokenTree, name: &str) -> bool {
     matches!(token, TokenTree::Ident(ident) if plain(ident) == name)
 }
 
-fn is_punct(token: &TokenTree, sign: char) -> bool {
+pub(crate) fn is_punct(token: &TokenTree, sign: char) -> bool {
     matches!(token, TokenTree::Punct(punct) if punct.as_char() == sign
         && (sign != '\'' || punct.spacing() == Spacing::Joint))
 }

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 
 use self::fingerprint::{Passage, passages, winnow};
-use crate::class::Class;
+use crate::class::{Class, Layout, Tables};
 use crate::print::print;
 use crate::submission::Submission;
 use crate::workspace::Files;
@@ -66,7 +66,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let skeleton = Submission::read(&skeleton).map_err(|error| error.context("the skeleton"))?;
     let given = hashes(&skeleton.files);
     let mut works = Vec::new();
-    for entry in Class::find(&options.submissions, None, None)?.entries {
+    for entry in Class::find(&options.submissions, &Tables::default(), Layout::Class)?.entries {
         match Submission::read(&entry.path) {
             Ok(read) => works.push(Work::new(entry.name, entry.student, read.files, &given)),
             Err(error) => eprintln!("skipped {}: {error:#}", entry.name),

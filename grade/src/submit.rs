@@ -14,7 +14,7 @@ use labrecord::{Record, Verdict};
 
 use crate::cargo::{self, Build, CompileError};
 use crate::print::print;
-use crate::submission::{MAX_BYTES, Submission, has_extension};
+use crate::submission::{MAX_BYTES, Submission, UNUSED, has_extension};
 use crate::suite::crate_and_part;
 use crate::trial::run_graded;
 use crate::workspace::{self, Files, LAB_CRATES};
@@ -37,7 +37,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let pristine = fs::read(root.join(PRISTINE))
         .with_context(|| format!("{PRISTINE} is missing; every tree that was handed out has it"))?;
     let pristine = archive::unpack(&pristine).context(PRISTINE)?;
-    let submission = Submission::read(&root)?;
+    let submission = Submission::of_workspace(&root)?;
     for (path, why) in &submission.ignored {
         print(&format!("ignored: {path}: {why}\n"));
     }
@@ -49,7 +49,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         print(&format!("{finding}: graders may reject it\n"));
     }
 
-    let binary = if changes.is_empty() && submission.ignored.is_empty() {
+    let is_as_graded = changes.is_empty() && submission.ignored.values().all(|why| why == UNUSED);
+    let binary = if is_as_graded {
         Build { root }.tests()
     } else {
         let folder = std::path::absolute(cargo::target(&root))?.join("submit");

@@ -56,7 +56,8 @@ fn a_class_of_four() {
     };
     write("ada", &["raft", "kvraft"]);
     write("bob", &["raft"]);
-    fs::create_dir_all(folder.join("carl")).unwrap();
+    write("carl", &["raft"]);
+    fs::write(folder.join("carl/raft/src/lib.rs"), "static WORKS: bool = true;\n").unwrap();
     write("dora", &["raft"]);
     fs::write(folder.join("dora/raft/src/lib.rs"), "pub const WORKS: bool = 1;\n").unwrap();
     fs::write(folder.join("policy.toml"), "seeds = 2\n[parts.3A]\npoints = 30\n").unwrap();
@@ -69,7 +70,7 @@ fn a_class_of_four() {
     let [ada, bob, carl, dora] = ["ada", "bob", "carl", "dora"].map(|name| read_grade(&out, name));
     assert!((ada.score() - 50.0).abs() < 1e-9 && (bob.score() - 40.0).abs() < 1e-9, "{printed}");
     assert_eq!(bob.tests[2].skipped.as_deref(), Some("kvraft/src was not handed in"));
-    assert_eq!(carl.problem.unwrap().text(), "there is no raft/src/lib.rs in it");
+    assert_eq!(carl.problem.unwrap().title(), "rejected");
     assert!(dora.problem.unwrap().text().contains("mismatched types"));
     assert!(
         carl.complete && printed.contains("\n4 of 4 submissions have a score: mean 22.5"),
@@ -127,6 +128,7 @@ fn invalid_arguments_are_named() {
 fn students_can_run_the_scan() {
     let place = toy("scan-alone");
     assert_eq!(graded(&place, &["scan"]), "");
+    fs::write(place.join("raft/src/lib.rs"), "mod more;").unwrap();
     fs::write(place.join("raft/src/more.rs"), "\nstatic SHARED: u8 = 0;\n").unwrap();
     let output = command(&place, &["scan"]).output().unwrap();
     assert_eq!(output.status.code(), Some(1));

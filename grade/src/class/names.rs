@@ -6,58 +6,72 @@ use std::{fs, iter};
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::Entry;
-use crate::hash;
+use super::{Entry, Layout};
+use crate::archive::stream::without_ending;
+use crate::submission::{NoWorkspace, Submission};
 use crate::workspace::resolved;
+use crate::{hash, text};
 
 /// Files and folders that are beside the folders of the submissions' results.
-const RESERVED: [&str; 6] =
-    ["build", "grading.json", "gradebook.json", "grades.csv", "students.csv", "summary.txt"];
+const RESERVED: [&str; 8] = [
+    "build",
+    "canvas.csv",
+    "gradebook.json",
+    "grades.csv",
+    "grading.json",
+    "moodle.csv",
+    "students.csv",
+    "summary.txt",
+];
+
+/// What Gradescope, macOS and Windows put beside the submissions of an export.
+const NOBODYS: [&str; 5] =
+    ["submission_metadata.yml", "__MACOSX", ".DS_Store", "Thumbs.db", "desktop.ini"];
+
+/// What the name of a file in an export says about its student.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Account {
+    pub(super) platform: Platform,
+    /// Empty for Gradescope.
+    pub(super) name: String,
+    /// The id of the user on Canvas, of the participant in this assignment on Moodle, of the submission on Gradescope.
+    pub(super) id: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Platform {
+    Canvas,
+    Moodle,
+    Gradescope,
+}
 
 /// Returns the submissions at these paths. One is named after its student; if a student has several, `@` and a label
 /// follow.
-pub(super) fn entries(paths: &[PathBuf]) -> Result<Vec<Entry>> {
+pub(super) fn entries(paths: &[PathBuf], layout: Layout) -> Result<Vec<Entry>> {
     let absolute = |path: &PathBuf| {
         path.metadata().and_then(|_| resolved(path)).with_context(|| path.display().to_string())
     };
-    let paths: Vec<PathBuf> = paths.iter().map(absolute).collect::<Result<_>>()?;
+    let mut paths: Vec<PathBuf> = paths.iter().map(absolute).collect::<Result<_>>()?;
+    for other in paths.extract_if(.., |path| NOBODYS.contains(&&*file_name(path))) {
+        eprintln!("{}: skipped, since it is no student's", other.display());
+    }
     let mut by_student: BTreeMap<String, Vec<Entry>> = BTreeMap::new();
     for path in &paths {
-        let is_shared = stem(path) == "submission"
-            || paths.iter().any(|other| other != path && other.file_name() == path.file_name());
-        let named = path.parent().filter(|_| is_shared && path.is_file()).unwrap_or(path);
-        // The folders may be those of students, or of two exports.
-        ensure!(
-            named == path || owner(&stem(path)).1.is_empty(),
-            "{}: several folders have this file of an export; pass it once, or pass the students' folders",
-            path.display()
-        );
-        let (student, aliases) = owner(&stem(named));
-        let is_allowed =
-            !student.starts_with('.') && !student.is_empty() && !RESERVED.contains(&&*student);
-        ensure!(is_allowed, "{}: a student cannot be named `{student}`", path.display());
-        for path in submissions_at(path)? {
-            let (name, student, aliases) = (student.clone(), student.clone(), aliases.clone());
-            let entry = Entry { name, student, aliases, path, time: None, earlier: 0 };
-            by_student.entry(entry.student.clone()).or_default().push(entry);
-        }
-    }
-    // An export may have a report beside an archive, which must not count as the last submission.
-    let is_work = |entry: &Entry| entry.path.is_dir() || is_packed(&entry.path);
-    for own in by_student.values_mut().filter(|own| own.iter().any(is_work)) {
-        for other in own.extract_if(.., |entry| !is_work(entry)) {
-            eprintln!("{}: skipped, since it is not a .tar.gz archive", other.path.display());
+        let entry = entry(path, &paths)?;
+        let own = by_student.entry(entry.student.clone()).or_default();
+        match layout {
+            Layout::Single => own.push(entry),
+            Layout::Class => {
+                own.extend(
+                    submissions_at(path)?.into_iter().map(|path| Entry { path, ..entry.clone() }),
+                );
+            }
         }
     }
     for own in by_student.values_mut().filter(|own| own.len() > 1) {
-        let labels: Vec<String> = own.iter().map(|entry| label(&entry.path)).collect();
-        for (entry, label) in own.iter_mut().zip(&labels) {
-            entry.name = format!("{}@{label}", entry.student);
-            // Otherwise one student's `lab.tgz` and `lab.tar.gz` would stop the grading of the class.
-            if labels.iter().filter(|other| *other == label).count() > 1 {
-                let file = entry.path.file_name().unwrap_or_default().as_encoded_bytes();
-                entry.name = format!("{}~{}", entry.name, hash::of_parts([file]));
-            }
+        skip_what_is_not_work(own);
+        if own.len() > 1 {
+            add_labels(own);
         }
     }
     let entries: Vec<Entry> = by_student.into_values().flatten().collect();
@@ -72,26 +86,82 @@ pub(super) fn entries(paths: &[PathBuf]) -> Result<Vec<Entry>> {
     Ok(entries)
 }
 
-/// Returns the archives and workspaces in a student's folder, or else the path itself.
+/// Names the student of one of the `paths`.
+fn entry(path: &Path, paths: &[PathBuf]) -> Result<Entry> {
+    let is_shared = stem(path) == "submission"
+        || paths.iter().any(|other| other != path && other.file_name() == path.file_name());
+    let named = path.parent().filter(|_| is_shared && path.is_file()).unwrap_or(path);
+    // The folders may be those of students, or of two exports.
+    ensure!(
+        named == path || owner(&stem(path)).1.is_none(),
+        "{}: several folders have this file of an export; pass it once, or pass the students' folders",
+        path.display()
+    );
+    let (student, account) = owner(&stem(named));
+    let is_allowed =
+        !student.starts_with('.') && !student.is_empty() && !RESERVED.contains(&&*student);
+    ensure!(is_allowed, "{}: a student cannot be named `{student}`", path.display());
+    Ok(Entry {
+        name: student.clone(),
+        student,
+        account,
+        path: path.to_owned(),
+        time: None,
+        earlier: 0,
+    })
+}
+
+/// Returns the archives and workspaces in a student's folder if there are several, or else the path itself.
 fn submissions_at(path: &Path) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     if path.is_dir() && !path.join("raft/src").exists() {
         for child in fs::read_dir(path).with_context(|| path.display().to_string())? {
             let child = child?;
+            let name = file_name(&child.path());
             // This type is that of a link itself, which could lead to another student's work.
-            let (kind, path) = (child.file_type()?, child.path());
-            let is_work = (kind.is_file() && is_packed(&path))
-                || (kind.is_dir() && path.join("raft/src").exists());
-            if is_work && !stem(&path).starts_with('.') {
-                found.push(path);
+            let kind = child.file_type()?;
+            let is_clutter = name.starts_with('.') || name == "target" || NOBODYS.contains(&&*name);
+            if (kind.is_file() || kind.is_dir()) && !is_clutter {
+                found.push(child.path());
             }
         }
     }
-    Ok(if found.is_empty() { vec![path.to_owned()] } else { found })
+    if found.len() > 1 {
+        found.retain(|child| is_work(child));
+    }
+    Ok(if found.len() > 1 { found } else { vec![path.to_owned()] })
 }
 
-fn is_packed(path: &Path) -> bool {
-    path.extension().is_some_and(|ending| ending == "gz" || ending == "tgz")
+/// An export may have a report or a text beside an archive, which must not count as the last submission. A student
+/// who has only these keeps one, so that staff look at it.
+fn skip_what_is_not_work(own: &mut Vec<Entry>) {
+    let mut others: Vec<Entry> = own.extract_if(.., |entry| !is_work(&entry.path)).collect();
+    if own.is_empty() {
+        own.push(others.remove(0));
+    }
+    for other in others {
+        eprintln!("{}: skipped, since it has no raft/src", other.path.display());
+    }
+}
+
+/// Returns `true` if a path has a workspace, or may have one that cannot be read.
+fn is_work(path: &Path) -> bool {
+    match Submission::read(path).map_err(anyhow::Error::downcast) {
+        Err(Ok(NoWorkspace { has_rust })) => has_rust && path.is_file(),
+        _ => true,
+    }
+}
+
+fn add_labels(own: &mut [Entry]) {
+    let labels: Vec<String> = own.iter().map(|entry| label(&entry.path)).collect();
+    for (entry, label) in own.iter_mut().zip(&labels) {
+        entry.name = format!("{}@{label}", entry.student);
+        // Otherwise one student's `lab.tgz` and `lab.tar.gz` would stop the grading of the class.
+        if labels.iter().filter(|other| *other == label).count() > 1 {
+            let file = entry.path.file_name().unwrap_or_default().as_encoded_bytes();
+            entry.name = format!("{}~{}", entry.name, hash::of_parts([file]));
+        }
+    }
 }
 
 /// Returns a key that orders names alphabetically, and the numbers in them by value: `ada@9` before `ada@10`.
@@ -105,43 +175,65 @@ pub(super) fn order(name: &str) -> Vec<u8> {
     key
 }
 
+pub(super) fn file_name(path: &Path) -> String {
+    text::decode(path.file_name().unwrap_or_default().as_encoded_bytes()).text
+}
+
 fn stem(path: &Path) -> String {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    [".tar.gz", ".tgz"].iter().find_map(|kind| name.strip_suffix(kind)).unwrap_or(&name).to_owned()
+    let name = file_name(path);
+    without_ending(&name).unwrap_or(&name).to_owned()
 }
 
 /// Returns what tells a student's submissions apart. Students choose it, so it is made short and plain.
 fn label(path: &Path) -> String {
     let stem = stem(path);
-    let label = canvas(&stem).map_or(&*stem, |(_, _, upload)| upload);
+    let label = canvas(&stem).map_or(&*stem, |upload| upload.id);
     let label = label.split_once("_assignsubmission_file_").map_or(label, |(_, file)| file);
     let plain = |c: char| if c.is_alphanumeric() || "-.".contains(c) { c } else { '_' };
     label.chars().take(40).map(plain).collect()
 }
 
-/// Returns the student that a name stands for, and the student's aliases.
-fn owner(name: &str) -> (String, Vec<String>) {
+/// Returns the student that a name stands for, and the student's account if it is a name of an export.
+fn owner(name: &str) -> (String, Option<Account>) {
     // Canvas comes first, because students choose the end of a name, and could make it look like one of Moodle's.
-    match canvas(name).map(|(name, id, _)| (name, id)).or_else(|| moodle(name)) {
-        Some((name, id)) => (format!("{name}_{id}"), vec![name.to_owned(), id.to_owned()]),
-        None => (name.to_owned(), Vec::new()),
-    }
+    let (platform, user, id) = if let Some(upload) = canvas(name) {
+        (Platform::Canvas, upload.user, upload.user_id)
+    } else if let Some((user, id)) = moodle(name) {
+        (Platform::Moodle, user, id)
+    } else if let Some(id) = name.strip_prefix("submission_").filter(|id| is_number(id)) {
+        let account =
+            Account { platform: Platform::Gradescope, name: String::new(), id: id.to_owned() };
+        return (name.to_owned(), Some(account));
+    } else {
+        return (name.to_owned(), None);
+    };
+    (format!("{user}_{id}"), Some(Account { platform, name: user.to_owned(), id: id.to_owned() }))
 }
 
-/// Splits `lovelaceada_LATE_1815_90210_submission` into the student's name and id, and the id of the upload.
-fn canvas(name: &str) -> Option<(&str, &str, &str)> {
-    let mut parts = name.split('_');
-    let name = parts.next()?;
-    let id = parts.find(|part| !part.eq_ignore_ascii_case("late"))?;
-    let (upload, _file) = (parts.next()?, parts.next()?);
-    (is_number(id) && is_number(upload)).then_some((name, id, upload))
+/// A file in an export of Canvas.
+struct Upload<'a> {
+    user: &'a str,
+    user_id: &'a str,
+    id: &'a str,
 }
 
-/// Splits `Ada Lovelace_1815_assignsubmission_file` into the student's name and id.
+/// Splits `lovelaceada_LATE_1815_90210_submission`, `lovelaceada_1815_text.html` or `LATE_anon_aB3xZ_90210_submission`.
+fn canvas(name: &str) -> Option<Upload<'_>> {
+    let mut parts = name.strip_prefix("LATE_").unwrap_or(name).split('_');
+    let user = parts.next()?;
+    let user_id = parts.find(|part| !part.eq_ignore_ascii_case("late"))?;
+    let id = parts.next()?;
+    let is_file = is_number(id) && parts.next().is_some();
+    let is_page = ["text.html", "link.html"].contains(&id);
+    let is_user = is_number(user_id) || user == "anon";
+    (is_user && (is_file || is_page)).then_some(Upload { user, user_id, id })
+}
+
+/// Splits `Ada Lovelace_1815_assignsubmission_file` or `.._onlinetext` into the student's name and id.
 fn moodle(name: &str) -> Option<(&str, &str)> {
-    name.split_once("_assignsubmission_file")?.0.rsplit_once('_')
+    name.split_once("_assignsubmission_")?.0.rsplit_once('_')
 }
 
-fn is_number(text: &str) -> bool {
+pub(super) fn is_number(text: &str) -> bool {
     text.parse::<u64>().is_ok()
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
 use super::gradebook::{Gradebook, Marks};
+use crate::grade::Problem;
 use crate::outputs::rounded;
 
 /// The width of the longest bar of the distribution.
@@ -79,13 +80,14 @@ impl Gradebook {
     fn attention(&self, text: &mut String) -> fmt::Result {
         let mut lists: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for row in &self.rows {
-            let Some(Marks { complete, problem, findings, needs_staff, timed_out, .. }) =
-                &row.marks
-            else {
-                continue;
-            };
+            let Some(marks) = &row.marks else { continue };
+            let Marks { complete, problem, findings, needs_staff, timed_out, .. } = marks;
+            let is_unreadable =
+                problem.as_deref() == Some(Problem::Unreadable(String::new()).title());
             let reasons = [
-                needs_staff.then_some("needs staff, the grader failed"),
+                is_unreadable.then_some("needs staff, cannot be read"),
+                (*needs_staff && !is_unreadable).then_some("needs staff, the grader failed"),
+                marks.passed_over.then_some("has other versions that were not graded"),
                 (*findings > 0).then_some("needs staff, findings of the scan"),
                 timed_out.then_some("timed out"),
                 (!complete).then_some("unfinished"),

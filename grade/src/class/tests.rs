@@ -16,6 +16,11 @@ fn time(text: &str) -> Time {
     text.to_owned().try_into().unwrap()
 }
 
+fn find(paths: &[PathBuf], roster: Option<&Path>, times: Option<&Path>) -> Result<Class> {
+    let (roster, times) = (roster.map(Path::to_owned), times.map(Path::to_owned));
+    Class::find(paths, &Tables { roster, times }, Layout::Class)
+}
+
 /// Creates empty files, and lists the class. The part of each path before `|` is what `grade run` is given.
 fn listed(paths: &[&str], roster: &str) -> Result<String> {
     let folder = Scratch::new(&env::temp_dir())?;
@@ -26,7 +31,7 @@ fn listed(paths: &[&str], roster: &str) -> Result<String> {
     let mut given: Vec<_> =
         paths.iter().map(|path| folder.0.join(path.split('|').next().unwrap())).collect();
     given.dedup();
-    let entries = Class::find(&given, Some(&file), None)?.entries.into_iter();
+    let entries = find(&given, Some(&file), None)?.entries.into_iter();
     Ok(entries.map(|one| format!("{}={}", one.name, one.student)).collect::<Vec<_>>().join(" "))
 }
 
@@ -53,6 +58,21 @@ fn students_are_recognized_in_each_layout() {
             &["ada_18_900_submission.tar.gz", "ada_18_901_report.pdf", "bob_7_902_report.pdf"],
             "ada_18=ada_18 bob_7=bob_7",
         ),
+        (&["ada.zip", "bob.TAR.XZ", "carl.tar", "__MACOSX|._ada.zip"], "ada=ada bob=bob carl=carl"),
+        (&["ada|lab.tar.gz", "ada|final.zip", "ada|notes/old.rs"], "ada@final=ada ada@lab=ada"),
+        (
+            &["ada_18_900_lab.zip", "ada_18_text.html", "bob_LATE_7_link.html"],
+            "ada_18=ada_18 bob_7=bob_7",
+        ),
+        (
+            &["anon_aB3xZ_900_lab.zip", "LATE_anon_k9QQe_901_lab.zip"],
+            "anon_aB3xZ=anon_aB3xZ anon_k9QQe=anon_k9QQe",
+        ),
+        (
+            &["B_7_assignsubmission_file|a.zip", "B_7_assignsubmission_onlinetext|onlinetext.html"],
+            "B_7=B_7",
+        ),
+        (&["submission_51|a.zip", "submission_metadata.yml"], "submission_51=submission_51"),
         (&["eve_6_900_18_assignsubmission_file.tar.gz"], "eve_6=eve_6"),
         (
             &["A L_18_assignsubmission_file_|x.tar.gz", "B_7_assignsubmission_file_x.tar.gz"],
@@ -85,7 +105,7 @@ fn a_name_that_looks_like_a_formula_is_escaped_in_the_list_and_still_gets_its_ti
     fs::write(&paths[0], "").unwrap();
     let list = "submission,student,time\n'=1,'=1,2026-11-10T00:00:00Z\n";
     fs::write(&times, list).unwrap();
-    assert_eq!(Class::find(&paths, None, Some(&times)).unwrap().list().unwrap(), list);
+    assert_eq!(find(&paths, None, Some(&times)).unwrap().list().unwrap(), list);
 }
 
 #[test]
@@ -104,7 +124,7 @@ fn links_in_a_students_folder_are_not_submissions() {
     workspace::write(&files, &folder.0).unwrap();
     symlink("../ada", folder.0.join("eve/mine")).unwrap();
     symlink("../bob.tgz", folder.0.join("eve/mine.tgz")).unwrap();
-    let entries = names::entries(&[folder.0.join("eve")]).unwrap();
+    let entries = names::entries(&[folder.0.join("eve")], Layout::Class).unwrap();
     assert!(entries.len() == 1 && entries[0].path.ends_with("eve"), "{entries:?}");
 }
 
@@ -179,7 +199,7 @@ fn a_time_is_not_lost_when_a_second_submission_renames_the_first() {
     let times = "submission,time\nada,2026-11-10T00:00:00Z\n";
     let files = crate::fixtures::files([("ada/1.tgz", ""), ("ada/2.tgz", ""), ("times", times)]);
     workspace::write(&files, &folder.0).unwrap();
-    let found = Class::find(&[folder.0.join("ada")], None, Some(&folder.0.join("times")));
+    let found = find(&[folder.0.join("ada")], None, Some(&folder.0.join("times")));
     assert!(found.unwrap_err().to_string().contains("now has several submissions"));
 }
 

@@ -18,6 +18,12 @@ pub fn text(grade: &Grade) -> Result<String> {
     if !notice.is_empty() {
         writeln!(report, "\n{notice}")?;
     }
+    if !grade.ignored.is_empty() {
+        writeln!(report, "\nIgnored:")?;
+    }
+    for (path, why) in &grade.ignored {
+        writeln!(report, "  {path}: {why}")?;
+    }
     if grade.problem.is_some() {
         return Ok(report);
     }

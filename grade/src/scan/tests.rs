@@ -122,6 +122,8 @@ fn files_of_test_modules_are_skipped() {
 #[test]
 fn a_file_that_is_not_rust_is_found() {
     one("\"", Kind::Unreadable, "the file");
+    let lib = ("raft/src/lib.rs", "#[cfg(test)] mod unfinished;");
+    assert_eq!(scan(&files([lib, ("raft/src/unfinished.rs", "fn f( {")])), []);
 }
 
 /// The reference, the skeleton and other honest submissions pass the scan.

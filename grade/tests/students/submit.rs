@@ -43,6 +43,8 @@ fn work_is_checked_and_packed() {
     assert!(said.starts_with("grade: nothing was packed: does not compile"), "{said}");
     assert!(said.contains("mismatched types"), "{said}");
 
+    write("raft/src/lib.rs", "mod large;");
+    write("kvraft/src/lib.rs", "mod large;");
     write("raft/src/large.rs", &"//\n".repeat(400_000));
     let said = refused(&tree, &["submit"]);
     assert!(said.contains("raft/src/large.rs is larger than 1048576 bytes"), "{said}");

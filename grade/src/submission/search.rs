@@ -1,0 +1,241 @@
+//! Goes through a folder or an archive once, and keeps only what could be a source of the labs.
+
+use std::cell::Cell;
+use std::fs::File;
+use std::io::{Cursor, Read, Seek};
+use std::path::Path;
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use walkdir::WalkDir;
+
+use super::choice::{Found, Source};
+use super::{MAX_BYTES, NoWorkspace, Submission, has_extension};
+use crate::archive::stream::{self, Budget, Format, Member, NOT_REGULAR};
+use crate::submit::PRISTINE;
+use crate::workspace::{LAB_CRATES, is_source_of};
+
+/// Largest total size of what is read into memory: sources, used or not, and archives within archives.
+const MAX_KEPT: usize = 64 << 20;
+
+/// Number of folders and archives that may be around an archive. An archive can contain itself.
+const MAX_NESTING: usize = 3;
+
+/// Longer paths, in bytes, are cut off, and are not those of sources.
+const MAX_PATH: usize = 512;
+
+const NOT_A_SOURCE: &str = "not a Rust source of the labs";
+
+#[derive(Default)]
+struct Spent {
+    budget: Budget,
+    kept: Cell<usize>,
+}
+
+struct Search<'a> {
+    found: Found,
+    spent: &'a Spent,
+    /// Archives within the submission have their own limits, so that they cannot fail the sources beside them.
+    spent_within: &'a Spent,
+    nesting: usize,
+}
+
+pub(super) fn anywhere(path: &Path) -> Result<Submission> {
+    let (spent, spent_within) = (&Spent::default(), &Spent::default());
+    let mut search = Search { found: Found::default(), spent, spent_within, nesting: 0 };
+    if path.is_dir() {
+        search.folder(path, |_| true)?;
+        return search.found.choose();
+    }
+    let name = path.to_string_lossy();
+    let mut file = File::open(path).with_context(|| name.to_string())?;
+    ensure!(is_archive(&name, &stream::head(&mut file)?), NoWorkspace { has_rust: false });
+    search.archive(file)
+}
+
+pub(super) fn in_workspace(root: &Path) -> Result<Submission> {
+    let spent = &Spent::default();
+    let mut search = Search { found: Found::default(), spent, spent_within: spent, nesting: 0 };
+    search.folder(root, |path| {
+        let mut names = path.split('/');
+        names.next().is_some_and(|name| LAB_CRATES.contains(&name))
+            && names.next().is_none_or(|name| name == "src")
+    })?;
+    search.found.choose()
+}
+
+impl Search<'_> {
+    /// Links are not followed: they could lead to the grader's own files, or to another student's.
+    fn folder(&mut self, root: &Path, is_wanted: fn(&str) -> bool) -> Result<()> {
+        let mut entries = WalkDir::new(root).min_depth(1).sort_by_file_name().into_iter();
+        while let Some(entry) = entries.next() {
+            let entry = entry?;
+            let path = entry.path().strip_prefix(root)?.to_string_lossy();
+            let kind = entry.file_type();
+            self.spent.budget.count_files(1)?;
+            if !is_wanted(&path) {
+                if kind.is_dir() {
+                    entries.skip_current_dir();
+                }
+            } else if kind.is_dir() {
+                if let Some(folder) = clutter(&format!("{path}/")) {
+                    self.ignore(folder, NOT_A_SOURCE);
+                    entries.skip_current_dir();
+                }
+            } else if kind.is_file() {
+                let opened = File::open(entry.path());
+                let mut file = opened.with_context(|| entry.path().display().to_string())?;
+                if self.take(&path, Member::File(&mut file))?.is_some() {
+                    let within = self.within().and_then(|search| search.archive(file));
+                    self.add_archive(&path, within);
+                }
+            } else {
+                self.take(&path, Member::Other(NOT_REGULAR))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn archive(mut self, mut file: impl Read + Seek) -> Result<Submission> {
+        file.rewind()?;
+        stream::walk(file, &self.spent.budget, &mut |path, member| {
+            // Some programs on Windows write `\`.
+            let names = path.split(['/', '\\']).filter(|name| !["", "."].contains(name));
+            let path = names.collect::<Vec<_>>().join("/");
+            let Member::File(contents) = member else {
+                return self.take(&path, member).map(drop);
+            };
+            if let Some(head) = self.take(&path, Member::File(contents))? {
+                let within = self.within().and_then(|search| {
+                    let packed = search.keep(&mut head.as_slice().chain(contents), MAX_KEPT)?;
+                    search.archive(Cursor::new(packed))
+                });
+                self.add_archive(&path, within);
+            }
+            Ok(())
+        })?;
+        self.found.choose()
+    }
+
+    /// Keeps a source, or notes that a file is ignored. If it is an archive, returns the bytes that were read of it.
+    fn take(&mut self, path: &str, member: Member) -> Result<Option<Vec<u8>>> {
+        if let Some(folder) = clutter(path) {
+            self.ignore(folder, NOT_A_SOURCE);
+            return Ok(None);
+        }
+        self.found.has_rust |= has_extension(path, "rs");
+        if let Some((root, name)) = split(path).filter(|_| path.len() <= MAX_PATH)
+            && is_plain(name)
+            && has_extension(name, "rs")
+        {
+            self.add_source(root, name, member).with_context(|| path.to_owned())?;
+            return Ok(None);
+        }
+        match member {
+            Member::Other(why) if stream::without_ending(path).is_some() && why != NOT_REGULAR => {
+                self.add_archive(path, Err(anyhow!("it is {why}")));
+            }
+            Member::Other(why) => self.ignore(path, why),
+            Member::File(contents) => {
+                let head = stream::head(contents).with_context(|| shortened(path).to_owned())?;
+                // Every hand-out has an archive with the skeleton.
+                if is_archive(path, &head) && !path.ends_with(PRISTINE) {
+                    return Ok(Some(head));
+                }
+                self.ignore(path, NOT_A_SOURCE);
+            }
+        }
+        Ok(None)
+    }
+
+    fn add_source(&mut self, root: &str, name: &str, member: Member) -> Result<()> {
+        let source = match member {
+            Member::Other(why) => Source::Unavailable(why.to_owned()),
+            Member::File(contents) => match self.keep(contents, MAX_BYTES)? {
+                contents if contents.len() <= MAX_BYTES => Source::Text(contents),
+                _ => Source::Unavailable(format!("larger than {MAX_BYTES} bytes")),
+            },
+        };
+        let sources = self.found.workspaces.entry(root.to_owned()).or_default();
+        // A later file replaces an earlier one, as when the archive is unpacked. But if `tar` is given a file twice,
+        // it stores a link to the first copy.
+        let is_link = matches!(&source, Source::Unavailable(why) if why == NOT_REGULAR);
+        if !(is_link && sources.contains_key(name)) {
+            sources.insert(name.to_owned(), source);
+        }
+        Ok(())
+    }
+
+    /// Reads a file into memory. One that is larger than `most` bytes is cut off after one more.
+    fn keep(&self, contents: &mut dyn Read, most: usize) -> Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        let left = MAX_KEPT.saturating_sub(self.spent.kept.get());
+        contents.take(most.min(left) as u64 + 1).read_to_end(&mut bytes)?;
+        self.spent.kept.set(self.spent.kept.get() + bytes.len() + MAX_PATH);
+        ensure!(bytes.len() < left, "there are more than 64 MiB of sources and inner archives");
+        Ok(bytes)
+    }
+
+    fn within(&self) -> Result<Search<'_>> {
+        ensure!(self.nesting < MAX_NESTING, "it is inside too many archives");
+        let (spent, nesting) = (self.spent_within, self.nesting + 1);
+        Ok(Search { found: Found::default(), spent, spent_within: spent, nesting })
+    }
+
+    fn add_archive(&mut self, path: &str, within: Result<Submission>) {
+        // A report from a word processor is a zip as well.
+        if within.as_ref().is_err_and(|error| {
+            error.downcast_ref::<NoWorkspace>().is_some_and(|none| !none.has_rust)
+        }) {
+            self.ignore(path, NOT_A_SOURCE);
+        } else {
+            self.found.archives.insert(shortened(path).to_owned(), within);
+        }
+    }
+
+    fn ignore(&mut self, path: &str, why: &'static str) {
+        self.found.others.insert(shortened(path).to_owned(), why);
+    }
+}
+
+/// A file that is only named like an archive is a damaged one.
+fn is_archive(path: &str, head: &[u8]) -> bool {
+    Format::of(head).is_some() || stream::without_ending(path).is_some()
+}
+
+fn shortened(path: &str) -> &str {
+    &path[..path.floor_char_boundary(MAX_PATH)]
+}
+
+/// Splits `lab/raft/src/log.rs` into the workspace, `lab/`, and the rest. Returns `None` outside the `src` folders.
+fn split(path: &str) -> Option<(&str, &str)> {
+    let is_in_src = |rest: &str| LAB_CRATES.iter().any(|lab| is_source_of(lab, rest));
+    let starts = path.match_indices('/').map(|(slash, _)| slash + 1);
+    let start = [0].into_iter().chain(starts).find(|start| is_in_src(&path[*start..]))?;
+    Some(path.split_at(start))
+}
+
+/// Returns the start of a path up to a file or folder that tools make, such as `lab/target/`. These can have copies of
+/// the sources. A module may have any name.
+fn clutter(path: &str) -> Option<&str> {
+    let outside_src = split(path).map_or(path, |(root, _)| root);
+    let mut end = 0;
+    for name in outside_src.split_inclusive('/') {
+        end += name.len();
+        let is_hidden = name.starts_with('.') && name != "../";
+        if is_hidden || ["target/", "node_modules/", "__MACOSX/"].contains(&name) {
+            return Some(&path[..end]);
+        }
+    }
+    None
+}
+
+/// Returns true if a path can be written on every system, and cannot collide with that of another Rust file. Hidden
+/// files are not plain: `tar` on macOS adds a `._lib.rs`, which is not Rust.
+fn is_plain(path: &str) -> bool {
+    let is_folder = |name: &str| !name.is_empty() && !name.contains('.');
+    path.len() <= 255
+        && path.rsplit('/').skip(1).all(is_folder)
+        && path.chars().all(|c| c.is_ascii_alphanumeric() || "/_-.".contains(c))
+        && !path.contains("..")
+        && !path.contains("/.")
+}
