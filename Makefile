@@ -71,6 +71,10 @@ mutants: ## check that buggy servers fail and correct ones pass: make mutants ON
 compare: ## check that no buggy server is found later than staff/mutants/MATRIX.csv says: make compare ONLY=R50
 	$(MUTANTS) compare
 
+fairness: RUNS := 1
+fairness: ## check that no verdict depends on view or on the names of methods and fields: make fairness ONLY=R01,C310
+	$(MUTANTS) --runs $(RUNS) fairness
+
 explain: ## check that reports of buggy servers point at the bug: make explain ONLY=R50
 	$(MUTANTS) explain
 

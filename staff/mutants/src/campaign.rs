@@ -35,7 +35,7 @@ pub(crate) fn run<'a>(
     for &mutant in mutants {
         let kept = if options.recorded {
             outcome::read_any(&folder, mutant)
-        } else if options.again {
+        } else if options.again || options.tests.is_some() {
             None
         } else {
             outcome::read(&folder, mutant, &sources.key(mutant), options.runs_of(mutant))
@@ -49,13 +49,15 @@ pub(crate) fn run<'a>(
 
     let bar = phase("building and testing servers", Some(open.len()));
     let try_out = |mutant: &Mutant, tests: Result<Tests>| {
+        // `view` changes no verdict (`make fairness`), and costs time.
         let outcome = tests
+            .map(|tests| tests.with("LAB_VIEW", "no"))
             .and_then(|tests| match matrix {
                 Some(matrix) => tests.confirm(mutant, matrix, options),
                 None => tests.try_out(mutant, options),
             })
             .unwrap_or_else(|error| PatchResult::NotRun { problem: format!("{error:#}") });
-        if matrix.is_none() {
+        if matrix.is_none() && options.tests.is_none() {
             outcome::write(&folder, mutant, &sources.key(mutant), &outcome);
         }
         add(mutant, outcome);

@@ -7,9 +7,9 @@
 //! ```
 //!
 //! A patch is a header and a unified diff against `raft/src` or `kvraft/src`, or against another design that replaces
-//! these; see [`mutant`]. The graded tests of Lab 3 or Lab 4 are run on it. A buggy server is *caught* if some test
-//! fails on one of its first thousand seeds. It is tested on few seeds at first, on more if nothing fails, and then
-//! with the stress tests. A correct server runs all seeds of all tests.
+//! these; see [`mutant`]. The graded tests of Lab 3 or Lab 4 are run on it. A buggy server is *caught* if a graded test
+//! fails without `view`, on one of the ten seeds of `cargo test`. It is tested on one seed at first, and on more if
+//! nothing fails. A correct server runs more seeds, and the stress tests as well.
 //!
 //! Results are kept, with a hash of the patch and of the sources that affect them, so an interrupted run resumes
 //! where it stopped. Buggy servers that differ only in function bodies share a build; see [`switches`].
@@ -20,6 +20,7 @@ mod campaign;
 mod cargo_mutants;
 mod explain;
 mod explained;
+mod fairness;
 mod false_positives;
 mod matrix;
 mod methods;
@@ -61,8 +62,17 @@ struct Options {
     #[arg(long, global = true, default_value_t = 200)]
     runs: u64,
     /// Number of seeds of each test on which a buggy server must fail.
-    #[arg(long, global = true, default_value_t = 1000)]
+    #[arg(long, global = true, default_value_t = 10)]
     wrong_runs: u64,
+    /// Number of seeds of each test that a buggy server runs even if it has failed, for the shares in MATRIX.csv.
+    #[arg(long, global = true, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    first_runs: u64,
+    /// Only the graded tests with this in their names. No result is kept.
+    #[arg(long, global = true)]
+    tests: Option<String>,
+    /// The patches in this folder, instead of the corpus. No table is written.
+    #[arg(long, global = true)]
+    patches: Option<PathBuf>,
     /// Number of patches to run at the same time.
     #[arg(long, global = true, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=2))]
     jobs: u8,
@@ -88,6 +98,8 @@ enum Command {
     Run,
     /// Report buggy servers that are found later than MATRIX.csv states.
     Compare,
+    /// Check that `--runs` seeds lead to the same runs without `view` and with other names of methods and fields.
+    Fairness,
     /// Check whether the timelines of failures point at the bug, and write EXPLAINED.md.
     Explain,
     /// Check the runs that `explain` has recorded against the formal specification of Raft.
@@ -160,7 +172,10 @@ fn run(options: &Options) -> Result<bool> {
         }
         _ => {}
     }
-    let all = Mutant::read_all(&options.root.join(HOME))?;
+    let all = match &options.patches {
+        Some(folder) => Mutant::read_folder(folder)?,
+        None => Mutant::read_all(&options.root.join(HOME))?,
+    };
     for only in &options.only {
         ensure!(all.iter().any(|mutant| matches(mutant, only)), "there is no patch {only}");
     }
@@ -188,6 +203,7 @@ fn run(options: &Options) -> Result<bool> {
             let correct = some("correct servers", |mutant| !mutant.is_buggy())?;
             false_positives::run(options, &correct, &sources)
         }
+        Command::Fairness => fairness::run(options, &chosen, &sources),
         Command::Methods(ref comparison) => comparison.run(options, &chosen, &sources),
         Command::Real => real::run(options, &chosen, &sources),
         Command::Compare => {
@@ -230,9 +246,11 @@ fn run_tests(
         // A server that was not run has no line to compare.
         return Ok(worse.is_empty() && now.len() == rows.len());
     }
-    write(&file, &matrix::csv(&before, all, &rows)?)?;
-    if rows.len() == all.len() {
-        write(&home.join("TABLE.md"), &table::markdown(&rows, options.wrong_runs))?;
+    if options.tests.is_none() && options.patches.is_none() {
+        write(&file, &matrix::csv(&before, all, &rows)?)?;
+        if rows.len() == all.len() {
+            write(&home.join("TABLE.md"), &table::markdown(&rows, options.wrong_runs))?;
+        }
     }
     Ok(rows.iter().all(|(mutant, outcome)| outcome.is_expected(mutant.is_buggy())))
 }

@@ -68,7 +68,7 @@ impl Lab {
         }
     }
 
-    /// Returns the prefixes of its stress tests and scripted histories, which run if no graded test fails.
+    /// Returns the prefixes of its stress tests and scripted histories, which correct servers must pass as well.
     pub(crate) fn stress_tests(self) -> &'static [&'static str] {
         match self {
             Lab::Raft => &["torture::raft", "torture_directed::"],
@@ -80,21 +80,23 @@ impl Lab {
 impl Mutant {
     /// Reads all patches of `wrong/` and `right/`, in the order of their numbers.
     pub(crate) fn read_all(home: &Path) -> Result<Vec<Mutant>> {
-        let mut all = Vec::new();
-        for folder in ["wrong", "right"] {
-            let entries = fs::read_dir(home.join(folder)).context(folder)?.flatten();
-            let mut paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-            paths.retain(|path| path.extension().is_some_and(|extension| extension == "patch"));
-            paths.sort();
-            for path in paths {
-                let mutant = fs::read_to_string(&path).map_err(Into::into).and_then(Mutant::parse);
-                let mutant = mutant.with_context(|| path.display().to_string())?;
-                let has_its_name = path.file_stem().is_some_and(|stem| *stem == *mutant.id());
-                ensure!(has_its_name, "{} should be {}.patch", path.display(), mutant.id());
-                all.push(mutant);
-            }
-        }
-        Ok(all)
+        Ok([Mutant::read_folder(&home.join("wrong"))?, Mutant::read_folder(&home.join("right"))?]
+            .concat())
+    }
+
+    pub(crate) fn read_folder(folder: &Path) -> Result<Vec<Mutant>> {
+        let entries = fs::read_dir(folder).with_context(|| folder.display().to_string())?;
+        let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+        paths.retain(|path| path.extension().is_some_and(|extension| extension == "patch"));
+        paths.sort();
+        let read = |path: &PathBuf| {
+            let mutant = fs::read_to_string(path).map_err(Into::into).and_then(Mutant::parse);
+            let mutant = mutant.with_context(|| path.display().to_string())?;
+            let has_its_name = path.file_stem().is_some_and(|stem| *stem == *mutant.id());
+            ensure!(has_its_name, "{} should be {}.patch", path.display(), mutant.id());
+            Ok(mutant)
+        };
+        paths.iter().map(read).collect()
     }
 
     pub(crate) fn parse(text: String) -> Result<Mutant> {

@@ -43,14 +43,21 @@ pub(crate) struct Failed {
 
 impl PatchResult {
     pub(crate) fn is_expected(&self, buggy: bool) -> bool {
-        matches!(
-            (self, buggy),
-            (PatchResult::Failed { .. }, true) | (PatchResult::Passed { .. }, false)
-        )
+        match self {
+            PatchResult::Failed { .. } => buggy && !self.needs_staff(),
+            PatchResult::Passed { .. } => !buggy,
+            PatchResult::OutOfTime { .. } | PatchResult::NotRun { .. } => false,
+        }
+    }
+
+    /// Returns `true` if the tester itself has failed in some test. No server must be able to cause that.
+    fn needs_staff(&self) -> bool {
+        matches!(self, PatchResult::Failed { failed } if failed.iter().any(|it| it.verdict == "tester"))
     }
 
     pub(crate) fn word(&self, buggy: bool) -> &'static str {
         match self {
+            PatchResult::Failed { .. } if self.needs_staff() => "NEEDS STAFF",
             PatchResult::Failed { .. } if buggy => "caught",
             PatchResult::Failed { .. } => "FAILED",
             PatchResult::Passed { .. } if buggy => "NOT CAUGHT",

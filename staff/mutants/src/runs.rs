@@ -1,12 +1,7 @@
 //! Runs the tests on a server, with as many seeds as necessary.
 //!
-//! ```text
-//!  graded tests, 10 seeds each: all are run; each test ends at its third failure
-//!     └ none failed: twice as many seeds, up to the maximum; each test ends at its first failure
-//!         └ none failed: stress tests and scripted histories, likewise
-//! ```
-//!
-//! A correct server runs the maximum of both immediately.
+//! A buggy server runs every graded test on a few seeds; if none fails, on twice as many, up to the maximum. A correct
+//! server runs the maximum immediately, and then the stress tests.
 
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,9 +18,6 @@ use crate::mutant::Mutant;
 use crate::outcome::{Failed, PatchResult};
 use crate::working_copy::now;
 use crate::{Options, matrix};
-
-/// Number of seeds of each test in the first step for a buggy server, to find the share that fails.
-const SHARES: u64 = 10;
 
 /// In the first step, a test ends when it has failed this often: failing runs take the longest.
 const FAILURES: u64 = 3;
@@ -99,13 +91,17 @@ impl Tests {
         let most = options.runs_of(mutant);
         let first = match (mutant.is_buggy(), options.tries_edits()) {
             (false, _) => most,
-            (true, false) => SHARES.min(most),
+            (true, false) => options.first_runs.min(most),
             (true, true) => 1,
         };
         let all = self.binary.graded_and_stress()?;
         let steps: [&[&str]; 2] = [&[mutant.lab.tests()], mutant.lab.stress_tests()];
-        for prefixes in steps.into_iter().take(if options.tries_edits() { 1 } else { 2 }) {
-            let is_in = |test: &&String| prefixes.iter().any(|prefix| test.starts_with(prefix));
+        let only_graded = mutant.is_buggy() || options.tests.is_some();
+        for prefixes in steps.into_iter().take(if only_graded { 1 } else { 2 }) {
+            let is_in = |test: &&String| {
+                prefixes.iter().any(|prefix| test.starts_with(prefix))
+                    && options.tests.as_ref().is_none_or(|word| test.contains(word))
+            };
             let names: Vec<String> = all.iter().filter(is_in).cloned().collect();
             let abouts = process::describe(self.binary.command(), &names)?;
             let mut tested: Vec<Tested> = abouts.into_iter().map(Tested::new).collect();
@@ -178,7 +174,8 @@ impl Tests {
             let trial = trial::Trial { about, seeds: &seeds, check_determinism: false, limits };
             // The first step continues after a failure, to find the share of the seeds that fail. If most do, a
             // few are enough.
-            let enough = if !options.tries_edits() && runs <= SHARES { FAILURES } else { 1 };
+            let enough =
+                if !options.tries_edits() && runs <= options.first_runs { FAILURES } else { 1 };
             let mut failures = 0;
             trial.run(
                 || Ok(self.command()),

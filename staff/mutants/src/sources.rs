@@ -7,12 +7,16 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use grade::workspace::{self, Files};
 
+use crate::fairness;
 use crate::mutant::{Lab, Mutant};
 
 /// The text files of the workspace, with the reference and with each design in its place.
+#[derive(Clone)]
 pub(crate) struct Sources {
     files: Files,
     designs: BTreeMap<String, Files>,
+    /// `true` if copies get other names for the methods and fields of messages.
+    has_other_names: bool,
 }
 
 /// The folder of the designs that can replace the reference.
@@ -57,7 +61,11 @@ impl Sources {
         for design in designs.values_mut() {
             *design = workspace::overlay(&files, design);
         }
-        Ok(Sources { files, designs })
+        Ok(Sources { files, designs, has_other_names: false })
+    }
+
+    pub(crate) fn with_other_names(&self) -> Sources {
+        Sources { has_other_names: true, ..self.clone() }
     }
 
     /// Returns the files that a patch is applied to.
@@ -102,6 +110,11 @@ impl Sources {
         let mut files = self.files_of(mutant)?.clone();
         files.retain(|path, _| !path.starts_with(DESIGNS));
         files.extend(changed.iter().map(|(path, text)| (path.clone(), text.clone().into_bytes())));
+        for (path, contents) in files.iter_mut().filter(|_| self.has_other_names) {
+            if path.starts_with("raft/src/") || path.starts_with("kvraft/src/") {
+                *contents = fairness::with_other_names(str::from_utf8(contents)?).into_bytes();
+            }
+        }
         workspace::write(&files, copy)
     }
 
