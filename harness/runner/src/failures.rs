@@ -69,7 +69,9 @@ fn of(task: Option<&TaskInfo>) -> String {
 /// they call `start` and the like, but only as visitors of a server's or client's node. The tester's code
 /// runs on these nodes as well: its service, and the operations of its clients.
 fn is_testers(task: Option<&TaskInfo>, place: &str) -> bool {
-    task.is_some_and(|task| task.node == "main")
+    // The tester's tasks may also drop a server's or a clerk's values.
+    let is_students = place.starts_with("raft/") || place.starts_with("kvraft/");
+    task.is_some_and(|task| task.node == "main" && !is_students)
         || place.starts_with("tests/")
         || place.starts_with("harness/")
 }

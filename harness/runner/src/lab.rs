@@ -24,6 +24,7 @@ pub struct Lab {
     pub(crate) setup: Setup,
     pub(crate) time_limit: Duration,
     pub(crate) default_runs: Option<u64>,
+    pub(crate) runs_per_seed: u64,
     pub(crate) ignored: bool,
     pub(crate) no_locked_calls: bool,
     pub(crate) virtual_time_only: bool,
@@ -58,6 +59,7 @@ impl Lab {
             setup,
             time_limit: Lab::TIME_LIMIT,
             default_runs: None,
+            runs_per_seed: 1,
             ignored: false,
             no_locked_calls: false,
             virtual_time_only: false,
@@ -103,6 +105,11 @@ impl Lab {
     /// Sets the number of seeds, unless `LAB_RUNS` or `LAB_SEED` is set.
     pub const fn default_runs(self, runs: u64) -> Lab {
         Lab { default_runs: Some(runs), ..self }
+    }
+
+    /// Makes each seed stand for this many runs, whose own seeds derive from it. It passes if all of them do.
+    pub const fn runs_per_seed(self, runs: u64) -> Lab {
+        Lab { runs_per_seed: runs, ..self }
     }
 
     /// Fails the test if a lock is held across a call, even if that causes no other failure. (Otherwise the lock

@@ -18,11 +18,13 @@
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
 
 mod artefacts;
+mod batch;
 mod failures;
 pub mod hunt;
 mod lab;
 pub mod lines;
 pub mod log;
+mod notes;
 mod progress;
 mod recorder;
 mod repeat;

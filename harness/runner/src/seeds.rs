@@ -22,7 +22,7 @@ use crate::search::{self, Found};
 use crate::settings::{Seeds, Settings, Timelines};
 use crate::shrink::shrink;
 use crate::supervisor::Supervisor;
-use crate::{artefacts, hunt, log, spec};
+use crate::{artefacts, hunt, log, notes, spec};
 
 impl Test {
     /// Runs the test as the environment requests, and panics if it fails.
@@ -70,7 +70,10 @@ impl Test {
 
         let (mut passes, mut failed) = (Passes::default(), false);
         for seed in seeds {
-            let record = self.run_on(seed, &settings);
+            let mut record = self.run_on(seed, &settings);
+            if self.lab.runs_per_seed > 1 {
+                record.seed = seed; // the report has the seed of the run that failed
+            }
             keep(&record, &settings);
             if let Some(supervisor) = supervisor {
                 let message = Message::Record(Box::new(record.clone()));
@@ -83,6 +86,7 @@ impl Test {
             if failed && ends_it {
                 fail()
             }
+            notes::print(&record, |variables| self.rerun(variables, &settings));
             passes.add(record);
             progress.ran();
         }
@@ -120,7 +124,8 @@ impl Test {
             Method::Seeds => {}
         }
         let how = How::usual(settings);
-        let run = test.run_alone(seed, &how);
+        let (seed, run) = self.run_batch(seed, &how);
+        let test = self.set_up_for(seed);
         if let Some(signature) = &run.signature
             && let Some(limit) = settings.analysis().filter(|_| run.is_worth_analysing())
         {
@@ -189,7 +194,7 @@ impl Test {
     }
 
     /// Runs the test once. On the wall clock, and while runs are logged, no other test runs at the same time.
-    fn run_alone(&self, seed: Seed, how: &How) -> Run {
+    pub(crate) fn run_alone(&self, seed: Seed, how: &How) -> Run {
         static REAL_TIME: Mutex<()> = Mutex::new(());
         // Side by side, tests on the wall clock would slow each other down.
         let _alone = (how.settings.engine == Engine::Real).then(|| REAL_TIME.lock());

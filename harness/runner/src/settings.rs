@@ -292,7 +292,12 @@ impl Settings {
             view: variables.choose(
                 "LAB_VIEW",
                 ViewUse::All,
-                &[("yes", ViewUse::All), ("no-log", ViewUse::WithoutLog), ("no", ViewUse::Nothing)],
+                &[
+                    ("yes", ViewUse::All),
+                    ("no-log", ViewUse::WithoutLog),
+                    ("no", ViewUse::Nothing),
+                    ("strict", ViewUse::Strict),
+                ],
             )?,
         };
         variables.expect_no_other()?;

@@ -31,6 +31,8 @@ pub struct Applied {
     unanswered: Vec<Bytes>,
     /// Applied entries that may come from a call of `start` that has not returned yet.
     unexplained: Vec<EntryId>,
+    /// `true` if snapshots have no bytes, like those of a service without state.
+    snapshots_are_empty: bool,
 }
 
 /// A committed entry, the server that applied it first, and when.
@@ -55,12 +57,20 @@ struct Progress {
     snapshot: LogIndex,
     /// Snapshots that arrived through the apply channel, over all incarnations.
     installed: u64,
+    /// `true` once this incarnation has received something from the apply channel.
+    has_received: bool,
 }
 
 impl Applied {
     /// Creates an empty history for a cluster of `servers`.
     pub fn new(servers: usize) -> Applied {
         Applied { servers: vec![Progress::default(); servers], ..Applied::default() }
+    }
+
+    /// Makes all snapshots empty. A restarted service then cannot know where its snapshot ends, and accepts any
+    /// committed entry as the first. No snapshot must have been taken yet.
+    pub fn make_snapshots_empty(&mut self) {
+        self.snapshots_are_empty = true;
     }
 
     /// Records that `start` is about to be called with this command. Returns the number of the call.
@@ -149,6 +159,7 @@ impl Applied {
         let progress = &mut self.servers[server.0];
         progress.incarnation = incarnation;
         progress.up = true;
+        progress.has_received = false;
         progress.applied = index;
         Ok(())
     }
@@ -168,8 +179,11 @@ impl Applied {
         now: Duration,
     ) -> Result<(), Failure> {
         let Some(applied) = self.progress_of(server, incarnation) else { return Ok(()) };
+        let resumes = self.known_progress(server).is_none()
+            && (LogIndex(1)..=self.highest().next()).contains(&id.index);
+        let applied = if resumes { id.index.prev() } else { applied };
         if id.index != applied.next() {
-            return Err(out_of_order(server, applied, id.index, now));
+            return Err(self.skipped_or_repeated(server, applied, id.index, now));
         }
         if let Some(before) = self.term_at(applied)
             && id.term < before
@@ -200,8 +214,29 @@ impl Applied {
                 self.account_for(id)?;
             }
         }
-        self.servers[server.0].applied = id.index;
+        let progress = &mut self.servers[server.0];
+        (progress.applied, progress.has_received) = (id.index, true);
         Ok(())
+    }
+
+    /// Returns the failure for a command out of order, and points it out if the first one skipped is empty.
+    fn skipped_or_repeated(
+        &self,
+        server: ServerId,
+        applied: LogIndex,
+        index: LogIndex,
+        now: Duration,
+    ) -> Failure {
+        let failure = out_of_order(server, applied, index, now);
+        let next = applied.next();
+        let is_empty =
+            |(id, (command, _)): (&EntryId, &(Bytes, _))| id.index == next && command.is_empty();
+        if index <= next || !self.promises.iter().any(is_empty) {
+            return failure;
+        }
+        let observed = format!("{}. An empty command was accepted at {next}", failure.observed);
+        let hint = format!("that an empty command is applied like any other; {}", failure.hint);
+        failure.observed(observed).hint(hint)
     }
 
     /// Checks that some leader accepted this newly committed entry.
@@ -229,7 +264,11 @@ impl Applied {
         now: Duration,
     ) -> Result<(), Failure> {
         let Some(applied) = self.progress_of(server, incarnation) else { return Ok(()) };
-        let index = self.read_snapshot(server, data, now)?;
+        let index = if self.snapshots_are_empty && data.is_empty() {
+            id.index.min(self.highest())
+        } else {
+            self.read_snapshot(server, data, now)?
+        };
         let wrong = match self.term_at(index) {
             _ if index != id.index => Some(format!("the state in it ends at {index}")),
             Some(term) if term != id.term => {
@@ -249,7 +288,7 @@ impl Applied {
             return Err(out_of_order(server, applied, index, now));
         }
         let progress = &mut self.servers[server.0];
-        progress.applied = index;
+        (progress.applied, progress.has_received) = (index, true);
         progress.installed += 1;
         Ok(())
     }
@@ -294,6 +333,9 @@ impl Applied {
     /// Returns the snapshot of a service that has applied everything up to `index`: that index and every command,
     /// as in the Go tests.
     pub fn snapshot_at(&self, index: LogIndex) -> Vec<u8> {
+        if self.snapshots_are_empty {
+            return Vec::new();
+        }
         let (count, end) = (index.0, self.entry(index).map_or(0, |entry| entry.end));
         [&labgob::to_bytes(&(index, count)), &self.encoded[..end]].concat()
     }
@@ -333,6 +375,30 @@ impl Applied {
     pub fn progress(&self, server: ServerId) -> Option<LogIndex> {
         let progress = &self.servers[server.0];
         progress.up.then_some(progress.applied)
+    }
+
+    /// Like [`progress`](Self::progress), but also `None` while it is unknown where the server's empty snapshot ends.
+    pub(crate) fn known_progress(&self, server: ServerId) -> Option<LogIndex> {
+        let is_known = !self.snapshots_are_empty || self.servers[server.0].has_received;
+        self.progress(server).filter(|_| is_known)
+    }
+
+    /// Returns the last index that this server's current incarnation has sent on the apply channel; 0 if none.
+    pub(crate) fn delivered(&self, server: ServerId) -> LogIndex {
+        let progress = &self.servers[server.0];
+        if progress.has_received { progress.applied } else { LogIndex(0) }
+    }
+
+    /// Returns the highest index that `start` has returned with this term.
+    pub(crate) fn last_accepted(&self, term: Term) -> Option<LogIndex> {
+        self.promises.keys().filter(|id| id.term == term).map(|id| id.index).max()
+    }
+
+    /// Returns the lengths of the commands that were accepted in this term, and that no server has applied.
+    pub(crate) fn unapplied_sizes(&self, term: Term) -> BTreeMap<LogIndex, usize> {
+        let is_unapplied = |id: &EntryId| id.term == term && id.index > self.highest();
+        let unapplied = self.promises.iter().filter(|(id, _)| is_unapplied(id));
+        unapplied.map(|(id, (command, _))| (id.index, command.len())).collect()
     }
 
     /// Returns how many snapshots this server's Raft has passed to its service.

@@ -111,22 +111,24 @@ impl Checker {
         self.tell(|history, now| history.elections.saw(server, incarnation, state, now))
     }
 
-    pub(crate) fn saw_view(&self, server: ServerId, observed: Option<Observation>) {
-        self.tell(|History { views, elections, applied }, now| match observed {
-            Some(observed) => observed.check(server, views, (elections, applied), now),
-            None => Ok(()),
-        });
-    }
-
-    /// Checks a view against the history, within an observation ([`sim::observe`]), which is not a step of
-    /// the run. Does nothing while the history is locked.
-    pub fn observed_view(&self, server: ServerId, observed: Observation) {
+    /// Checks a view against the history. In a simulation this is an observation ([`sim::observe`]), which is not a
+    /// step of the run, and does nothing while the history is locked.
+    pub(crate) fn check_view(
+        &self,
+        server: ServerId,
+        observed: Observation,
+    ) -> Result<(), Failure> {
         let now = sim::elapsed();
-        let outcome = sim::observe(|| {
+        let check = || {
             let History { views, elections, applied } = &mut *self.history.lock();
             observed.check(server, views, (elections, applied), now)
-        });
-        if let Some(Err(failure)) = outcome {
+        };
+        if sim::active() { sim::observe(check).unwrap_or(Ok(())) } else { check() }
+    }
+
+    /// Checks a view against the history, without a step of the run. A violation ends the run.
+    pub fn observed_view(&self, server: ServerId, observed: Observation) {
+        if let Err(failure) = self.check_view(server, observed) {
             failure.always().raise()
         }
     }

@@ -97,6 +97,12 @@ situations! {
     DiskTrials = "disk-trials",
     /// Such a majority did not agree on anything in time, so nothing was learned.
     DiskTrialsUndecided = "disk-trials-undecided",
+    /// A task was stopped between two critical sections, while messages reached its server.
+    StopsAtGaps = "stops-between-locks",
+    /// A server won the election that the test had arranged for it.
+    ChosenLeaders = "chosen-leaders",
+    /// A server campaigned in a term in which another had just won.
+    LateRivals = "late-rivals",
 }
 
 /// Situations that can be counted at the end of every test.
@@ -145,6 +151,14 @@ impl Coverage {
         let mut counts = self.0.lock();
         if let Some(count) = &mut counts[what as usize] {
             *count += times;
+        }
+    }
+
+    /// Adds the counts of another run.
+    pub fn add(&self, other: &Coverage) {
+        let counts = *other.0.lock();
+        for (sum, count) in self.0.lock().iter_mut().zip(counts) {
+            *sum = count.map(|count| sum.unwrap_or(0) + count).or(*sum);
         }
     }
 

@@ -77,6 +77,14 @@ impl Elections {
         (term, leads): (Term, bool),
         now: Duration,
     ) -> Result<bool, Failure> {
+        if leads && term == Term(0) {
+            return Err(Failure::safety("a leader in term 0")
+                .servers([server])
+                .term(term)
+                .expected("a candidate increments its term before it asks for votes, so the first leader's is at least 1 (Raft 5.2, Figure 2)")
+                .observed(format!("{server} leads {term} {}", at(now)))
+                .hint("that a server starts as a follower, and increments currentTerm when it becomes a candidate"));
+        }
         let known = self.leaders.len();
         if leads {
             let (first, since) = *self.leaders.entry(term).or_insert((server, now));

@@ -41,6 +41,8 @@ pub enum Fault {
     SlowSaves,
     SlowApplies,
     OneWay,
+    StopAtGaps,
+    HoldService,
 }
 
 impl Fault {

@@ -30,7 +30,7 @@ struct Server {
     /// The term that it leads, the first call that it surely made as leader, and when it was last
     /// seen to lead.
     leads: Option<(Term, u64, Duration)>,
-    /// When it last received or finished handling a leader's request, even one whose caller no longer waits.
+    /// When it last received or finished handling a request, even one whose caller no longer waits.
     busy: Option<Duration>,
     /// Its last answer that surely went to the leader of its own term: the term, the leader, and when.
     followed: Option<(Term, ServerId, Duration)>,
@@ -65,7 +65,7 @@ impl Following {
         };
     }
 
-    /// Records that a server receives or has handled a leader's request.
+    /// Records that a server receives or has handled another server's request.
     pub fn is_busy(&mut self, server: ServerId, now: Duration) {
         self.servers[server.0].busy = Some(now);
     }
@@ -113,7 +113,7 @@ impl Following {
         let again = it.campaigned.replace(term) == Some(term);
         let Some((followed, leader, when)) = it.followed else { return Ok(()) };
         let at_once = it.busy.is_some_and(|when| now < when + DECIDED);
-        let of_this_term = term == followed || term == followed.next();
+        let of_this_term = term == followed || term.0.checked_sub(1) == Some(followed.0);
         if again || at_once || !of_this_term || now >= when + SHORTEST_TIMEOUT {
             return Ok(());
         }

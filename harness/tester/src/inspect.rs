@@ -1,8 +1,10 @@
 //! Observes servers when they send and receive messages, without side effects on the run.
 //!
 //! A server is observed when it receives or answers a request, and when it sends a request or receives the
-//! reply. Runs must be fast, so only some of these observations are made. The first violation ends the run.
-//! The timeline of a failed run, which is recorded in full, may show an earlier one.
+//! reply. Runs must be fast, so only some of these observations are made. A violation that needs `view` is
+//! only [noted](crate::notes). The timeline of a failed run, which is recorded in full, may show an earlier one.
+
+use std::sync::atomic::Ordering;
 
 use labrpc::{NetEvent, NetEventKind};
 use labrt::node::Node;
@@ -17,6 +19,7 @@ use crate::cluster::Cluster;
 use crate::elections::Elections;
 use crate::following::{Following, SHORTEST_TIMEOUT};
 use crate::nemesis::server;
+use crate::purpose::Purpose;
 use crate::report::Failure;
 use crate::views::{self, Seen, Views};
 use crate::votes::Votes;
@@ -45,8 +48,10 @@ struct Known {
 }
 
 /// Returns an observer of the network, which checks that servers keep the promises that their messages imply: not to
-/// change a vote, and to follow a leader. A violation ends the run.
-pub(crate) fn observer(cluster: &Cluster) -> impl Fn(&NetEvent<'_>) + Send + Sync + use<> {
+/// change a vote, and to follow a leader. It returns the purpose of the message.
+pub(crate) fn observer(
+    cluster: &Cluster,
+) -> impl Fn(&NetEvent<'_>) -> Purpose + Send + Sync + use<> {
     let servers = cluster.len();
     let known = Mutex::new(Known {
         views: Views::new(servers),
@@ -60,25 +65,24 @@ pub(crate) fn observer(cluster: &Cluster) -> impl Fn(&NetEvent<'_>) + Send + Syn
         let known = &mut *known.lock();
         let is_due = known.pause == 0;
         known.pause = known.pause.saturating_sub(1);
-        let Some(who) = place(event) else { return };
-        let Some(cluster) = cluster.upgrade() else { return };
-        if is_due {
-            enforce(shown(known, &cluster, who, event.at));
+        let (Some(who), Some(cluster)) = (place(event), cluster.upgrade()) else {
+            return Purpose::Other;
+        };
+        let purpose = cluster.purpose_at(event);
+        if is_due && cluster.checks_views() {
+            cluster.view_shows(shown(known, &cluster, who, event.at));
         }
         if event.kind == NetEventKind::ReplyDelivered {
-            return;
+            return purpose;
         }
-        enforce(followed(&mut known.following, &cluster, event));
-        if event.method == "Raft.RequestVote" || cluster.is_new(who) && acts(event) {
-            enforce(voted(&mut known.votes, &cluster, who, event));
+        if let Err(failure) = followed(&mut known.following, &cluster, event, purpose) {
+            failure.always().raise()
         }
-    }
-}
-
-#[inline]
-fn enforce(outcome: Result<(), Failure>) {
-    if let Err(failure) = outcome {
-        failure.always().raise()
+        let is_vote = purpose == Purpose::Vote;
+        if (is_vote || cluster.is_new(who) && acts(event)) && cluster.checks_views() {
+            cluster.view_shows(voted(&mut known.votes, &cluster, who, event, is_vote));
+        }
+        purpose
     }
 }
 
@@ -96,6 +100,7 @@ fn shown(
     now: Duration,
 ) -> Result<(), Failure> {
     let Some(observed) = cluster.observe(who) else { return Ok(()) };
+    cluster.view_checks().have_begun.store(true, Ordering::Relaxed);
     let length = observed.view.as_ref().map_or(0, |view| view.entries.len() as u64);
     known.pause = EVENTS_PER_LOOK + length;
     let outcome = sim::observe(|| {
@@ -122,21 +127,23 @@ fn followed(
     following: &mut Following,
     cluster: &Cluster,
     event: &NetEvent<'_>,
+    purpose: Purpose,
 ) -> Result<(), Failure> {
     let [Some(from), Some(to)] = [event.from, event.to].map(server) else { return Ok(()) };
     let state = |server| cluster.observe_state(server);
-    match (event.kind, event.method) {
-        (NetEventKind::RequestSent, "Raft.AppendEntries") => {
+    match (event.kind, purpose) {
+        (NetEventKind::RequestSent, Purpose::Append) => {
             following.calls(from, event.call, state, event.at);
         }
-        (NetEventKind::ReplySent, "Raft.AppendEntries") => {
+        (NetEventKind::ReplySent, Purpose::Append) => {
             following.answers(to, (event.call, from), state, event.at);
         }
+        // Requests for votes count as well: some designs send the answer as a request of their own.
         (
             NetEventKind::RequestDelivered | NetEventKind::ReplySent | NetEventKind::ReplyDiscarded,
-            "Raft.AppendEntries" | "Raft.InstallSnapshot",
+            _,
         ) => following.is_busy(to, event.at),
-        (NetEventKind::RequestSent, "Raft.RequestVote") => {
+        (NetEventKind::RequestSent, Purpose::Vote) => {
             // If the tester has held the server up, it may have decided to campaign before it answered its leader.
             let was_paused =
                 Node::current().resumed_at().is_some_and(|at| event.at < at + SHORTEST_TIMEOUT);
@@ -154,9 +161,12 @@ fn voted(
     cluster: &Cluster,
     who: ServerId,
     event: &NetEvent<'_>,
+    is_vote: bool,
 ) -> Result<(), Failure> {
-    let is_vote = event.method == "Raft.RequestVote";
     let observed = cluster.observe(who);
+    if observed.as_ref().is_some_and(|observed| observed.view.is_none()) {
+        cluster.clear_new(who);
+    }
     let incarnation = observed.as_ref().map(|observed| observed.incarnation);
     let seen = observed.and_then(|Observation { incarnation, state, view }| {
         // Ignores a view that contradicts `get_state`.

@@ -16,12 +16,17 @@ use crate::cluster::Cluster;
 use crate::expect::ELECTION_TIMEOUT;
 use crate::following::SHORTEST_TIMEOUT;
 use crate::nemesis;
+use crate::purpose::Purpose;
 use crate::report::Failure;
 use crate::text::{at, span};
 
 /// New leaders must send their first request within this time, on average. It takes no time if they send a
 /// heartbeat immediately, and half an interval or a whole one if they wait for the next tick.
 const HEARD_WITHIN: Duration = Duration::from_millis(40);
+
+/// A leader that makes no call for this long counts as if it made one then. It may have been deposed immediately,
+/// and a single such leader must not decide the average.
+const SILENT: Duration = Duration::from_millis(300);
 
 /// How long after its election the calls of a leader are counted.
 const FIRST_CALLS: Duration = Duration::from_millis(40);
@@ -43,16 +48,24 @@ impl Cluster {
     /// Checks all leaders so far that led for a while: on average they must have called a follower
     /// immediately, and none may have called them all repeatedly.
     pub fn expect_prompt_leaders(&self) {
+        if !self.purposes().knows(Purpose::Append) {
+            return self
+                .not_checked("how soon new leaders send heartbeats: none could be recognized");
+        }
         let leaders = self.checker().ask(|history| history.elections.leaders());
-        let (mut waited, mut count) = (Duration::ZERO, 0);
+        let (mut waited, mut count, mut silent) = (Duration::ZERO, 0, None);
         for (term, leader, since) in leaders {
-            if since + 3 * FIRST_CALLS > sim::elapsed() {
+            if since + SILENT > sim::elapsed() {
                 continue;
             }
             // The tester observes a new leader a moment after its election.
             let calls = self.calls_since(leader, since.saturating_sub(Duration::from_millis(1)));
-            let Some(first) = calls.first() else { continue };
-            waited += first.saturating_sub(since);
+            let wait =
+                calls.first().map_or(SILENT, |first| first.saturating_sub(since).min(SILENT));
+            if wait == SILENT {
+                silent.get_or_insert((term, leader, since));
+            }
+            waited += wait;
             count += 1;
             let at_once = calls.iter().filter(|time| **time < since + FIRST_CALLS).count();
             let limit = MAX_FIRST_CALLS * (self.len() - 1);
@@ -72,10 +85,26 @@ impl Cluster {
         self.spends("us until a new leader is heard", micros(average), micros(HEARD_WITHIN));
         if average > HEARD_WITHIN {
             let (within, millis) = (span(HEARD_WITHIN), average.as_millis());
+            let observed = match silent {
+                None => format!(
+                    "{count} leaders made their first call {millis} ms after their election, on average"
+                ),
+                Some((term, leader, since)) => {
+                    let before =
+                        self.checker().ask(|history| history.elections.led_before(leader, term));
+                    let again = before
+                        .map_or(String::new(), |before| format!("; it had led {before} before"));
+                    format!(
+                        "{leader} became leader of {term} {}, and sent no heartbeat for {}{again}",
+                        at(since),
+                        span(SILENT)
+                    )
+                }
+            };
             Failure::liveness("new leaders send their first heartbeat too late")
                 .expected(format!("a new leader sends heartbeats immediately, within {within} on average, so that no other server campaigns (Raft 5.2, Figure 2)"))
-                .observed(format!("{count} leaders made their first call {millis} ms after their election, on average"))
-                .hint("what a server sends when it has won an election, and when")
+                .observed(observed)
+                .hint("what a server sends when it has won an election, and when, even if it has led before")
                 .raise();
         }
     }
@@ -191,10 +220,11 @@ impl Cluster {
     pub fn expect_to_follow(&self, follower: ServerId, leader: ServerId, length: Duration) {
         // When the follower answered, and the first campaign that came too early: after which answer, and when.
         let seen = Arc::new(Mutex::new((Vec::new(), None)));
-        let watched = Arc::clone(&seen);
+        let (watched, cluster) = (Arc::clone(&seen), self.downgrade());
         self.network().observe(move |event| {
             let [from, to] = [event.from, event.to].map(nemesis::server);
-            let is_vote = event.method == "Raft.RequestVote";
+            let Some(cluster) = cluster.upgrade() else { return };
+            let is_vote = cluster.purpose(event.method) == Purpose::Vote;
             let is_answer = !is_vote && (from, to) == (Some(leader), Some(follower));
             let (answers, too_early) = &mut *watched.lock();
             match event.kind {

@@ -32,7 +32,7 @@
 //! - [`kv`] adds what the tests of Lab 4 need: clients, campaigns, and the check of what clients saw.
 //! - [`Checker`] keeps the history of the run. [`Elections`] has rules that are checked after each message, and
 //!   [`Applied`] those that are checked at each apply in the tests of Lab 3; [`Views`] has those for Rafts that
-//!   implement `view`.
+//!   implement `view`, whose violations are [`notes`], not failures. [`Purpose`] tells what a message is for.
 //! - [`Failure`] is what a check found. A [`Recorder`] receives the events of a run.
 //! - Out of scope: the internals of any Raft, and everything that happens before or after a run (`labrunner`).
 
@@ -57,6 +57,8 @@ pub mod kv;
 pub mod leadership;
 mod log_matching;
 pub mod nemesis;
+pub mod notes;
+pub mod purpose;
 mod recorder;
 pub mod report;
 pub mod service;
@@ -76,6 +78,7 @@ pub use coverage::Coverage;
 pub use elections::Elections;
 pub use following::Following;
 pub use kv::KvCluster;
+pub use purpose::Purpose;
 pub use recorder::Recorder;
 pub use report::{Attachment, Failure, Report, Verdict};
 pub use service::takes_snapshot_at;

@@ -32,7 +32,8 @@ fn is_active(nemesis: &Weak<()>) -> bool {
 
 impl Cluster {
     /// Crashes servers with this probability just after they have answered a request of this method. They restart
-    /// immediately, and are connected again.
+    /// immediately, and are connected again. A name of the hand-out stands for any method with the same
+    /// [purpose](crate::purpose).
     pub fn crash_after_replies(&self, method: &'static str, probability: f64) -> Nemesis {
         let (nemesis, victims) = self.nemesis(|cluster, victim| {
             if !Fault::CrashAfterReplies.is_dead() {
@@ -41,8 +42,13 @@ impl Cluster {
         });
         let active = Arc::downgrade(&nemesis.0);
         let fate = stream(&format!("test/crash after {method}"));
+        let cluster = self.downgrade();
         self.strike_after_replies(victims, fate, probability, move |reply| {
-            reply.method == method && is_active(&active)
+            let Some(cluster) = cluster.upgrade().filter(|_| is_active(&active)) else {
+                return false;
+            };
+            let by_purpose = cluster.purpose(reply.method).usual_name();
+            by_purpose.unwrap_or(reply.method) == method
         });
         nemesis
     }

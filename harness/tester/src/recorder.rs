@@ -8,6 +8,7 @@ use labrpc::Network;
 use labrt::node::Node;
 use raftapi::{EntryId, LogIndex, Persister, ServerId};
 
+use crate::purpose::Purpose;
 use crate::system::RaftServer;
 
 /// Receives the events of a run. By default, each method does nothing.
@@ -18,6 +19,8 @@ use crate::system::RaftServer;
 pub trait Recorder: Send + Sync {
     /// Records the messages on this network.
     fn watch_network(&self, network: &Network) {}
+    /// Records what the servers use a method for. This may come a moment after its first call.
+    fn purpose(&self, method: &'static str, purpose: Purpose) {}
     /// Records everything that this server saves, in all its lives.
     fn watch_saves(&self, server: ServerId, persister: &Persister) {}
     /// Records the operations of clients.

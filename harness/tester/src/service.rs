@@ -7,7 +7,7 @@ use labrt::channel::Receiver;
 use labrt::event;
 use labrt::node::Node;
 use labrt::time::Duration;
-use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
+use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId, Term};
 
 use crate::checker::Checker;
 use crate::nemesis::server;
@@ -35,6 +35,9 @@ pub trait Hooks: Send + Sync {
     /// Called when a server starts on a new node.
     fn on_start(&self, _server: ServerId, _node: &Node) {}
 
+    /// Called when the tester first sees the leader of a term, usually before its first heartbeat has arrived.
+    fn on_leader(&self, _server: ServerId, _term: Term) {}
+
     /// Called when the service has received a message but not handled it yet. Runs on the server's node,
     /// and may kill it.
     fn on_message(&self, _server: ServerId, _message: &ApplyMsg) {}
@@ -46,6 +49,12 @@ pub trait Hooks: Send + Sync {
     /// Returns `true` if the service takes a snapshot after this index.
     fn takes_snapshot_at(&self, server: ServerId, index: LogIndex) -> bool {
         takes_snapshot_at(server, index)
+    }
+
+    /// Returns by how many entries this server's snapshots lag behind, as if its service needed time to encode them.
+    /// Such a snapshot may be older than one that was installed meanwhile.
+    fn snapshot_lag(&self, _server: ServerId) -> u64 {
+        0
     }
 
     /// Returns `true` if servers or their disks may be paused, so that no deadline holds.
@@ -122,8 +131,9 @@ impl Service {
             || takes_snapshot_at(server, id.index),
             |hooks| hooks.takes_snapshot_at(server, id.index),
         );
-        if self.takes_snapshots && now {
-            self.take_snapshot(id.index);
+        let lag = hooks.map_or(0, |hooks| hooks.snapshot_lag(server));
+        if self.takes_snapshots && now && lag < id.index.0 {
+            self.take_snapshot(LogIndex(id.index.0 - lag));
         }
     }
 
@@ -154,10 +164,11 @@ impl Service {
         });
         // There is none if the server has crashed in the meantime: what it applies no longer counts.
         let Some(snapshot) = snapshot else { return };
+        let is_empty = snapshot.is_empty();
         self.recorder.snapshot(self.server, index);
         self.raft.snapshot(index, snapshot);
 
-        if self.hooks.get().is_some_and(|hooks| hooks.relaxes_deadlines()) {
+        if is_empty || self.hooks.get().is_some_and(|hooks| hooks.relaxes_deadlines()) {
             return;
         }
         // The server may crash at any time, and the log before the snapshot is gone. So the snapshot must

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
+use std::sync::atomic::AtomicBool;
 
 use labrt::time::Duration;
 use raftapi::{EntryId, LogIndex, RaftView, RoleView, ServerId, Term};
@@ -30,6 +31,8 @@ pub enum ViewUse {
     WithoutLog,
     /// Nothing, as if it returned `None`.
     Nothing,
+    /// All of it, and a violation that it shows fails the test.
+    Strict,
 }
 
 /// The setting for all runs of this process; [`ViewUse::All`] unless it is set.
@@ -39,12 +42,23 @@ pub static USED: OnceLock<ViewUse> = OnceLock::new();
 pub fn of(raft: &dyn RaftServer) -> Option<RaftView> {
     let used = USED.get().unwrap_or(&ViewUse::All);
     let RaftView { current_term, role, voted_for, commit_index, last_applied, .. } = match used {
-        ViewUse::All => return raft.view(),
+        ViewUse::All | ViewUse::Strict => return raft.view(),
         ViewUse::WithoutLog => raft.view()?,
         ViewUse::Nothing => return None,
     };
     let shown = RaftView { current_term, role, voted_for, ..RaftView::default() };
     Some(RaftView { commit_index, last_applied, ..shown })
+}
+
+/// How views are checked in a run.
+#[derive(Default)]
+pub(crate) struct ViewChecks {
+    /// `true` if a violation ends the run.
+    pub(crate) are_strict: AtomicBool,
+    /// `true` once a violation has been reported.
+    pub(crate) are_over: AtomicBool,
+    /// `true` once a server could be observed.
+    pub(crate) have_begun: AtomicBool,
 }
 
 /// The views of all servers.

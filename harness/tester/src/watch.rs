@@ -13,6 +13,7 @@ use labrt::time::Duration;
 use raftapi::ServerId;
 
 use crate::checker::Measures;
+use crate::purpose::Purpose;
 use crate::{inspect, task};
 
 /// How long after a message the servers are observed. This is enough time for the handler to have run, and
@@ -34,7 +35,7 @@ struct Pending {
 pub(crate) fn observer(
     measures: Arc<Measures>,
     look: impl Fn(ServerId, bool) + Send + 'static,
-) -> impl Fn(&NetEvent<'_>) + Send + Sync {
+) -> impl Fn(&NetEvent<'_>, Purpose) + Send + Sync {
     let (bell, rings) = channel::unbounded();
     let pending = Arc::new(Pending { servers: AtomicU64::new(0), logs: AtomicU64::new(0), bell });
 
@@ -51,7 +52,7 @@ pub(crate) fn observer(
         }
     });
 
-    move |event| {
+    move |event, purpose| {
         count(&measures, event);
         let may_change = matches!(
             event.kind,
@@ -60,7 +61,7 @@ pub(crate) fn observer(
                 | NetEventKind::ReplyDelivered
         );
         if may_change && let Some(ServerId(server)) = inspect::place(event) {
-            if event.method == "Raft.InstallSnapshot" {
+            if purpose == Purpose::Snapshot {
                 pending.logs.fetch_or(1 << server, Ordering::Relaxed);
             }
             if pending.servers.fetch_or(1 << server, Ordering::Relaxed) == 0 {

@@ -14,7 +14,7 @@ use labtester::coverage::Coverage;
 use labtester::forced::{Choice, LATE, Point, Trigger};
 use labtester::nemesis::{self, server};
 use labtester::service::Hooks;
-use labtester::{task, topic};
+use labtester::{Purpose, task, topic};
 use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
 use raftapi::{EntryId, LogIndex, Persister, ServerId};
@@ -48,6 +48,7 @@ pub(super) struct Explorer {
 impl Explorer {
     /// Creates an explorer, which offers choices from now on.
     pub(super) fn begin(cluster: &Cluster, scope: Scope) -> Explorer {
+        cluster.fail_on_views();
         let (crashed, next) = channel::unbounded();
         let now = Now { servers: vec![Server::default(); cluster.len()], ..Now::default() };
         let explorer = Explorer {
@@ -139,7 +140,8 @@ impl Explorer {
             return self.sends_for_client(message);
         };
         let hash = hash_of(bytes);
-        let campaigns = kind == MessageKind::Request && method == "Raft.RequestVote";
+        let purpose = self.cluster.upgrade().map(|cluster| cluster.purpose(method));
+        let campaigns = kind == MessageKind::Request && purpose == Some(Purpose::Vote);
         let (news, blocked) = {
             let mut now = self.now.lock();
             now.leaving = None;

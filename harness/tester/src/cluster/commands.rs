@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use labgob::Bytes;
 use labrt::time::{self, Duration, Instant};
-use raftapi::{EntryId, ServerId, Term};
+use raftapi::{EntryId, ServerId};
 
 use super::Cluster;
 use super::lives::Incarnation;
@@ -33,7 +33,7 @@ impl Cluster {
 
     /// Like [`start`](Self::start), for a command that cannot be left out when the run is repeated.
     pub(crate) fn give(&self, server: ServerId, command: &Bytes) -> Option<EntryId> {
-        let Incarnation { node, raft, .. } = &*self.running(server)?;
+        let Incarnation { node, raft, .. } = &*self.awake(server)?;
         let call = self.checker().tell(|history, _| Ok(history.applied.starting(command)));
         let began = Instant::now();
         let answer = node.run(|| raft.start(command.to_vec()));
@@ -62,7 +62,8 @@ impl Cluster {
         if let Ok(id) = answer {
             tracing::info!(target: topic::START, "{server} accepts {} as {id}", show(command));
             self.shared.recorder.command(server, id, command);
-            let shown = self.shown_to_lead(server, id.term);
+            // It may have stepped down since, even in the same term.
+            let shown = self.observe_state(server).map(|(term, _)| (term, true));
             self.checker().tell(|history, now| {
                 history.elections.took((server, id), shown, now)?;
                 history.applied.accepted(call, server, id)
@@ -72,18 +73,6 @@ impl Cluster {
             self.checker().tell(|history, _| history.applied.refused(call));
             None
         }
-    }
-
-    /// Returns the term of a server that has just accepted a command, and whether it may have led `term`;
-    /// `None` if it cannot be observed.
-    fn shown_to_lead(&self, server: ServerId, term: Term) -> Option<(Term, bool)> {
-        let (current, leads) = self.observe_state(server)?;
-        if (current, leads) != (term, false) {
-            return Some((current, leads || current > term));
-        }
-        // It may have stepped down since, but a leader has voted for itself.
-        let view = self.observe(server)?.view?;
-        Some((current, view.current_term != term || view.voted_for == Some(server)))
     }
 
     /// Returns a new command, different from all others.

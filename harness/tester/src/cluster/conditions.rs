@@ -5,10 +5,11 @@ use std::sync::atomic::Ordering;
 use labrpc::{Conditions, DelayRange};
 use raftapi::ServerId;
 
-use super::Cluster;
+use super::{Cluster, ServiceKind};
 use crate::choices::Verb;
-use crate::fault::Fault;
+use crate::fault::{self, Fault};
 use crate::stall::{Stall, Stalls};
+use crate::text::list;
 use crate::topic;
 
 /// Conditions of some links between servers, which end when this is dropped.
@@ -30,7 +31,7 @@ impl Drop for LinkConditions {
 impl LinkConditions {
     fn set(&self, conditions: Option<Conditions>) {
         let shared = &self.cluster.shared;
-        let conditions = conditions.map(|conditions| shared.setup.with_lab_conditions(conditions));
+        let conditions = conditions.map(|conditions| self.cluster.with_lab_conditions(conditions));
         for (from, to) in &self.links {
             shared.network.set_link_conditions(&from.to_string(), &to.to_string(), conditions);
         }
@@ -55,7 +56,22 @@ impl Cluster {
         if hard && !self.choices().fault(Verb::Conditions, || "of the network".to_owned()) {
             conditions = Conditions::reliable();
         }
-        self.shared.network.set_conditions(self.shared.setup.with_lab_conditions(conditions));
+        self.shared.network.set_conditions(self.with_lab_conditions(conditions));
+    }
+
+    /// Makes calls over a dead link take a long time to fail, in Lab 3. This exposes servers that call their peers
+    /// one after the other. Clerks may do that, so it does not apply in Lab 4.
+    fn with_lab_conditions(&self, conditions: Conditions) -> Conditions {
+        let is_lab_3 = matches!(self.setup().service, ServiceKind::Tester { .. });
+        let hangs = is_lab_3 && !self.shared.fails_calls_quickly.load(Ordering::Relaxed);
+        fault::that_work(if hangs { conditions.with_long_delays() } else { conditions })
+    }
+
+    /// Like [`set_conditions`](Self::set_conditions), but from now on calls over a dead link fail within a tenth of a
+    /// second. For stories that would otherwise be unfair to a server that waits for one call before it makes the next.
+    pub fn set_conditions_without_long_delays(&self, conditions: Conditions) {
+        self.shared.fails_calls_quickly.store(true, Ordering::Relaxed);
+        self.set_conditions(conditions);
     }
 
     /// Delays every reply of `from` to `to` by 200 to 2199 ms.
@@ -87,6 +103,14 @@ impl Cluster {
     /// Loses every request to this server. It still receives replies, and what it sends arrives.
     pub fn lose_requests_to(&self, server: ServerId) -> LinkConditions {
         self.deafen_to(server, Conditions { request_loss: 1.0, ..Conditions::reliable() })
+    }
+
+    /// Loses every request of these servers. They still answer others.
+    pub fn lose_requests_of(&self, servers: &[ServerId]) -> LinkConditions {
+        let lost = Conditions { request_loss: 1.0, ..Conditions::reliable() };
+        let links = servers.iter().flat_map(|from| self.servers().map(move |to| (*from, to)));
+        let what = format!("everyone to requests of {}", list(servers));
+        self.disturb((Verb::Deafen, Fault::Deafen), &what, links.collect(), lost)
     }
 
     /// Loses every message to this server. What it sends arrives.

@@ -6,6 +6,7 @@ use raftapi::ServerId;
 
 use super::Cluster;
 use crate::nemesis::server;
+use crate::purpose::Purpose;
 
 pub(super) struct Request {
     from: ServerId,
@@ -41,7 +42,8 @@ impl Cluster {
     pub(crate) fn calls_since(&self, server: ServerId, from: Duration) -> Vec<Duration> {
         let requests = self.shared.requests.lock();
         let first = requests.partition_point(|request| request.at < from);
-        let is_call = |call: &&Request| call.from == server && call.method != "Raft.RequestVote";
+        let is_call =
+            |call: &&Request| call.from == server && self.purpose(call.method) != Purpose::Vote;
         requests[first..].iter().filter(is_call).map(|call| call.at).collect()
     }
 
@@ -56,7 +58,7 @@ impl Cluster {
     pub fn snapshots_sent(&self, from: ServerId, to: ServerId, since: Duration) -> u64 {
         let is_snapshot = |request: &&Request| {
             (request.from, request.to) == (from, to)
-                && request.method == "Raft.InstallSnapshot"
+                && self.purpose(request.method) == Purpose::Snapshot
                 && request.at >= since
         };
         self.shared.requests.lock().iter().filter(is_snapshot).count() as u64

@@ -125,7 +125,10 @@ impl Cluster {
         tracing::info!(target: topic::FAULT, "crash {server}");
         shared.checker.tell(|history, now| {
             history.applied.crashed(server);
-            history.elections.crashed(server, now);
+            // A server that was held up may have shown a term for long without a chance to save it.
+            if !self.relaxes_deadlines() {
+                history.elections.crashed(server, now);
+            }
             Ok(())
         });
         shared.recorder.crashes(server);
@@ -280,6 +283,11 @@ impl Cluster {
     /// Returns the current incarnation of a server, or `None` if it is down.
     pub fn running(&self, server: ServerId) -> Option<Arc<Incarnation>> {
         self.shared.servers.lock()[server.0].running.clone()
+    }
+
+    /// Like [`running`](Self::running), but returns `None` during a [pause](Self::pause), when a call would block.
+    pub(super) fn awake(&self, server: ServerId) -> Option<Arc<Incarnation>> {
+        self.running(server).filter(|_| !self.shared.paused.has(server))
     }
 
     /// Returns what this server has saved: its next life starts from this if it crashes now.

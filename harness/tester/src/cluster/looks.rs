@@ -6,40 +6,52 @@ use raftapi::{ServerId, Term};
 use super::Cluster;
 use super::lives::Incarnation;
 use crate::inspect::Observation;
-use crate::topic;
+use crate::{topic, views};
 
 impl Cluster {
     /// Asks a server for its term and whether it leads, and checks the answer against the history. Returns
-    /// `None` if the server is down.
+    /// `None` if the server is down or paused.
     pub fn look(&self, server: ServerId) -> Option<(Term, bool)> {
-        let Incarnation { node, raft, .. } = &*self.running(server)?;
+        let Incarnation { node, raft, .. } = &*self.awake(server)?;
         // One at a time: otherwise an older answer could be recorded after a newer one.
         let _looking = self.shared.looking[server.0].lock();
+        let first_calls = self.purposes().take_pending(server);
         let state = node.run(|| raft.get_state()).ok()?;
-        if self.checker().saw(server, node.incarnation(), state) {
+        let is_new_leader = self.checker().saw(server, node.incarnation(), state);
+        if is_new_leader {
             tracing::info!(target: topic::TEST, "{server} leads {}", state.0);
-            // This adds no step to the run. It is possible only while the server's lock is free.
-            if let Some(observed) = self.observe(server) {
-                self.checker().observed_view(server, observed);
+            self.purposes().saw_leader(server);
+            self.check_view(server, self.observe(server));
+            if let Some(hooks) = self.shared.hooks.get() {
+                hooks.on_leader(server, state.0);
             }
+        }
+        for call in first_calls {
+            self.decide_purpose(call);
         }
         Some(state)
     }
 
-    /// Checks a server's log against the history, if the server is up and shows its log. This takes
-    /// time in proportion to the log.
+    /// Checks a server's log against the history, if the server is up, shows its log, and its lock is free. This takes
+    /// time in proportion to the log. It is not a step of the run, which must be the same with and without `view`.
     pub fn look_at_log(&self, server: ServerId) {
-        // On the wall clock, the time at which a view is recorded does not show when it was taken.
-        let _looking = (!sim::active()).then(|| self.shared.looking[server.0].lock());
+        if sim::active() {
+            return self.check_view(server, self.observe(server));
+        }
+        // On the wall clock a server cannot be observed without calling it, and the time at which a view is recorded
+        // does not show when it was taken.
+        let _looking = self.shared.looking[server.0].lock();
         if let Some(Incarnation { node, raft, .. }) = self.running(server).as_deref()
-            && let Ok(view) = node.run(|| crate::views::of(&**raft))
+            && let Ok((view, state)) = node.run(|| (views::of(&**raft), raft.get_state()))
         {
-            let observed = self.observe(server).or_else(|| {
-                // On the wall clock a server cannot be observed without calling it.
-                let state = (!sim::active()).then(|| node.run(|| raft.get_state()).ok())??;
-                Some(Observation { incarnation: node.incarnation(), state, view })
-            });
-            self.checker().saw_view(server, observed);
+            let observed = Observation { incarnation: node.incarnation(), state, view };
+            self.check_view(server, Some(observed));
+        }
+    }
+
+    fn check_view(&self, server: ServerId, observed: Option<Observation>) {
+        if let Some(observed) = observed.filter(|_| self.checks_views()) {
+            self.view_shows(self.checker().check_view(server, observed));
         }
     }
 }

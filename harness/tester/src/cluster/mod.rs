@@ -6,6 +6,7 @@ mod counts;
 mod links;
 mod lives;
 mod looks;
+mod pauses;
 mod standing;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -24,16 +25,18 @@ pub use self::conditions::LinkConditions;
 use self::counts::Request;
 pub use self::lives::Incarnation;
 use self::lives::Lives;
+pub use self::pauses::Pause;
 use self::standing::{ServerSet, Told};
 use crate::checker::{Checker, Measures};
 use crate::choices::Choices;
 use crate::coverage::Coverage;
-use crate::fault;
 use crate::inspect;
+use crate::purpose::{Purpose, Purposes};
 use crate::recorder::Recorder;
 use crate::service::{self, Hooks, SharedHooks};
 use crate::stall::Stalls;
 use crate::system::System;
+use crate::views::ViewChecks;
 use crate::watch;
 
 /// The network of the tests that are called unreliable. As in the Go tests, one message in ten is lost, and
@@ -71,17 +74,6 @@ pub enum ServiceKind {
     },
 }
 
-impl Setup {
-    /// Makes calls over a dead link take a long time to fail, in every test of Lab 3. This exposes servers
-    /// that call their peers one after the other. Clerks may do that, so it does not apply in Lab 4.
-    fn with_lab_conditions(&self, conditions: Conditions) -> Conditions {
-        fault::that_work(match self.service {
-            ServiceKind::Tester { .. } => conditions.with_long_delays(),
-            ServiceKind::Kv { .. } => conditions,
-        })
-    }
-}
-
 /// A cluster of Raft servers S0, S1, ... on a simulated network. Clones are handles to the same cluster, so
 /// clients can run in tasks of their own.
 ///
@@ -114,7 +106,11 @@ struct Shared {
     names: Vec<String>,
     /// `false` while the story wants messages to be lost or late.
     is_reliable: AtomicBool,
+    /// `true` if a call over a dead link fails within a tenth of a second, even in Lab 3.
+    fails_calls_quickly: AtomicBool,
     checker: Arc<Checker>,
+    view_checks: ViewChecks,
+    purposes: parking_lot::Mutex<Purposes>,
     measures: Arc<Measures>,
     /// Every request between servers so far, in order.
     requests: Arc<parking_lot::Mutex<Vec<Request>>>,
@@ -129,6 +125,7 @@ struct Shared {
     choices: Arc<Choices>,
     /// The servers that are actually running.
     running: ServerSet,
+    paused: ServerSet,
     /// Servers that were started, and have not sent or answered anything since.
     new: ServerSet,
     /// Servers that are down only in the story, because their crash was left out.
@@ -176,7 +173,10 @@ impl Cluster {
                 network,
                 names: (0..setup.servers).map(|server| ServerId(server).to_string()).collect(),
                 is_reliable: AtomicBool::new(true),
+                fails_calls_quickly: AtomicBool::new(false),
                 checker: Arc::new(Checker::new(setup.servers)),
+                view_checks: ViewChecks::default(),
+                purposes: parking_lot::Mutex::default(),
                 measures,
                 requests: Arc::default(),
                 looking: (0..setup.servers).map(|_| Mutex::new(())).collect(),
@@ -187,6 +187,7 @@ impl Cluster {
                 recorder,
                 choices,
                 running: ServerSet::default(),
+                paused: ServerSet::default(),
                 new: ServerSet::default(),
                 skipped_crashes: ServerSet::default(),
                 lives: Lives::new(setup.servers),
@@ -212,11 +213,11 @@ impl Cluster {
         });
         let requests = Arc::clone(requests);
         network.observe(move |event| {
-            inspect(event);
+            let purpose = inspect(event);
             if let Some(request) = Request::of(event) {
                 requests.lock().push(request);
             }
-            watch(event);
+            watch(event, purpose);
         });
         for server in cluster.servers() {
             cluster.cut(server);
@@ -270,6 +271,14 @@ impl Cluster {
         self.shared.hooks.get().is_some_and(|hooks| hooks.relaxes_deadlines())
     }
 
+    pub(crate) fn view_checks(&self) -> &ViewChecks {
+        &self.shared.view_checks
+    }
+
+    pub(crate) fn purposes(&self) -> parking_lot::MutexGuard<'_, Purposes> {
+        self.shared.purposes.lock()
+    }
+
     /// Returns the counters of the run.
     pub fn measures(&self) -> &Arc<Measures> {
         &self.shared.measures
@@ -319,6 +328,7 @@ impl Cluster {
         for server in self.servers() {
             self.look_at_log(server);
         }
+        self.note_what_was_hidden();
         if let ServiceKind::Tester { .. } = self.shared.setup.service {
             let highest = self.checker().ask(|history| history.applied.highest());
             self.shared.measures.commands.store(highest.0, Ordering::Relaxed);
@@ -327,5 +337,23 @@ impl Cluster {
         let count = || Arc::new(Coverage::at_the_end_of(self));
         let counted = sim::observe(count).unwrap_or_else(count);
         self.shared.measures.coverage.lock().get_or_insert(counted);
+    }
+
+    /// Reports the rules of every run that the design of the servers has kept the tester from checking.
+    fn note_what_was_hidden(&self) {
+        if !sim::active() || self.len() == 1 {
+            return;
+        }
+        let has_led = !self.checker().ask(|history| history.elections.leaders().is_empty());
+        if has_led && !self.purposes().knows(Purpose::Append) {
+            self.not_checked(
+                "that followers do not campaign: leaders called no other method than candidates do",
+            );
+        }
+        if !self.view_checks().have_begun.load(Ordering::Relaxed) {
+            self.not_checked(
+                "whatever view() shows: the tester reads it only if get_state() and view() wait for no other task",
+            );
+        }
     }
 }

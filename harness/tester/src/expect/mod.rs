@@ -7,6 +7,7 @@ mod agreement;
 mod applied;
 mod leaders;
 mod limits;
+mod quiet;
 
 use labrt::time::Duration;
 use raftapi::{ServerId, Term};
@@ -26,6 +27,14 @@ impl Cluster {
     /// If it did not happen, which is a bug in the test.
     pub fn assert_premise(&self, happened: bool, what: &str) {
         assert!(happened, "the test's premise does not hold: {what}");
+    }
+
+    /// Reports that the test has not checked its claim, unless something that it relies on has happened. Use this
+    /// instead of [`assert_premise`](Self::assert_premise) if the servers have any influence on it.
+    pub fn note_premise(&self, happened: bool, what: &str) {
+        if !happened && self.all_faults_applied() {
+            self.not_checked(&format!("what happens if {what}: it did not occur"));
+        }
     }
 
     /// Ends the run with a failure that presupposes all faults so far. Does nothing if shrinking has left one out.

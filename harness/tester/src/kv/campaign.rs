@@ -33,6 +33,7 @@ const FEWEST: u64 = 25;
 #[must_use = "a campaign does nothing before `run`"]
 pub struct Campaign {
     pub(super) clients: u64,
+    rounds: u64,
     own_keys: bool,
     pub(super) crashes: bool,
     pub(super) partitions: bool,
@@ -41,7 +42,12 @@ pub struct Campaign {
 impl Campaign {
     /// Creates a campaign of `clients` clients, on keys that they share, without faults.
     pub const fn of(clients: u64) -> Campaign {
-        Campaign { clients, own_keys: false, crashes: false, partitions: false }
+        Campaign { clients, rounds: ROUNDS, own_keys: false, crashes: false, partitions: false }
+    }
+
+    /// Sets the number of rounds.
+    pub const fn rounds(self, rounds: u64) -> Campaign {
+        Campaign { rounds, ..self }
     }
 
     /// Gives each client a key of its own, so that it knows what a get must return.
@@ -67,8 +73,9 @@ impl Campaign {
         if !self.is_calm(kv) {
             kv.set_patience(super::deadlines::PATIENCE);
         }
-        for round in 0..ROUNDS {
+        for round in 0..self.rounds {
             self.round(kv, round, &mut reader);
+            kv.expect_short_logs_at_rest();
         }
     }
 
@@ -109,7 +116,7 @@ impl Campaign {
         for (n, worker) in (0..).zip(workers) {
             let done = worker.operations();
             let last = worker.wait();
-            if self.is_calm(kv) && done < FEWEST {
+            if self.is_calm(kv) && done < FEWEST && !kv.has_limits_of_go() {
                 Failure::liveness("a client makes little progress")
                     .expected(format!(
                         "on a healthy cluster each client completes at least {FEWEST} operations in {}",

@@ -26,10 +26,15 @@ pub(super) const WITH_AN_ELECTION: Duration = Duration::from_secs(5);
 /// servers at random, and waits a moment after each refusal.
 const FIRST: Duration = Duration::from_secs(2);
 
+/// The limit for an operation in a test of the Go lab, which only limits the whole test.
+const AS_IN_GO: Duration = Duration::from_mins(2);
+
 pub(super) struct Patience {
     /// Since when all servers are up and connected; `None` while they are not.
     pub(super) calm: Option<Instant>,
     limit: Duration,
+    /// `true` if no limit is stricter than in the Go tests.
+    as_in_go: bool,
     pub(super) under_way: BTreeMap<OpId, UnderWay>,
 }
 
@@ -44,7 +49,12 @@ pub(super) struct UnderWay {
 
 impl Patience {
     pub(super) fn new() -> Patience {
-        Patience { calm: Some(Instant::now()), limit: PATIENCE, under_way: BTreeMap::new() }
+        Patience {
+            calm: Some(Instant::now()),
+            limit: PATIENCE,
+            as_in_go: false,
+            under_way: BTreeMap::new(),
+        }
     }
 
     /// Ends an operation. Returns a failure if it took too long.
@@ -60,8 +70,10 @@ impl Patience {
     fn judge(&self, operation: &UnderWay, how: &str) -> Option<Failure> {
         let UnderWay { client, what, since, promise, is_first } = operation;
         let limit = if *is_first { self.limit.max(FIRST) } else { self.limit };
+        let (limit, promise) =
+            if self.as_in_go { (AS_IN_GO, promise.map(|_| AS_IN_GO)) } else { (limit, *promise) };
         let (from, limit, why) = match (promise, self.calm) {
-            (Some(promise), _) => (*since, *promise, "a majority is up and can be reached"),
+            (Some(promise), _) => (*since, promise, "a majority is up and can be reached"),
             (None, Some(calm)) => ((*since).max(calm), limit, "all servers are up and connected"),
             (None, None) => return None,
         };
@@ -86,6 +98,18 @@ impl KvCluster {
     /// Sets the limit for operations while there are no faults. A leader must have been elected.
     pub fn set_patience(&self, limit: Duration) {
         self.shared.patience.lock().limit = limit;
+    }
+
+    /// Makes no limit stricter than in the Go tests, for a test that has the name of one. An operation may take two
+    /// minutes, requests are not counted, and the size of the Raft state matters only when clients are idle. The test's
+    /// own time limit must allow for that.
+    pub fn use_limits_of_go(&self) {
+        self.shared.patience.lock().as_in_go = true;
+        self.allow_long_logs();
+    }
+
+    pub(super) fn has_limits_of_go(&self) -> bool {
+        self.shared.patience.lock().as_in_go
     }
 }
 

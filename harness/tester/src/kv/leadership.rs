@@ -5,15 +5,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use labrpc::{DelayRange, NetEventKind};
-use labrt::event;
 use labrt::time::{self, Duration, Instant};
+use labrt::{event, sim};
 use parking_lot::Mutex;
 use raftapi::{ApplyMsg, ServerId};
 
 use super::deadlines::{PATIENCE, WITH_AN_ELECTION};
 use super::{Begun, KvCluster};
 use crate::cluster::LinkConditions;
+use crate::report::Failure;
 use crate::service::Hooks;
+use crate::text::{at, span};
 
 /// A majority usually has a leader within this time, even if only one of its servers can be elected.
 const ELECTED_BY_THEN: Duration = Duration::from_secs(3);
@@ -48,6 +50,37 @@ impl KvCluster {
         client.expect("candidate", "with the leader, and past a candidate");
         self.heal();
         self.settle();
+    }
+
+    /// Checks that a clerk that still reaches its isolated leader moves on when its calls return without a result. A
+    /// single call that never returns is tolerated, as in the Go lab.
+    pub fn expect_a_clerk_to_leave_an_isolated_leader(&self) {
+        /// Enough for a clerk that picks servers at random, or asks each a few times.
+        const CALLS: u64 = 10;
+        const WITHIN: Duration = Duration::from_secs(60);
+        let mut client = self.client();
+        client.put("isolated", "with the leader");
+        let leader = self.expect_settled_leader();
+        client.get("isolated");
+        self.partition(|server| usize::from(server == leader));
+        let (before, deadline) = (self.requests_of_clients(), Instant::now() + WITHIN);
+        let append = client.begin(|client| client.append("isolated", ", and without"));
+        while !append.has_ended() && Instant::now() < deadline {
+            self.sleep(Duration::from_millis(100));
+        }
+        let calls = self.requests_of_clients() - before;
+        if !append.has_ended() && calls >= CALLS {
+            let failure = Failure::liveness("a clerk does not find the new leader")
+                .expected(format!("a clerk whose server gives no result asks the others, and is served within {} (Raft 8)", span(WITHIN)))
+                .observed(format!(
+                    "{} reaches all servers, and only the old leader {leader} is isolated from them; {} it had sent {calls} requests for one append",
+                    append.client(),
+                    at(sim::elapsed())
+                ))
+                .hint("which server the clerk asks after each kind of failure, especially after a timeout");
+            self.fail(failure);
+        }
+        self.serve_all(vec![append]);
     }
 
     /// Disconnects a leader that has requests waiting. Another leader is elected, replaces their entries

@@ -125,14 +125,10 @@ impl KvCluster {
         }
     }
 
-    /// Checks that the network has lost messages, which the test relies on.
-    ///
-    /// # Panics
-    ///
-    /// If it has not.
+    /// Notes it if the network has lost no messages, since the test relies on that.
     pub fn expect_losses(&self) {
         let stats = self.stats();
-        self.assert_premise(stats.requests_lost > 0 && stats.replies_lost > 0, "messages are lost");
+        self.note_premise(stats.requests_lost > 0 && stats.replies_lost > 0, "messages are lost");
     }
 
     /// Crashes a server; see [`Cluster::crash`].

@@ -94,6 +94,29 @@ impl KvCluster {
         }
     }
 
+    /// Checks that the Raft state of every server is within the limit of the Go tests, now or within a second.
+    pub fn expect_short_logs_at_rest(&self) {
+        let ServiceKind::Kv { max_raft_state: Some(limit) } = self.setup().service else { return };
+        let deadline = sim::elapsed() + Duration::from_secs(1);
+        loop {
+            let (bytes, server) = self.largest_state();
+            if bytes <= TIMES_LIMIT * limit {
+                return;
+            }
+            if sim::elapsed() >= deadline {
+                Peak { bytes, server, when: sim::elapsed() }
+                    .log_too_large()
+                    .expected(format!(
+                        "while clients are idle, the saved Raft state has at most {} bytes, {TIMES_LIMIT} times its limit (Raft 7)",
+                        TIMES_LIMIT * limit
+                    ))
+                    .observed(format!("{server} holds {bytes} bytes, {}", at(sim::elapsed())))
+                    .raise();
+            }
+            self.sleep(Duration::from_millis(50));
+        }
+    }
+
     /// Checks that no server has saved a larger Raft state than this so far.
     pub fn expect_state_within(&self, bytes: usize, why: &str) {
         let Sizes { state, .. } = *self.shared.sizes.lock();

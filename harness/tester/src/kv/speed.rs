@@ -22,8 +22,8 @@ use crate::text::{at, span};
 /// allows for batches and for polling, but not for waiting for the next heartbeat.
 const MEAN: Duration = Duration::from_millis(20);
 
-/// The same limit on the wall clock, as in the Go tests. It is higher because it depends on the machine as well.
-const MEAN_ON_THE_WALL: Duration = Duration::from_micros(33_333);
+/// The same limit in the Go tests, and on the wall clock, where it depends on the machine as well.
+const MEAN_IN_GO: Duration = Duration::from_micros(33_334);
 
 /// The limit for a single operation: one that takes longer has waited for a timeout.
 const LONGEST: Duration = Duration::from_millis(300);
@@ -73,7 +73,8 @@ impl KvCluster {
             (self.requests_of_clients() - calls, self.stats().requests - requests);
         client.expect("x", &expected);
 
-        let mean = if self.time_is_free() { MEAN } else { MEAN_ON_THE_WALL };
+        let is_strict = self.time_is_free() && !self.has_limits_of_go();
+        let mean = if is_strict { MEAN } else { MEAN_IN_GO };
         if took > mean * operations {
             Failure::budget("operations are slow")
                 .resource(Resource::Time)
@@ -86,6 +87,9 @@ impl KvCluster {
                 .observed(format!("they took {}, and ended {}", span(took), at(sim::elapsed())))
                 .hint("that start() sends the entry immediately, and that requests are woken instead of polling or waiting for a heartbeat")
                 .raise();
+        }
+        if self.has_limits_of_go() {
+            return;
         }
         let more = sim::waitables().zip(waitables).map(|(now, before)| now.saturating_sub(before));
         if let Some(more) = more.filter(|more| *more > operations as usize * LEFT_BY_TEN / 10) {

@@ -1,0 +1,124 @@
+//! Recovery without help. A new command makes a leader send again, and so hides whatever it had failed to send.
+
+use labrt::sim;
+use labrt::time::Duration;
+use raftapi::{LogIndex, ServerId, Term};
+
+use super::{PROGRESS, describe};
+use crate::cluster::Cluster;
+use crate::report::Failure;
+use crate::text::{at, list, seconds, span};
+
+/// How often the servers are asked for their state.
+const LOOK: Duration = Duration::from_millis(50);
+
+/// What keeps the connected servers from being at rest.
+enum Unrest {
+    NoLeader,
+    /// A server is not in the leader's term.
+    OtherTerm {
+        server: ServerId,
+        leader: ServerId,
+    },
+    /// The leader has accepted a command in its term, and not applied it.
+    Uncommitted {
+        leader: ServerId,
+        term: Term,
+        index: LogIndex,
+    },
+    /// A follower has not applied what its leader has.
+    Behind {
+        server: ServerId,
+        has: LogIndex,
+        leader: ServerId,
+        index: LogIndex,
+    },
+}
+
+impl Cluster {
+    /// Gives no command, and waits until the connected servers are at rest: one of them leads, all are in its term, and
+    /// all have applied what it has applied or accepted in this term. Returns the leader. The servers must be a majority,
+    /// and their faults must be over.
+    ///
+    /// Other entries need not be applied: a leader cannot commit them without one of its own term (Raft 5.4.2).
+    pub fn expect_quiet_recovery(&self) -> ServerId {
+        let _checking = self.recorder().check("recovery without a command");
+        let (began, patience) = (sim::elapsed(), PROGRESS + self.repairs());
+        loop {
+            let states = self.states();
+            match self.leader_at_rest(&states) {
+                Ok(leader) => return leader,
+                Err(_) if sim::elapsed() < began + patience => self.sleep(LOOK),
+                Err(unrest) => self.not_at_rest(&unrest, &states, began, patience).raise(),
+            }
+        }
+    }
+
+    fn leader_at_rest(&self, states: &[(ServerId, Term, bool)]) -> Result<ServerId, Unrest> {
+        let leaders = states.iter().filter(|(.., leads)| *leads);
+        let &(leader, term, _) =
+            leaders.max_by_key(|(_, term, _)| *term).ok_or(Unrest::NoLeader)?;
+        if let Some(&(server, ..)) = states.iter().find(|(_, own, _)| *own != term) {
+            return Err(Unrest::OtherTerm { server, leader });
+        }
+        self.checker().ask(|history| {
+            let applied = &history.applied;
+            let index = applied.delivered(leader);
+            if let Some(accepted) = applied.last_accepted(term).filter(|last| *last > index) {
+                return Err(Unrest::Uncommitted { leader, term, index: accepted });
+            }
+            for &(server, ..) in states {
+                if let Some(has) = applied.known_progress(server).filter(|has| *has < index) {
+                    return Err(Unrest::Behind { server, has, leader, index });
+                }
+            }
+            Ok(leader)
+        })
+    }
+
+    fn not_at_rest(
+        &self,
+        unrest: &Unrest,
+        states: &[(ServerId, Term, bool)],
+        began: Duration,
+        patience: Duration,
+    ) -> Failure {
+        let (connected, patience) = (list(&self.reachable()), span(patience));
+        let since = format!("{connected} have been connected since {} s", seconds(began));
+        let (now, states) = (at(sim::elapsed()), describe(states));
+        match *unrest {
+            Unrest::NoLeader => Failure::liveness("no leader")
+                .expected(format!("one of {connected} leads within {patience} after the faults (Raft 5.2)"))
+                .observed(format!("{since}; {now}: {states}"))
+                .hint("what starts an election and what resets its timer, to whom a vote is granted, and how many votes are a majority"),
+            Unrest::OtherTerm { server, leader } => Failure::liveness("servers disagree on the term")
+                .servers([server, leader])
+                .expected(format!("all connected servers are in the leader's term within {patience} after the faults (Raft 5.1)"))
+                .observed(format!("{since}; {now}: {states}"))
+                .hint("what a server does with a newer term in a request or a reply, and that a leader sends heartbeats to every follower"),
+            Unrest::Uncommitted { leader, term, index } => Failure::liveness("an accepted command was not applied")
+                .servers([leader])
+                .index(index)
+                .expected(format!("a leader that reaches a majority commits what it accepted in its term within {patience}, without a further command (Raft 5.3)"))
+                .observed(format!("{since}; {leader} leads {term} and accepted a command{} at {index}, but has not applied it {now}", self.if_unusual(term, index)))
+                .hint("that entries of any size are sent, and sent again until they are acknowledged; what commits them; and what wakes the task that applies"),
+            Unrest::Behind { server, has, leader, index } => Failure::liveness("a follower does not catch up without a new command")
+                .servers([server, leader])
+                .index(has.next())
+                .expected(format!("a connected follower applies what its leader has applied within {patience}, without a further command (Raft 5.3, 7)"))
+                .observed(format!("{since}; {now} the leader {leader} has applied everything up to {index}, and {server} only up to {has}"))
+                .hint("that an idle leader keeps sending what a follower lacks, be it entries, a snapshot or the commit index; and what wakes the task that applies"),
+        }
+    }
+
+    /// Describes the first command of this term that is neither applied nor of an ordinary size, as a clause.
+    fn if_unusual(&self, term: Term, last: LogIndex) -> String {
+        const LARGE: usize = 10_000;
+        let sizes = self.checker().ask(|history| history.applied.unapplied_sizes(term));
+        match sizes.into_iter().find(|(_, bytes)| *bytes == 0 || *bytes > LARGE) {
+            Some((index, bytes)) if index == last => format!(" of {bytes} bytes"),
+            Some((index, bytes)) => format!(" of {bytes} bytes at {index} and another"),
+            None => String::new(),
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! What each RPC method is for, inferred from who first calls it. Students choose the names, so these prove nothing.
+
+use labrpc::{NetEvent, NetEventKind};
+use labrt::sim;
+use raftapi::ServerId;
+use raftapi::harness::Disk as _;
+
+use crate::cluster::Cluster;
+use crate::nemesis::server;
+
+/// What servers use an RPC method for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// Asks for a vote or a pre-vote: it was first called before any server led. If a design has a single method for
+    /// all messages, that one has this purpose, and none has the others.
+    Vote,
+    /// Carries heartbeats, and usually entries: it is the first that a leader called.
+    Append,
+    /// Carries a snapshot: a leader first called it when it had one.
+    Snapshot,
+    /// Anything else, and a method whose first call has only just left.
+    Other,
+}
+
+impl Purpose {
+    /// Returns the name that such a method has in the hand-out.
+    pub fn usual_name(self) -> Option<&'static str> {
+        match self {
+            Purpose::Vote => Some("Raft.RequestVote"),
+            Purpose::Append => Some("Raft.AppendEntries"),
+            Purpose::Snapshot => Some("Raft.InstallSnapshot"),
+            Purpose::Other => None,
+        }
+    }
+}
+
+/// The methods that servers have called so far. This is plain data.
+#[derive(Debug, Default)]
+pub(crate) struct Purposes {
+    known: Vec<(&'static str, Purpose)>,
+    /// First calls whose sender has yet to be asked whether it leads.
+    pending: Vec<FirstCall>,
+    /// The servers that were ever seen to lead.
+    leaders: Vec<ServerId>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FirstCall {
+    method: &'static str,
+    sender: ServerId,
+    sender_has_snapshot: bool,
+}
+
+impl Purposes {
+    pub(crate) fn of(&self, method: &str) -> Option<Purpose> {
+        self.known.iter().find(|(known, _)| *known == method).map(|(_, purpose)| *purpose)
+    }
+
+    pub(crate) fn knows(&self, purpose: Purpose) -> bool {
+        self.known.iter().any(|(_, known)| *known == purpose)
+    }
+
+    /// Removes and returns this server's pending calls. Its state must be read afterwards, for [`decide`](Self::decide).
+    pub(crate) fn take_pending(&mut self, sender: ServerId) -> Vec<FirstCall> {
+        self.pending.extract_if(.., |call| call.sender == sender).collect()
+    }
+
+    pub(crate) fn saw_leader(&mut self, server: ServerId) {
+        if !self.leaders.contains(&server) {
+            self.leaders.push(server);
+        }
+    }
+
+    /// Records and returns the purpose of a method, unless it is known already.
+    fn decide(&mut self, call: FirstCall) -> Option<Purpose> {
+        if self.of(call.method).is_some() {
+            return None;
+        }
+        let purpose = if self.leaders.is_empty() {
+            Purpose::Vote
+        } else if !self.leaders.contains(&call.sender) {
+            Purpose::Other
+        } else if !self.knows(Purpose::Append) {
+            Purpose::Append
+        } else if call.sender_has_snapshot {
+            Purpose::Snapshot
+        } else {
+            Purpose::Other
+        };
+        self.known.push((call.method, purpose));
+        Some(purpose)
+    }
+}
+
+impl Cluster {
+    /// Returns what the servers use this method for, whatever its name is.
+    pub fn purpose(&self, method: &str) -> Purpose {
+        self.purposes().of(method).unwrap_or(Purpose::Other)
+    }
+
+    /// Like [`purpose`](Self::purpose), and learns from the event if it is the first call of a method.
+    pub(crate) fn purpose_at(&self, event: &NetEvent<'_>) -> Purpose {
+        let known = self.purposes().of(event.method);
+        known.unwrap_or_else(|| {
+            self.learn_from(event);
+            self.purpose(event.method)
+        })
+    }
+
+    #[cold]
+    fn learn_from(&self, event: &NetEvent<'_>) {
+        let (NetEventKind::RequestSent, Some(sender), Some(_)) =
+            (event.kind, server(event.from), server(event.to))
+        else {
+            return;
+        };
+        let snapshots = sim::observe(|| self.persister(sender).snapshots());
+        let call =
+            FirstCall { method: event.method, sender, sender_has_snapshot: snapshots != Some(0) };
+        if self.observe_state(sender).is_some_and(|(_, leads)| leads) {
+            self.purposes().saw_leader(sender);
+        } else if !self.purposes().known.is_empty() {
+            // Its lock may be held, or it may show its new role a moment after it acts on it. (No server
+            // can lead before the very first call.)
+            return self.purposes().pending.push(call);
+        }
+        self.decide_purpose(call);
+    }
+
+    pub(crate) fn decide_purpose(&self, call: FirstCall) {
+        let decided = self.purposes().decide(call);
+        if let Some(purpose) = decided {
+            self.recorder().purpose(call.method, purpose);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_purpose_follows_from_the_first_caller() {
+        let mut purposes = Purposes::default();
+        let first = |purposes: &mut Purposes, method, sender, sender_has_snapshot| {
+            purposes.decide(FirstCall { method, sender: ServerId(sender), sender_has_snapshot })
+        };
+        assert_eq!(first(&mut purposes, "pre-vote", 0, false), Some(Purpose::Vote));
+        assert_eq!(first(&mut purposes, "Raft.AppendEntries", 0, false), Some(Purpose::Vote));
+        purposes.saw_leader(ServerId(0));
+        assert_eq!(first(&mut purposes, "forward", 1, false), Some(Purpose::Other));
+        assert_eq!(first(&mut purposes, "beat", 0, false), Some(Purpose::Append));
+        assert_eq!(first(&mut purposes, "confirm", 0, false), Some(Purpose::Other));
+        assert_eq!(first(&mut purposes, "transfer", 0, true), Some(Purpose::Snapshot));
+        assert_eq!(first(&mut purposes, "beat", 0, true), None);
+        assert_eq!(purposes.of("beat"), Some(Purpose::Append));
+    }
+}
