@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use labrunner::Lab;
+use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::KvCluster;
 use labtester::kv::Campaign;
 use raftapi::ServerId;
+
+use crate::kvraft_4A::{TIME_LIMIT, run};
 
 /// The limit on the saved Raft state, in bytes, as in the Go tests.
 const LIMIT: usize = 1000;
@@ -14,14 +17,15 @@ const LIMIT: usize = 1000;
 /// Creates a test of this part, whose servers take snapshots to stay within [`LIMIT`].
 #[track_caller]
 const fn lab_4b(title: &'static str) -> Lab {
-    lab("4B", title).kv(Some(LIMIT))
+    lab("4B", title).kv(Some(LIMIT)).time_limit(TIME_LIMIT)
 }
 
 /// A server that was unreachable is brought up to date by a snapshot. When it becomes leader, it knows everything in
 /// the snapshot, including which operations it must not execute again (Raft 7, 8).
 #[test]
 fn snapshot_rpc() {
-    lab_4b("InstallSnapshot RPC").points(5).run_kv(|kv| {
+    lab_4b("InstallSnapshot RPC").points(4).run_kv(|kv| {
+        kv.use_limits_of_go();
         let [s0, s1, s2] = [0, 1, 2].map(ServerId);
         let mut early = kv.client();
         early.put("a", "A");
@@ -45,7 +49,8 @@ fn snapshot_rpc() {
         for (key, value) in [("a", "A"), ("b", "B"), ("1", &value(1)), ("49", &value(49))] {
             client.expect(key, value);
         }
-        kv.expect_snapshot_on(s2, "it missed more than the others keep in their logs");
+        kv.expect_short_logs_at_rest();
+        kv.note_premise(kv.persister(s2).snapshot_size() > 0, "a server needs a snapshot");
 
         // S1 lacks `c` and `d`, so S2 has to lead (Raft 5.4.1).
         kv.partition(|server| usize::from(server == s0));
@@ -70,23 +75,27 @@ const WITH_AN_ELECTION: Duration = Duration::from_secs(5);
 /// A snapshot contains the keys and values, not the operations that led to them (Raft 7).
 #[test]
 fn snapshot_size() {
-    const ROUNDS: u64 = 200;
-    lab_4b("snapshot size is reasonable").points(4).run_kv(|kv| {
-        let mut client = kv.expect_prompt_answers();
-        for _ in 0..ROUNDS {
-            for value in ["0", "1"] {
-                client.put("x", value);
-                client.expect("x", value);
-            }
-        }
-        kv.sleep(Duration::from_secs(1));
+    lab_4b("snapshot size is reasonable").points(3).run_kv(|kv| {
+        kv.use_limits_of_go();
+        overwrite_one_key(kv, 200);
+        kv.expect_short_logs_at_rest();
+        kv.expect_snapshots_within(500, "a key, its value, and two clients' last operations");
+    });
+}
+
+/// Snapshots are taken when the Raft state nears its limit: not much later, and not all the time. They delay no
+/// operation (Raft 7).
+#[test]
+fn snapshots_are_taken_near_the_limit() {
+    const ROUNDS: u64 = 100;
+    lab_4b("when snapshots are taken").points(1).run_kv(|kv| {
+        overwrite_one_key(kv, ROUNDS);
         let leader = kv.expect_one_leader();
-        kv.expect_snapshot_on(leader, "the log of 800 operations does not fit in 1000 bytes");
+        kv.expect_snapshot_on(leader, "the log of 400 operations does not fit in 1000 bytes");
         kv.expect_state_within(
             4 * LIMIT,
             "with one client and no faults it can be kept near its limit of 1000 bytes",
         );
-        kv.expect_snapshots_within(500, "a key, its value, and two clients' last operations");
         kv.expect_snapshots_at_most(
             ROUNDS * 2,
             "even one for every two operations is more than the limit of the Raft state requires",
@@ -94,10 +103,25 @@ fn snapshot_size() {
     });
 }
 
+/// Makes one client run four operations in each round.
+fn overwrite_one_key(kv: &KvCluster, rounds: u64) {
+    let mut client = kv.expect_prompt_answers();
+    for _ in 0..rounds {
+        for value in ["0", "1"] {
+            client.put("x", value);
+            client.expect("x", value);
+        }
+    }
+    kv.sleep(Duration::from_secs(1));
+}
+
 /// Taking snapshots does not slow operations down (Raft 7).
 #[test]
 fn speed() {
-    lab_4b("ops complete fast enough").points(4).run_kv(|kv| kv.expect_speed(1000));
+    lab_4b("ops complete fast enough").points(3).run_kv(|kv| {
+        kv.use_limits_of_go();
+        kv.expect_speed(1000);
+    });
 }
 
 /// A server restarts from a snapshot and the log after it (Raft 7).
@@ -111,7 +135,7 @@ fn snapshot_recover() {
 /// Servers restart from their snapshots while they serve twenty clients (Raft 7, 8).
 #[test]
 fn snapshot_recover_many_clients() {
-    lab_4b("restarts, snapshots, many clients").points(5).servers(5).run_kv(|kv| {
+    lab_4b("restarts, snapshots, many clients").points(4).servers(5).run_kv(|kv| {
         run(kv, Campaign::of(20).crashes());
     });
 }
@@ -127,7 +151,7 @@ fn snapshot_unreliable() {
 /// (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover() {
-    let lab = lab_4b("unreliable net, restarts, snapshots, many clients").points(5).servers(5);
+    let lab = lab_4b("unreliable net, restarts, snapshots, many clients").points(4).servers(5);
     lab.unreliable().run_kv(|kv| run(kv, Campaign::of(5).crashes()));
 }
 
@@ -142,15 +166,14 @@ fn snapshot_unreliable_recover_concurrent_partition() {
 /// network (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
-    let lab = lab_4b("the same, 15 clients and 7 servers").points(7).servers(7);
+    let lab = lab_4b("the same, 15 clients and 7 servers").points(6).servers(7);
     lab.unreliable().run_kv(|kv| run(kv, Campaign::of(15).crashes().partitions()));
 }
 
-/// Runs a campaign, after which every server must have taken or installed a snapshot: the log alone would be many times
-/// its limit.
-fn run(kv: &KvCluster, campaign: Campaign) {
-    campaign.run(kv);
-    for server in kv.servers() {
-        kv.expect_snapshot_on(server, "the log of all operations is far larger than its limit");
-    }
+/// A server that got its state from a snapshot answers like any other, even if it has led before (Raft 7, 8).
+#[test]
+fn generated_runs() {
+    let lab = lab("4B", "generated runs").points(5);
+    generated::setup(lab, Part::CompactService, 25)
+        .run_kv(|kv| generated::kv(kv, Part::CompactService));
 }

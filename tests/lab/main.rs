@@ -5,6 +5,8 @@
 
 #![allow(missing_docs, reason = "tests are found by their paths")]
 
+/// A cluster of one server, which the labs do not demand. It is worth no points.
+mod alone;
 mod from_real;
 mod hunt;
 #[expect(non_snake_case, reason = "`cargo test 4A` selects by the part's own name")]

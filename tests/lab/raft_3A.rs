@@ -4,21 +4,23 @@ use std::time::Duration;
 
 use labrpc::{Conditions, DelayRange};
 use labrt::sim;
+use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::expect::ELECTION_TIMEOUT;
 use labtester::{Cluster, Resource};
-use raftapi::{ServerId, Term};
+use raftapi::ServerId;
 use rand::RngExt as _;
 
-/// A leader is elected, and stays leader while nothing fails (Raft 5.2).
+/// A leader is elected, and all servers are in its term (Raft 5.2).
 #[test]
 fn initial_election() {
-    lab("3A", "initial election").points(3).run(|cluster| {
-        let leader = cluster.expect_settled_leader();
-        let term = cluster.expect_same_term();
-        assert!(term >= Term(1), "a leader in {term}");
+    lab("3A", "initial election").points(2).run(|cluster| {
+        cluster.expect_settled_leader();
+        cluster.expect_same_term();
 
-        cluster.expect_stable(leader, 5 * ELECTION_TIMEOUT);
+        // As in the Go test, the leader may change meanwhile. The next test demands that it stays.
+        cluster.sleep(2 * ELECTION_TIMEOUT);
+        cluster.expect_same_term();
         cluster.expect_one_leader();
     });
 }
@@ -40,7 +42,7 @@ fn uneven_heartbeats_cause_no_election() {
 /// leader (Raft 5.2).
 #[test]
 fn re_election() {
-    lab("3A", "election after network failure").points(3).run(|cluster| {
+    lab("3A", "election after network failure").points(2).run(|cluster| {
         let first = cluster.expect_one_leader();
         cluster.disconnect(first);
         cluster.expect_one_leader();
@@ -75,21 +77,22 @@ fn an_old_leader_steps_down_when_answered() {
 }
 
 /// Each time the leader is disconnected, alone or with up to two others, the remaining majority elects a new
-/// one; and no task left over from an election keeps sending requests (Raft 5.2).
+/// one (Raft 5.2).
 #[test]
 fn many_elections() {
     lab("3A", "multiple elections").points(2).servers(7).run(|cluster| {
         replace_leaders(cluster, 10);
-        cluster.expect_idle(Duration::from_secs(2));
     });
 }
 
-/// A new leader sends heartbeats immediately, so that no other server becomes a candidate (Raft 5.2).
+/// A new leader sends heartbeats immediately, so that no other server becomes a candidate; and no task left over
+/// from an earlier term keeps sending requests (Raft 5.2).
 #[test]
 fn a_new_leader_sends_heartbeats_immediately() {
     lab("3A", "first heartbeats").points(1).servers(7).run(|cluster| {
-        replace_leaders(cluster, 9);
+        replace_leaders(cluster, 10);
         cluster.expect_prompt_leaders();
+        cluster.expect_idle(Duration::from_secs(2));
     });
 }
 
@@ -128,19 +131,22 @@ fn replace_leaders(cluster: &Cluster, times: usize) {
 fn a_leader_is_replaced_in_one_election() {
     const LEADERS: u64 = 40;
     let lab = lab("3A", "one election for each lost leader").points(1).servers(7);
-    lab.virtual_time_only().time_limit(Duration::from_mins(4)).run(|cluster| {
-        cluster.set_conditions(slow_network(20, 40));
-        cluster.expect_settled_leader();
-        let before = cluster.newest_term();
+    lab.virtual_time_only().time_limit(Duration::from_mins(8)).run(|cluster| {
+        cluster.set_conditions_without_long_delays(slow_network(20, 40));
+        let mut terms = 0;
         for _ in 0..LEADERS {
-            let leader = cluster.expect_one_leader();
-            let lost = sim::elapsed();
+            let leader = cluster.expect_settled_leader();
+            let (before, lost) = (cluster.newest_term(), sim::elapsed());
             cluster.disconnect(leader);
-            cluster.sleep(ELECTION_TIMEOUT * 6 / 5);
+            cluster.sleep(ELECTION_TIMEOUT * 7 / 10);
+            cluster.expect_one_leader();
             cluster.expect_no_resignation(leader, lost);
+            // The old leader may have stepped down and campaigned (check-quorum). Its terms do not count, nor does
+            // the election that its return may cause.
+            let after = cluster.leader_now().map_or(before, |(term, _)| term);
+            terms = after.0.saturating_sub(before.0).saturating_add(terms);
             cluster.connect(leader);
         }
-        let terms = cluster.newest_term().0 - before.0;
         cluster.expect_at_most(
             Resource::Terms,
             &format!("terms for {LEADERS} new leaders"),
@@ -196,4 +202,13 @@ fn heartbeats_of_an_old_term_are_rejected() {
         cluster.disconnect(newer);
         cluster.expect_newer_leader(before, old);
     });
+}
+
+/// No term has two leaders, however candidates compete, messages are late and tasks are held up; and two to seven
+/// servers elect a leader once that has ended (Raft 5.1, 5.2).
+#[test]
+fn generated_runs() {
+    let lab = lab("3A", "generated runs").points(2);
+    generated::setup(lab, Part::Elections, 15)
+        .run(|cluster| generated::raft(cluster, Part::Elections));
 }

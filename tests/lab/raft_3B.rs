@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use labrpc::{Conditions, DelayRange, NetEventKind};
 use labrt::time::Duration;
 use labrt::{channel, thread};
+use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::expect::ELECTION_TIMEOUT;
 use labtester::{Cluster, Resource};
@@ -28,7 +29,7 @@ fn basic_agree() {
     });
 }
 
-/// The leader sends each command to each follower only once (Raft 5.3).
+/// The leader does not keep sending commands that its followers have (Raft 5.3).
 #[test]
 fn rpc_bytes() {
     const SIZE: u64 = 5000;
@@ -45,8 +46,8 @@ fn rpc_bytes() {
             Resource::Bytes,
             "bytes",
             cluster.stats().bytes - before,
-            3 * SIZE * COMMANDS,
-            "ten commands of 5000 bytes go to two followers once each, plus a 50 % margin",
+            4 * SIZE * COMMANDS, // the limit of the Go test
+            "ten commands of 5000 bytes go to two followers, which takes half of that",
             "which entries an AppendEntries carries, and when they are sent again",
         );
     });
@@ -55,7 +56,7 @@ fn rpc_bytes() {
 /// A leader keeps committing commands with one of two followers, but commits nothing alone (Raft 5.3).
 #[test]
 fn follower_failure() {
-    lab("3B", "progressive failure of followers").points(3).run(|cluster| {
+    lab("3B", "progressive failure of followers").points(2).run(|cluster| {
         cluster.expect_prompt_agreement_of(3);
 
         let leader = cluster.expect_one_leader();
@@ -77,7 +78,7 @@ fn follower_failure() {
 /// 5.3).
 #[test]
 fn leader_failure() {
-    lab("3B", "failure of leaders").points(3).run(|cluster| {
+    lab("3B", "failure of leaders").points(2).run(|cluster| {
         cluster.expect_prompt_agreement_of(3);
 
         cluster.disconnect(cluster.expect_one_leader());
@@ -95,7 +96,7 @@ fn leader_failure() {
 /// A follower that was disconnected catches up (Raft 5.3).
 #[test]
 fn fail_agree() {
-    lab("3B", "agreement after a follower reconnects").points(3).run(|cluster| {
+    lab("3B", "agreement after a follower reconnects").points(2).run(|cluster| {
         let follower = disconnect_a_follower(cluster);
         cluster.connect(follower);
         cluster.expect_agreement_of(3);
@@ -121,7 +122,7 @@ fn disconnect_a_follower(cluster: &Cluster) -> ServerId {
 /// accepted in the meantime may be kept or lost (Raft 5.3).
 #[test]
 fn fail_no_agree() {
-    lab("3B", "no agreement if too many followers disconnect").points(3).servers(5).run(
+    lab("3B", "no agreement if too many followers disconnect").points(2).servers(5).run(
         |cluster| {
             cluster.expect_prompt_agreement_of(5);
 
@@ -324,7 +325,17 @@ fn count() {
             "how many requests an election sends, and how often a leader sends heartbeats",
         );
         cluster.in_one_term("twelve commands are agreed on", count_commands);
-        cluster.expect_idle(Duration::from_secs(1));
+
+        let before = cluster.requests_served();
+        cluster.sleep(Duration::from_secs(1));
+        cluster.expect_at_most(
+            Resource::Requests,
+            "requests while idle",
+            cluster.requests_served() - before,
+            60, // the limit of the Go test
+            "30 heartbeats a second to each of 2 followers, for 1 s",
+            "the heartbeat interval, and whether tasks of earlier terms still send",
+        );
     });
 }
 
@@ -339,11 +350,11 @@ fn count_commands(cluster: &Cluster) -> Option<()> {
     let started: Vec<EntryId> =
         (0..COMMANDS).map(|_| cluster.propose(leader)).collect::<Option<_>>()?;
     let first = started[0];
-    for (id, n) in started.iter().zip(first.index.0..) {
+    for (id, n) in started.iter().zip(0..) {
         if id.term != first.term {
             return None;
         }
-        cluster.expect_index(id.index, LogIndex(n));
+        cluster.expect_index(id.index, LogIndex(first.index.0.saturating_add(n)));
     }
     for id in &started {
         cluster.expect_applied_in(first.term, id.index, 3)?;
@@ -362,4 +373,12 @@ fn count_commands(cluster: &Cluster) -> Option<()> {
         "how many requests one command causes, and what is sent again although it has arrived",
     );
     Some(())
+}
+
+/// Servers apply the same commands, of any size, while leaders come and go; afterwards they converge without a new
+/// command, and each of them can lead (Raft 5.3, 5.4).
+#[test]
+fn generated_runs() {
+    let lab = lab("3B", "generated runs").points(4);
+    generated::setup(lab, Part::Log, 30).run(|cluster| generated::raft(cluster, Part::Log));
 }

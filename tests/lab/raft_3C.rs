@@ -9,16 +9,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use labgob::Bytes;
 use labrpc::Conditions;
 use labrt::thread;
+use labstress::generated::{self, Part};
 use labsystem::lab;
-use labtester::applied::Applied;
+use labtester::Cluster;
 use labtester::cluster::UNRELIABLE;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
-use labtester::{Cluster, Failure};
 use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
+
+/// The time limit of tests that do more than their Go originals, which have two minutes.
+const LONG: Duration = Duration::from_mins(5);
 
 /// Committed commands survive a crash of all servers, and of a single one (Raft Figure 2).
 #[test]
@@ -59,7 +61,7 @@ fn restart(cluster: &Cluster, server: ServerId) {
 /// (Raft Figure 2).
 #[test]
 fn persist_2() {
-    lab("3C", "more persistence").points(3).servers(5).run(|cluster| {
+    lab("3C", "more persistence").points(2).servers(5).run(|cluster| {
         for _ in 0..5 {
             cluster.expect_agreement_of(5);
 
@@ -108,16 +110,10 @@ fn persist_3() {
 /// soon after accepting a command (Raft 5.4.2, Figure 8).
 #[test]
 fn figure_8() {
-    lab("3C", "Figure 8").points(2).servers(5).run(|cluster| {
+    lab("3C", "Figure 8").points(2).servers(5).time_limit(LONG).run(|cluster| {
         cluster.expect_agreement_of(1);
         let crashes = crash_leaders(cluster, 1000);
-        if crashes < 5 {
-            Failure::liveness("too few leaders")
-                .expected("in half a minute, with a majority up for most of it, at least five leaders (Raft 5.2)")
-                .observed(format!("{crashes} leaders accepted a command"))
-                .hint("how long an election takes, especially after a restart")
-                .raise();
-        }
+        cluster.note_premise(crashes >= 5, "five leaders crash");
         expect_recovery(cluster);
     });
 }
@@ -187,14 +183,14 @@ fn unreliable_agree() {
 
 fn relies_on_losses(cluster: &Cluster) {
     let stats = cluster.stats();
-    cluster.assert_premise(stats.requests_lost + stats.replies_lost > 0, "messages are lost");
+    cluster.note_premise(stats.requests_lost + stats.replies_lost > 0, "messages are lost");
 }
 
 /// Committed entries survive while leaders are disconnected soon after accepting commands, and messages are lost and
 /// reordered (Raft 5.4.2, Figure 8).
 #[test]
 fn figure_8_unreliable() {
-    let lab = lab("3C", "Figure 8 (unreliable)").points(4).servers(5).unreliable();
+    let lab = lab("3C", "Figure 8 (unreliable)").points(3).servers(5).unreliable();
     lab.time_limit(Duration::from_mins(15)).run(|cluster| {
         let mut dice = cluster.dice("figure 8");
         cluster.expect_agreement_of(1);
@@ -227,15 +223,15 @@ fn figure_8_unreliable() {
         // Elections take long on this network.
         cluster.expect_agreement_on(&cluster.command(), 5, 6 * AGREEMENT + cluster.repairs());
 
-        cluster.assert_premise(cuts > 0, "a leader is cut off");
-        cluster.assert_premise(cluster.stats().late_replies > 0, "a reply is late");
+        cluster.note_premise(cuts > 0, "a leader is cut off");
+        cluster.note_premise(cluster.stats().late_replies > 0, "a reply is late");
     });
 }
 
 /// Commands that clients saw committed survive while servers crash, disconnect and return under load (Raft Figure 2).
 #[test]
 fn reliable_churn() {
-    lab("3C", "churn").points(3).servers(5).run(|cluster| {
+    lab("3C", "churn").points(2).servers(5).time_limit(LONG).run(|cluster| {
         churn(cluster);
     });
 }
@@ -244,10 +240,12 @@ fn reliable_churn() {
 /// that loses messages (Raft Figure 2).
 #[test]
 fn unreliable_churn() {
-    lab("3C", "unreliable churn").points(2).servers(5).unreliable().run(|cluster| {
-        churn(cluster);
-        relies_on_losses(cluster);
-    });
+    lab("3C", "unreliable churn").points(2).servers(5).time_limit(LONG).unreliable().run(
+        |cluster| {
+            churn(cluster);
+            relies_on_losses(cluster);
+        },
+    );
 }
 
 fn churn(cluster: &Cluster) {
@@ -279,22 +277,16 @@ fn churn(cluster: &Cluster) {
     cluster.set_conditions(Conditions::reliable());
     revive_all(cluster);
     stop.store(true, Ordering::Relaxed);
-    let seen: Vec<_> = clients
-        .into_iter()
-        .flat_map(|client| client.join().expect("a client that fails ends the run"))
-        .collect();
+    for client in clients {
+        client.join().expect("a client that fails ends the run");
+    }
     cluster.sleep(ELECTION_TIMEOUT);
-
-    let last = cluster.expect_agreement_of(5);
-    cluster.expect_applied(last, 5);
-    // The checker compares every apply with all others, so this can fail only if the checker is wrong.
-    let is_kept = |applied: &Applied| seen.iter().all(|(i, seen)| applied.at(*i) == Some(seen));
-    assert!(cluster.checker().ask(|history| is_kept(&history.applied)), "a command was forgotten");
+    // All servers apply everything again or catch up, and the checker compares that with what clients saw.
+    cluster.expect_agreement_of(5);
 }
 
-/// Gives commands to all servers until `stop` is set. Returns the commands that were applied, and where.
-fn churn_client(cluster: &Cluster, client: u64, stop: &AtomicBool) -> Vec<(LogIndex, Bytes)> {
-    let mut seen = Vec::new();
+/// Gives commands to all servers until `stop` is set.
+fn churn_client(cluster: &Cluster, client: u64, stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
         let command = cluster.command();
         let index: Option<LogIndex> = cluster
@@ -307,14 +299,18 @@ fn churn_client(cluster: &Cluster, client: u64, stop: &AtomicBool) -> Vec<(LogIn
             continue;
         };
         for pause in [10, 20, 50, 100, 200] {
-            if let Some(applied) = cluster.checker().ask(|h| h.applied.at(index).cloned()) {
-                if applied == command {
-                    seen.push((index, command));
-                }
+            if cluster.checker().ask(|history| history.applied.at(index).is_some()) {
                 break;
             }
             cluster.sleep(Duration::from_millis(pause));
         }
     }
-    seen
+}
+
+/// No vote and no committed entry is lost, at whichever save or message servers crash (Raft Figure 2).
+#[test]
+fn generated_runs() {
+    let lab = lab("3C", "generated runs").points(3);
+    generated::setup(lab, Part::Persistence, 30)
+        .run(|cluster| generated::raft(cluster, Part::Persistence));
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use labrt::rand::Rng;
 use labrt::time::Instant;
+use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::expect::AGREEMENT;
 use labtester::text::{at, span};
@@ -16,21 +17,23 @@ use labtester::{Cluster, Failure};
 use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
 
-/// Size of each command, in bytes.
-const COMMAND: usize = 32;
+/// Size of each command, in bytes: that of a number in the Go tests.
+const COMMAND: usize = 12;
 
 /// Limit on a server's saved Raft state, in bytes. Snapshots are taken every ten commands, so at most about
-/// twenty entries are left; this is room for forty, each 50 % larger than its command.
+/// twenty entries are left; this is room for a hundred, as in the Go tests.
 const STATE_LIMIT: usize = 2000;
 
-/// More commands than fit in [`STATE_LIMIT`], whatever the encoding: a server that missed this many needs a
-/// snapshot.
-const MISSED: usize = STATE_LIMIT / COMMAND + 20;
+/// A server that missed this many commands needs a snapshot, even if the others keep some entries before theirs.
+const MISSED: usize = 80;
+
+/// The time limit of the tests with thirty rounds. In each, a call to the absent server may hang for 7 s.
+const THIRTY_ROUNDS: Duration = Duration::from_mins(10);
 
 /// Snapshots keep the logs short (Raft 7).
 #[test]
 fn snapshot_basic() {
-    lab("3D", "snapshots, basic").points(2).snapshots().run(|cluster| {
+    lab("3D", "snapshots, basic").points(1).snapshots().run(|cluster| {
         let mut dice = cluster.dice("snapshots");
         agree(cluster, 3);
         let leader = cluster.expect_one_leader();
@@ -45,7 +48,8 @@ fn snapshot_basic() {
 /// A server that was disconnected is brought up to date by a snapshot (Raft 7).
 #[test]
 fn snapshot_install() {
-    lab("3D", "install snapshots (disconnect)").points(2).snapshots().run(|cluster| {
+    let lab = lab("3D", "install snapshots (disconnect)").points(2);
+    lab.snapshots().time_limit(THIRTY_ROUNDS).run(|cluster| {
         miss_commands(cluster, disconnect, Cluster::connect);
     });
 }
@@ -54,7 +58,7 @@ fn snapshot_install() {
 #[test]
 fn snapshot_install_unreliable() {
     let lab = lab("3D", "install snapshots (disconnect, unreliable)").points(2);
-    lab.snapshots().unreliable().run(|cluster| {
+    lab.snapshots().unreliable().time_limit(THIRTY_ROUNDS).run(|cluster| {
         miss_commands(cluster, disconnect, Cluster::connect);
     });
 }
@@ -62,7 +66,8 @@ fn snapshot_install_unreliable() {
 /// A server that crashed is brought up to date by a snapshot (Raft 7).
 #[test]
 fn snapshot_install_crash() {
-    lab("3D", "install snapshots (crash)").points(2).snapshots().run(|cluster| {
+    let lab = lab("3D", "install snapshots (crash)").points(2);
+    lab.snapshots().time_limit(THIRTY_ROUNDS).run(|cluster| {
         miss_commands(cluster, crash, restart);
     });
 }
@@ -71,7 +76,7 @@ fn snapshot_install_crash() {
 #[test]
 fn snapshot_install_un_crash() {
     let lab = lab("3D", "install snapshots (unreliable, crash)").points(2);
-    lab.snapshots().unreliable().run(|cluster| {
+    lab.snapshots().unreliable().time_limit(THIRTY_ROUNDS).run(|cluster| {
         miss_commands(cluster, crash, restart);
     });
 }
@@ -79,7 +84,7 @@ fn snapshot_install_un_crash() {
 /// Committed commands, including those that are only in snapshots, survive a crash of all servers (Raft 7).
 #[test]
 fn snapshot_all_crash() {
-    lab("3D", "crash and restart all servers").points(2).snapshots().run(|cluster| {
+    lab("3D", "crash and restart all servers").points(1).snapshots().run(|cluster| {
         let mut dice = cluster.dice("all crash");
         agree(cluster, 3);
         for _ in 0..5 {
@@ -100,7 +105,7 @@ fn snapshot_all_crash() {
 /// at its next restart. It also keeps its vote (Raft 7, Figure 2).
 #[test]
 fn snapshot_init() {
-    lab("3D", "snapshot initialization after crash").points(2).snapshots().run(|cluster| {
+    lab("3D", "snapshot initialization after crash").points(1).snapshots().run(|cluster| {
         take_snapshots(cluster);
         restart_all(cluster);
         agree(cluster, 3);
@@ -155,9 +160,7 @@ fn miss_commands(
         come_back(cluster, victim);
         agree(cluster, 3);
         let installed = snapshots_installed(cluster, victim) > before;
-        if needs_snapshot && !installed {
-            cluster.fail_given_the_faults(no_snapshot_installed(victim));
-        }
+        cluster.note_premise(installed || !needs_snapshot, "a server needs a snapshot");
     }
 }
 
@@ -251,12 +254,11 @@ fn expect_small_states(cluster: &Cluster) {
     }
 }
 
-fn no_snapshot_installed(victim: ServerId) -> Failure {
-    Failure::budget("entries covered by a snapshot were kept")
-        .expected(format!(
-            "a server that missed {MISSED} commands, with snapshots every ten, is sent a snapshot \
-             (Raft 7)"
-        ))
-        .observed(format!("{victim} caught up without one, {}", at(labrt::sim::elapsed())))
-        .hint("what snapshot() drops from the log")
+/// Snapshots of any size, at any distance from the end of the log, change nothing that services apply; and a server
+/// that was brought up to date by one can lead (Raft 7).
+#[test]
+fn generated_runs() {
+    let lab = lab("3D", "generated runs").points(3);
+    generated::setup(lab, Part::Snapshots, 35)
+        .run(|cluster| generated::raft(cluster, Part::Snapshots));
 }

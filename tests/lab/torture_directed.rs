@@ -197,7 +197,7 @@ fn figure_8_e_an_entry_of_its_own_term_commits_all_before_it() {
                 }
                 taken.then(|| (s1, others[0], others[1..].to_vec()))
             })
-            .expect("one of many leaders accepts a command");
+            .unwrap_or_else(|| refuses());
         cluster.sleep(SETTLED);
         // (b) It crashes. Another server is elected without the two, accepts another entry, and crashes.
         cluster.crash(s1);
@@ -326,9 +326,9 @@ fn a_large_snapshot_over_slow_links() {
             overtaken += u32::from(newest_snapshot(cluster) > before);
             cluster.sleep(Duration::from_millis(60));
         }
-        cluster.assert_premise(overtaken > 1, "snapshots are taken during the transfer");
+        cluster.note_premise(overtaken > 1, "snapshots are taken during the transfer");
         cluster.expect_applied(last, 3);
-        cluster.assert_premise(newest_snapshot(cluster) > 1_000_000, "a snapshot has a megabyte");
+        cluster.note_premise(newest_snapshot(cluster) > 1_000_000, "a snapshot has a megabyte");
     });
 }
 

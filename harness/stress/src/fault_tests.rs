@@ -328,12 +328,52 @@ fn SlowApplies() {
 }
 
 #[test]
+fn HoldService() {
+    with_faults(calm(), |cluster, injector| {
+        let (leader, _) = two(cluster);
+        let held = injector.hold_service(leader);
+        let index = cluster.propose(leader).expect("it leads").index;
+        assert!(!cluster.applied_within(index, 3, SECOND), "the service of {leader} goes on");
+        drop(held);
+        assert!(cluster.applied_within(index, 3, SECOND), "the service of {leader} stays held");
+    });
+}
+
+#[test]
+fn StopAtGaps() {
+    let chances = BTreeMap::from([(Situation::StopsAtGaps, 1.0)]);
+    with_faults(Environment { chances, ..calm() }, |cluster, injector| {
+        two(cluster);
+        let silence = watch_silence(cluster);
+        injector.begin();
+        for _ in 0..100 {
+            cluster.propose_to_all();
+            cluster.sleep(SECOND / 20);
+        }
+        assert!(*silence.lock() > SECOND / 5, "no task stops");
+    });
+}
+
+/// Measures the longest time without any message, from now on.
+fn watch_silence(cluster: &Cluster) -> Arc<Mutex<Duration>> {
+    let longest = Arc::new(Mutex::new(Duration::ZERO));
+    let (last, silence) = (Mutex::new(sim::elapsed()), Arc::clone(&longest));
+    cluster.network().observe(move |event| {
+        let before = std::mem::replace(&mut *last.lock(), event.at);
+        let mut silence = silence.lock();
+        *silence = event.at.saturating_sub(before).max(*silence);
+    });
+    longest
+}
+
+#[test]
 fn a_fault_without_effect_is_not_counted() {
     play(RELIABLE, |cluster| {
         let (leader, other) = two(cluster);
         let counted = [Situation::Partitions, Situation::Pauses, Situation::Stalls];
         let coverage = Arc::new(Coverage::of(&counted));
-        let effects = Effects::watch(cluster, Arc::clone(&coverage));
+        let effects = Effects::new(Arc::clone(&coverage));
+        effects.watch(cluster);
         coverage.cannot_count(&[Situation::Stalls]);
         coverage.met(Situation::Stalls);
         assert!(all_apply(cluster, leader), "a healthy cluster does not agree");

@@ -104,7 +104,7 @@ impl Latency {
                     "the leader applies a command {limit} after start(), on average: {} (Raft 5.3)",
                     self.why
                 ))
-                .observed(format!("it took {} ms", mean.as_millis()))
+                .observed(format!("it took {:.3} ms", mean.as_secs_f64() * 1000.0))
                 .hint(self.hint)
                 .raise();
         }

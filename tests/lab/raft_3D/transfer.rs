@@ -6,7 +6,7 @@ use labsystem::lab;
 use labtester::cluster::UNRELIABLE;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
 use labtester::text::span;
-use labtester::{Cluster, Resource, takes_snapshot_at};
+use labtester::{Cluster, Purpose, Resource, takes_snapshot_at};
 use raftapi::ServerId;
 
 use super::{COMMAND, MISSED, agree, expect_small_states, restart, start_many, take_snapshots};
@@ -29,7 +29,7 @@ fn a_snapshot_replaces_stale_entries() {
         take_snapshots(cluster);
         let old = cluster.expect_one_leader();
         cluster.disconnect(old);
-        start_many(cluster, old, 2 * MISSED);
+        start_many(cluster, old, 3 * MISSED);
         cluster.look_at_log(old);
         agree_without_one(cluster);
         // No entry follows the snapshot, so nothing else removes the stale ones from its disk.
@@ -117,33 +117,34 @@ fn a_late_reply_to_a_snapshot_causes_no_resending() {
 /// How long the test counts snapshots while the leader gets no reply.
 const WITHOUT_REPLY: Duration = Duration::from_millis(500);
 
-/// A leader waits for the reply to a snapshot before it sends the follower another one, even if it accepts commands
-/// and takes new snapshots in the meantime: each snapshot may be megabytes long (Raft 7).
+/// The size of the test's snapshots, in bytes. They are told from other requests by that.
+const LARGE: usize = 50_000;
+
+/// A leader does not send a follower another snapshot with every heartbeat or command while one is in flight: each may
+/// be megabytes long. It sends again after a timeout, or when the call has returned (Raft 7).
 #[test]
 fn one_snapshot_is_in_flight_at_a_time() {
     lab("3D", "snapshots to a follower that does not reply").points(1).snapshots().run(|cluster| {
+        cluster.set_conditions_without_long_delays(Conditions::reliable());
+        cluster.expect_agreement_on(&cluster.command_of(LARGE), 3, AGREEMENT);
         take_snapshots(cluster);
-        let sent = cluster.in_one_term("a snapshot is sent", snapshots_without_reply);
+        let sent = (0..5).find_map(|_| snapshots_without_reply(cluster));
+        cluster.note_premise(sent.is_some(), "a leader gets no reply to a snapshot");
         cluster.expect_at_most(
             Resource::Snapshots,
             "snapshots to one follower",
-            sent,
+            sent.unwrap_or_default(),
             3, // One, and occasionally another.
-            &format!(
-                "a leader waits for the reply to a snapshot before it sends the next, and none \
-                 arrives for {}",
-                span(WITHOUT_REPLY)
-            ),
-            "what heartbeats and start() send to a follower while a snapshot to it is in flight",
+            &format!("no reply arrives for {}, and a snapshot may be large", span(WITHOUT_REPLY)),
+            "when a snapshot is sent again: remember when the last one left, and send only heartbeats \
+             until its reply arrives or 300 ms have passed",
         );
     });
 }
 
-/// Returns how many snapshots the leader sends to a follower whose replies are held back, or `None` if the leader
-/// changed in the meantime, or sent none.
+/// Returns how many snapshots the leader sends to a follower whose replies are held back, or `None` if it sends none.
 fn snapshots_without_reply(cluster: &Cluster) -> Option<u64> {
     let leader = cluster.expect_settled_leader();
-    let term = cluster.newest_term();
     let follower = cluster.after(leader, 1);
     // The follower is disconnected too briefly to become a candidate.
     cluster.disconnect(follower);
@@ -151,12 +152,12 @@ fn snapshots_without_reply(cluster: &Cluster) -> Option<u64> {
     agree(cluster, 2);
     let slow = DelayRange::millis(5, 5);
     cluster.set_conditions(Conditions { delay: slow, ..Conditions::reliable() });
-    let since = sim::elapsed();
+    let before = cluster.bytes_sent(leader, follower);
+    let snapshots = || (cluster.bytes_sent(leader, follower) - before) / LARGE as u64;
     cluster.connect(follower);
-    let mut patience = 2 * ELECTION_TIMEOUT;
-    while cluster.snapshots_sent(leader, follower, since) == 0 && !patience.is_zero() {
-        patience = patience.saturating_sub(Duration::from_millis(1));
-        cluster.sleep(Duration::from_millis(1));
+    let deadline = sim::elapsed() + 3 * ELECTION_TIMEOUT;
+    while snapshots() == 0 && sim::elapsed() < deadline {
+        cluster.sleep(Duration::from_millis(2));
     }
     let late = DelayRange { min: ELECTION_TIMEOUT, max: ELECTION_TIMEOUT };
     let late_replies = cluster.delay_replies(follower, leader, late);
@@ -164,11 +165,11 @@ fn snapshots_without_reply(cluster: &Cluster) -> Option<u64> {
         start_many(cluster, leader, 1);
         cluster.sleep(WITHOUT_REPLY / 50);
     }
-    let sent = cluster.snapshots_sent(leader, follower, since);
+    let sent = snapshots();
     drop(late_replies);
     cluster.set_conditions(Conditions::reliable());
     agree(cluster, 3);
-    (cluster.newest_term() == term && sent > 0).then_some(sent)
+    (sent > 0).then_some(sent)
 }
 
 /// A follower that has acknowledged the entries after a snapshot, but does not know that they are committed, keeps
@@ -231,13 +232,17 @@ fn reverse_snapshots(cluster: &Cluster) {
     const STEP: Duration = Duration::from_millis(25);
     let leader = cluster.expect_settled_leader();
     let (follower, turn) = (cluster.after(leader, 1).to_string(), sim::elapsed() + 5 * STEP);
+    let weak = cluster.downgrade();
+    let is_snapshot = move |method: &str| {
+        weak.upgrade().is_some_and(|cluster| cluster.purpose(method) == Purpose::Snapshot)
+    };
     cluster.network().intercept(move |message| {
         let now = sim::elapsed();
         if message.to != follower || message.kind == MessageKind::Reply || now > turn + 5 * STEP {
             return Decision::Default;
         }
         match turn.checked_sub(now) {
-            Some(left) if message.method == "Raft.InstallSnapshot" => Decision::Late(2 * left),
+            Some(left) if is_snapshot(message.method) => Decision::Late(2 * left),
             _ => Decision::Lost,
         }
     });

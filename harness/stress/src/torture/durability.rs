@@ -38,7 +38,8 @@ pub(crate) fn try_disks(
     command: &Bytes,
     dice: Stream,
 ) {
-    if !sim::active() || coverage.count(Situation::DiskTrials) >= TRIALS {
+    // The other server of two is no majority.
+    if !sim::active() || cluster.len() < 3 || coverage.count(Situation::DiskTrials) >= TRIALS {
         return;
     }
     coverage.met(Situation::DiskTrials);

@@ -27,11 +27,14 @@ struct Last {
 }
 
 impl Effects {
-    pub(crate) fn watch(cluster: &Cluster, coverage: Arc<Coverage>) -> Arc<Effects> {
-        let effects = Arc::new(Effects { coverage, last: Mutex::default() });
-        let seen = Arc::clone(&effects);
+    pub(crate) fn new(coverage: Arc<Coverage>) -> Arc<Effects> {
+        Arc::new(Effects { coverage, last: Mutex::default() })
+    }
+
+    /// Observes the messages of a cluster. Without this, no fault is counted.
+    pub(crate) fn watch(self: &Arc<Self>, cluster: &Cluster) {
+        let seen = Arc::clone(self);
         cluster.network().observe(move |event| seen.last.lock().see(event));
-        effects
     }
 
     /// Returns the number of the last event. A fault that begins now is counted if it affects a later one.

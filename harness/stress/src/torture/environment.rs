@@ -15,8 +15,8 @@ use rand::RngExt as _;
 use rand::rngs::Xoshiro256PlusPlus as Rng;
 
 /// The names of the stress tests.
-pub(super) const RAFT: &str = "raft";
-pub(super) const KV: &str = "kv";
+pub(crate) const RAFT: &str = "raft";
+pub(crate) const KV: &str = "kv";
 
 /// The longest time that a save takes.
 pub(super) const SLOW_SAVE: Duration = Duration::from_millis(30);
@@ -48,6 +48,12 @@ pub(crate) struct Environment {
     pub(crate) clocks: Vec<f64>,
     /// After how many entries each server takes a snapshot, if at all.
     pub(crate) snapshots: Option<Vec<u64>>,
+    /// By how many entries each server's snapshots lag behind; empty if none do.
+    pub(crate) snapshot_lags: Vec<u64>,
+    /// Probability that an entry applied for the first time is looked for on the disks.
+    pub(crate) tried_on_disks: f64,
+    /// `true` if the story pauses servers itself.
+    pub(crate) has_pauses: bool,
     /// For Lab 4, the limit of the saved Raft state.
     pub(crate) max_raft_state: Option<usize>,
     /// Bytes of a command, or of a value.
@@ -77,6 +83,7 @@ impl Environment {
         let mut drawn = Environment {
             servers: [3, 3, 5, 5, 7][dice.random_range(0..5)],
             conditions: network(dice),
+            tried_on_disks: 0.12,
             ..Environment::default()
         };
         drawn.recurs(dice, Situation::CrashesAnyTime, 0.6, 200..2000, 1..1500);
@@ -297,6 +304,7 @@ impl fmt::Display for Environment {
         let servers = [
             often(Situation::Pauses, "are paused"),
             often(Situation::Stalls, "services stall"),
+            chance(Situation::StopsAtGaps, "tasks stop at a gap between locks"),
             chance(Situation::SlowSaves, "slow saves"),
             chance(Situation::SlowDisk, "saves wait for the disk"),
             chance(Situation::CallsBack, "services call back"),

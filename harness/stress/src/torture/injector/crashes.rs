@@ -108,6 +108,10 @@ impl FaultInjector {
     }
 
     pub(super) fn crash_at_messages(&self) {
+        let kinds = [Situation::CrashesAtSend, Situation::CrashesAtReply, Situation::CrashesAtVote];
+        if kinds.iter().all(|what| self.shared.environment.chance(*what) == 0.0) {
+            return;
+        }
         let (cluster, shared) = (self.cluster.downgrade(), Arc::clone(&self.shared));
         let (sends, replies) =
             (stream("torture/crash at sends"), stream("torture/crash at replies"));

@@ -15,7 +15,7 @@ use labtester::fault::Fault;
 use labtester::report::Failure;
 use labtester::service::Hooks;
 use labtester::text::at;
-use raftapi::{ApplyMsg, EntryId, LogIndex, ServerId};
+use raftapi::{ApplyMsg, EntryId, LogIndex, ServerId, Term};
 use rand::RngExt as _;
 
 use super::crashes::Order;
@@ -29,8 +29,8 @@ const RETURNS: Duration = Duration::from_secs(20);
 /// Maximum number of calls back into Raft: each leads to another entry to apply.
 const CALLS_BACK: u64 = 200;
 
-/// Probability that an entry applied for the first time is looked for on the disks.
-const TRIED: f64 = 0.12;
+/// How often a service that is held up checks whether it may go on.
+const HELD: Duration = Duration::from_millis(5);
 
 pub(super) struct ApplyFaults {
     pub(super) cluster: WeakCluster,
@@ -47,7 +47,14 @@ impl Hooks for ApplyFaults {
         }
     }
 
+    fn on_leader(&self, _server: ServerId, _term: Term) {
+        let _ = self.shared.elections.0.try_send(());
+    }
+
     fn on_message(&self, server: ServerId, message: &ApplyMsg) {
+        while self.shared.is_held(server) {
+            time::sleep(HELD);
+        }
         match message {
             ApplyMsg::Command { index, .. } => {
                 self.maybe_crash(server, *index, Situation::CrashesAtApply);
@@ -66,7 +73,7 @@ impl Hooks for ApplyFaults {
         let Some(cluster) = self.cluster.upgrade() else { return };
         if self.highest.fetch_max(id.index.0, Ordering::Relaxed) < id.index.0 {
             let dice = stream("torture/disks");
-            if dice.at(id.index.0).random_bool(TRIED) {
+            if dice.at(id.index.0).random_bool(self.shared.environment.tried_on_disks) {
                 try_disks(&cluster, &self.shared.coverage, server, id, command, dice);
             }
             self.maybe_isolate(server, id.index);
@@ -82,9 +89,15 @@ impl Hooks for ApplyFaults {
         takes
     }
 
+    fn snapshot_lag(&self, server: ServerId) -> u64 {
+        self.shared.environment.snapshot_lags.get(server.0).copied().unwrap_or(0)
+    }
+
     fn relaxes_deadlines(&self) -> bool {
-        let Environment { recurring, chances, .. } = &self.shared.environment;
-        recurring.contains_key(&Situation::Pauses)
+        let Environment { recurring, chances, has_pauses, .. } = &self.shared.environment;
+        *has_pauses
+            || recurring.contains_key(&Situation::Pauses)
+            || chances.contains_key(&Situation::StopsAtGaps)
             || chances.contains_key(&Situation::SlowSaves)
             || chances.contains_key(&Situation::SlowDisk)
             || !self.shared.environment.clocks_are_right()

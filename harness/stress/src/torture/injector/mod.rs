@@ -3,6 +3,7 @@
 
 mod conflicts;
 mod crashes;
+mod gaps;
 mod hooks;
 mod links;
 mod servers;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use labrpc::Conditions;
-use labrt::channel::{self, Sender};
+use labrt::channel::{self, Receiver, Sender};
 use labrt::rand::Rng;
 use labrt::sync::Mutex;
 use labrt::time::Duration;
@@ -41,6 +42,24 @@ const NOT_OVER_THE_SERVICE: [Situation; 5] = [
     Situation::CrashesComingBack,
 ];
 
+/// Situations that are counted by examining every message, or by the story of a stress test.
+const EFFECTS: [Situation; 14] = [
+    Situation::ConflictsOfOne,
+    Situation::ConflictsOfFew,
+    Situation::ConflictsOfMany,
+    Situation::Partitions,
+    Situation::LeadersCutOff,
+    Situation::LeadersCutOffAtApply,
+    Situation::OneWay,
+    Situation::Flaps,
+    Situation::Pauses,
+    Situation::CommandsTaken,
+    Situation::CommandsLost,
+    Situation::CrashesComingBack,
+    Situation::Operations,
+    Situation::Retries,
+];
+
 /// Injects the faults of an [`Environment`] into a cluster. Clones share its state.
 #[derive(Clone)]
 pub(crate) struct FaultInjector {
@@ -68,11 +87,19 @@ pub(crate) struct Shared {
     hands: Mutex<()>,
     gates: parking_lot::Mutex<Vec<Gate>>,
     orders: Sender<Order>,
+    /// Holds a message if a leader was elected since it was last read.
+    elections: (Sender<()>, Receiver<()>),
+    /// For each server, a token that is shared while its service is held up.
+    holds: Vec<Arc<()>>,
 }
 
 impl Shared {
     pub(crate) fn is_over(&self) -> bool {
         self.phase.is_over()
+    }
+
+    fn is_held(&self, server: ServerId) -> bool {
+        Arc::strong_count(&self.holds[server.0]) > 1
     }
 
     /// Begins a call to a server, which ends when the result is dropped. Returns `None` if the server is paused.
@@ -86,6 +113,20 @@ impl FaultInjector {
     /// Creates an injector that is idle until [`begin`](Self::begin); services already behave as the
     /// environment says.
     pub(crate) fn new(cluster: &Cluster, environment: Environment) -> FaultInjector {
+        let injector = FaultInjector::idle(cluster, environment);
+        injector.shared.effects.watch(cluster);
+        injector.watch();
+        injector
+    }
+
+    /// Like [`new`](Self::new), but does not count the situations for which every message must be examined.
+    pub(crate) fn without_effects(cluster: &Cluster, environment: Environment) -> FaultInjector {
+        let injector = FaultInjector::idle(cluster, environment);
+        injector.shared.coverage.cannot_count(&EFFECTS);
+        injector
+    }
+
+    fn idle(cluster: &Cluster, environment: Environment) -> FaultInjector {
         let coverage = Arc::new(match cluster.setup().service {
             ServiceKind::Tester { .. } => Coverage::of_all_but(&NOT_OVER_RAFT),
             ServiceKind::Kv { .. } => Coverage::of_all_but(&NOT_OVER_THE_SERVICE),
@@ -95,12 +136,14 @@ impl FaultInjector {
         let shared = Arc::new(Shared {
             gates: parking_lot::Mutex::new(cluster.servers().map(|_| Gate::default()).collect()),
             environment,
-            effects: Effects::watch(cluster, Arc::clone(&coverage)),
+            effects: Effects::new(Arc::clone(&coverage)),
             coverage,
             logs_are_shown: AtomicBool::new(false),
             phase: Phase::default(),
             hands: Mutex::new(()),
             orders,
+            elections: channel::bounded(1),
+            holds: cluster.servers().map(|_| Arc::default()).collect(),
         });
         let injector = FaultInjector { cluster: cluster.clone(), shared };
         let restarting = injector.clone();
@@ -112,7 +155,6 @@ impl FaultInjector {
                 }
             }
         });
-        injector.watch();
         cluster.set_hooks(Box::new(ApplyFaults {
             cluster: cluster.downgrade(),
             shared: Arc::clone(&injector.shared),
@@ -131,6 +173,7 @@ impl FaultInjector {
             self.crash_at_saves(server);
         }
         self.crash_at_messages();
+        self.stop_at_gaps();
         let start = |name: &str, what: Situation, inject: Inject| {
             if let Some(every) = recurring.get(&what).copied() {
                 self.start(name, move |injector, dice| inject(injector, every, dice));
@@ -182,6 +225,11 @@ impl FaultInjector {
     /// Sleeps for `length`, or until the phase is over. Returns whether the phase continues.
     pub(crate) fn sleep(&self, length: Duration) -> bool {
         self.shared.phase.sleep(length)
+    }
+
+    /// Waits until a leader has been elected since the last call, and returns `None` if none has in time.
+    pub(crate) fn wait_for_an_election(&self, patience: Duration) -> Option<()> {
+        self.shared.elections.1.recv_timeout(patience).ok()
     }
 
     /// Returns the leader with probability `leader`, and otherwise a random server.

@@ -88,6 +88,17 @@ impl FaultInjector {
         gate.is_closed
     }
 
+    /// Keeps a server's service, in either lab, from handling what it receives, until the result is dropped.
+    pub(crate) fn hold_service(&self, server: ServerId) -> Option<Arc<()>> {
+        let happens =
+            self.cluster.choices().fault(Verb::Stall, || format!("the service of {server}"));
+        if !happens || Fault::HoldService.is_dead() {
+            return None;
+        }
+        tracing::info!(target: topic::FAULT, "the service of {server} stalls");
+        Some(Arc::clone(&self.shared.holds[server.0]))
+    }
+
     pub(super) fn stall(&self, every: Every, dice: &mut Rng) {
         while self.sleep(around(every.interval, dice)) {
             let victim = self.victim(0.3, dice);

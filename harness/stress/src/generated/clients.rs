@@ -1,0 +1,239 @@
+//! The load of a generated run in Lab 4: a few clients, each of which can be aimed at one server.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use labrt::channel::{self, Receiver, Sender};
+use labrt::rand::Rng;
+use labrt::time::{Duration, Instant};
+use labtester::KvCluster;
+use labtester::kv::{Begun, Client};
+use raftapi::ServerId;
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+
+use super::setting::{Payload, Setting, pick};
+use super::stage::{Load, TIMEOUT};
+
+/// With a majority up and connected, an operation ends within this time, whatever it waited for before.
+const PROGRESS: Duration = Duration::from_secs(20);
+
+/// The largest number of clients whose operations overlap.
+const CLIENTS: usize = 8;
+
+enum Operation {
+    Get {
+        key: String,
+    },
+    Put {
+        key: String,
+        value: String,
+    },
+    Append {
+        key: String,
+        value: String,
+    },
+    /// The client goes on with a new clerk.
+    NewClerk,
+}
+
+/// A client, in a task that runs one list of operations after the other.
+struct Worker {
+    task: Begun<()>,
+    orders: Sender<Vec<Operation>>,
+    is_busy: Arc<AtomicBool>,
+}
+
+impl Worker {
+    fn is_busy(&self) -> bool {
+        self.is_busy.load(Ordering::Relaxed)
+    }
+}
+
+pub(super) struct Clients {
+    kv: KvCluster,
+    payload: Payload,
+    keys: Vec<String>,
+    workers: Vec<Worker>,
+    /// The workers that got the last orders.
+    last: Vec<usize>,
+    /// Gets a message whenever a worker becomes idle.
+    idle: (Sender<()>, Receiver<()>),
+    values: u64,
+}
+
+impl Clients {
+    pub(super) fn new(kv: &KvCluster, setting: &Setting) -> Clients {
+        kv.disturb();
+        kv.set_patience(PROGRESS);
+        kv.allow_long_logs(); // a service may be held up while any number of commands arrive
+        let keys = match setting.payload {
+            Payload::Odd => ["", "k", "K \u{e9}\0\n"].map(String::from).to_vec(),
+            Payload::Large(bytes) => vec!["k".to_owned(), "k".repeat(bytes / 16)],
+            Payload::Plain | Payload::Many(_) => ["a", "b"].map(String::from).to_vec(),
+        };
+        let (workers, last, idle) = (Vec::new(), Vec::new(), channel::unbounded());
+        Clients { kv: kv.clone(), payload: setting.payload, keys, workers, last, idle, values: 0 }
+    }
+
+    fn value(&mut self, dice: &mut Rng) -> String {
+        self.values += 1;
+        let unique = format!("{} ", self.values);
+        match self.payload {
+            Payload::Odd => {
+                pick(dice, &[(2, ""), (2, "x"), (1, "\u{e9}\0\n"), (3, &unique)]).to_owned()
+            }
+            Payload::Large(bytes) if self.values == 2 => unique + &".".repeat(bytes),
+            _ => unique,
+        }
+    }
+
+    fn write(&mut self, dice: &mut Rng) -> Operation {
+        let key = self.keys.choose(dice).cloned().unwrap_or_default();
+        let value = self.value(dice);
+        if dice.random_bool(0.25) {
+            Operation::Put { key, value }
+        } else {
+            Operation::Append { key, value }
+        }
+    }
+
+    fn operations(&mut self, count: u64, dice: &mut Rng) -> Vec<Operation> {
+        // A service must remember a client however many others come after it.
+        let new_clerks = if matches!(self.payload, Payload::Many(_)) { 1.0 } else { 0.05 };
+        let mut operations = Vec::new();
+        for _ in 0..count {
+            if dice.random_bool(new_clerks) {
+                operations.push(Operation::NewClerk);
+            }
+            operations.push(match self.keys.choose(dice).filter(|_| dice.random_bool(0.35)) {
+                Some(key) => Operation::Get { key: key.clone() },
+                None => self.write(dice),
+            });
+        }
+        operations
+    }
+
+    fn reads(&self) -> Vec<Operation> {
+        self.keys.iter().map(|key| Operation::Get { key: key.clone() }).collect()
+    }
+
+    /// Gives operations to an idle client that reaches only these servers. Does nothing if all are busy.
+    fn order(
+        &mut self,
+        servers: &[ServerId],
+        operations: Vec<Operation>,
+        dice: &mut Rng,
+    ) -> Option<&Worker> {
+        let mut idle: Vec<usize> =
+            (0..self.workers.len()).filter(|n| !self.workers[*n].is_busy()).collect();
+        if self.workers.len() < CLIENTS && (idle.is_empty() || dice.random_bool(0.1)) {
+            idle = vec![self.workers.len()];
+            self.workers.push(self.hire());
+        }
+        let chosen = *idle.choose(dice)?;
+        self.last.push(chosen);
+        let worker = &self.workers[chosen];
+        worker.task.reach(servers);
+        worker.is_busy.store(true, Ordering::Relaxed);
+        worker.orders.send(operations).ok().map(|()| worker)
+    }
+
+    fn hire(&self) -> Worker {
+        let (orders, next) = channel::unbounded::<Vec<Operation>>();
+        let is_busy = Arc::new(AtomicBool::new(false));
+        let (busy, idle) = (Arc::clone(&is_busy), self.idle.0.clone());
+        let task = self.kv.client().begin(move |client| {
+            for operations in next {
+                for operation in operations {
+                    perform(client, operation);
+                }
+                busy.store(false, Ordering::Relaxed);
+                let _ = idle.send(());
+            }
+        });
+        Worker { task, orders, is_busy }
+    }
+
+    /// Waits until all clients are idle. Each operation has its own time limit.
+    fn wait_for_all(&self) {
+        while self.workers.iter().any(Worker::is_busy) {
+            let _ = self.idle.1.recv();
+        }
+    }
+}
+
+fn perform(client: &mut Client, operation: Operation) {
+    match operation {
+        Operation::Get { key } => drop(client.get(&key)),
+        Operation::Put { key, value } => client.put(&key, &value),
+        Operation::Append { key, value } => client.append(&key, &value),
+        Operation::NewClerk => client.take_new_clerk(),
+    }
+}
+
+impl Load for Clients {
+    fn give(&mut self, server: ServerId, count: u64, dice: &mut Rng) {
+        self.last.clear();
+        let clients = count.min(dice.random_range(1..4));
+        for _ in 0..clients {
+            let operations = self.operations(count / clients, dice);
+            self.order(&[server], operations, dice);
+        }
+    }
+
+    fn wait(&mut self, patience: Duration) {
+        // A new clerk needs a moment to find the one server that it reaches.
+        let search = if matches!(self.payload, Payload::Many(_)) { 30 * TIMEOUT } else { TIMEOUT };
+        let deadline = Instant::now() + patience + search;
+        while self.last.iter().any(|n| self.workers[*n].is_busy()) && Instant::now() < deadline {
+            let _ = self.idle.1.recv_timeout(deadline - Instant::now());
+        }
+    }
+
+    fn lose_reply(&mut self, server: ServerId, dice: &mut Rng) {
+        // The client first finds the server, so that the next request goes there immediately.
+        self.give(server, 1, dice);
+        self.wait(Duration::ZERO);
+        let Some(worker) = self.last.pop().filter(|n| !self.workers[*n].is_busy()) else { return };
+        let operations = if dice.random_bool(0.8) { vec![self.write(dice)] } else { self.reads() };
+        let worker = &self.workers[worker];
+        self.kv.network().set_link(&server.to_string(), worker.task.client(), false);
+        worker.is_busy.store(true, Ordering::Relaxed);
+        let _ = worker.orders.send(operations);
+        self.kv.sleep(Duration::from_millis(30));
+        worker.task.reach(&[]);
+    }
+
+    fn release(&mut self) {
+        let all: Vec<ServerId> = self.kv.servers().collect();
+        for worker in self.workers.iter().filter(|worker| worker.is_busy()) {
+            worker.task.reach(&all);
+        }
+    }
+
+    fn ask(&mut self, leader: ServerId, dice: &mut Rng) {
+        self.last.clear();
+        let mut operations = self.reads();
+        operations.push(self.write(dice));
+        self.order(&[leader], operations, dice);
+        self.wait(Duration::ZERO);
+    }
+
+    fn expect_progress(&mut self, servers: &[ServerId], dice: &mut Rng) {
+        if servers.len() < self.kv.len() {
+            let mut client = self.kv.client_of(servers).with_promise(PROGRESS);
+            return self.reads().into_iter().for_each(|read| perform(&mut client, read));
+        }
+        self.release();
+        self.kv.settle();
+        // Waiting operations must end without the help of new ones.
+        self.wait_for_all();
+        let mut operations = self.reads();
+        operations.push(self.write(dice));
+        operations.extend(self.reads());
+        self.order(servers, operations, dice);
+        self.wait_for_all();
+        self.kv.disturb();
+    }
+}

@@ -1,0 +1,69 @@
+//! The load of a generated run in Lab 3.
+
+use labgob::Bytes;
+use labrt::rand::Rng;
+use labrt::time::Duration;
+use labtester::Cluster;
+use labtester::expect::PROGRESS;
+use raftapi::{EntryId, ServerId};
+use rand::RngExt as _;
+
+use super::setting::{Payload, Setting};
+use super::stage::Load;
+
+/// How many commands of a run with a [`Payload::Large`] are large.
+const LARGE_COMMANDS: u32 = 2;
+
+pub(super) struct Commands {
+    cluster: Cluster,
+    /// `None` in the part that has no commands.
+    payload: Option<Payload>,
+    large_ones: u32,
+    last: Option<EntryId>,
+}
+
+impl Commands {
+    pub(super) fn new(cluster: &Cluster, setting: &Setting) -> Commands {
+        let payload = setting.part.has_commands().then_some(setting.payload);
+        Commands { cluster: cluster.clone(), payload, large_ones: 0, last: None }
+    }
+
+    fn next(&mut self, dice: &mut Rng) -> Option<Bytes> {
+        Some(match self.payload? {
+            Payload::Odd => match dice.random_range(0..8) {
+                0..3 => Bytes::from(Vec::new()),
+                3 => Bytes::from(vec![0]),
+                4 => Bytes::from(vec![0xff; 3]),
+                5 => self.cluster.command_of(dice.random_range(100..3000)),
+                _ => self.cluster.command(),
+            },
+            Payload::Large(bytes) if self.large_ones < LARGE_COMMANDS && dice.random_bool(0.4) => {
+                self.large_ones += 1;
+                self.cluster.command_of(bytes / self.large_ones as usize)
+            }
+            _ => self.cluster.command(),
+        })
+    }
+}
+
+impl Load for Commands {
+    fn give(&mut self, server: ServerId, count: u64, dice: &mut Rng) {
+        self.last = None;
+        for _ in 0..count {
+            let Some(command) = self.next(dice) else { return };
+            self.last = self.cluster.start(server, &command).or(self.last);
+        }
+    }
+
+    fn wait(&mut self, patience: Duration) {
+        if let Some(last) = self.last {
+            self.cluster.applied_within(last.index, 1, patience);
+        }
+    }
+
+    fn expect_progress(&mut self, servers: &[ServerId], dice: &mut Rng) {
+        if let Some(command) = self.next(dice) {
+            self.cluster.expect_agreement_on(&command, servers.len(), PROGRESS);
+        }
+    }
+}

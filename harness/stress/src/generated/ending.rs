@@ -1,0 +1,55 @@
+//! What must hold once the faults of a generated run are over.
+
+use labrt::rand::Rng;
+use labrt::time::Duration;
+use raftapi::ServerId;
+use rand::RngExt as _;
+
+use super::scenes::comeback;
+use super::setting::Payload;
+use super::stage::Stage;
+
+pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
+    stage.injector.end();
+    // A fault that began at the last moment ends now.
+    stage.cluster.sleep(Duration::from_millis(1));
+    stage.cluster.connect_all();
+
+    let (all, mut servers) = (stage.all(), stage.shuffled(dice));
+    if all.len() > stage.majority() && dice.random_bool(0.4) {
+        only_a_majority(stage, &servers, dice);
+    }
+    expect_recovery(stage, &all, dice);
+
+    if matches!(stage.setting.payload, Payload::Plain | Payload::Odd) && dice.random_bool(0.4) {
+        comeback(stage, servers[0], Duration::ZERO, dice);
+        expect_recovery(stage, &all, dice);
+    }
+    // Whatever the scenes have left on a server matters when it leads.
+    servers = stage.shuffled(dice);
+    for &server in servers.iter().take(2) {
+        if stage.crown(server) {
+            expect_recovery(stage, &all, dice);
+        }
+    }
+}
+
+/// Takes all servers away but the first majority, which must do without them.
+fn only_a_majority(stage: &mut Stage, servers: &[ServerId], dice: &mut Rng) {
+    let (majority, others) = servers.split_at(stage.majority());
+    for &server in others {
+        if stage.setting.part.has_crashes() && dice.random_bool(0.5) {
+            stage.cluster.crash(server);
+        } else {
+            stage.cluster.disconnect(server);
+        }
+    }
+    expect_recovery(stage, majority, dice);
+    stage.bring_up(others);
+    stage.cluster.connect_each(others);
+}
+
+fn expect_recovery(stage: &mut Stage, servers: &[ServerId], dice: &mut Rng) {
+    stage.cluster.expect_quiet_recovery();
+    stage.load.expect_progress(servers, dice);
+}

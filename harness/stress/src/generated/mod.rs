@@ -1,0 +1,86 @@
+//! The graded tests that are generated: many short runs, in each of which the seed chooses a setting and a few scenes.
+//!
+//! ```text
+//!  seed ─▶ Setting ─▶ scenes, under the faults of the setting ─▶ the faults end ─▶ ending
+//!           servers     storm, reign, rivals, comeback, idle                        quiet recovery, then a command:
+//!           payload     (only safety is checked)                                    a majority, all, chosen leaders
+//! ```
+//!
+//! A scene is not a script for one bug. It steers the cluster towards a kind of situation, does nothing if the servers
+//! take another way, and expects nothing. The faults at saves, messages and locks are those of the
+//! [stress tests](crate::torture), limited to what a [`Part`] has taught.
+
+mod clients;
+mod commands;
+mod ending;
+mod scenes;
+mod setting;
+mod stage;
+
+use labrt::rand::seed;
+use labrt::time::Duration;
+use labrunner::Lab;
+use labtester::{Cluster, KvCluster, topic};
+
+use self::clients::Clients;
+use self::commands::Commands;
+pub use self::setting::Part;
+use self::setting::Setting;
+use self::stage::{Load, Stage};
+use crate::torture::injector::FaultInjector;
+
+/// The limit on the virtual time of a run, some minutes of which may be idle.
+const TIME_LIMIT: Duration = Duration::from_mins(10);
+
+/// Makes a test consist of `runs` generated runs for each seed. Its story must be [`raft`] or [`kv`] with the same part.
+pub fn setup(lab: Lab, part: Part, runs: u64) -> Lab {
+    let lab = lab.virtual_time_only().time_limit(TIME_LIMIT).runs_per_seed(runs);
+    match part {
+        Part::Elections => lab.setup_by_seed(|setup, seed| Part::Elections.setup(setup, seed)),
+        Part::Log => lab.setup_by_seed(|setup, seed| Part::Log.setup(setup, seed)),
+        Part::Persistence => lab.setup_by_seed(|setup, seed| Part::Persistence.setup(setup, seed)),
+        Part::Snapshots => lab.setup_by_seed(|setup, seed| Part::Snapshots.setup(setup, seed)),
+        Part::Service => lab.kv(None).setup_by_seed(|setup, seed| Part::Service.setup(setup, seed)),
+        Part::CompactService => {
+            lab.kv(None).setup_by_seed(|setup, seed| Part::CompactService.setup(setup, seed))
+        }
+    }
+}
+
+/// Plays one generated run of a part of Lab 3.
+pub fn raft(cluster: &Cluster, part: Part) {
+    let setting = Setting::draw(seed(), part);
+    if setting.has_empty_snapshots {
+        cluster.checker().tell(|history, _| {
+            history.applied.make_snapshots_empty();
+            Ok(())
+        });
+    }
+    let load = Commands::new(cluster, &setting);
+    play(cluster, setting, Box::new(load));
+}
+
+/// Plays one generated run of a part of Lab 4.
+pub fn kv(kv: &KvCluster, part: Part) {
+    let setting = Setting::draw(seed(), part);
+    let load = Clients::new(kv, &setting);
+    play(kv, setting, Box::new(load));
+}
+
+fn play(cluster: &Cluster, setting: Setting, load: Box<dyn Load>) {
+    tracing::info!(target: topic::TEST, "{setting}\n{}", setting.environment);
+    *cluster.measures().environment.lock() = Some(setting.to_string());
+    if !setting.has_long_delays {
+        cluster.set_conditions_without_long_delays(cluster.setup().conditions);
+    }
+    let injector = FaultInjector::without_effects(cluster, setting.environment.clone());
+    injector.begin();
+    let scenes = setting.scenes.clone();
+    let mut stage = Stage { cluster: cluster.clone(), injector, setting, load };
+    for (n, scene) in scenes.into_iter().enumerate() {
+        tracing::info!(target: topic::TEST, "scene: {scene}");
+        scene.play(&mut stage, &mut cluster.dice(&format!("generated/scene {n}")));
+    }
+    ending::play(&mut stage, &mut cluster.dice("generated/ending"));
+    stage.injector.shared.coverage.count_history(cluster);
+}

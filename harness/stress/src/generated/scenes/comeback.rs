@@ -1,0 +1,106 @@
+//! A server gets its state in one of the ways there are: from the log, from its disk, from a snapshot, or late. Only
+//! when it leads and answers does it show from outside whether that state is right.
+
+use labrt::rand::Rng;
+use labrt::time::Duration;
+use raftapi::ServerId;
+use rand::RngExt as _;
+
+use crate::generated::setting::{Payload, pick};
+use crate::generated::stage::{Stage, TIMEOUT};
+
+#[derive(Clone, Copy, PartialEq)]
+enum Absence {
+    Isolated,
+    Down,
+    /// It keeps up with the log, but its service does not.
+    Slow,
+    /// Its service is stuck at an old entry when the snapshot for a later one arrives.
+    SlowAndIsolated,
+}
+
+/// Keeps a server away while the others go on, and for `extra` more. If all other faults are over, it must then catch up
+/// without a new command.
+pub(in crate::generated) fn comeback(
+    stage: &mut Stage,
+    server: ServerId,
+    extra: Duration,
+    dice: &mut Rng,
+) {
+    let (all, others) = (stage.all(), stage.cluster.all_but(&[server]));
+    stage.bring_up(&all);
+    stage.cluster.heal();
+    stage.load.release();
+    stage.write(&all, dice.random_range(0..4), dice);
+    // What it remembers as a leader may be out of date when it leads again.
+    if dice.random_bool(0.5) && stage.crown(server) {
+        stage.load.ask(server, dice);
+    }
+    if let Some(leader) = stage.wait_for_leader(&all, TIMEOUT) {
+        stage.load.lose_reply(leader, dice);
+    }
+
+    let down = if stage.setting.part.has_crashes() { 4 } else { 0 };
+    let absences = [
+        (4, Absence::Isolated),
+        (down, Absence::Down),
+        (1, Absence::Slow),
+        (2, Absence::SlowAndIsolated),
+    ];
+    let absence = pick(dice, &absences);
+    let is_slow = matches!(absence, Absence::Slow | Absence::SlowAndIsolated);
+    let held = is_slow.then(|| stage.injector.hold_service(server));
+    if is_slow {
+        stage.write(&all, dice.random_range(1..4), dice);
+    }
+    if absence != Absence::Slow {
+        stage.split_off(&[server]);
+        stage.load.give(server, pick(dice, &[(3, 0), (2, 1), (1, 3), (1, 15)]), dice);
+    }
+    if absence == Absence::Down {
+        stage.cluster.sleep(stage.round_trip());
+        stage.cluster.crash(server);
+    }
+    go_on_without_it(stage, &others, extra, dice);
+
+    stage.bring_up(&all);
+    stage.cluster.heal();
+    if held.is_some() {
+        stage.cluster.sleep(Duration::from_millis(dice.random_range(0..600)));
+    }
+    // Sometimes it leads before its service has caught up.
+    let held = held.filter(|_| dice.random_bool(0.3));
+    if stage.injector.shared.is_over() && held.is_none() {
+        stage.cluster.expect_quiet_recovery();
+    } else {
+        stage.cluster.sleep(Duration::from_millis(dice.random_range(0..600)));
+    }
+    stage.maybe_restart(server, 0.3, dice);
+    if stage.crown(server) {
+        stage.load.release();
+        stage.load.give(server, u64::from(held.is_some()), dice);
+        stage.cluster.sleep(2 * stage.round_trip());
+        drop(held);
+        stage.load.ask(server, dice);
+    }
+}
+
+fn go_on_without_it(stage: &mut Stage, others: &[ServerId], extra: Duration, dice: &mut Rng) {
+    let missed = match stage.setting.payload {
+        Payload::Many(count) if !stage.injector.shared.is_over() => count,
+        _ => pick(dice, &[(1, 0), (2, 1), (2, 2), (3, 5), (3, 12), (1, 25)]),
+    };
+    stage.write(others, missed, dice);
+    // The next leader does not know what the server lacks.
+    if dice.random_bool(0.25) {
+        for &other in others {
+            stage.maybe_restart(other, 1.0, dice);
+        }
+        stage.write(others, dice.random_range(0..3), dice);
+    }
+    if !extra.is_zero() {
+        stage.cluster.sleep(extra);
+        stage.write(others, dice.random_range(0..3), dice);
+    }
+    stage.cluster.sleep(pick(dice, &[(2, Duration::from_millis(20)), (1, TIMEOUT)]));
+}

@@ -1,0 +1,87 @@
+//! The kinds of situations that a generated run is made of.
+
+mod comeback;
+mod reign;
+mod rivals;
+
+use std::fmt;
+
+use labrt::rand::Rng;
+use labrt::sim;
+use labrt::time::Duration;
+use rand::RngExt as _;
+
+pub(super) use self::comeback::comeback;
+use super::stage::Stage;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scene {
+    /// The random faults of a stress test, under load.
+    Storm,
+    /// A majority elects a leader, whose entries reach only some servers.
+    Reign,
+    /// Several servers campaign in one term, one after the other.
+    Rivals,
+    /// A server is away while the others go on. It returns, and has to lead.
+    Comeback,
+    /// Like a comeback, but the server and some clients are away for minutes.
+    Outage,
+    /// Nothing happens for minutes.
+    Idle,
+}
+
+impl Scene {
+    pub(super) fn play(self, stage: &mut Stage, dice: &mut Rng) {
+        let minutes = Duration::from_secs(dice.random_range(65..190));
+        let anybody = stage.shuffled(dice)[0];
+        match self {
+            Scene::Storm => storm(stage, dice),
+            Scene::Reign => reign::reign(stage, dice),
+            Scene::Rivals => rivals::rivals(stage, dice),
+            Scene::Comeback => comeback(stage, anybody, Duration::ZERO, dice),
+            Scene::Outage => comeback(stage, anybody, minutes, dice),
+            Scene::Idle => idle(stage, minutes, dice),
+        }
+    }
+}
+
+fn storm(stage: &mut Stage, dice: &mut Rng) {
+    let environment = &stage.setting.environment;
+    let (end, burst) = (sim::elapsed() + environment.length, environment.burst.min(5));
+    let longest_pause = environment
+        .between_bursts
+        .max(Duration::from_millis(40) * u32::try_from(burst).unwrap_or(1));
+    while sim::elapsed() < end {
+        stage.cluster.sleep(longest_pause.mul_f64(dice.random()));
+        stage.load.release();
+        for leader in stage.leaders() {
+            stage.load.give(leader, burst, dice);
+        }
+    }
+}
+
+fn idle(stage: &mut Stage, length: Duration, dice: &mut Rng) {
+    let all = stage.all();
+    stage.bring_up(&all);
+    stage.cluster.heal();
+    stage.load.release();
+    stage.write(&all, 2, dice);
+    for leader in stage.leaders() {
+        stage.load.lose_reply(leader, dice);
+    }
+    stage.cluster.sleep(length);
+    stage.write(&all, 2, dice);
+}
+
+impl fmt::Display for Scene {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Scene::Storm => "random faults",
+            Scene::Reign => "short-lived leaders",
+            Scene::Rivals => "several candidates in one term",
+            Scene::Comeback => "a server returns and leads",
+            Scene::Outage => "a server returns after minutes",
+            Scene::Idle => "idle minutes",
+        })
+    }
+}

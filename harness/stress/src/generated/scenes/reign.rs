@@ -1,0 +1,70 @@
+//! One short-lived leader. A few of these in a row leave logs like those of Figures 7 and 8.
+
+use labrt::rand::Rng;
+use labrt::time::Duration;
+use raftapi::ServerId;
+use rand::RngExt as _;
+
+use crate::generated::setting::pick;
+use crate::generated::stage::{Stage, TIMEOUT};
+
+pub(super) fn reign(stage: &mut Stage, dice: &mut Rng) {
+    // Servers that still believe they lead come last, so the majority usually has to elect another.
+    let (mut servers, leaders) = (stage.shuffled(dice), stage.leaders());
+    servers.sort_by_key(|server| leaders.contains(server));
+    let size = pick(dice, &[(4, stage.majority()), (1, servers.len())]);
+    let voters = &servers[..size];
+    stage.bring_up(voters);
+    stage.split_off(voters);
+    let Some(leader) = stage.wait_for_leader(voters, 2 * TIMEOUT) else { return };
+
+    if dice.random_bool(0.3) {
+        stage.load.release();
+    }
+    for _ in 0..dice.random_range(1..4) {
+        step(stage, leader, voters, dice);
+    }
+    for server in stage.all() {
+        stage.maybe_restart(server, 0.15, dice);
+    }
+    if stage.setting.part.has_crashes() && dice.random_bool(0.15) {
+        stage.cluster.crash(leader);
+    }
+}
+
+/// Lets the leader reach some servers for a moment, perhaps with new commands.
+fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng) {
+    let mut others = stage.shuffled(dice);
+    others.retain(|server| *server != leader);
+    let quorum = stage.majority() - 1;
+    let reached = match dice.random_range(0..10) {
+        0..3 => &others[..quorum - 1],
+        3..6 => voters,
+        6..8 => &others[..quorum],
+        _ => &others[..dice.random_range(0..=others.len())],
+    };
+    stage.link_only(&[reached, &[leader]].concat());
+
+    let round_trip = stage.round_trip();
+    for _ in 0..pick(dice, &[(3, 0), (4, 1), (2, 2), (1, 4)]) {
+        stage.load.give(leader, pick(dice, &[(6, 1), (2, 2), (1, 6)]), dice);
+        stage.cluster.sleep(round_trip.mul_f64(dice.random_range(0.0..1.5)));
+    }
+    if dice.random_bool(0.1) {
+        stage.load.lose_reply(leader, dice);
+    }
+    // A deposed leader must not make progress either.
+    for old in stage.leaders().into_iter().filter(|old| *old != leader) {
+        if dice.random_bool(0.4) {
+            stage.load.give(old, 1, dice);
+        }
+    }
+    // Time for a request, for the repair of a log, for a batch of commands, or for a heartbeat or two.
+    let pauses = [
+        (2, round_trip / 2),
+        (3, 4 * round_trip),
+        (2, Duration::from_millis(30)),
+        (3, Duration::from_millis(250)),
+    ];
+    stage.cluster.sleep(pick(dice, &pauses).mul_f64(dice.random_range(0.3..1.3)));
+}

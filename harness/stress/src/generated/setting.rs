@@ -1,0 +1,278 @@
+//! What the seed of a generated run chooses before it begins.
+
+use std::fmt;
+
+use labrpc::{Conditions, DelayRange};
+use labrt::rand::Stream;
+use labtester::cluster::{ServiceKind, Setup};
+use labtester::coverage::Situation;
+use rand::RngExt as _;
+use rand::rngs::Xoshiro256PlusPlus as Rng;
+
+use super::scenes::Scene;
+use crate::torture::environment::{Environment, KV, RAFT};
+
+/// A part of the labs. Its runs use what it has taught, and what the parts before it in the same lab have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Part {
+    /// 3A: no commands, and no crashes.
+    Elections,
+    /// 3B: commands, but no crashes.
+    Log,
+    /// 3C: crashes.
+    Persistence,
+    /// 3D: snapshots.
+    Snapshots,
+    /// 4A: the service, without snapshots.
+    Service,
+    /// 4B: the service, with snapshots.
+    CompactService,
+}
+
+impl Part {
+    pub(super) fn has_commands(self) -> bool {
+        self != Part::Elections
+    }
+
+    pub(super) fn has_crashes(self) -> bool {
+        !matches!(self, Part::Elections | Part::Log)
+    }
+
+    fn is_service(self) -> bool {
+        matches!(self, Part::Service | Part::CompactService)
+    }
+
+    pub(super) fn setup(self, setup: Setup, seed: u64) -> Setup {
+        let Environment { servers, max_raft_state, .. } = Setting::draw(seed, self).environment;
+        let service = if self.is_service() {
+            ServiceKind::Kv { max_raft_state }
+        } else {
+            ServiceKind::Tester { snapshots: self == Part::Snapshots }
+        };
+        Setup { servers, service, ..setup }
+    }
+}
+
+/// What the commands, keys and values of a run are like.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Payload {
+    /// Short, and all different.
+    Plain,
+    /// Often empty, equal to others, or not printable.
+    Odd,
+    /// One or two have this many bytes, which is more than most limits on a batch.
+    Large(usize),
+    /// A server misses this many at once.
+    Many(u64),
+}
+
+pub(super) struct Setting {
+    pub(super) part: Part,
+    pub(super) environment: Environment,
+    pub(super) scenes: Vec<Scene>,
+    pub(super) payload: Payload,
+    /// `true` if a call over a dead link may hang for seconds.
+    pub(super) has_long_delays: bool,
+    pub(super) has_empty_snapshots: bool,
+}
+
+/// Returns one of the values, with a probability proportional to its weight.
+pub(super) fn pick<T: Copy>(dice: &mut impl rand::Rng, weighted: &[(u32, T)]) -> T {
+    let mut left = dice.random_range(0..weighted.iter().map(|(weight, _)| weight).sum());
+    for &(weight, value) in weighted {
+        if left < weight {
+            return value;
+        }
+        left -= weight;
+    }
+    unreachable!("the number is below the sum of the weights")
+}
+
+impl Setting {
+    pub(super) fn draw(seed: u64, part: Part) -> Setting {
+        let dice = &mut Stream::new(seed, "generated/setting").fixed_rng();
+        let payload = if part.has_commands() { payload(part, dice) } else { Payload::Plain };
+        // A large log costs time at every save, and minutes cost heartbeats, so such runs are otherwise small.
+        let is_heavy = matches!(payload, Payload::Large(_) | Payload::Many(_));
+        let is_long = !is_heavy && dice.random_bool(0.04);
+        let scenes = match () {
+            () if is_heavy => vec![Scene::Comeback],
+            () if is_long => {
+                vec![Scene::Reign, pick(dice, &[(1, Scene::Idle), (2, Scene::Outage)])]
+            }
+            () => scenes(part, dice),
+        };
+        let servers = match () {
+            () if is_heavy || is_long => pick(dice, &[(1, 2), (5, 3)]),
+            () if scenes.contains(&Scene::Rivals) => pick(dice, &[(4, 3), (1, 4), (5, 5), (1, 7)]),
+            () => pick(dice, &[(2, 2), (12, 3), (2, 4), (5, 5), (1, 6), (1, 7)]),
+        };
+
+        let mut environment = Environment::draw(seed, if part.is_service() { KV } else { RAFT });
+        environment.servers = servers;
+        environment.clocks = vec![1.0; servers];
+        environment.conditions = network(part, is_long, dice);
+        environment.has_pauses = scenes.contains(&Scene::Rivals);
+        limit_faults(&mut environment, part, scenes.contains(&Scene::Storm), dice);
+        choose_snapshots(&mut environment, part, dice);
+        if is_heavy || is_long {
+            environment.chances.clear();
+        } else if dice.random_bool(0.4) {
+            environment.chances.insert(Situation::StopsAtGaps, dice.random_range(0.1..0.5));
+        }
+        Setting {
+            part,
+            environment,
+            scenes,
+            payload,
+            has_long_delays: !is_heavy && dice.random_bool(0.2),
+            has_empty_snapshots: part == Part::Snapshots && !is_heavy && dice.random_bool(0.05),
+        }
+    }
+}
+
+fn payload(part: Part, dice: &mut Rng) -> Payload {
+    let bytes = pick(dice, &[(3, 70_000), (3, 140_000), (1, 1_100_000)]);
+    let many = if part.is_service() { 300 } else { pick(dice, &[(3, 150), (2, 300), (1, 1100)]) };
+    let kinds = [
+        (66, Payload::Plain),
+        (28, Payload::Odd),
+        (4, Payload::Large(bytes)),
+        (2, Payload::Many(many)),
+    ];
+    pick(dice, &kinds)
+}
+
+fn scenes(part: Part, dice: &mut Rng) -> Vec<Scene> {
+    let comeback = if part.has_commands() { 3 } else { 1 };
+    let rivals = u32::from(!part.is_service());
+    let mix = [(3, Scene::Reign), (comeback, Scene::Comeback), (rivals, Scene::Rivals)];
+    match dice.random_range(0..100) {
+        0..20 => vec![Scene::Storm],
+        20..55 => vec![Scene::Reign; dice.random_range(4..10)],
+        55..67 if rivals > 0 => vec![Scene::Rivals; 3],
+        _ => (0..dice.random_range(2..5)).map(|_| pick(dice, &mix)).collect(),
+    }
+}
+
+/// Draws the conditions of the network. How late a message is matters as much as whether it is: some mistakes need the
+/// same term, others a new leader or a snapshot in between.
+fn network(part: Part, is_long: bool, dice: &mut Rng) -> Conditions {
+    let mut conditions = Conditions::reliable();
+    let sometimes = |dice: &mut Rng, most: f64| {
+        if dice.random_bool(0.4) { dice.random_range(0.05..most) } else { 0.0 }
+    };
+    let lateness =
+        |dice: &mut Rng| DelayRange::millis(0, pick(dice, &[(2, 5), (2, 50), (3, 500), (3, 3000)]));
+    if dice.random_bool(0.25) {
+        conditions.delay = DelayRange::millis(1, dice.random_range(3..25));
+    }
+    if dice.random_bool(0.3) {
+        conditions.request_loss = dice.random_range(0.0..0.2);
+        conditions.reply_loss = dice.random_range(0.0..0.2);
+    }
+    conditions.duplicate = sometimes(dice, 0.9);
+    conditions.duplicate_delay = lateness(dice);
+    conditions.late_request = sometimes(dice, 0.3);
+    conditions.late_request_delay = lateness(dice);
+    // A clerk makes one call at a time, so it would achieve little if most replies were late.
+    conditions.late_reply = sometimes(dice, if part.is_service() { 0.2 } else { 0.6 });
+    conditions.late_reply_delay = lateness(dice);
+    if is_long {
+        conditions.duplicate_delay = DelayRange::millis(0, 180_000);
+    }
+    conditions
+}
+
+/// Removes the faults that the part has not taught, and many others: one fault can hide the effect of another.
+fn limit_faults(environment: &mut Environment, part: Part, is_storm: bool, dice: &mut Rng) {
+    let is_taught = |what: Situation| match what {
+        Situation::Partitions | Situation::OneWay | Situation::Flaps | Situation::Pauses => true,
+        Situation::Stalls | Situation::CallsBack | Situation::LeadersCutOffAtApply => {
+            part.has_commands()
+        }
+        _ => part.has_crashes(),
+    };
+    environment.recurring.retain(|what, _| is_storm && is_taught(*what));
+    let share = if is_storm { 1.0 } else { pick(dice, &[(1, 0.0), (1, 0.4)]) };
+    environment.chances.retain(|what, _| is_taught(*what) && dice.random_bool(share));
+    environment.length /= 2;
+    // Lab 3 has tried the disks of the Raft below a service.
+    environment.tried_on_disks = if part.has_crashes() && !part.is_service() { 0.1 } else { 0.0 };
+}
+
+fn choose_snapshots(environment: &mut Environment, part: Part, dice: &mut Rng) {
+    let servers = 0..environment.servers;
+    let interval =
+        |dice: &mut Rng| pick(dice, &[(4, 1), (2, 2), (2, 3), (2, 5), (2, 10), (1, 100)]);
+    let intervals = servers.clone().map(|_| interval(dice)).collect();
+    environment.snapshots = (part == Part::Snapshots).then_some(intervals);
+    if part == Part::Snapshots && dice.random_bool(0.3) {
+        environment.snapshot_lags = servers.map(|_| dice.random_range(0..5)).collect();
+    }
+    let limit = pick(dice, &[(3, 200), (3, 500), (3, 1000), (1, 4000)]);
+    environment.max_raft_state = (part == Part::CompactService).then_some(limit);
+}
+
+/// Writes what a student should know about a failed run. `LAB_LOG=test` prints the whole environment.
+impl fmt::Display for Setting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let environment = &self.environment;
+        let mut scenes: Vec<String> = self.scenes.iter().map(ToString::to_string).collect();
+        scenes.dedup();
+        write!(f, "a generated run of {} servers: {}", environment.servers, scenes.join(", "))?;
+        let what = if self.part.is_service() { "keys and values" } else { "commands" };
+        match self.payload {
+            Payload::Plain => {}
+            Payload::Odd => write!(f, "; {what} may be empty, equal or not printable")?,
+            Payload::Large(bytes) => write!(f, "; {what} have up to {bytes} bytes")?,
+            Payload::Many(count) => write!(f, "; a server misses {count} entries")?,
+        }
+        if self.has_empty_snapshots {
+            write!(f, "; snapshots have no bytes")?;
+        }
+        if !environment.snapshot_lags.is_empty() {
+            write!(f, "; snapshot() may be called with an earlier index")?;
+        }
+        if environment.chances.contains_key(&Situation::StopsAtGaps) {
+            write!(f, "; tasks are stopped between two locks")?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn settings(part: Part) -> impl Iterator<Item = Setting> {
+        (0..300).map(move |seed| Setting::draw(seed, part))
+    }
+
+    #[test]
+    fn every_part_has_every_size_and_every_kind_of_late_message() {
+        use Part::{CompactService, Elections, Log, Persistence, Service, Snapshots};
+        for part in [Elections, Log, Persistence, Snapshots, Service, CompactService] {
+            let sizes: BTreeSet<usize> = settings(part).map(|it| it.environment.servers).collect();
+            assert_eq!(sizes, (2..=7).collect(), "{part:?}");
+            let has = |share: fn(Conditions) -> f64| {
+                settings(part).any(|it| share(it.environment.conditions) > 0.0)
+            };
+            assert!(has(|it| it.duplicate) && has(|it| it.late_request) && has(|it| it.late_reply));
+        }
+    }
+
+    #[test]
+    fn a_part_uses_only_what_it_has_taught() {
+        for setting in settings(Part::Elections).chain(settings(Part::Log)) {
+            let Environment { recurring, chances, snapshots, tried_on_disks, .. } =
+                setting.environment;
+            let faults = format!("{recurring:?} {chances:?}");
+            assert!(!faults.contains("Crash") && !faults.contains("Slow"), "{faults}");
+            assert!(snapshots.is_none() && tried_on_disks == 0.0);
+        }
+        assert!(settings(Part::Service).all(|it| it.environment.max_raft_state.is_none()));
+    }
+}

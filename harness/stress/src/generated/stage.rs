@@ -1,0 +1,146 @@
+//! What scenes act on, and the moves that they have in common.
+
+use labrt::rand::Rng;
+use labrt::sim;
+use labrt::time::Duration;
+use labtester::Cluster;
+use labtester::coverage::Situation;
+use raftapi::ServerId;
+use rand::RngExt as _;
+use rand::seq::SliceRandom as _;
+
+use super::setting::Setting;
+use crate::torture::injector::FaultInjector;
+
+/// Longer than the election timeout of nearly any server. A scene that relies on it does nothing to other servers.
+pub(super) const TIMEOUT: Duration = Duration::from_millis(1300);
+
+/// The work that a run gives the servers: commands in Lab 3, operations of clients in Lab 4.
+pub(super) trait Load {
+    /// Gives a server this many commands, and does not wait for them.
+    fn give(&mut self, server: ServerId, count: u64, dice: &mut Rng);
+
+    /// Waits until what was last given is done, at most for `patience`.
+    fn wait(&mut self, patience: Duration);
+
+    /// Lets a server execute a write whose reply is lost, and holds back its retries until [`release`](Self::release).
+    fn lose_reply(&mut self, _server: ServerId, _dice: &mut Rng) {}
+
+    /// Lets all waiting clients reach all servers.
+    fn release(&mut self) {}
+
+    /// Gives the leader a command, and in Lab 4 also reads every key.
+    fn ask(&mut self, leader: ServerId, dice: &mut Rng) {
+        self.give(leader, 1, dice);
+        self.wait(TIMEOUT);
+    }
+
+    /// Expects these servers, a majority whose faults are over, to complete new work.
+    fn expect_progress(&mut self, servers: &[ServerId], dice: &mut Rng);
+}
+
+pub(super) struct Stage {
+    pub(super) cluster: Cluster,
+    pub(super) injector: FaultInjector,
+    pub(super) setting: Setting,
+    pub(super) load: Box<dyn Load>,
+}
+
+impl Stage {
+    pub(super) fn all(&self) -> Vec<ServerId> {
+        self.cluster.servers().collect()
+    }
+
+    pub(super) fn shuffled(&self, dice: &mut Rng) -> Vec<ServerId> {
+        let mut servers = self.all();
+        servers.shuffle(dice);
+        servers
+    }
+
+    pub(super) fn majority(&self) -> usize {
+        self.cluster.len() / 2 + 1
+    }
+
+    /// Returns the longest round trip of a message that is not late.
+    pub(super) fn round_trip(&self) -> Duration {
+        2 * self.setting.environment.conditions.delay.max
+    }
+
+    /// Returns every server that believes it leads.
+    pub(super) fn leaders(&self) -> Vec<ServerId> {
+        let leads = |server: &ServerId| self.cluster.look(*server).is_some_and(|(_, leads)| leads);
+        self.cluster.servers().filter(leads).collect()
+    }
+
+    /// Links these servers with each other, and no other server with any.
+    pub(super) fn link_only(&self, group: &[ServerId]) {
+        self.cluster.partition(|server| if group.contains(&server) { 0 } else { 1 + server.0 });
+    }
+
+    /// Partitions the servers into these and the others.
+    pub(super) fn split_off(&self, group: &[ServerId]) {
+        self.cluster.partition(|server| usize::from(group.contains(&server)));
+    }
+
+    /// Starts those of these servers that are down.
+    pub(super) fn bring_up(&self, servers: &[ServerId]) {
+        for &server in servers.iter().filter(|server| !self.cluster.is_up(**server)) {
+            self.cluster.restart_if_down(server);
+            self.cluster.connect(server);
+        }
+    }
+
+    /// Crashes and restarts a server with this probability, if the part has crashes.
+    pub(super) fn maybe_restart(&self, server: ServerId, probability: f64, dice: &mut Rng) {
+        if dice.random_bool(probability) && self.setting.part.has_crashes() {
+            self.cluster.restart(server);
+            self.cluster.connect(server);
+        }
+    }
+
+    /// Waits until one of these servers leads the newest term among them. Returns as soon as it does, so usually before
+    /// its first heartbeats have arrived.
+    pub(super) fn wait_for_leader(
+        &self,
+        among: &[ServerId],
+        patience: Duration,
+    ) -> Option<ServerId> {
+        let deadline = sim::elapsed() + patience;
+        loop {
+            let state = |server: &ServerId| Some((self.cluster.look(*server)?, *server));
+            if let Some(((_, true), leader)) = among.iter().filter_map(state).max() {
+                return Some(leader);
+            }
+            let left = deadline.checked_sub(sim::elapsed())?;
+            self.injector.wait_for_an_election(left)?;
+        }
+    }
+
+    /// Tries to make a server the leader, and returns whether it is. All servers must be linked.
+    pub(super) fn crown(&self, server: ServerId) -> bool {
+        if self.wait_for_leader(&self.all(), Duration::ZERO) == Some(server) {
+            return true;
+        }
+        // It stops hearing from its leader while the others still do, so it campaigns first.
+        let deaf = self.cluster.lose_requests_to(server);
+        let mut leads = self.wait_for_leader(&[server], TIMEOUT).is_some();
+        drop(deaf);
+        if !leads {
+            // Some servers refuse to vote while they have a leader.
+            let _mute = self.cluster.lose_requests_of(&self.cluster.all_but(&[server]));
+            leads = self.wait_for_leader(&[server], 2 * TIMEOUT).is_some();
+        }
+        self.injector.shared.coverage.record(Situation::ChosenLeaders, u64::from(leads));
+        leads
+    }
+
+    /// Lets the leader among these servers commit this many commands, if there is one in time.
+    pub(super) fn write(&mut self, among: &[ServerId], count: u64, dice: &mut Rng) {
+        if count == 0 || among.len() < self.majority() {
+            return;
+        }
+        let Some(leader) = self.wait_for_leader(among, 2 * TIMEOUT) else { return };
+        self.load.give(leader, count, dice);
+        self.load.wait(TIMEOUT / 2 + 4 * self.round_trip() * u32::try_from(count).unwrap_or(0));
+    }
+}

@@ -1,0 +1,124 @@
+//! Stops a task between two critical sections, until something has happened to its server. What the task has read
+//! under the lock may then be out of date.
+
+use std::sync::Arc;
+
+use labrpc::NetEventKind;
+use labrt::channel::{self, Sender};
+use labrt::node::Node;
+use labrt::rand::{Rng, Stream, stream};
+use labrt::sim::{self, Gap};
+use labrt::time::{self, Duration};
+use labtester::choices::{Choices, Verb};
+use labtester::coverage::Situation;
+use labtester::fault::Fault;
+use labtester::nemesis::server;
+use labtester::topic;
+use parking_lot::Mutex;
+use raftapi::ServerId;
+use rand::RngExt as _;
+
+use super::crashes::Order;
+use super::{FaultInjector, Shared};
+
+/// The longest wait for a message: some heartbeat intervals.
+const NEXT_MESSAGE: Duration = Duration::from_millis(300);
+
+/// A gap in the code, by the order in which the run has met it. Line numbers would change the run with every edit.
+struct Site {
+    gap: Gap,
+    /// `false` if this run never stops there, so that the other gaps are reached in the usual way.
+    is_chosen: bool,
+    visits: u64,
+}
+
+struct Stops {
+    shared: Arc<Shared>,
+    choices: Arc<Choices>,
+    fate: Stream,
+    sites: Mutex<Vec<Site>>,
+    /// For each server, what wakes its stopped task at the next message.
+    bells: Mutex<Vec<Option<Sender<()>>>>,
+}
+
+impl FaultInjector {
+    pub(super) fn stop_at_gaps(&self) {
+        if self.shared.environment.chance(Situation::StopsAtGaps) == 0.0 {
+            return;
+        }
+        let stops = Arc::new(Stops {
+            shared: Arc::clone(&self.shared),
+            choices: Arc::clone(self.cluster.choices()),
+            fate: stream("torture/gaps"),
+            sites: Mutex::default(),
+            bells: Mutex::new(vec![None; self.cluster.len()]),
+        });
+        let ringing = Arc::clone(&stops);
+        self.cluster.network().observe(move |event| {
+            let receiver = match event.kind {
+                NetEventKind::RequestDelivered => event.to,
+                NetEventKind::ReplyDelivered => event.from,
+                _ => return,
+            };
+            let bell = server(receiver).and_then(|server| ringing.bells.lock()[server.0].take());
+            if let Some(bell) = bell {
+                let _ = bell.send(());
+            }
+        });
+        sim::at_gaps("raft/src", move |gap| stops.reach(gap)); // also matches kvraft/src
+    }
+}
+
+impl Stops {
+    fn reach(&self, gap: Gap) {
+        if self.shared.is_over() {
+            return;
+        }
+        let Some(mut dice) = self.draws_a_stop(gap) else { return };
+        let Some(server) = server(&Node::current().name()) else { return };
+        let about = || format!("a task of {server}, between {} and {}", gap.after, gap.before);
+        if Fault::StopAtGaps.is_dead() || !self.choices.fault(Verb::Pause, about) {
+            return;
+        }
+        tracing::info!(target: topic::FAULT, "stop {}", about());
+        self.shared.coverage.met(Situation::StopsAtGaps);
+        if dice.random_bool(0.3) {
+            // The others may elect a leader, commit and take snapshots meanwhile.
+            let length = Duration::from_millis(dice.random_range(200..1200));
+            let _ = self.shared.orders.send(Order::CutOff(server, length));
+            time::sleep(length);
+        }
+        for _ in 0..dice.random_range(1..4) {
+            self.wait_for_a_message(server);
+        }
+        time::sleep(Duration::from_micros(200)); // until it has been handled
+    }
+
+    /// Decides whether the running task stops. The first visits of a gap are the likeliest, so that one in an election
+    /// has about as many stops as one in a heartbeat.
+    fn draws_a_stop(&self, gap: Gap) -> Option<Rng> {
+        let mut sites = self.sites.lock();
+        let is_same = |site: &Site| site.gap.after.line() == gap.after.line() && site.gap == gap;
+        let number = sites.iter().position(is_same).unwrap_or_else(|| {
+            let share = self.shared.environment.chance(Situation::StopsAtGaps);
+            let is_chosen = self.fate.at(sites.len() as u64).random_bool(share);
+            sites.push(Site { gap, is_chosen, visits: 0 });
+            sites.len() - 1
+        });
+        let site = &mut sites[number];
+        if !site.is_chosen {
+            return None;
+        }
+        site.visits += 1;
+        let mut dice = self.fate.at((site.visits << 16) + number as u64);
+        (dice.random_range(0..site.visits + 5) < 3).then_some(dice)
+    }
+
+    fn wait_for_a_message(&self, server: ServerId) {
+        let (bell, rings) = channel::bounded(1);
+        // A task that waited before goes on: it has seen a competitor.
+        let earlier = self.bells.lock()[server.0].replace(bell);
+        drop(earlier);
+        let _ = rings.recv_timeout(NEXT_MESSAGE);
+    }
+}
