@@ -10,8 +10,9 @@ use crate::submission::has_extension;
 use crate::workspace::{self, Files, LAB_CRATES};
 
 /// Files and folders that are handed out. A new file must be added here if students need it.
-const HANDED_OUT: [&str; 38] = [
+const HANDED_OUT: [&str; 39] = [
     ".config/",
+    ".gitattributes",
     ".gitignore",
     ".vscode/",
     "CHANGELOG.md",
@@ -79,7 +80,8 @@ const STAFF_LINES: [&str; 2] = ["staff: from here", "staff: to here"];
 /// Comments around lines that are removed for students.
 const HIDDEN_LINES: [&str; 2] = ["hidden: from here", "hidden: to here"];
 
-/// Reads the staff's workspace. In a git repository it skips untracked files.
+/// Reads the staff's workspace. In a git repository it skips untracked files. Lines end in LF, even if those of
+/// the checkout do not.
 pub fn staff(root: &Path) -> Result<Files> {
     let mut files = workspace::read(root)?;
     if root.join(".git").exists() {
@@ -91,6 +93,13 @@ pub fn staff(root: &Path) -> Result<Files> {
         let names = String::from_utf8_lossy(&output.stdout);
         let known: BTreeSet<&str> = names.split_terminator('\0').collect();
         files.retain(|path, _| known.contains(path.as_str()));
+    }
+    for contents in files.values_mut() {
+        if let Ok(text) = str::from_utf8(contents)
+            && !text.contains('\0')
+        {
+            *contents = text.replace("\r\n", "\n").into_bytes();
+        }
     }
     ensure!(
         !skeleton(&files).is_empty(),
