@@ -166,6 +166,16 @@ fn a_grading_that_ends_before_its_first_test_costs_no_attempt() {
 }
 
 #[test]
+fn prairielearn_gets_at_most_a_mebibyte() {
+    let mut grade = grade();
+    let mut failed = grade.tests[1].clone();
+    failed.records[2].report.as_mut().unwrap().observed = "\u{1}".repeat(9000);
+    grade.tests = vec![failed; 200];
+    let results = prairielearn::results(&grade).unwrap();
+    assert!(results.len() <= 1 << 20 && results.contains(r#""score": 0.5"#));
+}
+
+#[test]
 fn forged_records_have_no_points() {
     let mut grade = perfect();
     grade.tests[0].forged = Some("a line that the tester did not write".to_owned());

@@ -3,6 +3,7 @@
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 
+use super::points::{self, Points};
 use super::shown;
 use crate::grade::Grade;
 
@@ -30,15 +31,15 @@ pub fn identity(
     })))
 }
 
-/// Formats a grade. Scores are integers in this format, so the points of each test are rounded down.
+/// Formats a grade. Scores are integers in this format, so that of each part is rounded down.
 pub fn results(grade: &Grade, identity: &Value) -> Result<String> {
     let (mut score, mut max_score) = (0, 0);
     let mut tests = Vec::new();
     // The format has no text for the whole submission, so the first test carries it.
     let mut notice =
         (grade.problem.is_some() || grade.needs_staff()).then(|| grade.notice() + "\n\n");
-    for shown in shown(grade).flat_map(|(_, tests)| tests) {
-        let (points, most) = (whole(shown.test.score()), whole(shown.test.terms.points));
+    let shown = shown(grade).flat_map(|(_, tests)| tests);
+    for (shown, Points { score: points, most }) in shown.zip(points::whole(grade)) {
         score += points;
         max_score += most;
         tests.push(json!({
@@ -54,14 +55,4 @@ pub fn results(grade: &Grade, identity: &Value) -> Result<String> {
     results["max-score"] = max_score.into();
     results["tests"] = tests.into();
     Ok(serde_json::to_string_pretty(&results)? + "\n")
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "points are small, and not negative"
-)]
-fn whole(points: f64) -> u64 {
-    // Corrects sums that are slightly below a whole number.
-    (points + 1e-9).floor() as u64
 }

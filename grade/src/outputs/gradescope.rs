@@ -3,27 +3,27 @@
 use anyhow::Result;
 use serde_json::{Value, json};
 
+use super::points::{self, Points};
 use super::{Shown, rounded, shown};
 use crate::grade::{Grade, TestGrade};
 
 /// Formats a grade. Hidden tests keep their names, because Gradescope hides them, together with the total.
 pub fn results(grade: &Grade) -> Result<String> {
-    let test = |part: &str, Shown { number, test, .. }: Shown| {
+    let test = |(Shown { number, test, .. }, Points { score, most })| {
         let TestGrade { terms, .. } = test;
         json!({
-            "score": rounded(test.score()),
-            "max_score": rounded(terms.points),
+            "score": score,
+            "max_score": most,
             "status": if test.is_clean() { "passed" } else { "failed" },
             "name": format!("{}: {}", terms.about.test, terms.about.title),
             "number": number,
             "output": test.text(),
             "output_format": "text",
-            "tags": [part],
+            "tags": [terms.about.part],
             "visibility": if terms.hidden { "hidden" } else { "visible" },
         })
     };
-    let parts = shown(grade);
-    let tests = parts.flat_map(|(part, tests)| tests.into_iter().map(move |one| test(part, one)));
+    let tests = shown(grade).flat_map(|(_, tests)| tests).zip(points::hundredths(grade)).map(test);
     let mut results = json!({
         "execution_time": rounded(grade.seconds),
         "output": grade.notice(),

@@ -4,10 +4,12 @@ pub mod classroom50;
 pub mod csv;
 pub mod gradescope;
 pub mod junit;
+mod points;
 pub mod prairielearn;
 pub mod report;
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
@@ -42,9 +44,19 @@ pub(crate) struct Formats {
 
 impl Formats {
     pub(crate) fn names_a_file(&self) -> bool {
-        [&self.gradescope, &self.classroom50, &self.prairielearn, &self.junit]
-            .iter()
-            .any(|file| file.is_some())
+        self.files().next().is_some()
+    }
+
+    fn files(&self) -> impl Iterator<Item = &PathBuf> {
+        [&self.gradescope, &self.classroom50, &self.prairielearn, &self.junit].into_iter().flatten()
+    }
+
+    /// Creates the folders of the files. PrairieLearn, for one, leaves that to the grader.
+    pub(crate) fn create_folders(&self) -> Result<()> {
+        for folder in self.files().filter_map(|file| file.parent()) {
+            fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
+        }
+        Ok(())
     }
 
     /// Writes a grade to `folder` in every format.
@@ -69,7 +81,10 @@ pub fn write(file: &Path, text: &str) -> Result<()> {
     let mut name = file.file_name().unwrap_or_default().to_owned();
     name.push(".new");
     let new = file.with_file_name(name);
-    fs::write(&new, text)
+    // Classroom 50's file is in the student's checkout, where this name could be a link.
+    let _ = fs::remove_file(&new);
+    File::create_new(&new)
+        .and_then(|mut new| new.write_all(text.as_bytes()))
         .and_then(|()| fs::rename(&new, file))
         .inspect_err(|_| drop(fs::remove_file(&new)))
         .with_context(|| file.display().to_string())

@@ -3,26 +3,39 @@
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use super::{Shown, rounded, shown};
+use super::points::{self, Points};
+use super::{Shown, shown};
 use crate::grade::Grade;
 
-/// The longest text, in bytes. It keeps the results of a hundred tests below a megabyte.
+/// The longest text, in bytes.
 const LONGEST: usize = 6000;
+
+/// PrairieLearn discards a file of more bytes.
+const LARGEST_FILE: usize = 1 << 20;
 
 /// Formats a grade. If the submission was not tested or the grader failed, it is not `gradable`, which costs neither
 /// points nor an attempt.
 pub fn results(grade: &Grade) -> Result<String> {
-    let cut = |text: &str| text[..text.floor_char_boundary(LONGEST)].to_owned();
+    let mut longest = LONGEST;
+    loop {
+        let file = serde_json::to_string_pretty(&with_texts_up_to(longest, grade))? + "\n";
+        if file.len() <= LARGEST_FILE || longest == 0 {
+            return Ok(file);
+        }
+        longest /= 2;
+    }
+}
+
+fn with_texts_up_to(longest: usize, grade: &Grade) -> Value {
+    let cut = |text: &str| text[..text.floor_char_boundary(longest)].to_owned();
     let mut results = json!({ "gradable": false, "message": cut(&grade.notice()) });
     let has_begun = grade.complete || grade.tests.iter().any(|test| test.graded);
     if has_begun && grade.problem.is_none() && !grade.needs_staff() {
-        let test = |Shown { name, text, test, .. }| {
-            let (points, most) = (rounded(test.score()), rounded(test.terms.points));
-            json!({ "name": name, "points": points, "max_points": most, "output": cut(&text) })
-        };
+        let test = |(Shown { name, text, .. }, Points { score, most })| json!({ "name": name, "points": score, "max_points": most, "output": cut(&text) });
+        let tests = shown(grade).flat_map(|(_, tests)| tests).zip(points::hundredths(grade));
         results["gradable"] = true.into();
         results["score"] = (grade.score() / grade.max_score().max(f64::MIN_POSITIVE)).into();
-        results["tests"] = shown(grade).flat_map(|(_, tests)| tests).map(test).collect::<Value>();
+        results["tests"] = tests.map(test).collect::<Value>();
     }
-    Ok(serde_json::to_string_pretty(&results)? + "\n")
+    results
 }

@@ -1,0 +1,120 @@
+//! Rounds the points of tests so that they still add up to those of their part.
+//!
+//! A part worth 20 points may have 25 tests. The points that were earned in it are divided among its tests by largest
+//! remainder, and so are the points that were lost. So a test that passes shows all of its points, one that earns
+//! nothing shows none, and the maximum of a test can differ by one unit between submissions.
+
+use std::cmp::Reverse;
+
+use crate::grade::{Grade, TestGrade};
+
+/// The points of a test.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct Points<T> {
+    pub(super) score: T,
+    pub(super) most: T,
+}
+
+/// Returns the points of each test in whole numbers. The score of a part is rounded down, unless it is the maximum.
+pub(super) fn whole(grade: &Grade) -> Vec<Points<u64>> {
+    grade.parts().flat_map(|(_, tests)| divide(tests, 1.0, floor)).collect()
+}
+
+/// Returns the points of each test with two decimals.
+pub(super) fn hundredths(grade: &Grade) -> Vec<Points<f64>> {
+    let all = grade.parts().flat_map(|(_, tests)| divide(tests, 100.0, nearest));
+    all.map(|one| Points { score: one.score as f64 / 100.0, most: one.most as f64 / 100.0 })
+        .collect()
+}
+
+/// Returns the points of the tests of a part, in units of which a point has `scale`. `round` rounds the part's score.
+fn divide(tests: &[TestGrade], scale: f64, round: fn(f64) -> u64) -> Vec<Points<u64>> {
+    let earned: Vec<f64> = tests.iter().map(|test| test.score() * scale).collect();
+    let lost: Vec<f64> =
+        tests.iter().map(|test| (test.terms.points - test.score()) * scale).collect();
+    let (all_earned, all_lost): (f64, f64) = (earned.iter().sum(), lost.iter().sum());
+    let most = nearest(all_earned + all_lost);
+    let score = if all_lost > 0.0 { round(all_earned) } else { most };
+
+    let earned = apportion(score, earned.into_iter());
+    // Ties go the other way, so that two tests that each have 2.5 of 5 points are both still worth 5.
+    let lost = apportion(most.saturating_sub(score), lost.into_iter().rev());
+    let both = earned.into_iter().zip(lost.into_iter().rev());
+    both.map(|(score, lost)| Points { score, most: score + lost }).collect()
+}
+
+/// Rounds each share down, and adds what is missing of `total` to those that have lost most, the first ones first.
+fn apportion(total: u64, shares: impl Iterator<Item = f64>) -> Vec<u64> {
+    let shares: Vec<f64> = shares.collect();
+    let mut units: Vec<u64> = shares.iter().copied().map(floor).collect();
+    let mut order: Vec<usize> = (0..shares.len()).filter(|n| shares[*n] > 0.0).collect();
+    order.sort_by_key(|n| Reverse(nearest((shares[*n] - units[*n] as f64) * 1e6)));
+    let missing = total.saturating_sub(units.iter().sum());
+    for (n, _) in order.into_iter().cycle().zip(0..missing) {
+        units[n] += 1;
+    }
+    units
+}
+
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "points are small, and not negative"
+)]
+fn floor(value: f64) -> u64 {
+    // Corrects sums that are slightly below a whole number.
+    (value + 1e-9).floor() as u64
+}
+
+fn nearest(value: f64) -> u64 {
+    floor(value + 0.5)
+}
+
+#[cfg(test)]
+mod tests {
+    use labrecord::{Record, Seed, Verdict};
+
+    use super::*;
+    use crate::fixtures::about;
+    use crate::hash;
+    use crate::policy::Policy;
+
+    /// Returns a grade of a part with this number of tests and points. `draw` decides how many of 4 seeds pass.
+    fn grade(tests: u32, points: f64, draw: impl Fn(u64) -> u64) -> Grade {
+        let suite: Vec<_> =
+            (0..tests).map(|n| about(&format!("raft_3D::t{n}"), 1 + n % 3)).collect();
+        let policy = format!("seeds = 4\ncurve.slope = {{}}\nparts.3D.points = {points:?}");
+        let terms = Policy::parse(&policy).unwrap().terms(&suite).unwrap();
+        let tests = terms.into_iter().zip(0..).map(|(terms, n)| {
+            let pass = Record { verdict: Verdict::Pass, ..Record::new(&terms.about, Seed(0)) };
+            let records = (0..draw(n)).map(|_| pass.clone()).collect();
+            TestGrade { graded: true, records, ..TestGrade::new(terms) }
+        });
+        Grade { tests: tests.collect(), ..Grade::default() }
+    }
+
+    #[test]
+    fn the_tests_add_up_to_their_part() {
+        for (tests, points) in [(1, 7.0), (3, 10.0), (19, 40.0), (19, 20.0), (25, 1.0), (7, 12.5)] {
+            for case in 0..200 {
+                let random = |n| hash::seed("", &case.to_string(), n).0 % 5;
+                let grade = grade(tests, points, |n| if case <= 4 { case } else { random(n) });
+                let (whole, fine) = (whole(&grade), hundredths(&grade));
+
+                let is_full = grade.tests.iter().all(TestGrade::is_clean);
+                let score = if is_full { nearest(points) } else { floor(grade.score()) };
+                assert_eq!(whole.iter().map(|one| one.score).sum::<u64>(), score);
+                assert_eq!(whole.iter().map(|one| one.most).sum::<u64>(), nearest(points));
+                let off = |part: fn(&Points<f64>) -> f64, exact: f64| {
+                    (fine.iter().map(part).sum::<f64>() - exact).abs()
+                };
+                assert!(off(|one| one.score, grade.score()) < 0.005_001);
+                assert!(off(|one| one.most, points) < 1e-9);
+                for (test, rounded) in grade.tests.iter().zip(whole) {
+                    assert!(!test.is_clean() || rounded.score == rounded.most);
+                    assert!(test.passed() > 0 || rounded.score == 0);
+                }
+            }
+        }
+    }
+}
