@@ -4,28 +4,21 @@
 //! builds only the student's crates and the two that depend on them. The copy is deleted afterwards, so no build can
 //! see or change anything of another.
 
-use std::env;
-use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::About;
 
 use crate::cargo::{self, Build, CompileError};
-use crate::confine::Sandbox;
+use crate::compiler::{Compiler, configure};
 use crate::policy::Policy;
-use crate::process::{self, End};
 use crate::scratch::{self, Binary, Scratch};
 use crate::submission::Submission;
 use crate::workspace::{self, Files, LAB_CRATES, SKELETON};
-use crate::{real, scan};
-
-/// A build may take this many times its CPU limit in wall time.
-const WALL_PER_CPU: u64 = 4;
+use crate::{process, real, scan};
 
 /// The lock file, which also marks a folder as a build folder.
 pub(crate) const LOCK: &str = "target/grade.lock";
@@ -43,7 +36,7 @@ pub(crate) struct Builder {
     hidden: Files,
     /// The folder for copies and binaries.
     work: PathBuf,
-    sandbox: Sandbox,
+    pub(crate) compiler: Compiler,
     own: PathBuf,
     with_raftd: bool,
     /// The graded tests, the stress tests, and the real tests if the policy names them.
@@ -83,21 +76,7 @@ impl Builder {
             tests.extend(own.tests(real::is_real)?);
         }
         let suite = process::describe(own.command(), &tests)?;
-        let cargo_home =
-            home_of("CARGO_HOME", ".cargo").context("cargo's home folder is unknown")?;
-        let mut read = vec![cargo_home, sysroot()?];
-        read.extend(home_of("RUSTUP_HOME", ".rustup"));
-        read.extend(["/usr", "/bin", "/etc", "/proc", "/dev", "/sys/fs/cgroup"].map(PathBuf::from));
-        let sandbox = Sandbox {
-            cpu_seconds: limits.build_cpu_seconds,
-            memory_mib: limits.build_memory_mib,
-            file_mib: 1024,
-            processes: 4096,
-            uid: None,
-            read,
-            write: Vec::new(),
-            cluster: false,
-        };
+        let compiler = Compiler::new(limits, &work)?;
         // Otherwise a compile error could quote the solution of a lab that was not handed in.
         let skeleton = Submission::read(&root.join(SKELETON)).unwrap_or_default();
         let files = workspace::overlay(&pristine, &skeleton.files).into_iter();
@@ -114,17 +93,12 @@ impl Builder {
             base,
             hidden,
             work,
-            sandbox,
+            compiler,
             own: own.path,
             with_raftd,
             suite,
             _lock: lock,
         })
-    }
-
-    /// Returns the test binary of the unmodified workspace.
-    pub(crate) fn own(&self) -> Result<Binary> {
-        self.take(&self.own, &self.root)
     }
 
     /// Copies the programs that were built in the workspace at `root`.
@@ -136,12 +110,12 @@ impl Builder {
         Ok(binary)
     }
 
-    /// Builds a submission offline. The error is a [`CompileError`] if its sources are to blame.
-    pub(crate) fn build(&self, submission: &Submission, stop: &AtomicBool) -> Result<Binary> {
+    /// Builds the files of a submission offline. The error is a [`CompileError`] if they are to blame.
+    pub(crate) fn build(&self, submission: &Files, stop: &AtomicBool) -> Result<Binary> {
         let copy = Scratch::new(&self.work)?;
         let (root, target) = (&copy.0, copy.0.join("target"));
         scratch::copy(&self.root, root, &[&self.work, &self.own, &self.root.join(RAFTD)])?;
-        let mut files = workspace::overlay(&self.base, &scan::scanned(&submission.files));
+        let mut files = workspace::overlay(&self.base, &scan::scanned(submission));
         workspace::write(&files, root)?;
         // Cargo compares times. If the clock were behind that of the first build, the solution would be graded.
         for entry in fs::read_dir(target.join("debug/.fingerprint"))? {
@@ -151,46 +125,28 @@ impl Builder {
                 fs::remove_dir_all(entry.path())?;
             }
         }
-        let mut output = self.cargo(&cargo::ARGUMENTS, root, stop)?;
+        let mut output = self.compiler.cargo(&cargo::ARGUMENTS, root, stop)?;
         if self.with_raftd && cargo::reached_tests(&output) {
-            ensure_raftd(&self.cargo(&cargo::RAFTD_ARGUMENTS, root, stop)?)?;
+            ensure_raftd(&self.compiler.cargo(&cargo::RAFTD_ARGUMENTS, root, stop)?)?;
         }
         // In case the scan misses a `#[path]`, the hidden tests are added only after the student's crates are built.
         let adds_hidden = !self.hidden.is_empty() && cargo::reached_tests(&output);
         if adds_hidden {
             files.extend(self.hidden.clone());
             workspace::write(&files, root)?;
-            output = self.cargo(&cargo::ARGUMENTS, root, stop)?;
+            output = self.compiler.cargo(&cargo::ARGUMENTS, root, stop)?;
         }
         let built = Build { root: root.clone() }.result(&output);
+        if built.is_err()
+            && cargo::is_over_limit(&output)
+            && let Some(limit) = self.compiler.sandbox.lower_limit()?
+        {
+            bail!("the compiler has exceeded a limit: {limit}");
+        }
         if adds_hidden && built.as_ref().is_err_and(anyhow::Error::is::<CompileError>) {
             bail!(CompileError(WITHHELD.to_owned()));
         }
         self.take(&built?.path, root)
-    }
-
-    /// Runs cargo in the sandbox, in a copy of the workspace.
-    fn cargo(&self, arguments: &[&str], root: &Path, stop: &AtomicBool) -> Result<Output> {
-        let mut sandbox = self.sandbox.clone();
-        sandbox.read.push(root.to_owned());
-        sandbox.write.push(root.join("target"));
-        let mut command = sandbox.command(&which(&cargo::program())?)?;
-        command.args(arguments).args(["--frozen", "--jobs=1"]).current_dir(root);
-        for name in ["PATH", "HOME", "CARGO_HOME", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN"] {
-            if let Some(value) = env::var_os(name) {
-                command.env(name, value);
-            }
-        }
-        configure(&mut command, root);
-        let (stdout, stderr) = (root.join("cargo.out"), root.join("cargo.err"));
-        command.stdout(File::create(&stdout)?).stderr(File::create(&stderr)?);
-        let wall = Duration::from_secs(sandbox.cpu_seconds.saturating_mul(WALL_PER_CPU));
-        let limits = process::Limits { wall, print: 0, stop };
-        let status = match process::run(command, &limits)? {
-            End::Ended(status) => status,
-            end => bail!("the build did not end: {}", end.words(&limits)),
-        };
-        Ok(Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? })
     }
 }
 
@@ -204,26 +160,13 @@ fn ensure_raftd(built: &Output) -> Result<()> {
     Ok(())
 }
 
-/// Sets what the first build and those of submissions must have in common, so that cargo reuses its results.
-fn configure(cargo: &mut Command, root: &Path) {
-    cargo
-        .env("TMPDIR", root.join("target/tmp"))
-        .env("CARGO_INCREMENTAL", "0")
-        .env_remove("RUSTFLAGS");
-    // These crates are built once and run thousands of times. Reports need no debug information to name a line.
-    for lab in LAB_CRATES {
-        for setting in ["codegen-units=1", "debug=false"] {
-            cargo.arg(format!("--config=profile.dev.package.{lab}.{setting}"));
-        }
-    }
-}
-
 /// Forbids `unsafe` in the manifests of the students' crates, which no attribute in their sources can override.
 fn hardened(mut files: Files) -> Result<Files> {
     for lab in LAB_CRATES {
         let path = format!("{lab}/Cargo.toml");
         let manifest = files.get(&path).with_context(|| format!("there is no {path}"))?;
         let manifest = String::from_utf8(manifest.clone()).with_context(|| path.clone())?;
+        let manifest = manifest.replace("\r\n", "\n");
         let (before, rest) =
             manifest.split_once("[lints]\n").with_context(|| format!("{path} has no `[lints]`"))?;
         let after = rest.find("\n[").map_or("", |next_table| &rest[next_table..]);
@@ -231,24 +174,4 @@ fn hardened(mut files: Files) -> Result<Files> {
         files.insert(path, hard.into_bytes());
     }
     Ok(files)
-}
-
-/// Returns the folder that `variable` names, or by default the folder `usual` in the user's home.
-fn home_of(variable: &str, usual: &str) -> Option<PathBuf> {
-    env::var_os(variable).map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(usual)))
-}
-
-fn sysroot() -> Result<PathBuf> {
-    let output = Command::new("rustc").args(["--print", "sysroot"]).output().context("rustc")?;
-    Ok(String::from_utf8_lossy(&output.stdout).trim().into())
-}
-
-fn which(program: &OsStr) -> Result<PathBuf> {
-    if Path::new(program).components().count() > 1 {
-        return Ok(program.into());
-    }
-    let path = env::var_os("PATH").unwrap_or_default();
-    let found =
-        env::split_paths(&path).map(|folder| folder.join(program)).find(|path| path.is_file());
-    found.with_context(|| format!("{} is not on the PATH", program.display()))
 }

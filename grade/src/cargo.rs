@@ -27,9 +27,12 @@ pub const OPTIMIZED: [&str; 2] = [
 
 pub(crate) const BUILDING: &str = "building the tests (about a minute the first time)";
 
+/// What a Rust program prints if it gets no more memory.
+pub(crate) const OUT_OF_MEMORY: &str = "memory allocation of";
+
 /// What cargo prints if the compiler exceeds a resource limit; 24 is SIGXCPU. A machine that is out of memory sends
 /// SIGKILL instead.
-const OVER_LIMIT: [&str; 3] = ["(signal: 24", "memory allocation of", "LLVM ERROR: out of memory"];
+const OVER_LIMIT: [&str; 3] = ["(signal: 24", OUT_OF_MEMORY, "LLVM ERROR: out of memory"];
 
 #[derive(Debug, Clone)]
 pub struct Build {
@@ -101,8 +104,7 @@ impl Build {
             }
             // The errors of a full disk, or of a compiler that was killed, have no place in the sources.
             let is_in_sources = errors.into_iter().any(|error| error["spans"][0].is_object());
-            let stderr = String::from_utf8_lossy(&output.stderr);
-            if !is_in_sources && OVER_LIMIT.iter().any(|words| stderr.contains(words)) {
+            if !is_in_sources && is_over_limit(output) {
                 bail!(CompileError(
                     "the compiler exceeded its limit on CPU time or memory".to_owned()
                 ));
@@ -121,6 +123,12 @@ impl Build {
 fn messages(output: &Output) -> Vec<Value> {
     let text = String::from_utf8_lossy(&output.stdout);
     text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+}
+
+/// Returns `true` if the compiler has exceeded a resource limit.
+pub(crate) fn is_over_limit(output: &Output) -> bool {
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    OVER_LIMIT.iter().any(|words| stderr.contains(words))
 }
 
 /// Returns `true` if a build has compiled all that the graded tests depend on.

@@ -8,7 +8,7 @@
 //!
 //! | restricted | by | available |
 //! | --- | --- | --- |
-//! | CPU, memory, file size, processes, open files | resource limits | any Unix |
+//! | CPU, memory, file size, processes, open files | resource limits | any Unix; macOS does not limit memory |
 //! | network, and processes that outlive the run | namespaces | Linux, as root or where users may create them |
 //! | files: only libraries can be read, and nothing can be written | Landlock | Linux 5.13 |
 //! | its own memory and descriptors under `/proc` | the binary cannot be read, so the process is not dumpable; and Landlock | Linux |
@@ -16,6 +16,8 @@
 //!
 //! Mechanisms that a machine lacks are skipped. [`probe`] reports them, and each grade lists them. A
 //! [cluster](Sandbox::cluster) of real processes needs all of them.
+
+mod limits;
 
 use std::env;
 use std::ffi::OsString;
@@ -25,11 +27,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, ExitStatus};
 
 use anyhow::{Context as _, Result};
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::{Signal, raise};
 use nix::unistd::geteuid;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::limits::Deviation;
+use self::limits::Limits;
+use crate::compiler;
 use crate::print::print;
 
 /// Which mechanisms work on this machine.
@@ -54,8 +60,28 @@ impl Confinement {
     }
 }
 
+/// What `grade confine` reports about this machine.
+#[derive(Serialize, Deserialize)]
+struct Probe {
+    #[serde(flatten)]
+    confinement: Confinement,
+    /// A confined process can move files between the folders that it may write.
+    moves_files: bool,
+}
+
+/// What the kernel's Landlock does.
+#[derive(PartialEq, Eq)]
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux has it"))]
+enum Landlock {
+    Missing,
+    /// It works, but forbids moving a file to another folder.
+    First,
+    Later,
+}
+
 /// `grade confine`, which only `grade` itself runs.
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct Options {
     /// The sandbox, as JSON. Without it, only report which mechanisms work.
     #[arg(long)]
@@ -66,7 +92,13 @@ pub struct Options {
     /// A user namespace exists already.
     #[arg(long)]
     own_users: bool,
-    /// The program, and its arguments.
+    /// Do not restrict files.
+    #[arg(long)]
+    any_files: bool,
+    /// The program is rustc, started by a cargo whose files are not restricted.
+    #[arg(long)]
+    compiler: bool,
+    /// The program, and its arguments. Without it, only report which limits this machine does not grant.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     command: Vec<OsString>,
 }
@@ -93,90 +125,135 @@ pub struct Sandbox {
 impl Sandbox {
     /// Returns a command that runs `program` in the sandbox. Arguments of the program can be added to it.
     pub fn command(&self, program: &Path) -> Result<Command> {
+        self.command_with(&[], program)
+    }
+
+    /// Like [`command`](Self::command), with further [`Options`].
+    pub(crate) fn command_with(&self, options: &[&str], program: &Path) -> Result<Command> {
         let mut command = Command::new(this_program()?);
-        command.args(["confine", "--sandbox", &serde_json::to_string(self)?, "--"]).arg(program);
+        command.arg("confine").args(options);
+        command.args(["--sandbox", &serde_json::to_string(self)?, "--"]).arg(program);
         command.env_clear().current_dir("/");
         Ok(command)
+    }
+
+    /// Returns the limits that this machine does not grant.
+    pub(crate) fn deviations(&self) -> Result<Vec<Deviation>> {
+        ask(&["--sandbox", &serde_json::to_string(self)?])
+    }
+
+    /// Returns a limit of the machine that is lower than this sandbox's. A submission is not to blame for exceeding it.
+    pub(crate) fn lower_limit(&self) -> Result<Option<Deviation>> {
+        Ok(self.deviations()?.into_iter().find(|deviation| deviation.is_stricter()))
+    }
+
+    fn limits(&self, own_users: bool) -> Limits {
+        Limits {
+            cpu_seconds: self.cpu_seconds,
+            memory_mib: self.memory_mib,
+            file_mib: self.file_mib,
+            open_files: if self.cluster { 8192 } else { 1024 },
+            // This limit counts all processes of a user. Without a separate user, these include the grader's own.
+            processes: (self.uid.is_some() || own_users).then_some(self.processes),
+        }
     }
 }
 
 /// Returns which mechanisms work on this machine. They are tried in a separate process.
 pub fn probe() -> Result<Confinement> {
-    let output = Command::new(this_program()?).arg("confine").output()?;
-    serde_json::from_slice(&output.stdout).context("`grade confine` printed nothing")
+    Ok(ask::<Probe>(&[])?.confinement)
+}
+
+/// Returns `true` if a confined process can move files between the folders that it may write.
+pub(crate) fn can_move_files() -> Result<bool> {
+    Ok(ask::<Probe>(&[])?.moves_files)
+}
+
+/// Runs `grade confine` without a program, and returns its report.
+fn ask<T: DeserializeOwned>(options: &[&str]) -> Result<T> {
+    let output = Command::new(this_program()?).arg("confine").args(options).output()?;
+    serde_json::from_slice(&output.stdout).with_context(|| {
+        format!("the sandbox cannot be tried: {}", String::from_utf8_lossy(&output.stderr).trim())
+    })
 }
 
 /// Returns a path that runs this program. On Linux, it remains valid after a build has replaced the file.
-fn this_program() -> Result<PathBuf> {
-    if cfg!(target_os = "linux") {
-        return Ok("/proc/self/exe".into());
+pub(crate) fn this_program() -> Result<PathBuf> {
+    let link = Path::new("/proc/self/exe");
+    if link.is_symlink() {
+        return Ok(link.into());
     }
-    env::current_exe().context("the path of this program is unknown")
+    // Without `/proc`, Linux has only the name by which this program was started.
+    let by_name = |_| compiler::which(&env::args_os().next().unwrap_or_default());
+    let path =
+        env::current_exe().or_else(by_name).context("the path of this program is unknown")?;
+    Ok(std::path::absolute(path)?)
 }
 
 /// Restricts this process, and runs the program, which inherits the restrictions.
 pub fn run(options: &Options) -> Result<ExitCode> {
     let Some(sandbox) = &options.sandbox else {
-        let confinement = Confinement {
-            user: geteuid().is_root(),
-            namespaces: system::isolate(),
-            files: system::restrict_files(None, &[], &[], false)?,
-        };
-        print(&format!("{}\n", serde_json::to_string(&confinement)?));
-        return Ok(ExitCode::SUCCESS);
+        let (user, namespaces) = (geteuid().is_root(), system::isolate());
+        let landlock = system::restrict_files(None, &[], &[], false)?;
+        let confinement = Confinement { user, namespaces, files: landlock != Landlock::Missing };
+        return report(&Probe { confinement, moves_files: landlock != Landlock::First });
     };
+    let mut sandbox: Sandbox = serde_json::from_str(sandbox)?;
+    let Some((program, arguments)) = options.command.split_first() else {
+        return report(&sandbox.limits(options.own_users).apply()?);
+    };
+    if options.compiler {
+        return compiler::wrap(&sandbox, program, arguments);
+    }
     if !options.inside {
-        let users = || fs::read_link("/proc/self/ns/user").ok();
-        let before = users();
-        system::isolate();
-        system::end_with_parent();
-        // This is the first process of the namespace: when it ends, the kernel kills all others in it.
-        let mut inside = Command::new(this_program()?);
-        inside.args(["confine", "--inside"]);
-        if users() != before {
-            inside.arg("--own-users");
-        }
-        inside.args(env::args_os().skip(2));
-        let status = inside.status()?;
-        // The first process of a namespace cannot kill itself with a signal, so it returns the signal's number.
-        if let Ok(signal) = Signal::try_from(i32::from(code(status)) - 128) {
-            setrlimit(Resource::RLIMIT_CORE, 0, 0)?;
-            raise(signal)?;
-        }
-        return Ok(ExitCode::from(code(status)));
+        return run_isolated();
     }
     system::end_with_parent();
-    let (program, arguments) = options.command.split_first().context("no program to run")?;
-    let Sandbox { cpu_seconds, memory_mib, file_mib, processes, uid, read, mut write, cluster } =
-        serde_json::from_str(sandbox)?;
-    let mut open_files = 1024;
-    if cluster {
+    if sandbox.cluster {
         system::prepare_cluster()?;
-        write.push("/tmp".into());
-        open_files = getrlimit(Resource::RLIMIT_NOFILE)?.1.min(8192);
+        sandbox.write.push("/tmp".into());
     }
     let mut command = Command::new(program);
     command.args(arguments);
-    if let Some(uid) = uid {
+    if let Some(uid) = sandbox.uid {
         command.uid(uid).gid(uid);
     }
-    for (resource, limit) in [
-        (Resource::RLIMIT_CORE, 0),
-        (Resource::RLIMIT_FSIZE, file_mib << 20),
-        (Resource::RLIMIT_NOFILE, open_files),
-        (Resource::RLIMIT_AS, memory_mib << 20),
-    ] {
-        setrlimit(resource, limit, limit).with_context(|| format!("{resource:?}"))?;
+    sandbox.limits(options.own_users).apply()?;
+    if !options.any_files {
+        let Sandbox { read, write, cluster, .. } = &sandbox;
+        system::restrict_files(Some(Path::new(program)), read, write, *cluster)?;
     }
-    // The lower limit sends SIGXCPU, which can be told from the SIGKILL of a machine that is out of memory.
-    setrlimit(Resource::RLIMIT_CPU, cpu_seconds, cpu_seconds.saturating_add(1))
-        .context("RLIMIT_CPU")?;
-    // This limit counts all processes of a user. Without a separate user, these include the grader's own programs.
-    if uid.is_some() || options.own_users {
-        setrlimit(Resource::RLIMIT_NPROC, processes, processes).context("RLIMIT_NPROC")?;
-    }
-    system::restrict_files(Some(Path::new(program)), &read, &write, cluster)?;
     let status = command.status().with_context(|| program.display().to_string())?;
+    Ok(ExitCode::from(code(status)))
+}
+
+fn report(answer: &impl Serialize) -> Result<ExitCode> {
+    print(&format!("{}\n", serde_json::to_string(answer)?));
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Runs this command again, in new namespaces if that is allowed.
+fn run_isolated() -> Result<ExitCode> {
+    let users = || fs::read_link("/proc/self/ns/user").ok();
+    let before = users();
+    system::isolate();
+    system::end_with_parent();
+    // This is the first process of the namespace: when it ends, the kernel kills all others in it.
+    let mut inside = Command::new(this_program()?);
+    inside.args(["confine", "--inside"]);
+    if users() != before {
+        inside.arg("--own-users");
+    }
+    end_like(inside.args(env::args_os().skip(2)).status()?)
+}
+
+/// Ends this process as the program of `grade confine --inside` has ended.
+pub(crate) fn end_like(status: ExitStatus) -> Result<ExitCode> {
+    // The first process of a namespace cannot kill itself with a signal, so it returns the signal's number.
+    if let Ok(signal) = Signal::try_from(i32::from(code(status)) - 128) {
+        setrlimit(Resource::RLIMIT_CORE, 0, 0)?;
+        raise(signal)?;
+    }
     Ok(ExitCode::from(code(status)))
 }
 
@@ -193,10 +270,12 @@ mod system {
 
     use anyhow::{Context as _, Result, ensure};
     use landlock::{
-        ABI, Access as _, AccessFs, AccessNet, Ruleset, RulesetAttr as _, RulesetCreatedAttr as _,
-        RulesetStatus, Scope, path_beneath_rules,
+        ABI, Access as _, AccessFs, AccessNet, LandlockStatus, Ruleset, RulesetAttr as _,
+        RulesetCreatedAttr as _, RulesetStatus, Scope, path_beneath_rules,
     };
     use nix::sched::{CloneFlags, CpuSet, sched_getcpu, sched_setaffinity, unshare};
+
+    use super::Landlock;
 
     /// Libraries, and what every program opens.
     const LIBRARIES: [&str; 6] =
@@ -236,13 +315,13 @@ mod system {
     }
 
     /// Restricts this process: it can execute `run`, read and execute libraries and the paths in `read`, and also
-    /// write the paths in `write`. It can use TCP only if `tcp` is set. Returns whether the system supports that.
+    /// write the paths in `write`. It can use TCP only if `tcp` is set.
     pub(super) fn restrict_files(
         run: Option<&Path>,
         read: &[PathBuf],
         write: &[PathBuf],
         tcp: bool,
-    ) -> Result<bool> {
+    ) -> Result<Landlock> {
         let abi = ABI::V6;
         let reading = AccessFs::from_read(abi);
         let everything = AccessFs::from_all(abi);
@@ -260,7 +339,11 @@ mod system {
             .add_rules(path_beneath_rules(write, everything))?
             .add_rules(path_beneath_rules(["/dev/null"], everything))?
             .restrict_self()?;
-        Ok(status.ruleset != RulesetStatus::NotEnforced)
+        Ok(match status.landlock {
+            _ if status.ruleset == RulesetStatus::NotEnforced => Landlock::Missing,
+            LandlockStatus::Available { effective_abi: ABI::V1, .. } => Landlock::First,
+            _ => Landlock::Later,
+        })
     }
 }
 
@@ -269,6 +352,8 @@ mod system {
     use std::path::{Path, PathBuf};
 
     use anyhow::Result;
+
+    use super::Landlock;
 
     pub(super) fn isolate() -> bool {
         false
@@ -285,7 +370,7 @@ mod system {
         _read: &[PathBuf],
         _write: &[PathBuf],
         _tcp: bool,
-    ) -> Result<bool> {
-        Ok(false)
+    ) -> Result<Landlock> {
+        Ok(Landlock::Missing)
     }
 }

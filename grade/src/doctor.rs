@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use labrecord::{About, Record, Verdict};
 
-use crate::cargo::Build;
+use crate::cargo::{self, Build};
+use crate::compiler::Compiler;
+use crate::policy::Policy;
 use crate::print::print;
 use crate::suite::{self, TestBinary};
 use crate::trial::run_all;
@@ -53,6 +55,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     tell(cores(jobs, read_number("/proc/loadavg", "")));
     tell(memory(jobs, read_number("/proc/meminfo", "MemAvailable")));
     confinement()?.into_iter().for_each(&mut tell);
+    sandboxed_build(&root)?.into_iter().for_each(&mut tell);
 
     let build = Build { root };
     let began = Instant::now();
@@ -104,6 +107,27 @@ fn confinement() -> Result<Vec<Finding>> {
     let advice = "the scan and the resource limits still apply; use a machine that has it to grade code you do not trust";
     let missing = missing.into_iter();
     Ok(missing.map(|what| note(&format!("grade run: not available: {what}"), advice)).collect())
+}
+
+/// Tries a build in the sandbox, with the limits of the workspace's policy.
+fn sandboxed_build(root: &Path) -> Result<Vec<Finding>> {
+    let work = std::path::absolute(cargo::target(root))?.join("tmp");
+    fs::create_dir_all(&work).with_context(|| work.display().to_string())?;
+    let compiler = Compiler::new(&Policy::find(None, root)?.limits, &work)?;
+    let mut findings = Vec::new();
+    for deviation in compiler.sandbox.deviations()? {
+        let advice = if deviation.is_stricter() {
+            "a submission that exceeds this needs staff; raise the limit, or lower those in grade.toml"
+        } else {
+            "a submission can use all of it; use Linux to grade code you do not trust"
+        };
+        findings.push(note(&format!("grade run: {deviation}"), advice));
+    }
+    findings.push(match compiler.try_out(&work) {
+        Ok(()) => good("grade run: the compiler and the linker work in the sandbox".to_owned()),
+        Err(error) => bad("grade run: nothing can be built in the sandbox", &format!("{error:#}")),
+    });
+    Ok(findings)
 }
 
 fn speed(binary: &TestBinary, abouts: &[About]) -> Result<Vec<Finding>> {

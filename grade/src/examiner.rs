@@ -14,6 +14,7 @@ use labrecord::{Record, Seed, Verdict};
 
 use crate::confine::Sandbox;
 use crate::grade::TestGrade;
+use crate::loops::{Loops, Watch};
 use crate::policy;
 use crate::process::{self, Limits};
 use crate::scratch::{Binary, create_folder};
@@ -35,13 +36,15 @@ pub(crate) struct Examiner<'a> {
     pub(crate) secret: &'a str,
     pub(crate) limits: &'a policy::Limits,
     pub(crate) stop: &'a AtomicBool,
+    /// `true` if every run gets the usual time before it counts as stuck.
+    pub(crate) is_patient: bool,
 }
 
 impl Examiner<'_> {
     /// Runs a test on the seeds for which it has no record. If the harness or the machine fails, it is run once more.
-    pub(crate) fn test(&self, binary: &Binary, open: TestGrade) -> TestGrade {
+    pub(crate) fn test(&self, binary: &Binary, loops: &Loops, open: TestGrade) -> TestGrade {
         let attempt = |open: TestGrade| {
-            self.attempt(binary, &open).unwrap_or_else(|error| TestGrade {
+            self.attempt(binary, loops, &open).unwrap_or_else(|error| TestGrade {
                 graded: true,
                 disturbed: Some(format!("{error:#}")),
                 ..open
@@ -51,7 +54,7 @@ impl Examiner<'_> {
         if first.trouble().is_some() { attempt(first.reopened()) } else { first }
     }
 
-    fn attempt(&self, binary: &Binary, open: &TestGrade) -> Result<TestGrade> {
+    fn attempt(&self, binary: &Binary, loops: &Loops, open: &TestGrade) -> Result<TestGrade> {
         let (terms, mut records) = (&open.terms, open.records.clone());
         let seed = |n| hash::seed(self.secret, &terms.about.test, n);
         let is_open = |seed: &Seed| records.iter().all(|record| record.seed != *seed);
@@ -65,8 +68,9 @@ impl Examiner<'_> {
         let sandbox = allowed.sandbox(terms.seeds, user.uid);
         let sandbox = if is_real { real::sandbox(sandbox, allowed) } else { sandbox };
         let mut possible = seeds.len() as u64;
-        let Notes { forged, printed, disturbed, timed_out } = trial.run_while(
+        let Notes { forged, printed, mut disturbed, timed_out } = trial.run_while(
             || binary.command(&sandbox),
+            Watch::new((!is_real && !self.is_patient).then_some(loops)),
             |record| {
                 possible -= u64::from(record.verdict != Verdict::Pass);
                 records.push(record);
@@ -74,6 +78,11 @@ impl Examiner<'_> {
                 terms.curve.share(possible, terms.seeds) > 0.0
             },
         )?;
+        if records.iter().any(may_have_hit_a_limit)
+            && let Some(limit) = sandbox.lower_limit()?
+        {
+            disturbed = Some(limit.to_string());
+        }
         let test = TestGrade::new(terms.clone());
         Ok(TestGrade { graded: true, records, forged, printed, disturbed, timed_out, ..test })
     }
@@ -148,6 +157,11 @@ impl Examiner<'_> {
         }
         Ok(Some(text))
     }
+}
+
+/// Returns `true` if a run has ended its process, or has found no room for the stack of another task.
+fn may_have_hit_a_limit(record: &Record) -> bool {
+    record.verdict == Verdict::Missing || record.signature.as_deref() == Some("too many tasks")
 }
 
 fn contents(file: File) -> Result<String> {

@@ -29,11 +29,13 @@ use crate::class::progress::Progress;
 use crate::confine::Confinement;
 use crate::examiner::Examiner;
 use crate::grade::{Grade, Problem, TestGrade};
+use crate::loops::Loops;
 use crate::outputs::{self, Formats};
 use crate::policy::{Action, Detail, Policy, Terms};
 use crate::scan::{self, Finding};
 use crate::scratch::Binary;
 use crate::submission::Submission;
+use crate::workspace::Files;
 use crate::{hash, parallel};
 
 /// How often results are saved while tests run. `grade.json` is too large to write after each test.
@@ -65,7 +67,14 @@ pub(crate) struct Grader<'a> {
 
 enum Task<'a> {
     Prepare(&'a Entry),
-    Test(Arc<(Binary, Mutex<Underway>)>, usize),
+    Test(Arc<Built>, usize),
+}
+
+/// What the tests of a submission share.
+struct Built {
+    binary: Binary,
+    loops: Loops,
+    underway: Mutex<Underway>,
 }
 
 /// A submission whose tests are running.
@@ -79,12 +88,23 @@ struct Underway {
 }
 
 impl Grader<'_> {
-    /// Checks that a test of the unmodified workspace leaves a record when it runs in the sandbox, because otherwise no
-    /// submission would have one either. The test need not pass: on Gradescope, the workspace only has the skeleton.
+    /// Checks that the skeleton builds in the sandbox, and that a test leaves a record there, because otherwise no
+    /// submission would either. The test need not pass.
     pub(crate) fn try_sandbox(&self) -> Result<()> {
         let first = self.terms.first().context("there is no graded test")?;
+        let seeds = self.terms.iter().map(|terms| terms.seeds).max().unwrap_or(1);
+        let tests = self.examiner.limits.sandbox(seeds, None);
+        for (what, sandbox) in [("builds", &self.builder.compiler.sandbox), ("tests", &tests)] {
+            for deviation in sandbox.deviations()? {
+                eprintln!("for {what}, {deviation}");
+            }
+        }
+        let binary = match self.builder.build(&Files::new(), self.examiner.stop) {
+            Err(_) if self.is_stopped() => return Ok(()),
+            built => built.context("nothing can be built in the sandbox of this machine")?,
+        };
         let open = TestGrade::new(Terms { seeds: 1, ..first.clone() });
-        let tried = self.examiner.test(&self.builder.own()?, open);
+        let tried = self.examiner.test(&binary, &Loops::default(), open);
         let missing = tried.records.iter().find(|record| record.verdict == Verdict::Missing);
         let why = missing.and_then(|record| Some(&record.report.as_ref()?.observed));
         if let Some(why) = why.or(tried.disturbed.as_ref()) {
@@ -99,7 +119,7 @@ impl Grader<'_> {
         let tasks = entries.iter().map(|entry| Task::Prepare(entry));
         parallel::depth_first(jobs, tasks, |task| match task {
             Task::Prepare(entry) => self.prepare(entry),
-            Task::Test(shared, n) => self.test(&shared.0, &shared.1, n).map(|()| Vec::new()),
+            Task::Test(shared, n) => self.test(&shared, n).map(|()| Vec::new()),
         })?;
         self.gradebook.lock().write(&self.out)
     }
@@ -132,7 +152,8 @@ impl Grader<'_> {
                 self.progress.stage(&entry.name, "testing");
                 let underway =
                     Underway { grade, left: left.len(), counted: began, next_checkpoint: began };
-                let shared = Arc::new((binary, Mutex::new(underway)));
+                let underway = Mutex::new(underway);
+                let shared = Arc::new(Built { binary, loops: Loops::default(), underway });
                 Ok(left.into_iter().map(|n| Task::Test(Arc::clone(&shared), n)).collect())
             }
             _ => self.finish(&mut grade, binary.as_ref()).map(|()| Vec::new()),
@@ -187,7 +208,7 @@ impl Grader<'_> {
         }
         self.save(grade)?;
         self.progress.stage(&grade.submission, "building");
-        let build = || self.builder.build(submission, self.examiner.stop);
+        let build = || self.builder.build(&submission.files, self.examiner.stop);
         let again = |error: anyhow::Error| {
             if error.is::<CompileError>() || self.is_stopped() { Err(error) } else { build() }
         };
@@ -200,9 +221,10 @@ impl Grader<'_> {
         Ok(None)
     }
 
-    fn test(&self, binary: &Binary, underway: &Mutex<Underway>, n: usize) -> Result<()> {
+    fn test(&self, built: &Built, n: usize) -> Result<()> {
+        let Built { binary, loops, underway } = built;
         let open = underway.lock().grade.tests[n].clone();
-        let graded = self.examiner.test(binary, open);
+        let graded = self.examiner.test(binary, loops, open);
         let Underway { grade, left, counted, next_checkpoint } = &mut *underway.lock();
         // A test that was stopped does not count as run.
         let counts = !self.is_stopped();

@@ -117,6 +117,8 @@ pub(crate) fn supervise(
     mut message: impl FnMut(Message) -> Result<(), String>,
 ) -> Result<(End, String)> {
     let (mut socket, theirs) = UnixStream::pair()?;
+    // macOS refuses this once the other end is closed.
+    socket.set_read_timeout(Some(POLL))?;
     command
         .args(["--exact", "--test-threads=1", "--nocapture"])
         .args(tests)
@@ -142,7 +144,6 @@ pub(crate) fn supervise(
     let order = Order { token, seeds, keep_going: true, check_determinism };
     // If the process has ended already, reading its answers fails.
     let _ = socket.write_all(format!("{}\n", serde_json::to_string(&order)?).as_bytes());
-    socket.set_read_timeout(Some(POLL))?;
     let mut socket = BufReader::new(socket);
     let began = Instant::now();
     let mut line = Vec::new();

@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 use std::{env, fs, thread};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use labrecord::About;
 use parking_lot::Mutex;
 
 use crate::builder::{Builder, LOCK};
@@ -74,6 +75,9 @@ pub struct Options {
     /// Stop after this time, such as 9m, and keep the results so far [default: 570s with --prairielearn].
     #[arg(long, value_parser = humantime::parse_duration)]
     time: Option<Duration>,
+    /// Give every run 3 s before it counts as an endless loop, even where an earlier run has shown that there is one.
+    #[arg(long)]
+    patient: bool,
     /// Print only the summary, warnings and errors.
     #[arg(long, short)]
     quiet: bool,
@@ -99,6 +103,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     );
     let (shard, stop) = (options.shard()?, options.stop()?);
     let root = workspace::find(root)?;
+    let formats = options.formats(&root)?;
     let mut policy = Policy::find(options.policy.as_deref(), &root)?;
     let metadata: Option<Metadata> = options.metadata.as_deref().map(outputs::read).transpose()?;
     if let Some(metadata) = &metadata {
@@ -122,11 +127,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let building = (!options.quiet).then(|| phase(cargo::BUILDING, None));
     let builder = Builder::open(&build, pristine, &policy)?;
     drop(building);
-    let tests = suite::select(&builder.suite, &options.tests)?;
-    let mut terms = policy.terms(&builder.suite)?;
-    // Stress tests and real tests are graded if the policy gives them points.
-    let has_points = |terms: &Terms| options.tests.is_empty() && terms.points > 0.0;
-    terms.retain(|terms| tests.contains(&terms.about) || has_points(terms));
+    let terms = selected(&policy, &builder.suite, &options.tests)?;
     let confinement = confine::probe()?;
     for what in confinement.missing() {
         eprintln!("not available on this machine: {what}");
@@ -135,10 +136,15 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let entries: Vec<&Entry> = entries.map(|(_, entry)| entry).collect();
     let grader = Grader {
         out,
-        formats: options.formats()?,
+        formats,
         grading: &grading,
         builder,
-        examiner: Examiner { secret: &grading.secret, limits: &policy.limits, stop: &stop },
+        examiner: Examiner {
+            secret: &grading.secret,
+            limits: &policy.limits,
+            stop: &stop,
+            is_patient: options.patient,
+        },
         gradebook: Mutex::new(Gradebook::new(&class, &terms, &policy)),
         terms,
         confinement,
@@ -150,6 +156,22 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     print(&format!("\n{}", gradebook.summary()?));
     let good = gradebook.rows.iter().filter_map(|row| row.marks.as_ref()).all(Marks::is_final);
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Returns the terms of the tests that `filters` select. Without filters, these are the graded tests, except parts that
+/// the policy gives no points, and the stress tests and real tests that it gives some.
+pub fn selected(policy: &Policy, suite: &[About], filters: &[String]) -> Result<Vec<Terms>> {
+    let named = suite::select(suite, filters)?;
+    let mut terms = policy.terms(suite)?;
+    terms.retain(|Terms { about, points, .. }| {
+        if !filters.is_empty() {
+            return named.contains(about);
+        }
+        let is_left_out =
+            policy.parts.get(&about.part).is_some_and(|part| part.points == Some(0.0));
+        *points > 0.0 || (named.contains(about) && !is_left_out)
+    });
+    Ok(terms)
 }
 
 /// Checks that submissions and results are outside the workspace, and that nothing will be overwritten.
@@ -211,7 +233,7 @@ impl Options {
         Ok(stop)
     }
 
-    fn formats(&self) -> Result<Formats> {
+    fn formats(&self, root: &Path) -> Result<Formats> {
         let mut formats = self.formats.clone();
         formats.identity = classroom50::identity(
             |name| env::var(name).ok(),
@@ -221,6 +243,12 @@ impl Options {
             formats.identity.is_some() || formats.classroom50.is_none(),
             "--classroom50, but CLASSROOM is not set"
         );
+        // Classroom 50 starts its autograder in the student's checkout, which looks like any other workspace.
+        ensure!(
+            formats.identity.is_none() || resolved(&self.submissions[0])? != root,
+            "these would be the student's own tests: use --root with a workspace of the staff"
+        );
+        formats.create_folders()?;
         Ok(formats)
     }
 
@@ -253,6 +281,8 @@ impl Options {
 
 fn commit_time(folder: &Path) -> Result<String> {
     let mut git = Command::new("git");
+    // In a container, the checkout belongs to another user.
+    git.args(["-c", "safe.directory=*"]);
     git.args(["log", "-1", "--format=%cd", "--date=format-local:%Y-%m-%dT%H:%M:%SZ"]);
     let output = git.current_dir(folder).env("TZ", "UTC").output().context("git")?;
     ensure!(output.status.success(), "{} is not a git checkout", folder.display());

@@ -74,8 +74,13 @@ impl Binary {
     pub(crate) fn add(&self, built: &Path, name: &str) -> Result<()> {
         let path = self.folder().join(name);
         fs::copy(built, &path).with_context(|| path.display().to_string())?;
-        // If `grade` is not root, the binary runs as its owner, who must not read it either.
-        let mode = if geteuid().is_root() { 0o711 } else { 0o111 };
+        // If `grade` is not root, the binary runs as its owner, who must not read it either. The loader of macOS may
+        // have to.
+        let mode = match (cfg!(target_os = "linux"), geteuid().is_root()) {
+            (true, true) => 0o711,
+            (true, false) => 0o111,
+            (false, _) => 0o755,
+        };
         Ok(fs::set_permissions(&path, Permissions::from_mode(mode))?)
     }
 

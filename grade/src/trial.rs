@@ -9,9 +9,10 @@ use anyhow::Result;
 use labrecord::{About, Message, Record, Report, Seed, Verdict};
 use parking_lot::Mutex;
 
-use crate::parallel;
+use crate::loops::Watch;
 use crate::process::{self, End, Limits};
 use crate::suite::TestBinary;
+use crate::{cargo, parallel};
 
 /// Wall time limit for one test in [`run_all`]. The tester itself reports deadlocks and endless loops, within seconds.
 const TEST_WALL_LIMIT: Duration = Duration::from_mins(2);
@@ -48,16 +49,18 @@ impl Trial<'_> {
         command: impl Fn() -> Result<Command>,
         mut record: impl FnMut(Record),
     ) -> Result<Notes> {
-        self.run_while(command, |next| {
+        self.run_while(command, Watch::new(None), |next| {
             record(next);
             true
         })
     }
 
-    /// Like [`run`](Self::run), but starts no further process after `record` has returned `false`.
+    /// Like [`run`](Self::run), but starts no further process after `record` has returned `false`, and repeats the
+    /// runs that `watch` does not accept.
     pub(crate) fn run_while(
         &self,
         command: impl Fn() -> Result<Command>,
+        mut watch: Watch,
         mut record: impl FnMut(Record) -> bool,
     ) -> Result<Notes> {
         let Trial { about, mut seeds, check_determinism, limits } = *self;
@@ -69,10 +72,16 @@ impl Trial<'_> {
             let wall = deadline.saturating_duration_since(Instant::now());
             let rest = Limits { wall, ..limits };
             let (mut received, mut stuck, mut begun) = (0, false, false);
+            let mut repeats = false;
+            let mut command = command()?;
+            watch.prepare(&mut command);
             let receive = |message| {
                 // The tester describes the test before it starts a server.
                 begun = true;
                 let Message::Record(next) = message else { return Ok(()) };
+                if repeats {
+                    return Ok(());
+                }
                 let Some(expected) = seeds.get(received) else {
                     return Err("more records than were requested".to_owned());
                 };
@@ -82,6 +91,10 @@ impl Trial<'_> {
                         "a record of {test} with seed {seed} instead of {expected}"
                     ));
                 }
+                if !watch.accepts(&next) {
+                    repeats = true;
+                    return Ok(());
+                }
                 received += 1;
                 stuck = next.verdict == Verdict::Stuck;
                 notes.timed_out |= stuck;
@@ -89,18 +102,21 @@ impl Trial<'_> {
                 Ok(())
             };
             let (end, printed) =
-                process::supervise(command()?, tests, seeds, check_determinism, &rest, receive)?;
+                process::supervise(command, tests, seeds, check_determinism, &rest, receive)?;
             seeds = &seeds[received..];
             notes.timed_out |= end.is_timeout() && !seeds.is_empty();
             match &end {
                 End::Stopped => return Ok(notes),
                 // After a stuck task the tester ends its process.
-                End::Ended(_) if stuck || seeds.is_empty() => continue,
+                End::Ended(_) if stuck || repeats || seeds.is_empty() => continue,
                 End::Forged(what) => notes.forged = Some(what.clone()),
                 End::Ended(_) if !begun || end.is_from_outside() => {
                     notes.disturbed = Some(end.words(&limits));
                 }
                 _ => {}
+            }
+            if printed.contains(cargo::OUT_OF_MEMORY) {
+                watch.confirm();
             }
             notes.printed = printed;
             let over = matches!(end, End::OutOfTime | End::Forged(_));

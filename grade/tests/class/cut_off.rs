@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -17,20 +17,6 @@ use crate::common::{read_grade, text};
 use crate::{Course, ended};
 
 impl Course {
-    fn shell(&self, script: &str) -> Command {
-        let mut shell = Command::new("sh");
-        shell.args(["-ec", script, "sh"]).current_dir(&self.0);
-        shell
-    }
-
-    /// Returns a command that runs a script in which `"$@"` grades the class. Its `TMPDIR` is the folder `tmp`.
-    fn within(&self, script: &str, options: &str) -> Command {
-        fs::create_dir_all(self.0.join("tmp")).unwrap();
-        let (mut shell, run) = (self.shell(script), self.command(options));
-        shell.arg(run.get_program()).args(run.get_args()).env("TMPDIR", self.0.join("tmp"));
-        shell
-    }
-
     /// Checks that whatever is in `cut` is valid and agrees with `whole`, and that the grading can be completed.
     fn expect_recovery(&self) {
         let (cut, whole) = (self.0.join("cut"), self.0.join("whole"));

@@ -7,6 +7,7 @@ mod common;
 #[cfg(target_os = "linux")]
 mod cut_off;
 mod feedback;
+mod machines;
 mod shards;
 
 use std::fs;
@@ -60,6 +61,20 @@ impl Course {
         run.args(fs::read_dir(self.0.join("class")).unwrap().map(|entry| entry.unwrap().path()));
         run.args(options.split(' '));
         run
+    }
+
+    fn shell(&self, script: &str) -> Command {
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", script, "sh"]).current_dir(&self.0);
+        shell
+    }
+
+    /// Returns a command that runs a script in which `"$@"` grades the class. Its `TMPDIR` is the folder `tmp`.
+    fn within(&self, script: &str, options: &str) -> Command {
+        fs::create_dir_all(self.0.join("tmp")).unwrap();
+        let (mut shell, run) = (self.shell(script), self.command(options));
+        shell.arg(run.get_program()).args(run.get_args()).env("TMPDIR", self.0.join("tmp"));
+        shell
     }
 
     /// Grades the class, checks the exit code, and returns all that was printed.

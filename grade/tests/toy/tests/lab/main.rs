@@ -36,10 +36,11 @@ fn record(test: Test, seed: &str) -> String {
     let works = if test.1 == "raft" { WORKS } else { kvraft::WORKS };
     let number = u64::from_str_radix(&seed[2..], 16).expect("a seed");
     let verdict = if works { verdict(test.0, number) } else { "safety" };
+    // All endless loops are at the same place.
+    let place = if verdict == "stuck" { "the loop" } else { test.0 };
     let report = format!(
-        r#""signature":"{verdict} in {}","report":{{"title":"{verdict}","expected":"the rule",
-        "observed":"the details","hint":"","rerun":"LAB_SEED={seed}"}},"#,
-        test.0
+        r#""signature":"{verdict} in {place}","report":{{"title":"{verdict}","expected":"the rule",
+        "observed":"the details","hint":"","rerun":"LAB_SEED={seed}"}},"#
     );
     format!(
         r#"{{{},{}"seed":"{seed}","verdict":"{verdict}","virtual_seconds":{length}.5,

@@ -1,0 +1,135 @@
+//! Sets resource limits, as far as the machine allows.
+
+use std::fmt;
+
+use anyhow::{Context as _, Result};
+use nix::errno::Errno;
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use serde::{Deserialize, Serialize};
+
+/// A limit of the policy that the machine does not grant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Deviation {
+    LessMemory { mib: u64, wanted: u64 },
+    LessCpu { seconds: u64, wanted: u64 },
+    FewerProcesses { count: u64, wanted: u64 },
+    UnlimitedMemory,
+}
+
+impl Deviation {
+    /// Returns `true` if it can stop a submission that keeps to the policy.
+    pub(crate) fn is_stricter(self) -> bool {
+        self != Deviation::UnlimitedMemory
+    }
+}
+
+impl fmt::Display for Deviation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Deviation::LessMemory { mib, wanted } => {
+                write!(f, "this machine allows {mib} MiB of memory, not {wanted} (ulimit -v)")
+            }
+            Deviation::LessCpu { seconds, wanted } => {
+                write!(f, "this machine allows {seconds} s of CPU time, not {wanted} (ulimit -t)")
+            }
+            Deviation::FewerProcesses { count, wanted } => {
+                write!(f, "this machine allows {count} processes, not {wanted} (ulimit -u)")
+            }
+            Deviation::UnlimitedMemory => f.write_str("this system cannot limit memory"),
+        }
+    }
+}
+
+/// The limits of a process and of those that it starts.
+pub(super) struct Limits {
+    pub(super) cpu_seconds: u64,
+    pub(super) memory_mib: u64,
+    pub(super) file_mib: u64,
+    pub(super) open_files: u64,
+    pub(super) processes: Option<u64>,
+}
+
+impl Limits {
+    /// Sets them for this process.
+    pub(super) fn apply(&self) -> Result<Vec<Deviation>> {
+        self.apply_with(setrlimit, |resource| Ok(getrlimit(resource)?.1))
+    }
+
+    /// Sets them with these two system calls: `set` takes a soft and a hard limit, and `ceiling` returns the hard one.
+    fn apply_with(
+        &self,
+        set: impl Fn(Resource, u64, u64) -> nix::Result<()>,
+        ceiling: impl Fn(Resource) -> nix::Result<u64>,
+    ) -> Result<Vec<Deviation>> {
+        // Returns the soft limit that was set; the hard one is higher by `grace`. Only root can raise a hard limit.
+        let limit = |resource, wanted: u64, grace: u64| -> nix::Result<u64> {
+            if set(resource, wanted, wanted.saturating_add(grace)).is_ok() {
+                return Ok(wanted);
+            }
+            let hard = wanted.saturating_add(grace).min(ceiling(resource)?);
+            let soft = hard.saturating_sub(grace);
+            set(resource, soft, hard).map(|()| soft)
+        };
+        limit(Resource::RLIMIT_CORE, 0, 0).context("RLIMIT_CORE")?;
+        limit(Resource::RLIMIT_FSIZE, self.file_mib << 20, 0).context("RLIMIT_FSIZE")?;
+        limit(Resource::RLIMIT_NOFILE, self.open_files, 0).context("RLIMIT_NOFILE")?;
+
+        let mut deviations = Vec::new();
+        let wanted = self.memory_mib;
+        match limit(Resource::RLIMIT_AS, wanted << 20, 0).map(|bytes| bytes >> 20) {
+            Ok(mib) if mib < wanted => deviations.push(Deviation::LessMemory { mib, wanted }),
+            Ok(_) => {}
+            // macOS refuses a limit below the address space in use, which is hundreds of GiB in every process.
+            Err(Errno::EINVAL) => deviations.push(Deviation::UnlimitedMemory),
+            Err(error) => return Err(error).context("RLIMIT_AS"),
+        }
+        // The soft limit sends SIGXCPU, which can be told from the SIGKILL of a machine that is out of memory.
+        let wanted = self.cpu_seconds;
+        let seconds = limit(Resource::RLIMIT_CPU, wanted, 1).context("RLIMIT_CPU")?;
+        if seconds < wanted {
+            deviations.push(Deviation::LessCpu { seconds, wanted });
+        }
+        if let Some(wanted) = self.processes {
+            let count = limit(Resource::RLIMIT_NPROC, wanted, 0).context("RLIMIT_NPROC")?;
+            if count < wanted {
+                deviations.push(Deviation::FewerProcesses { count, wanted });
+            }
+        }
+        Ok(deviations)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIMITS: Limits = Limits {
+        cpu_seconds: 200,
+        memory_mib: 1024,
+        file_mib: 0,
+        open_files: 1024,
+        processes: Some(64),
+    };
+
+    #[test]
+    fn a_system_that_refuses_to_limit_memory_can_grade() {
+        let macos = |resource, _, _| match resource {
+            Resource::RLIMIT_AS => Err(Errno::EINVAL),
+            _ => Ok(()),
+        };
+        let deviations = LIMITS.apply_with(macos, |_| Ok(u64::MAX)).unwrap();
+        assert_eq!(deviations, [Deviation::UnlimitedMemory]);
+    }
+
+    #[test]
+    fn hard_limits_that_are_lower_stay() {
+        let ceiling = |resource| if resource == Resource::RLIMIT_AS { 512 << 20 } else { 50 };
+        let set = |resource, _, hard| (hard <= ceiling(resource)).then_some(()).ok_or(Errno::EPERM);
+        let expected = [
+            Deviation::LessMemory { mib: 512, wanted: 1024 },
+            Deviation::LessCpu { seconds: 49, wanted: 200 },
+            Deviation::FewerProcesses { count: 50, wanted: 64 },
+        ];
+        assert_eq!(LIMITS.apply_with(set, |resource| Ok(ceiling(resource))).unwrap(), expected);
+    }
+}

@@ -1,0 +1,118 @@
+//! Machines with other kernels, limits and line ends.
+
+use std::fs;
+
+use grade::workspace;
+
+use crate::common::read_grade;
+use crate::{Course, ended};
+
+/// Makes the kernel seem to give this answer when a process asks for its version of Landlock.
+#[cfg(target_os = "linux")]
+fn with_landlock(answer: &str) -> String {
+    format!(
+        r#"exec strace -f --seccomp-bpf -o /dev/null -e trace=landlock_create_ruleset \
+            -e inject=landlock_create_ruleset:{answer}:when=1 "$@""#
+    )
+}
+
+/// Needs strace. A kernel cannot pose as a later one, so those versions are left out.
+#[test]
+#[cfg(target_os = "linux")]
+fn every_version_of_landlock_grades_and_keeps_the_secret() {
+    let course = Course::new("class-landlock", "seeds = 1\nscan.outside = 'flag'", 1);
+    let secret = course.0.join("secret");
+    fs::write(&secret, "classified").unwrap();
+    course.hand_in("eve", &format!("compile_error!(include_str!({secret:?}))"));
+    let grade = |name: &str, script: &str| {
+        ended(course.within(script, &format!("--out={name} --tests=3A")), 0);
+        assert!(read_grade(&course.0.join(name), "correct0").tests[0].is_clean(), "{name}");
+        let eve = read_grade(&course.0.join(name), "eve");
+        assert_eq!(eve.notice().contains("classified"), !eve.confinement.files, "{name}");
+        eve.confinement.files
+    };
+    for error in ["ENOSYS", "EOPNOTSUPP", "EPERM"] {
+        assert!(!grade(error, &with_landlock(&format!("error={error}"))));
+    }
+    let trace = r#"exec strace -f -o trace -e trace=landlock_create_ruleset "$@""#;
+    grade("own", trace);
+    let trace = course.read("trace");
+    let own = trace.lines().find_map(|line| line.split_once("_VERSION) = ")?.1.parse().ok());
+    // The grader asks for nothing beyond version 6.
+    let future = own.filter(|own| *own >= 6).map(|_| 99);
+    for version in (1..=own.unwrap_or(0).min(6)).chain(future) {
+        assert!(grade(&format!("v{version}"), &with_landlock(&format!("retval={version}"))));
+    }
+}
+
+/// Root could raise the limit, so it gives up that right first.
+#[test]
+#[cfg(target_os = "linux")]
+fn a_lower_hard_limit_on_memory_costs_no_points() {
+    let course = Course::new("class-ulimit", "seeds = 1\nlimits.memory_mib = 8000", 1);
+    let greedy = "std::hint::black_box(Vec::<u8>::with_capacity(4 << 30)); \"pass\"";
+    course.hand_in("greedy", greedy);
+    let script = r#"ulimit -v 3000000
+        if [ "$(id -u)" = 0 ]; then exec setpriv --bounding-set -sys_resource "$@"; else exec "$@"; fi"#;
+    let printed = ended(course.within(script, "--out=out --tests=3A"), 1);
+    assert!(printed.contains("for builds, this machine allows 2929 MiB of memory, not 4096"));
+    assert!(read_grade(&course.0.join("out"), "correct0").tests[0].is_clean());
+    assert!(read_grade(&course.0.join("out"), "greedy").needs_staff());
+
+    course.run("--out=out --tests=3A", 0);
+    assert!(read_grade(&course.0.join("out"), "greedy").tests[0].is_clean());
+}
+
+#[test]
+fn nothing_is_graded_if_the_sandbox_cannot_build() {
+    let course = Course::new("class-no-build", "", 1);
+    // The first build, outside the sandbox, can read this variable.
+    let tests = course.0.join("toy/tests/lab/main.rs");
+    let source = fs::read_to_string(&tests).unwrap() + r#"const _: &str = env!("OUTSIDE");"#;
+    fs::write(tests, source).unwrap();
+    let printed = ended(course.within(r#"OUTSIDE=1 exec "$@""#, "--out=out"), 2);
+    assert!(printed.contains("nothing can be built in the sandbox of this machine"), "{printed}");
+    assert!(!course.0.join("out/correct0").exists());
+}
+
+#[test]
+fn a_checkout_with_crlf_grades() {
+    let course = Course::new("class-crlf", "seeds = 1\n", 1);
+    let toy = course.0.join("toy");
+    let mut files = workspace::read(&toy).unwrap();
+    for contents in files.values_mut() {
+        *contents = String::from_utf8_lossy(contents).replace('\n', "\r\n").into_bytes();
+    }
+    workspace::write(&files, &toy).unwrap();
+    course.run("--out=out", 0);
+    assert!(course.read("out/correct0/feedback/report.txt").contains("35 of 35"));
+}
+
+/// These submissions play the watchdog: they are stuck if they have only the short time.
+#[test]
+fn a_loop_gets_the_usual_time_once_and_a_slow_step_always() {
+    let course = Course::new("class-loops", "seeds = 3\nscan.foreign = 'allow'", 0);
+    let is_short = r#"std::env::var_os("SUPERVISOR_PATIENCE_MS").is_some()"#;
+    course.hand_in("slow", &format!(r#"if {is_short} {{ "stuck" }} else {{ "pass" }}"#));
+    // The loop would end in 3B, but it is at the same place as the one in 3A that does not.
+    let same = format!(r#"if {is_short} || test.contains("3A") {{ "stuck" }} else {{ "pass" }}"#);
+    course.hand_in("loops", &same);
+    let scores = |options: &str, out: &str| {
+        course.run(&format!("{options} --out={out}"), 0);
+        ["slow", "loops"].map(|name| read_grade(&course.0.join(out), name).score().to_string())
+    };
+    assert_eq!(scores("--jobs=1", "quick"), ["35", "0"]);
+    assert_eq!(scores("--patient", "patient"), ["35", "30"]);
+}
+
+#[test]
+fn a_part_without_points_is_not_run_unless_it_is_named() {
+    let course = Course::new("class-no-points", "seeds = 1\nparts.3B.points = 0", 1);
+    let tests = |options: &str, out: &str| {
+        course.run(options, 0);
+        read_grade(&course.0.join(out), "correct0").tests.len()
+    };
+    assert_eq!(tests("--out=all --prairielearn=new/folder/results.json", "all"), 2);
+    assert_eq!(tests("--out=named --tests=3A,3B", "named"), 3);
+    assert!(course.read("new/folder/results.json").contains(r#""score": 1.0"#));
+}
