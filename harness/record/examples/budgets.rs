@@ -14,7 +14,9 @@ use labrecord::Record;
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut found: BTreeMap<(String, String), Vec<(u64, u64)>> = BTreeMap::new();
     for path in std::env::args().skip(1) {
-        for line in std::fs::read_to_string(path)?.lines() {
+        for line in
+            labrecord::read_text(path.as_ref())?.lines().filter(|line| !line.trim().is_empty())
+        {
             let record: Record = serde_json::from_str(line)?;
             for (what, spent) in record.budgets {
                 found.entry((record.test.clone(), what)).or_default().push(spent);

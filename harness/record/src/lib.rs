@@ -11,6 +11,7 @@
 //!   and what it cost. `LAB_RECORDS` appends records to a file.
 //! - [`Seed`] is the number that determines a run.
 //! - [`Order`] and [`Message`] are the protocol between a supervisor and a test process.
+//! - [`read_text`] reads a file about a run that somebody may have edited.
 //! - Out of scope: how a verdict is reached (labtester), and what it is worth (grade).
 //!
 //! No lab crate is used here, so that grading does not depend on whether a student's Raft compiles.
@@ -20,9 +21,11 @@ mod passes;
 mod record;
 mod report;
 mod shrunk;
+mod text;
 
 pub use order::{About, Message, Order};
 pub use passes::Passes;
 pub use record::{Record, Seed, effort_line, fail_line};
 pub use report::{Report, Verdict};
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
+pub use text::read_text;

@@ -122,7 +122,7 @@ pub struct Record {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub coverage: BTreeMap<String, u64>,
     /// The first violation in the timeline of the run, if it came before the failure.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", alias = "broken_before")]
     pub earlier: Option<EarlierViolation>,
     /// The first step of a failed run that the formal specification of Raft does not permit, in words.
     #[serde(default, skip_serializing_if = "Option::is_none")]

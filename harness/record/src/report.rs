@@ -48,10 +48,13 @@ pub struct Report {
     /// The rule that was broken.
     pub expected: String,
     /// What was observed.
+    #[serde(alias = "happened")]
     pub observed: String,
     /// Where to look.
+    #[serde(alias = "look_at")]
     pub hint: String,
     /// The shell command that repeats the run.
+    #[serde(alias = "again")]
     pub rerun: String,
 }
 

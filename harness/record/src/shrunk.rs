@@ -6,11 +6,28 @@ use serde::{Deserialize, Serialize};
 
 /// The first violation of the protocol in a run that failed later.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(from = "StoredViolation")]
 pub struct EarlierViolation {
     /// When, in seconds of virtual time.
     pub virtual_seconds: f64,
     /// What a server did, as a sentence without its final period.
     pub text: String,
+}
+
+/// An [`EarlierViolation`] in a file. The first release had a title and a sentence in place of the text.
+#[derive(Deserialize)]
+struct StoredViolation {
+    virtual_seconds: f64,
+    title: Option<String>,
+    #[serde(alias = "happened")]
+    text: String,
+}
+
+impl From<StoredViolation> for EarlierViolation {
+    fn from(StoredViolation { virtual_seconds, title, text }: StoredViolation) -> Self {
+        let title = title.map(|title| title + ": ").unwrap_or_default();
+        EarlierViolation { virtual_seconds, text: title + &text }
+    }
 }
 
 /// Formats a violation as `at 1.937 s: S2 replies to S0 before it has saved its vote for S0 in T9`.
@@ -47,6 +64,7 @@ pub struct Shrunk {
     /// `true` if the search finished: if any single remaining item is removed, the run no longer fails.
     pub minimal: bool,
     /// What was observed in the shrunk run.
+    #[serde(alias = "happened")]
     pub observed: String,
     /// The path of the shrunk run, for `LAB_REPLAY`; or why it was not written.
     pub replay: String,

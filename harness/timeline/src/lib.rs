@@ -14,7 +14,7 @@
 //! - [`Diagnosis`] is the reason why a run made no progress.
 //! - [`why`] walks back from the verdict along messages and local steps.
 //! - [`risk`] finds the moments at which the failure became likely.
-//! - [`page`](page()) and [`page_beside`] draw a run, alone or beside another one.
+//! - [`page`](page()) and [`page_beside`] draw a run, alone or beside another one; [`run_of_file`] reads it back.
 //!
 //! Out of scope: recording a run, and everything specific to a tester.
 
@@ -25,6 +25,7 @@ mod page;
 pub mod replay;
 pub mod risk;
 pub mod rules;
+mod stored;
 mod table;
 pub mod why;
 pub mod words;
@@ -32,4 +33,5 @@ pub mod words;
 pub use derive::add_derived_states;
 pub use diagnosis::{Diagnosis, titles};
 pub use model::Run;
-pub use page::{page, page_beside, run_of_page};
+pub use page::{page, page_beside};
+pub use stored::{run_of_file, run_of_page};

@@ -58,16 +58,7 @@ fn work(mut arguments: impl Iterator<Item = String>) -> Result<(), String> {
 }
 
 fn read(path: &str) -> Result<Run, String> {
-    let text = fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?;
-    let run = if Path::new(path).extension().is_some_and(|extension| extension == "html") {
-        timeline::run_of_page(&text)
-    } else {
-        serde_json::from_str(&text)
-    };
-    let run = run.map_err(|error| format!("{path} is not a recorded run: {error}"))?;
-    if run.version != Run::VERSION {
-        let (found, known) = (run.version, Run::VERSION);
-        return Err(format!("{path} has version {found}, but this program reads {known}"));
-    }
-    Ok(run)
+    let text = labrecord::read_text(Path::new(path)).map_err(|error| format!("{path}: {error}"))?;
+    timeline::run_of_file(&text)
+        .map_err(|error| format!("{path} cannot be read as a recorded run: {error}"))
 }

@@ -112,10 +112,13 @@ pub struct FailureReport {
     /// The rule that was broken.
     pub expected: String,
     /// What was observed.
+    #[serde(alias = "happened")]
     pub observed: String,
     /// Where to look.
+    #[serde(alias = "look_at")]
     pub hint: String,
     /// The command that repeats the run.
+    #[serde(alias = "again")]
     pub rerun: String,
     /// When the failure was noticed.
     pub at: Micros,

@@ -1,9 +1,10 @@
 //! The page: one self-contained file, including the data of the run.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use miniz_oxide::{deflate::compress_to_vec_zlib, inflate::decompress_to_vec_zlib};
+use miniz_oxide::deflate::compress_to_vec_zlib;
+use miniz_oxide::inflate::{decompress_to_vec, decompress_to_vec_zlib};
+use serde::Serialize;
 use serde::de::Error as _;
-use serde::{Deserialize, Serialize};
 
 use crate::model::Run;
 use crate::why::Story;
@@ -71,23 +72,19 @@ fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;")
 }
 
-/// Returns the run that a page shows.
-///
-/// # Errors
-///
-/// If this is not a page of a run.
-#[inline] // so that only its callers compile the deserializer, and tests of labs do not
-pub fn run_of_page(page: &str) -> serde_json::Result<Run> {
-    #[derive(Deserialize)]
-    struct Data {
-        run: Run,
-    }
+/// The header of gzip without a name or a time has this length. The first release packed its pages like that.
+const GZIP_HEADER: usize = 10;
+
+/// Returns the JSON in a page.
+pub(crate) fn data_of_page(page: &str) -> serde_json::Result<Vec<u8>> {
     let (_, data) = page
         .split_once("id=\"data\">")
         .ok_or_else(|| serde_json::Error::custom("the page contains no run"))?;
-    let data = data.split('<').next().unwrap_or(data);
+    let data = data.split('<').next().unwrap_or(data).trim();
     let packed = BASE64_STANDARD.decode(data).map_err(serde_json::Error::custom)?;
-    let json = decompress_to_vec_zlib(&packed).map_err(serde_json::Error::custom)?;
-    let data: Data = serde_json::from_slice(&json)?;
-    Ok(data.run)
+    let json = match packed.split_at_checked(GZIP_HEADER) {
+        Some(([0x1f, 0x8b, ..], deflated)) => decompress_to_vec(deflated),
+        _ => decompress_to_vec_zlib(&packed),
+    };
+    json.map_err(serde_json::Error::custom)
 }

@@ -1,0 +1,117 @@
+//! Reads recorded runs back, including those of the first release.
+//!
+//! That release also wrote version 1, with other names for three lines of the report (see [`FailureReport`]), and
+//! with some facts only in its texts. They are recovered here, so that the rules find what they find in a new run.
+
+use serde::Deserialize;
+use serde::de::Error as _;
+use serde_json::Value;
+
+use crate::derive::add_derived_states;
+use crate::model::{Event, EventKind, FailureReport, Operation, Run};
+use crate::page::data_of_page;
+
+/// Returns the run in a file, which is a page or the JSON of a run.
+///
+/// # Errors
+///
+/// If it is neither, or has a version that this program does not know.
+#[inline] // so that only its callers compile the deserializer, and tests of labs do not
+pub fn run_of_file(text: &str) -> serde_json::Result<Run> {
+    if text.trim_start().starts_with('<') {
+        run_of_page(text)
+    } else {
+        run_of_json(&serde_json::from_str(text)?)
+    }
+}
+
+/// Returns the run that a page shows.
+///
+/// # Errors
+///
+/// If this is not a page of a run, or has a version that this program does not know.
+#[inline] // as above
+pub fn run_of_page(page: &str) -> serde_json::Result<Run> {
+    let data: Value = serde_json::from_slice(&data_of_page(page)?)?;
+    run_of_json(&data["run"])
+}
+
+#[inline] // as above
+fn run_of_json(json: &Value) -> serde_json::Result<Run> {
+    let version = &json["version"];
+    if *version != Run::VERSION {
+        return Err(serde_json::Error::custom(match version {
+            Value::Null => "it has no version".to_owned(),
+            _ => format!("it has version {version}, but this program reads {}", Run::VERSION),
+        }));
+    }
+    let mut run = Run::deserialize(json)?;
+    // A run that passed does not show which release wrote it. A later one lacks nothing, so it stays as it is.
+    if json["verdict"].get("observed").is_some() {
+        return Ok(run);
+    }
+    if let Some(report) = &mut run.verdict {
+        recover_subject(report, run.servers);
+    }
+    run.operations.iter_mut().for_each(recover_effect);
+    recover_pauses(&mut run);
+    if run.derived.is_empty() {
+        add_derived_states(&mut run);
+    }
+    Ok(run)
+}
+
+/// Finds what a failure is about in its text: words such as `S3`, `T4` and `i7`.
+fn recover_subject(report: &mut FailureReport, servers: usize) {
+    let subject = &mut report.subject;
+    for word in report.observed.split(|c: char| !c.is_alphanumeric()) {
+        let number = |prefix| word.strip_prefix(prefix)?.parse::<u64>().ok();
+        if let Some(server) = server(word, servers)
+            && !subject.servers.contains(&server)
+        {
+            subject.servers.push(server);
+        }
+        subject.term = number('T').or(subject.term);
+        subject.index = subject.index.or(number('i'));
+    }
+}
+
+/// Finds what an operation does in its text, such as `put x "1"`, unless that is recorded.
+fn recover_effect(operation: &mut Operation) {
+    if operation.reads || operation.value.is_some() {
+        return;
+    }
+    let Some((name, arguments)) = operation.call.split_once(' ') else { return };
+    operation.reads = name == "get";
+    operation.replaces |= name == "put";
+    let value = arguments.strip_prefix(&operation.key).and_then(|rest| rest.strip_prefix(' '));
+    operation.value = value.filter(|_| matches!(name, "put" | "append")).map(str::to_owned);
+}
+
+/// Adds an event for each pause that only a fault's text mentions. Without it, the server would be blamed for its
+/// silence.
+fn recover_pauses(run: &mut Run) {
+    if run.events.iter().any(|event| event.what == EventKind::Paused) {
+        return;
+    }
+    for event in std::mem::take(&mut run.events) {
+        let pause = pause_in(&event, run.servers);
+        run.events.push(event);
+        run.events.extend(pause);
+    }
+}
+
+fn pause_in(event: &Event, servers: usize) -> Option<Event> {
+    let EventKind::Fault(text) = &event.what else { return None };
+    let (name, what) = match text.split_once(' ')? {
+        (name, "stands still") => (name, EventKind::Paused),
+        (name, "goes on") => (name, EventKind::Resumed),
+        _ => return None,
+    };
+    Some(Event { at: event.at, server: Some(server(name, servers)?), task: None, what })
+}
+
+/// Parses a name such as `S3`.
+fn server(name: &str, servers: usize) -> Option<usize> {
+    name.strip_prefix('S')?.parse().ok().filter(|server| *server < servers)
+}
