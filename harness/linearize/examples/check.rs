@@ -2,22 +2,42 @@
 //!
 //! `cargo run --release -p linearize --example check target/lab/kvraft_4A.concurrent-0x4bdddd42.txt`
 
-use std::error::Error;
-use std::io::Write as _;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
 use linearize::{Budget, CheckResult, check, format};
 
-fn main() -> Result<(), Box<dyn Error>> {
-    let file = std::env::args_os().nth(1).ok_or("which file?")?;
-    let history = format::parse(&std::fs::read_to_string(file)?)?;
+fn main() -> ExitCode {
+    let files: Vec<PathBuf> = std::env::args_os().skip(1).map(PathBuf::from).collect();
+    let result = match &files[..] {
+        [file] => check_file(file),
+        _ => Err("usage: check FILE".to_owned()),
+    };
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(problem) => {
+            eprintln!("{}", problem.trim_end());
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn check_file(file: &Path) -> Result<(), String> {
+    let name = file.display();
+    let text = labrecord::read_text(file).map_err(|error| format!("{name}: {error}"))?;
+    let history = format::parse(&text).map_err(|error| format!("{name}: {error}"))?;
     match check(&history, Budget::default()) {
         CheckResult::Linearizable(proof) => {
-            writeln!(std::io::stdout(), "linearizable, found in {} steps", proof.steps)?;
-            Ok(())
+            let (operations, steps) = (history.len(), proof.steps);
+            writeln!(io::stdout(), "linearizable, found in {steps} steps ({operations} operations)")
+                .map_err(|error| error.to_string())
         }
-        CheckResult::NotLinearizable(violation) => Err(violation.explain(&history).into()),
+        CheckResult::NotLinearizable(violation) => {
+            Err(format!("not linearizable\n{}", violation.explain(&history)))
+        }
         CheckResult::Unknown(undecided) => {
-            Err(format!("unknown: its budget of {} is used up", undecided.used_up).into())
+            Err(format!("unknown: its budget of {} is used up", undecided.used_up))
         }
     }
 }

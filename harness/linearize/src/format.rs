@@ -15,12 +15,16 @@
 //! - `invoke`: the operation is called. The value is the key, and what is put or appended.
 //! - `ok`: it returned. The value is the answer to a `get`, and does not matter otherwise. An operation without
 //!   such a line may take effect at any time after its call, or never.
+//! - `fail`, in place of `ok`: it is known to have had no effect, and is left out of the history.
+//! - `info`, in place of `ok`: the process no longer waits for it. This means the same as no line.
 //! - *operation*: `get`, `put` or `append`.
-//! - *time*: in seconds, only for display: the order of the lines alone decides the order of events.
+//! - *time*: a number and `s`, `ms`, `us` or `ns`. It is only for display: the order of the lines alone decides the
+//!   order of events.
 //!
 //! Spaces around fields do not matter. Words are separated by spaces; a word with spaces, commas or
 //! quotes in it, or an empty one, is written as a JSON string. Empty lines, and lines that begin with `#`, are
-//! skipped.
+//! skipped. After a comment that contains `invoke|ok|fail|info`, as in files of the first release, the answer `?`
+//! without quotes stands for one that is not known.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,74 +49,158 @@ pub struct ParseError {
 ///
 /// For the first line that is invalid, or that cannot follow those before it.
 pub fn parse(text: &str) -> Result<History, ParseError> {
-    let mut history = History::default();
-    let mut running = BTreeMap::new();
-    for (line, content) in (1..).zip(text.lines().map(str::trim)) {
-        if !content.is_empty() && !content.starts_with('#') {
-            // Without times, events are shown as if each line took a millisecond.
-            let time = Duration::from_millis(1) * line;
-            parse_event(content, time, &mut history, &mut running)
-                .map_err(|message| ParseError { line, message })?;
+    let mut reader = Reader::default();
+    for (line, content) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+        if content.starts_with('#') {
+            reader.has_unknown_answers |= content.contains(FIRST_HEADER);
+            continue;
         }
+        // Without times, events are shown as if each line took a millisecond.
+        let time = Duration::from_millis(1) * line;
+        reader.read(content, time).map_err(|message| ParseError { line, message })?;
     }
-    Ok(history)
+    Ok(reader.into_history())
 }
 
-/// Adds the event in a line to `history`. `running` contains the operation that each process is executing, if
-/// any. It has the type of [`Orders`](crate::Orders), so that only one kind of map has to be compiled.
-fn parse_event(
-    line: &str,
-    default_time: Duration,
-    history: &mut History,
-    running: &mut BTreeMap<Arc<str>, Vec<OpId>>,
-) -> Result<(), String> {
-    let fields = fields(line)?;
-    let fields: Vec<&[String]> = fields.iter().map(Vec::as_slice).collect();
-    let [[process], [event], [name], value, time @ ..] = &fields[..] else {
-        return Err("expected `process, invoke|ok, operation, value`".into());
-    };
-    let time = match time {
-        [] => default_time,
-        [[time]] => parse_time(time)?,
-        _ => return Err("expected one time at the end".into()),
-    };
-    match event.as_str() {
-        "invoke" => {
-            let op = match (name.as_str(), value) {
-                ("get", [key]) => KvOp::get(key.as_str()),
-                ("put", [key, value]) => KvOp::put(key.as_str(), value.as_str()),
-                ("append", [key, value]) => KvOp::append(key.as_str(), value.as_str()),
-                ("get", _) => return Err("a get is called with a key".into()),
-                ("put" | "append", _) => {
-                    return Err(format!("{name} is called with a key and a value"));
-                }
-                _ => return Err(format!("the operations are get, put and append, not {name:?}")),
-            };
-            let id = history.call(process.as_str(), time, op);
-            running.insert(process.as_str().into(), vec![id]);
+/// A part of the comment with which histories of the first release begin.
+const FIRST_HEADER: &str = "invoke|ok|fail|info";
+
+/// The events of a file. They become a history only at its end, because a later line may undo a call.
+#[derive(Default)]
+struct Reader {
+    calls: Vec<Call>,
+    events: Vec<Event>,
+    /// The call that each process is executing, if any. It has the type of [`Orders`](crate::Orders), so that only one
+    /// kind of map has to be compiled.
+    running: BTreeMap<Arc<str>, Vec<OpId>>,
+    /// `true` if `?` without quotes is an answer that is not known.
+    has_unknown_answers: bool,
+}
+
+struct Call {
+    process: Arc<str>,
+    op: KvOp,
+    has_failed: bool,
+}
+
+struct Event {
+    /// A position in [`Reader::calls`].
+    call: OpId,
+    time: Duration,
+    /// `None` for the call itself.
+    output: Option<KvOutput>,
+}
+
+impl Reader {
+    fn read(&mut self, line: &str, default_time: Duration) -> Result<(), String> {
+        let fields = fields(line)?;
+        let mut fields: Vec<&[Word]> = fields.iter().map(Vec::as_slice).collect();
+        // Spreadsheets add empty fields, and people leave out an empty value.
+        while fields.pop_if(|field| field.is_empty()).is_some() {}
+        let (process, event, name, rest) = match &fields[..] {
+            [] => return Ok(()),
+            // The names of the columns, without `#`.
+            [_, _, [name], ..]
+                if self.calls.is_empty() && name.text.eq_ignore_ascii_case("operation") =>
+            {
+                return Ok(());
+            }
+            [[process], [event], [name], rest @ ..] => (process, event, name, rest),
+            _ => return Err("expected `process, invoke|ok, operation, value`".into()),
+        };
+        let value = rest.first().copied().unwrap_or_default();
+        let time = match rest {
+            [] | [_] => default_time,
+            [_, time] => parse_time(time)?,
+            _ => return Err("expected one time at the end".into()),
+        };
+
+        let (process, name) = (process.text.as_str(), name.text.to_lowercase());
+        match event.text.to_lowercase().as_str() {
+            "invoke" => self.invoke(process.into(), operation(&name, value)?, time),
+            "ok" => {
+                let call = self.end(process, &name)?;
+                let output = match (name.as_str(), value) {
+                    // Such a get fits anywhere, like one that has not returned.
+                    ("get", [word]) if self.has_unknown_answers && word.is_question_mark() => {
+                        return Ok(());
+                    }
+                    ("get", [word]) => KvOutput::value(word.text.as_str()),
+                    ("get", _) => {
+                        return Err("a get answers with one value; the empty one is \"\"".into());
+                    }
+                    _ => KvOutput::Done,
+                };
+                self.events.push(Event { call, time, output: Some(output) });
+            }
+            "fail" => {
+                let call = self.end(process, &name)?;
+                self.calls[call.0].has_failed = true;
+            }
+            "info" => _ = self.end(process, &name)?,
+            _ => return Err(format!("expected invoke, ok, fail or info, not {:?}", event.text)),
         }
-        "ok" => {
-            let id = running
-                .get_mut(process.as_str())
-                .and_then(Vec::pop)
-                .ok_or_else(|| format!("process {process} has no operation in progress"))?;
-            let output = match (&history[id].op, name.as_str(), value) {
-                (KvOp::Get(_), "get", [value]) => KvOutput::value(value.as_str()),
-                (KvOp::Get(_), "get", _) => return Err("a get answers with a value".into()),
-                (KvOp::Put(..), "put", _) | (KvOp::Append(..), "append", _) => KvOutput::Done,
-                (called, ..) => {
-                    return Err(format!("process {process} called {called}, not {name}"));
-                }
-            };
-            history.returned(id, time, output);
-        }
-        _ => return Err(format!("expected invoke or ok, not {event:?}")),
+        Ok(())
     }
-    Ok(())
+
+    fn invoke(&mut self, process: Arc<str>, op: KvOp, time: Duration) {
+        let call = OpId(self.calls.len());
+        self.running.insert(Arc::clone(&process), vec![call]);
+        self.calls.push(Call { process, op, has_failed: false });
+        self.events.push(Event { call, time, output: None });
+    }
+
+    /// Ends the call that a process is executing, which must have this name, and returns it.
+    fn end(&mut self, process: &str, name: &str) -> Result<OpId, String> {
+        let call = self.running.get_mut(process).and_then(Vec::pop);
+        let call = call.ok_or_else(|| format!("process {process} has no operation in progress"))?;
+        match (&self.calls[call.0].op, name) {
+            (KvOp::Get(_), "get") | (KvOp::Put(..), "put") | (KvOp::Append(..), "append") => {
+                Ok(call)
+            }
+            (called, _) => Err(format!("process {process} called {called}, not {name}")),
+        }
+    }
+
+    fn into_history(self) -> History {
+        let mut history = History::default();
+        let mut ids = vec![OpId(0); self.calls.len()];
+        for Event { call, time, output } in self.events {
+            let Call { process, op, has_failed } = &self.calls[call.0];
+            match output {
+                _ if *has_failed => {}
+                None => ids[call.0] = history.call(Arc::clone(process), time, op.clone()),
+                Some(output) => history.returned(ids[call.0], time, output),
+            }
+        }
+        history
+    }
+}
+
+fn operation(name: &str, arguments: &[Word]) -> Result<KvOp, String> {
+    match (name, arguments) {
+        ("get", [key]) => Ok(KvOp::get(key.text.as_str())),
+        ("put", [key, value]) => Ok(KvOp::put(key.text.as_str(), value.text.as_str())),
+        ("append", [key, value]) => Ok(KvOp::append(key.text.as_str(), value.text.as_str())),
+        ("get", _) => Err("a get is called with a key".into()),
+        ("put" | "append", _) => Err(format!("{name} is called with a key and a value")),
+        _ => Err(format!("the operations are get, put and append, not {name:?}")),
+    }
+}
+
+struct Word {
+    text: String,
+    is_quoted: bool,
+}
+
+impl Word {
+    fn is_question_mark(&self) -> bool {
+        self.text == "?" && !self.is_quoted
+    }
 }
 
 /// Splits a line into fields, and these into words.
-fn fields(line: &str) -> Result<Vec<Vec<String>>, String> {
+fn fields(line: &str) -> Result<Vec<Vec<Word>>, String> {
     let mut fields = vec![Vec::new()];
     let mut rest = line.trim_start();
     while let Some(first) = rest.chars().next() {
@@ -126,10 +214,10 @@ fn fields(line: &str) -> Result<Vec<Vec<String>>, String> {
                 return Err(format!("this is not a JSON string: {rest}"));
             };
             rest = &rest[strings.byte_offset()..];
-            words.push(text);
+            words.push(Word { text, is_quoted: true });
         } else {
             let end = rest.find(|c: char| c.is_whitespace() || c == ',').unwrap_or(rest.len());
-            words.push(rest[..end].into());
+            words.push(Word { text: rest[..end].into(), is_quoted: false });
             rest = &rest[end..];
         }
         rest = rest.trim_start();
@@ -137,10 +225,20 @@ fn fields(line: &str) -> Result<Vec<Vec<String>>, String> {
     Ok(fields)
 }
 
-fn parse_time(word: &str) -> Result<Duration, String> {
-    word.strip_suffix('s')
-        .and_then(|number| Duration::try_from_secs_f64(number.parse().ok()?).ok())
-        .ok_or_else(|| format!("expected a time such as 1.25s, not {word:?}"))
+/// Units of time, each with its number in a second. A unit comes before those that it ends with.
+const UNITS: [(&str, f64); 5] = [("ms", 1e3), ("us", 1e6), ("µs", 1e6), ("ns", 1e9), ("s", 1.0)];
+
+fn parse_time(words: &[Word]) -> Result<Duration, String> {
+    let text: String = words.iter().map(|word| word.text.clone() + " ").collect();
+    let text = text.trim_end();
+    let in_unit = |(unit, per_second): (&str, f64)| {
+        let number: f64 = text.strip_suffix(unit)?.trim_end().parse().ok()?;
+        Duration::try_from_secs_f64(number / per_second).ok()
+    };
+    UNITS
+        .into_iter()
+        .find_map(in_unit)
+        .ok_or_else(|| format!("expected a time such as 1.25s, not {text:?}"))
 }
 
 /// Writes a history so that [`parse`] reads the same one back, with times to the nanosecond.
