@@ -14,7 +14,10 @@
 //! Lines may be in any order, and `#` begins a comment. Of each kind (`fault`, `command`, `message`), only
 //! what is listed happens; `all` stands for all of them. The names are those of [`labtester::choices`]. A
 //! `choice` is forced in a run of [`crate::search`] or [`crate::hunt`]. `fails` is the title of the failure when the file was
-//! written; a replay does not depend on it.
+//! written. A replay depends neither on it nor on comments, but says so if its run differs from them.
+
+mod fit;
+mod renamed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Write as _};
@@ -46,7 +49,7 @@ impl FromStr for Replay {
     /// A message about the line that is missing or not understood.
     type Err = String;
 
-    fn from_str(lines: &str) -> Result<Replay, String> {
+    fn from_str(text: &str) -> Result<Replay, String> {
         let nothing = Subset {
             faults: Some(BTreeSet::new()),
             commands: Some(BTreeSet::new()),
@@ -55,22 +58,65 @@ impl FromStr for Replay {
         };
         let (test, fails) = (String::new(), String::new());
         let mut replay = Replay { test, seed: Seed(0), fails, kept: nothing };
-        let mut keys = BTreeSet::new();
-        for (n, line) in (1..).zip(lines.lines()) {
-            let line = line.split('#').next().unwrap_or_default().trim();
-            if line.is_empty() {
-                continue;
-            }
-            let (key, value) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
-            replay.set(key, value.trim()).ok_or_else(|| {
-                format!("line {n} is not understood: {line}: {}", what_is_accepted(key))
+        let mut values = BTreeMap::new();
+        for Line { number, text, key, value, .. } in lines(text) {
+            replay.set(&key, &value).ok_or_else(|| {
+                format!("line {number} is not understood: {text}: {}", what_is_accepted(&key))
             })?;
-            keys.insert(key);
+            if let Some(first) = values.insert(key.clone(), value.clone())
+                && first != value
+                && ["test", "seed"].contains(&key.as_str())
+            {
+                return Err(format!(
+                    "line {number} has a second {key}, after {first}: a file describes one run"
+                ));
+            }
         }
-        match ["version", "test", "seed"].into_iter().find(|key| !keys.contains(key)) {
+        match ["version", "test", "seed"].into_iter().find(|key| !values.contains_key(*key)) {
             Some(key) => Err(format!("there is no line that begins with `{key}`")),
             None => Ok(replay),
         }
+    }
+}
+
+/// A line that has more than a comment.
+struct Line<'a> {
+    /// Its number, from 1.
+    number: usize,
+    /// The line as it was written, without its comment.
+    text: &'a str,
+    /// Its first word, in lower case.
+    key: String,
+    /// The other words, with one space between them.
+    value: String,
+    comment: &'a str,
+}
+
+fn lines(text: &str) -> impl Iterator<Item = Line<'_>> {
+    (1..).zip(text.trim_start_matches('\u{feff}').lines()).filter_map(|(number, line)| {
+        let (text, comment) = line.split_once('#').unwrap_or((line, ""));
+        let mut words = text.split_whitespace();
+        let key = words.next()?.to_lowercase();
+        let mut value = words.collect::<Vec<_>>().join(" ");
+        // Only names of tests and of nodes, and titles, have capital letters.
+        if ["fault", "command", "choice"].contains(&key.as_str())
+            || value.eq_ignore_ascii_case("all")
+        {
+            value.make_ascii_lowercase();
+        }
+        Some(Line { number, text: text.trim(), key, value, comment: comment.trim() })
+    })
+}
+
+impl Line<'_> {
+    /// Returns the name of the one event that the line lists, as the tester writes it.
+    fn event(&self) -> Option<String> {
+        Some(match self.key.as_str() {
+            "fault" | "command" => self.value.parse::<Step>().ok()?.to_string(),
+            "message" => message(&self.value)?.to_string(),
+            "choice" => self.value.parse::<ForcedChoice>().ok()?.to_string(),
+            _ => return None,
+        })
     }
 }
 
@@ -104,9 +150,11 @@ fn add<T: Ord>(selection: &mut Option<BTreeSet<T>>, value: &str, one: Option<T>)
 
 /// Parses the name of a message: `S1>S2 request 44`.
 fn message(text: &str) -> Option<MessageId> {
-    let mut words = text.split_whitespace();
-    let (from, to) = words.next()?.split_once('>')?;
-    let kind = match words.next()? {
+    let (from, rest) = text.split_once('>')?;
+    let from = Some(from.trim()).filter(|from| !from.is_empty())?;
+    let mut words = rest.split_whitespace();
+    let to = words.next()?;
+    let kind = match words.next()?.to_lowercase().as_str() {
         "request" => MessageKind::Request,
         "reply" => MessageKind::Reply,
         _ => return None,
@@ -123,7 +171,7 @@ impl Replay {
         let step = |is_fault| value.parse().ok().filter(|s: &Step| s.verb.is_fault() == is_fault);
         match key {
             "version" if value == VERSION => {}
-            "test" => value.clone_into(test),
+            "test" => renamed::current(value).clone_into(test),
             "seed" => *seed = value.parse().ok()?,
             "fails" => value.clone_into(fails),
             "fault" => add(&mut kept.faults, value, step(true))?,
@@ -161,11 +209,7 @@ impl Replay {
 
     /// Returns the file with a comment on each choice. `points` are those of its run.
     pub(crate) fn with_points(&self, points: &[Point]) -> String {
-        let notes = (1..).zip(points).filter_map(|(number, point)| {
-            let deviation = ForcedChoice { point: number, choice: point.chosen? };
-            Some((deviation.to_string(), format!("{point}, {}", at(point.at))))
-        });
-        self.noted(notes)
+        self.noted(choice_notes(points))
     }
 
     /// Returns the file with these comments, each on the line that has its name.
@@ -188,6 +232,14 @@ fn notes<T: Display>(events: &Events<T>) -> Vec<(String, String)> {
         (name.to_string(), format!("{what}, {}", at(*when)))
     };
     events.iter().map(note).collect()
+}
+
+fn choice_notes(points: &[Point]) -> Vec<(String, String)> {
+    let note = |(number, point): (u32, &Point)| {
+        let choice = ForcedChoice { point: number, choice: point.chosen? };
+        Some((choice.to_string(), format!("{point}, {}", at(point.at))))
+    };
+    (1..).zip(points).filter_map(note).collect()
 }
 
 /// Writes the file without comments.

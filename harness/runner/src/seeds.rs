@@ -170,17 +170,19 @@ impl Test {
 
     fn replay(&self, file: &Path, settings: &Settings) {
         let which = format!("LAB_REPLAY={}", file.display());
-        let replay: Replay = std::fs::read_to_string(artefacts::place(file))
-            .map_err(|error| error.to_string())
-            .and_then(|text| text.parse())
+        let text = labrecord::read_text(&artefacts::place(file))
             .unwrap_or_else(|error| give_up(&format!("{which}: {error}")));
+        let replay: Replay =
+            text.parse().unwrap_or_else(|error| give_up(&format!("{which}: {error}")));
         if replay.test != self.name {
             let test = &replay.test;
             give_up(&format!("{which} is a run of {test}: cargo test {test} -- --exact"));
         }
-        let how = How { kept: replay.kept, ..How::usual(settings) };
+        let how = How { kept: replay.kept.clone(), ..How::usual(settings) };
         let test = self.set_up_for(replay.seed);
-        let run = test.run_alone(replay.seed, &how);
+        let mut run = test.run_alone(replay.seed, &How { record: true, ..how.clone() });
+        let remarks = replay.review(&text, &mut run);
+        run.measures.notes.lock().extend(remarks.clone());
         let record = test.record(replay.seed, &how, &run, &which);
         keep(&record, settings);
         self.print(&record, settings);
@@ -190,6 +192,9 @@ impl Test {
         let mut passes = Passes::default();
         passes.add(record);
         log::print(&passes.line());
+        for remark in remarks {
+            log::print(&format!("  warning    {remark}\n"));
+        }
         spec::print_unchecked(&passes);
     }
 

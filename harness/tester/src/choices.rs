@@ -45,6 +45,7 @@ pub enum Verb {
     /// The network is partitioned.
     Partition,
     /// The network's conditions change. (If this is left out, the network is reliable.)
+    #[serde(alias = "hardships")]
     Conditions,
     /// Replies on one link are held back.
     HoldBack,

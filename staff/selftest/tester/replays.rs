@@ -108,6 +108,60 @@ fn a_failing_run_is_reduced_and_can_be_replayed() {
     assert!(printed.contains(&expected), "{printed}");
 }
 
+/// Runs a file with these bytes as `raft_3A::re_election`, which must pass, and returns all that was printed.
+fn replayed(name: &str, contents: &[u8]) -> String {
+    let file = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    std::fs::write(&file, contents).unwrap();
+    let output = GRADED
+        .command()
+        .args(["raft_3A::re_election", "--exact"])
+        .env("LAB_REPLAY", file)
+        .output()
+        .unwrap();
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(printed.contains("1 passed"), "{printed}");
+    printed
+}
+
+#[test]
+fn a_replay_says_if_its_run_is_not_the_one_in_the_file() {
+    let with = |lines: &str| {
+        let text = format!("version 1\ntest raft_3A::re_election\nseed 1\ncommand all\n{lines}");
+        replayed("misfit.replay", text.as_bytes())
+    };
+    assert!(!with("fault all").contains("warning"));
+    assert!(with("fault all\nfails x").contains("did not recur, but it has too few details"));
+    assert!(
+        with("fault all\nfault crash 99")
+            .contains("no longer fits this run: `crash 99` did not happen")
+    );
+    assert!(with("fault all\nchoice 3 lose").contains("`3 lose` did not happen"));
+
+    let moved = with("fault all\nfault disconnect 1 # S0, at 99.000 s");
+    let (_, now) =
+        moved.split_once("`disconnect 1` was \"S0, at 99.000 s\", and is now \"").unwrap();
+    let (now, _) = now.split_once('"').unwrap();
+    let same = with(&format!("fault all\nfault disconnect 1 # {now}\nfails x"));
+    assert!(same.contains("(x) did not recur, although all its events happened"), "{same}");
+    let other_server = with(&format!("fault all\nfault disconnect 1 # S9{}", &now[2..]));
+    assert!(other_server.contains("no longer fits"), "{other_server}");
+}
+
+#[test]
+fn a_replay_may_be_edited_by_hand() {
+    let clean = "version 1\ntest raft_3A::re_election\nseed 0x1f\nfault disconnect 1\ncommand all\nmessage S1>S2 reply 4";
+    let edited = "\u{feff}Version\t1\r\n\r\n  test raft_3A::re_election \r\nSEED 31\r\nfault\tDisconnect\t1\r\n\
+                  command ALL # é\r\nmessage S1 > S2  Reply 4";
+    assert_eq!(edited.parse::<Replay>().unwrap(), clean.parse().unwrap());
+    replayed(
+        "utf-16.replay",
+        &edited.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>(),
+    );
+
+    let error = format!("{clean}\nseed 2").parse::<Replay>().unwrap_err();
+    assert_eq!(error, "line 7 has a second seed, after 0x1f: a file describes one run");
+}
+
 /// The runs in `tests/replays`, which failed once, must pass.
 #[test]
 fn kept_runs_pass() {

@@ -1,0 +1,38 @@
+//! The names that tests had in earlier releases.
+
+/// Former names in `torture_directed`, each with the test that plays its story now.
+const DIRECTED: [(&str, &str); 10] = [
+    ("a_leader_that_leads_again_begins_anew", OLD_REPLIES),
+    (
+        "a_snapshot_takes_away_no_entry_that_follows_it",
+        "raft_3D::transfer::entries_after_a_snapshot_are_kept",
+    ),
+    ("an_answer_to_an_earlier_leadership_counts_for_nothing", OLD_REPLIES),
+    ("figure_7_c_one_entry_too_much", "torture_directed::figure_7_c_one_extra_entry"),
+    ("figure_7_d_a_term_too_much", "torture_directed::figure_7_d_an_extra_term"),
+    ("figure_7_f_several_terms_too_much", "torture_directed::figure_7_f_several_extra_terms"),
+    (
+        "figure_8_d_an_old_entry_on_a_majority_is_not_committed",
+        "raft_3C::old_terms::copies_of_an_old_entry_commit_nothing",
+    ),
+    (
+        "heartbeats_commit_nothing_of_a_stale_tail",
+        "raft_3B::repair::heartbeats_commit_no_stale_entries",
+    ),
+    (
+        "who_led_before_is_the_only_one_that_can_win",
+        "torture_directed::a_former_leader_is_the_only_server_that_can_win",
+    ),
+    (
+        "who_was_away_learns_what_an_earlier_leader_committed",
+        "torture_directed::an_idle_leader_sends_its_commit_index",
+    ),
+];
+
+const OLD_REPLIES: &str = "raft_3C::old_terms::replies_to_an_earlier_leadership_are_ignored";
+
+/// Returns the path that a test has now.
+pub(super) fn current(test: &str) -> &str {
+    let name = test.strip_prefix("torture_directed::");
+    DIRECTED.iter().find(|(former, _)| Some(*former) == name).map_or(test, |(_, current)| current)
+}
