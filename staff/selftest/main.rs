@@ -5,6 +5,7 @@
 
 mod child;
 mod recorder;
+mod stored;
 mod tester;
 mod tester_filters;
 mod tester_kv;

@@ -1,0 +1,204 @@
+//! The files of earlier releases, in `staff/stored`, open whole.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use labrecord::Record;
+use labrunner::Replay;
+use linearize::{Budget, CheckResult, check, format};
+use serde_json::{Value, json};
+use timeline::model::EventKind;
+use timeline::why::Story;
+
+use crate::child::{GRADED, WORKSPACE};
+
+const RELEASES: [&str; 2] = ["c3c1b43", "fc4ec35"];
+
+fn folder(release: &str) -> PathBuf {
+    Path::new(WORKSPACE).join("staff/stored").join(release)
+}
+
+/// Returns the files with this ending, of which there must be some.
+fn files(folder: &Path, ending: &str) -> Vec<PathBuf> {
+    let all = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let found: Vec<PathBuf> = all.filter(|path| path.to_string_lossy().ends_with(ending)).collect();
+    assert!(!found.is_empty(), "{} has no {ending}", folder.display());
+    found
+}
+
+fn scratch(name: &str) -> PathBuf {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("stored-{name}"));
+    let _ = fs::remove_dir_all(&folder);
+    fs::create_dir_all(&folder).unwrap();
+    folder
+}
+
+/// Checks that every value of a stored file is in what was read from it, under the name that it has now.
+fn expect_whole(stored: &Value, read: &Value, path: &str) {
+    match stored {
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                let name = match name.as_str() {
+                    "happened" => "observed",
+                    "look_at" => "hint",
+                    "again" => "rerun",
+                    name => name,
+                };
+                expect_whole(value, &read[name], &format!("{path}.{name}"));
+            }
+        }
+        Value::Array(items) => {
+            assert_eq!(read.as_array().map(Vec::len), Some(items.len()), "{path}");
+            for (n, item) in items.iter().enumerate() {
+                expect_whole(item, &read[n], path);
+            }
+        }
+        // The last bit of a number may change when it is parsed.
+        Value::Number(number) if number.is_f64() => {
+            assert!((number.as_f64().unwrap() - read.as_f64().unwrap()).abs() < 1e-9, "{path}");
+        }
+        _ => assert_eq!(stored, read, "{path}"),
+    }
+}
+
+#[test]
+fn records_keep_every_value() {
+    for release in RELEASES {
+        for line in fs::read_to_string(folder(release).join("records.jsonl")).unwrap().lines() {
+            let record: Record = serde_json::from_str(line).unwrap();
+            let mut stored: Value = serde_json::from_str(line).unwrap();
+            if let Some(broken) = stored.as_object_mut().unwrap().remove("broken_before") {
+                let text =
+                    ["title", "happened"].map(|part| broken[part].as_str().unwrap()).join(": ");
+                stored["earlier"] =
+                    json!({ "virtual_seconds": broken["virtual_seconds"], "text": text });
+            }
+            expect_whole(&stored, &serde_json::to_value(record).unwrap(), release);
+        }
+    }
+}
+
+#[test]
+fn recorded_runs_keep_every_value_and_are_explained() {
+    for release in RELEASES {
+        let runs = scratch(release);
+        let mut tar = Command::new("tar");
+        tar.arg("-xzf").arg(folder(release).join("runs.tar.gz")).current_dir(&runs);
+        assert!(tar.status().unwrap().success());
+
+        for file in [files(&runs, ".json"), files(&runs, ".html")].concat() {
+            let (name, text) = (file.display().to_string(), fs::read_to_string(&file).unwrap());
+            let run =
+                timeline::run_of_file(&text).unwrap_or_else(|error| panic!("{name}: {error}"));
+            if let Ok(stored) = serde_json::from_str(&text) {
+                expect_whole(&stored, &serde_json::to_value(&run).unwrap(), &name);
+            }
+            for operation in &run.operations {
+                assert_eq!(operation.reads, operation.call.starts_with("get "), "{name}");
+                assert_eq!(operation.replaces, operation.call.starts_with("put "), "{name}");
+                assert_eq!(operation.reads, operation.value.is_none(), "{name}");
+            }
+            let report = run.verdict.as_ref().unwrap();
+            if report.title == "two leaders in one term" {
+                assert!(
+                    report.subject.servers.len() == 2 && report.subject.term.is_some(),
+                    "{name}"
+                );
+            }
+            let story = Story::of(&run);
+            assert!(!story.findings.is_empty() || !run.waiting.is_empty(), "{name}");
+            assert_eq!(
+                timeline::run_of_page(&timeline::page(&run, &story)).unwrap(),
+                run,
+                "{name}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_pause_in_a_run_of_the_first_release_becomes_an_event() {
+    let fault = |at: u64, text: &str| json!({ "at": at, "what": { "fault": text } });
+    let events = [fault(5, "S1 stands still"), fault(9, "S1 goes on")];
+    let stored = json!({ "version": 1, "servers": 3, "events": events });
+    let run = timeline::run_of_file(&stored.to_string()).unwrap();
+    let of_server = run.events.into_iter().filter(|event| event.server == Some(1));
+    let of_server: Vec<_> = of_server.map(|event| (event.at, event.what)).collect();
+    assert_eq!(of_server, [(5, EventKind::Paused), (9, EventKind::Resumed)]);
+}
+
+#[test]
+fn histories_keep_every_event_and_their_verdict() {
+    for release in RELEASES {
+        let text = labrecord::read_text(&folder(release).join("history.txt")).unwrap();
+        let history = format::parse(&text).unwrap();
+        assert!(format::write(&history).lines().skip(1).eq(text.lines().skip(1)), "{release}");
+        assert!(matches!(check(&history, Budget::default()), CheckResult::NotLinearizable(_)));
+    }
+}
+
+/// The reference does not have their bugs, so they pass; but none may pass without a word about its failure.
+#[test]
+fn replay_files_keep_every_line_and_are_run() {
+    let lines = |text: &str| -> BTreeSet<String> {
+        let lines = text.lines().map(|line| line.split('#').next().unwrap().trim());
+        lines
+            .filter(|line| !line.is_empty())
+            .map(|line| line.replace("hardships", "conditions"))
+            .collect()
+    };
+    for file in RELEASES.iter().flat_map(|release| files(&folder(release), ".replay")) {
+        let text = fs::read_to_string(&file).unwrap();
+        let replay: Replay = text.parse().unwrap();
+        assert_eq!(lines(&replay.to_string()), lines(&text));
+
+        let output = GRADED
+            .command()
+            .args([&replay.test, "--exact"])
+            .env("LAB_REPLAY", &file)
+            .output()
+            .unwrap();
+        let printed =
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(printed.contains("1 passed"), "{}:\n{printed}", file.display());
+        assert!(
+            printed.contains("no longer fits") || printed.contains("did not recur"),
+            "{printed}"
+        );
+    }
+}
+
+#[test]
+fn a_replay_file_of_a_renamed_test_names_a_test_that_exists() {
+    let listed = GRADED.command().arg("--list").output().unwrap();
+    let listed = String::from_utf8(listed.stdout).unwrap();
+    for release in RELEASES {
+        for test in fs::read_to_string(folder(release).join("tests.txt")).unwrap().lines() {
+            let replay: Replay = format!("version 1\ntest {test}\nseed 1").parse().unwrap();
+            let line = format!("{}: test", replay.test);
+            assert!(listed.lines().any(|listed| listed == line), "add {test} to replay/renamed.rs");
+        }
+    }
+}
+
+#[test]
+fn a_hunt_goes_on_from_a_corpus_and_keeps_the_runs_that_it_has_not_repeated() {
+    let corpora = scratch("corpora");
+    for stored in files(&folder("fc4ec35"), ".corpus") {
+        let file = corpora.join(stored.file_name().unwrap());
+        fs::copy(&stored, &file).unwrap();
+        let test = stored.file_stem().unwrap().to_string_lossy().replace('.', "::");
+        let mut hunt = GRADED.command();
+        hunt.args([&test, "--exact"]).env("LAB_CORPUS", &corpora).env("LAB_SEARCH", "1");
+        let output = hunt.output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+
+        let [before, after] = [stored, file].map(|file| fs::read_to_string(file).unwrap());
+        assert_ne!(before, after, "the hunt has not added its own runs");
+        // Each of the hunt's two runs may have repeated one.
+        let changed = before.lines().filter(|run| !after.lines().any(|kept| kept == *run));
+        assert!(changed.count() <= 2, "{after}");
+    }
+}
