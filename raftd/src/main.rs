@@ -3,7 +3,6 @@
 
 #![expect(clippy::print_stdout, reason = "a program")]
 
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -13,7 +12,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Parser, value_parser};
 use labhost::tls::{self, Tls};
-use labhost::{Config, net, resp};
+use labhost::{Address, Config, resp};
 use labreal::trial::{self, Outcome};
 use labreal::{Cluster, Options, page};
 use labrecord::Seed;
@@ -22,6 +21,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 
 /// Your Raft and your key/value service, with real processes, sockets and disks. Any Redis client can use it.
 #[derive(Parser)]
+#[command(name = "raftd", version)]
 enum Command {
     /// Run a cluster on this machine until Ctrl-C.
     Cluster {
@@ -108,9 +108,9 @@ struct Write {
 
 #[derive(Args)]
 struct Server {
-    /// The address of any server.
+    /// The host name or IP address of any server, and its port for clients.
     #[arg(long, default_value = "127.0.0.1:6380")]
-    server: SocketAddr,
+    server: Address,
     /// The folder that `raftd certs` has written, if the cluster uses it.
     #[arg(long)]
     certs: Option<PathBuf>,
@@ -119,9 +119,10 @@ struct Server {
 impl Server {
     fn call(&self, command: &[&str]) -> Result<()> {
         let tls = self.certs.as_ref().map(|certs| Tls::load(certs, "client")).transpose()?;
-        net::ensure_protected(self.server, tls.as_ref())?;
         let tls = tls.as_ref().map(|tls| (tls, tls::ANY_SERVER));
-        let mut connection = net::connect(self.server, tls, Duration::from_secs(30))
+        let mut connection = self
+            .server
+            .connect(tls, Duration::from_secs(30))
             .with_context(|| format!("cannot connect to {}", self.server))?;
         let reply = resp::call(&mut connection, command);
         println!("{}", reply.context("no result; the command may still take effect")?);
@@ -142,7 +143,9 @@ fn run(command: Command) -> Result<ExitCode> {
             let (port, proxies) = ((port != 0).then_some(port), page || port == 0);
             cluster(Options { port, proxies, checked: false, ..size.options(data)? }, page)?;
         }
-        Command::Serve { file } => labhost::serve(labsystem::SYSTEM, Config::read(&file)?)?,
+        Command::Serve { file } => {
+            labhost::serve(labsystem::SYSTEM, Config::read_with_names(&file)?)?
+        }
         Command::Get { key, server } => server.call(&["GET", &key])?,
         Command::Put(Write { key, value, server }) => server.call(&["SET", &key, &value])?,
         Command::Append(Write { key, value, server }) => server.call(&["APPEND", &key, &value])?,

@@ -108,6 +108,53 @@ fn writes_through_any_server_survive_a_power_loss() {
 }
 
 #[test]
+fn servers_and_clients_take_host_names() {
+    let cluster = cluster("names", 2);
+    cluster.kill_all();
+    for server in cluster.servers() {
+        let config = cluster.path(server, ".toml");
+        let settings = fs::read_to_string(&config).unwrap();
+        assert!(settings.contains("127.0.0.1"));
+        fs::write(&config, settings.replace("127.0.0.1", "localhost")).unwrap();
+        cluster.revive(server).unwrap();
+    }
+    let name = |server| format!("localhost:{}", eventually(|| cluster.address(server)).port());
+    assert_eq!(raftd(&["put", "k", "named", "--server", &name(0)]), "OK\n");
+    assert_eq!(raftd(&["get", "k", "--server", &name(1)]), "named\n");
+    assert!(raftd(&["get", "k", "--server", "localhost"]).contains("and a port"));
+}
+
+/// The folder is described in `staff/stored`.
+#[test]
+fn the_data_of_a_released_cluster_opens_whole() {
+    let options = options("released", 3);
+    let _ = fs::remove_dir_all(&options.folder);
+    fs::create_dir_all(&options.folder).unwrap();
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored/fc4ec35/raftd.tar.gz");
+    assert!(
+        Command::new("tar")
+            .args(["-xzf", archive])
+            .current_dir(&options.folder)
+            .status()
+            .unwrap()
+            .success()
+    );
+
+    let cluster = Cluster::start(options).unwrap();
+    let mut connection = eventually(|| cluster.connect(0).ok());
+    let mut get = |key: &str| resp::call(&mut connection, &["GET", key]).unwrap();
+    let mut log = String::new();
+    for n in 0..20 {
+        assert_eq!(get(&format!("key{n}")), format!("value {n}"));
+        log += &(n.to_string() + ";");
+    }
+    assert_eq!([get("log"), get("empty"), get("键")], [log.as_str(), "", "é ü"]);
+    for server in cluster.servers() {
+        eventually(|| cluster.address(server));
+    }
+}
+
+#[test]
 fn a_power_loss_drops_a_save_that_was_not_synced() {
     let cluster = cluster("unsynced", 1);
     let call = |words| resp::call(&mut eventually(|| cluster.connect(0).ok()), words).unwrap();

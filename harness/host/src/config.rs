@@ -1,28 +1,35 @@
 //! The settings of one server.
 
-use std::fs;
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
-use serde::Deserialize;
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer};
+
+use crate::Address;
 
 /// The contents of a server's TOML file. Paths are relative to that file.
+///
+/// `A` is [`Address`] if servers may have host names.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Config {
+pub struct Config<A = SocketAddr> {
     /// The name of the cluster. Servers with another name are refused.
     pub cluster: String,
     /// The addresses at which this server reaches all servers, in the same order everywhere.
-    pub servers: Vec<SocketAddr>,
+    pub servers: Vec<A>,
     /// This server's position in `servers`.
     pub me: usize,
     /// Where it listens for other servers. Default: its address in `servers`.
+    #[serde(default, deserialize_with = "own_address")]
     pub listen: Option<SocketAddr>,
     /// Where it listens for clients. Default: `127.0.0.1:6380`.
+    #[serde(default, deserialize_with = "own_address")]
     pub clients: Option<SocketAddr>,
     /// Where it serves `/metrics`, if at all.
+    #[serde(default, deserialize_with = "own_address")]
     pub metrics: Option<SocketAddr>,
     /// The folder of its saved state.
     pub data: PathBuf,
@@ -49,17 +56,29 @@ impl Config {
     /// The default limit of the Raft state. It is small, because a Raft passes its whole log to every save.
     pub const MAX_RAFT_STATE: usize = 256 << 10;
 
-    /// Reads and checks a file.
+    /// Reads and checks a file in which all servers have IP addresses.
     pub fn read(file: &Path) -> Result<Config> {
-        let read = || {
-            let mut config: Config = toml::from_str(&fs::read_to_string(file)?)?;
-            let (me, servers) = (config.me, config.servers.len());
-            ensure!(me < servers, "`me` is {me}, but there are {servers} servers, numbered from 0");
-            let folder = file.parent().unwrap_or(Path::new(""));
-            config.data = folder.join(&config.data);
-            config.certs = config.certs.map(|certs| folder.join(certs));
-            Ok(config)
-        };
-        read().with_context(|| file.display().to_string())
+        read(file).with_context(|| file.display().to_string())
     }
+
+    /// Reads and checks a file in which servers have IP addresses or host names.
+    pub fn read_with_names(file: &Path) -> Result<Config<Address>> {
+        read(file).with_context(|| file.display().to_string())
+    }
+}
+
+fn read<A: DeserializeOwned>(file: &Path) -> Result<Config<A>> {
+    let mut config: Config<A> = toml::from_str(&labrecord::read_text(file)?)?;
+    let (me, servers) = (config.me, config.servers.len());
+    ensure!(me < servers, "`me` is {me}, but there are {servers} servers, numbered from 0");
+    let folder = file.parent().unwrap_or(Path::new(""));
+    config.data = folder.join(&config.data);
+    config.certs = config.certs.map(|certs| folder.join(certs));
+    Ok(config)
+}
+
+/// Reads an address to listen on. If it has a name, that is looked up now.
+fn own_address<'de, D: Deserializer<'de>>(value: D) -> Result<Option<SocketAddr>, D::Error> {
+    let address = Address::deserialize(value)?.to_listen_on();
+    address.map(Some).map_err(|error| D::Error::custom(format!("{error:#}")))
 }

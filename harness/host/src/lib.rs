@@ -16,6 +16,7 @@
 
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
 
+mod address;
 mod clients;
 mod config;
 pub mod disk;
@@ -32,6 +33,7 @@ mod status;
 pub mod tls;
 pub mod wire;
 
+pub use address::Address;
 pub use config::Config;
 pub use server::serve;
 pub use status::{Event, Status};

@@ -19,7 +19,7 @@ use crate::log::{self, TOPIC};
 use crate::net::{self, spawn_task};
 use crate::tls::Tls;
 use crate::wire::{MAX_MESSAGE, Member, Peer};
-use crate::{Config, Event, Status, disk};
+use crate::{Address, Config, Event, Status, disk};
 
 /// How long a server that stops waits for the commands in progress.
 const GRACE: Duration = Duration::from_secs(2);
@@ -30,7 +30,10 @@ const LONGEST_PANIC: usize = 2000;
 const POLL: Duration = Duration::from_millis(50);
 
 /// Runs a server until SIGINT or SIGTERM arrives, and then exits the process. Returns only after a failure.
-pub fn serve(system: System, config: Config) -> Result<()> {
+pub fn serve<A>(system: System, config: Config<A>) -> Result<()>
+where
+    A: Clone + Into<Address> + Send + 'static,
+{
     log::install(config.me, config.servers.len())?;
     net::raise_file_limit();
     // Clerks draw their ids from this seed, so no two processes may have the same.
@@ -61,7 +64,7 @@ fn exit_on_panic(supervised: bool) {
     }));
 }
 
-fn run(system: System, config: &Config) -> Result<()> {
+fn run(system: System, config: &Config<impl Clone + Into<Address>>) -> Result<()> {
     exit_on_panic(config.supervised);
     if config.supervised {
         std::thread::spawn(|| {
@@ -69,13 +72,15 @@ fn run(system: System, config: &Config) -> Result<()> {
             std::process::exit(0)
         });
     }
-    let (me, size) = (config.me, config.servers.len());
+    let servers: Vec<Address> = config.servers.iter().cloned().map(Into::into).collect();
+    let (me, size) = (config.me, servers.len());
     let tls = config.certs.as_ref().map(|certs| Tls::load(certs, &format!("S{me}"))).transpose()?;
     let max_message = config.max_message.map_or(MAX_MESSAGE, |limit| limit as usize);
     let member =
         Member { cluster: config.cluster.clone(), size, me, max_message, tls: tls.clone() };
     let local = Arc::new(Local::default());
-    let ends = ends(config, &member, &local)?;
+    let timeout = Duration::from_millis(config.call_timeout_ms.map_or(2000, u64::from));
+    let ends = ends(&servers, timeout, &member, &local)?;
     let disk = disk::open(&config.data, &format!("S{me} of {size} in {:?}", config.cluster))?;
     if config.report_applied {
         sim::tap_real(|message: &ApplyMsg| {
@@ -94,7 +99,7 @@ fn run(system: System, config: &Config) -> Result<()> {
 
     // Until here a signal ends the process immediately, even if the lab's code never returns.
     let stop = stop_flag()?;
-    let address = config.listen.unwrap_or(config.servers[me]);
+    let address = config.listen.map_or_else(|| servers[me].to_listen_on(), Ok)?;
     let for_servers =
         net::listen(address, tls.clone(), spawn_task, move |to| member.answer(to, &service))?;
     let (address, shared) = (config.clients.unwrap_or(net::loopback(6380)), Arc::clone(&clients));
@@ -129,18 +134,22 @@ fn stop_flag() -> io::Result<Arc<AtomicBool>> {
     Ok(stop)
 }
 
-fn ends(config: &Config, member: &Member, local: &Arc<Local>) -> Result<Vec<ClientEnd>> {
-    let timeout = Duration::from_millis(config.call_timeout_ms.map_or(2000, u64::from));
-    let end = |(to, &address)| {
-        net::ensure_protected(address, member.tls.as_ref())?;
+fn ends(
+    servers: &[Address],
+    timeout: Duration,
+    member: &Member,
+    local: &Arc<Local>,
+) -> Result<Vec<ClientEnd>> {
+    let end = |(to, address): (usize, &Address)| {
+        address.ensure_protected(member.tls.as_ref())?;
         let transport: Arc<dyn Transport> = if to == member.me {
             local.clone()
         } else {
-            Arc::new(Peer::new(member.clone(), to, address, timeout))
+            Arc::new(Peer::new(member.clone(), to, address.clone(), timeout))
         };
         Ok(client_end(&format!("S{to}"), transport))
     };
-    config.servers.iter().enumerate().map(end).collect()
+    servers.iter().enumerate().map(end).collect()
 }
 
 /// Calls to the server in this process.

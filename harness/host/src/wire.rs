@@ -11,16 +11,16 @@
 //! reply, the handler runs in the connection's task, and a snapshot does not hold up heartbeats.
 
 use std::io::{self, ErrorKind};
-use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use labrpc::harness::{Transport, dispatch};
 use labrpc::{NoReply, Service};
 use parking_lot::Mutex;
 
+use crate::Address;
 use crate::frame::{self, invalid};
 use crate::log::Complaints;
-use crate::net::{self, Connection};
+use crate::net::Connection;
 use crate::tls::{self, Tls};
 
 const VERSION: u64 = 1;
@@ -123,7 +123,7 @@ pub fn split(body: &[u8]) -> io::Result<(&str, &[u8])> {
 pub struct Peer {
     member: Member,
     to: usize,
-    address: SocketAddr,
+    address: Address,
     timeout: Duration,
     /// Unused connections, each with the number and the time of its last call; the newest is last.
     idle: Mutex<Vec<(Connection, u64, Instant)>>,
@@ -134,15 +134,15 @@ pub struct Peer {
 
 impl Peer {
     /// Prepares calls from `member` to server `to`. A call fails if that is silent for `timeout`.
-    pub fn new(member: Member, to: usize, address: SocketAddr, timeout: Duration) -> Peer {
+    pub fn new(member: Member, to: usize, address: impl Into<Address>, timeout: Duration) -> Peer {
         let (idle, back_off, complaints) = Default::default();
-        Peer { member, to, address, timeout, idle, back_off, complaints }
+        Peer { member, to, address: address.into(), timeout, idle, back_off, complaints }
     }
 
     fn connect(&self) -> io::Result<Connection> {
         let name = tls::name_of(self.to);
         let tls = self.member.tls.as_ref().map(|tls| (tls, &*name));
-        let mut connection = net::connect(self.address, tls, self.timeout)?;
+        let mut connection = self.address.connect(tls, self.timeout)?;
         connection.get_mut().send(&frame::encode(VERSION, &[&self.member.hello(self.to)])?)?;
         let mut refusal = Vec::new();
         frame::read(&mut connection, MAX_HELLO, &mut refusal).map_err(stranger)?;

@@ -1,4 +1,5 @@
 use std::io::Write as _;
+use std::net::SocketAddr;
 use std::net::{TcpListener, TcpStream};
 use std::thread;
 
@@ -7,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::*;
 use crate::fuzz::mutations;
+use crate::net;
 
 #[derive(Serialize, Deserialize)]
 struct Join(Vec<String>);

@@ -1,0 +1,119 @@
+//! The address of a server: an IP address or a host name, and a port.
+
+use std::fmt;
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::str::FromStr;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use serde::Deserialize;
+
+use crate::net::{self, Connection};
+use crate::tls::Tls;
+
+/// An address such as `10.0.0.1:6480`, `[::1]:6480` or `s0.example.org:6480`.
+///
+/// A name is looked up for each new connection, so its server may start later or move.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub struct Address(String);
+
+impl Address {
+    /// Returns the address to listen on.
+    pub fn to_listen_on(&self) -> Result<SocketAddr> {
+        self.look_up()?.into_iter().next().with_context(|| format!("{self} has no IP address"))
+    }
+
+    /// Fails if traffic to this address could leave the machine unprotected.
+    pub fn ensure_protected(&self, tls: Option<&Tls>) -> Result<()> {
+        if tls.is_some() {
+            return Ok(());
+        }
+        self.look_up()?.into_iter().try_for_each(|address| net::ensure_protected(address, None))
+    }
+
+    /// Like [`net::connect`], with the first of the IP addresses that answers. Without TLS, it refuses any but
+    /// loopback addresses, because a name may have moved since it was checked.
+    pub fn connect(&self, tls: Option<(&Tls, &str)>, timeout: Duration) -> io::Result<Connection> {
+        let invalid = |error| io::Error::new(io::ErrorKind::InvalidData, format!("{error:#}"));
+        let mut failure = io::Error::from(io::ErrorKind::AddrNotAvailable);
+        for address in self.look_up().map_err(invalid)? {
+            net::ensure_protected(address, tls.map(|(tls, _)| tls)).map_err(invalid)?;
+            match net::connect(address, tls, timeout) {
+                Ok(connection) => return Ok(connection),
+                // A bad certificate says more than a refused connection at the next address.
+                Err(_) if failure.kind() == io::ErrorKind::InvalidData => {}
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
+    /// Returns its IP addresses, those of IPv4 first, so that a server and its callers try the same one.
+    fn look_up(&self) -> Result<Vec<SocketAddr>> {
+        let found = self.0.to_socket_addrs().with_context(|| format!("cannot look up {self}"))?;
+        let mut found: Vec<SocketAddr> = found.collect();
+        found.sort_by_key(SocketAddr::is_ipv6);
+        Ok(found)
+    }
+}
+
+impl FromStr for Address {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Address> {
+        let text = text.trim();
+        let is_name = |host: &str| {
+            let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
+            // Without a letter it is a mistyped IP address.
+            host.chars().all(is_allowed) && host.chars().any(|c| c.is_ascii_alphabetic())
+        };
+        let has_name = text
+            .split_once(':')
+            .is_some_and(|(host, port)| is_name(host) && port.parse::<u16>().is_ok());
+        if !has_name && text.parse::<SocketAddr>().is_err() {
+            bail!(
+                "expected a host name or an IP address, and a port, as in `localhost:6380`, not `{text}`"
+            );
+        }
+        Ok(Address(text.to_owned()))
+    }
+}
+
+impl TryFrom<String> for Address {
+    type Error = anyhow::Error;
+
+    fn try_from(text: String) -> Result<Address> {
+        text.parse()
+    }
+}
+
+impl From<SocketAddr> for Address {
+    fn from(address: SocketAddr) -> Address {
+        Address(address.to_string())
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_has_a_host_and_a_port() {
+        for text in ["localhost:1", "s-0.example.org:6480", "127.0.0.1:0", "[::1]:6480"] {
+            assert_eq!(text.parse::<Address>().unwrap().to_string(), text);
+        }
+        for text in
+            ["localhost", ":1", "localhost:65536", "127.0.0:1", "::1:6480", "redis://localhost:1"]
+        {
+            assert!(text.parse::<Address>().is_err(), "{text}");
+        }
+    }
+}
