@@ -130,7 +130,9 @@ fn a_file_that_is_not_rust_is_found() {
 #[test]
 fn honest_submissions_pass() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    for folder in [".", "staff/handout", "staff/mutants/designs/b1", "grade/tests/attacks/honest"] {
+    for folder in
+        [".", "staff/handout", "staff/mutants/designs/timers", "grade/tests/attacks/honest"]
+    {
         let mut files = workspace::read(&root.join(folder)).unwrap();
         files.retain(|path, _| LAB_CRATES.iter().any(|lab| is_source_of(lab, path)));
         assert!(!files.is_empty());

@@ -21,7 +21,7 @@
 //! `by` the role of the server that takes it, in the words of [`timeline::rules::Act`] and
 //! [`timeline::model::Role`]: timelines must point there. Correct servers have no `type`, `go`, `step` and `by`.
 //!
-//! With `design: b1` the diff is against `staff/mutants/designs/b1`, whose folders `raft/src` or `kvraft/src` replace
+//! With `design: timers` the diff is against `staff/mutants/designs/timers`, whose `raft/src` or `kvraft/src` replace
 //! those of the reference. This is for bugs that cannot occur in the reference. A patch without a diff stands for the
 //! reference or the design itself.
 
