@@ -156,6 +156,7 @@ fn results_begin_with_what_concerns_the_whole_submission() {
     assert!(classroom50::results(&unsure, &json!({})).unwrap().contains(said));
     let junit = junit::report(&rejected()).unwrap();
     assert!(junit.contains(r#"tests="5" skipped="0" failures="0" errors="5">"#), "{junit}");
+    assert!(junit.contains("rejected\n\n]]&gt;") && !junit.contains("not finished"), "{junit}");
 }
 
 #[test]

@@ -13,6 +13,8 @@ pub fn report(grade: &Grade) -> Result<String> {
     let name = attribute(&format!("raftlab: {}", grade.submission));
     let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
     writeln!(xml, r#"<testsuites name="{name}" {}>"#, counts(&grade.tests))?;
+    // Errors of the compiler can be long, so only the first test has them.
+    let mut notice = Some(grade.notice());
     for (part, tests) in shown(grade) {
         let (part, counts) = (attribute(part), counts(tests.iter().map(|shown| shown.test)));
         writeln!(xml, r#"    <testsuite name="{part}" {counts}>"#)?;
@@ -31,7 +33,12 @@ pub fn report(grade: &Grade) -> Result<String> {
             };
             let verdict = test.first_failure().map_or(Verdict::Missing, |record| record.verdict);
             let verdict = format!("{verdict:?}").to_lowercase();
-            let text = escaped(&text);
+            let text = escaped(&match grade.problem {
+                Some(_) => {
+                    notice.take().unwrap_or_else(|| "not run: see the first test".to_owned())
+                }
+                None => text,
+            });
             writeln!(xml, ">")?;
             write!(xml, r#"            <{element} message="{message}" type="{verdict}">"#)?;
             writeln!(xml, "{text}</{element}>")?;
