@@ -2,28 +2,37 @@
 //!
 //! ```text
 //!   paths ──names──▶ entries ──grader──▶ gradebook ──┬──────────▶ grades.csv, summary
-//!   roster.csv, times.csv ──┘                        └──late────▶ students.csv
+//!                       ▲                            └──late────▶ students.csv ──sheet──▶ canvas.csv, moodle.csv
+//!   roster, times ──table──people
 //! ```
 
+mod columns;
 pub mod gradebook;
 pub mod late;
 pub(crate) mod metadata;
 mod names;
+mod people;
 pub(crate) mod progress;
+mod roster;
+pub mod sheet;
 mod summary;
+mod table;
 #[cfg(test)]
 mod tests;
+mod time;
+mod times;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, ensure};
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use anyhow::{Result, ensure};
 
-use self::late::Time;
 use self::names::Account;
-use crate::outputs::csv::harmless;
+use self::roster::Roster;
+use self::sheet::Sheet;
+use self::time::{Order, Time, Zone};
+use crate::outputs::csv::{for_excel, harmless};
+use crate::workspace::resolved;
 
 /// One submission of one student.
 #[derive(Debug, Clone)]
@@ -44,17 +53,31 @@ pub(crate) struct Class {
     pub(crate) entries: Vec<Entry>,
     /// The students on the roster, each with the days by which the deadline is extended.
     pub(crate) roster: BTreeMap<String, u64>,
+    sheet: Option<Sheet>,
 }
 
 /// The tables that describe a class.
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct Tables {
-    /// A CSV file with the column `student`, and optionally `alias` and `extra_days`.
+    /// A table with the column `student`, and optionally `alias` and `extra_days`; or an export of Canvas, Moodle or
+    /// Gradescope.
     #[arg(long)]
     roster: Option<PathBuf>,
-    /// A CSV file with the columns `submission` and `time`: when each was handed in.
+    /// A table with the columns `submission` and `time`: when each was handed in; or an export of Moodle or Gradescope.
     #[arg(long)]
     times: Option<PathBuf>,
+    /// The zone of times that have none, such as `America/New_York`, UTC or -05:00.
+    #[arg(long, requires = "times", allow_hyphen_values = true)]
+    time_zone: Option<Zone>,
+    /// How to read a date such as 01/02/2026 [default: as the other dates show].
+    #[arg(long, requires = "times")]
+    date_order: Option<Order>,
+    /// The title of the assignment, for canvas.csv and moodle.csv.
+    #[arg(long)]
+    assignment: Option<String>,
+    /// Convert the scores in canvas.csv and moodle.csv to the points that the assignment has in the roster.
+    #[arg(long, requires = "roster")]
+    scale: bool,
 }
 
 /// What a path stands for.
@@ -66,69 +89,35 @@ pub(crate) enum Layout {
     Single,
 }
 
-/// A line of `roster.csv`.
-#[derive(Deserialize)]
-struct Enrolled {
-    student: String,
-    alias: Option<String>,
-    extra_days: Option<u64>,
-}
-
-/// A line of `times.csv`.
-#[derive(Deserialize)]
-struct Received {
-    submission: String,
-    time: Option<Time>,
-}
-
 impl Class {
     pub(crate) fn find(paths: &[PathBuf], tables: &Tables, layout: Layout) -> Result<Class> {
-        let (roster, times) = (tables.roster.as_deref(), tables.times.as_deref());
-        let mut entries = names::entries(paths, layout)?;
+        // `export/*` includes the tables if they were saved there.
+        let files = [&tables.roster, &tables.times].into_iter().flatten();
+        let files: Vec<PathBuf> = files.filter_map(|file| resolved(file).ok()).collect();
+        let mut paths = paths.to_vec();
+        paths.retain(|path| !resolved(path).is_ok_and(|path| files.contains(&path)));
+        let mut entries = names::entries(&paths, layout)?;
         ensure!(!entries.is_empty(), "none of the paths is a submission");
-        let mut enrolled = BTreeMap::new();
-        let mut renamed = BTreeMap::new();
-        for Enrolled { student, alias, extra_days } in lines(roster)? {
-            let key = alias.as_ref().unwrap_or(&student);
-            let own = entries.iter().filter(|one| {
-                one.student == *key
-                    || one.account.iter().any(|account| account.name == *key || account.id == *key)
-            });
-            let mut owners = own.map(|entry| entry.student.clone());
-            if let Some(owner) = owners.next() {
-                ensure!(
-                    owners.all(|other| other == owner),
-                    "`{key}` in the roster matches several students"
-                );
-                let before = renamed.insert(owner.clone(), student.clone());
-                ensure!(before.is_none(), "several lines of the roster match `{owner}`");
-            }
-            let before = enrolled.insert(student.clone(), extra_days.unwrap_or(0));
-            ensure!(before.is_none(), "`{student}` is in the roster twice");
+
+        let roster =
+            tables.roster.as_deref().map(|file| Roster::read(file, &entries)).transpose()?;
+        if let Some(roster) = &roster {
+            entries = roster.rename(entries)?;
         }
-        for entry in &mut entries {
-            if let Some(student) = renamed.get(&entry.student) {
-                entry.student.clone_from(student);
-            }
-        }
-        for Received { submission, time } in lines(times)? {
-            if let Some(entry) =
-                entries.iter_mut().find(|entry| harmless(&entry.name) == harmless(&submission))
-            {
-                entry.time = time;
-            } else {
-                let prefix = format!("{submission}@");
-                ensure!(
-                    !entries.iter().any(|entry| entry.name.starts_with(&prefix)),
-                    "`{submission}` in --times now has several submissions: --list without --times shows their names"
-                );
-            }
+        if let Some(file) = &tables.times {
+            let people = roster.as_ref().map_or(&[][..], |roster| &roster.people);
+            times::assign(file, tables, &mut entries, people)?;
         }
         entries.sort_by_cached_key(|one| (one.student.clone(), one.time, names::order(&one.name)));
         for own in entries.chunk_by_mut(|a, b| a.student == b.student) {
             own.iter_mut().enumerate().for_each(|(n, entry)| entry.earlier = n);
         }
-        Ok(Class { entries, roster: enrolled })
+        let sheet = Sheet::new(roster.as_ref(), &entries, tables)?;
+        Ok(Class {
+            entries,
+            roster: roster.map(|roster| roster.extra_days).unwrap_or_default(),
+            sheet,
+        })
     }
 
     /// Lists the submissions in the format of `times.csv`.
@@ -138,13 +127,6 @@ impl Class {
         for entry in &self.entries {
             writer.serialize((harmless(&entry.name), harmless(&entry.student), entry.time))?;
         }
-        Ok(String::from_utf8(writer.into_inner()?)?)
+        for_excel(writer)
     }
-}
-
-fn lines<T: DeserializeOwned>(file: Option<&Path>) -> Result<Vec<T>> {
-    let Some(file) = file else { return Ok(Vec::new()) };
-    let reader = csv::ReaderBuilder::new().trim(csv::Trim::All).from_path(file);
-    let lines = reader.and_then(|reader| reader.into_deserialize().collect());
-    lines.with_context(|| file.display().to_string())
 }

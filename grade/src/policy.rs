@@ -1,10 +1,11 @@
 //! The grading policy: `grade.toml`.
 
+mod lenient;
+mod mit;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
@@ -14,12 +15,15 @@ use serde::{Deserialize, Serialize};
 use crate::class::late::{Counts, Late};
 use crate::confine::Sandbox;
 use crate::scan::{Finding, Kind};
-use crate::suite;
+use crate::{suite, text};
 
 /// How submissions are graded. Missing fields have the values of [`Policy::default`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Policy {
+    /// The default is not saved, so that gradings from before this setting resume.
+    #[serde(skip_serializing_if = "Graded::is_all")]
+    pub graded: Graded,
     pub seeds: u64,
     /// The least number of seeds for each test after the deadline.
     pub final_seeds: Option<u64>,
@@ -39,6 +43,15 @@ pub struct Policy {
     pub scan: BTreeMap<Kind, Action>,
     /// On Gradescope, show a leaderboard of requests and bytes for submissions that pass everything.
     pub leaderboard: bool,
+}
+
+/// Which tests are graded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Graded {
+    All,
+    /// MIT's tests, which share all points of their part, and those to which the policy gives points.
+    Mit,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -125,9 +138,17 @@ fn one() -> f64 {
     1.0
 }
 
+impl Graded {
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    fn is_all(&self) -> bool {
+        *self == Graded::All
+    }
+}
+
 impl Default for Policy {
     fn default() -> Policy {
         Policy {
+            graded: Graded::All,
             seeds: 20,
             final_seeds: None,
             curve: Curve::All,
@@ -172,6 +193,15 @@ impl Limits {
             write: Vec::new(),
             cluster: false,
         }
+    }
+}
+
+impl Exceptions {
+    fn check(&self) -> Result<()> {
+        let points = self.points.unwrap_or_default();
+        ensure!(points >= 0.0 && points.is_finite(), "points must not be negative");
+        ensure!(self.seeds != Some(0), "seeds must be at least 1");
+        self.curve.map_or(Ok(()), Curve::check)
     }
 }
 
@@ -228,20 +258,16 @@ impl Policy {
     }
 
     pub fn read(file: &Path) -> Result<Policy> {
-        let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
-        Policy::parse(&text).with_context(|| file.display().to_string())
+        Policy::parse(&text::read(file)?).with_context(|| file.display().to_string())
     }
 
     pub fn parse(text: &str) -> Result<Policy> {
-        let policy: Policy = toml::from_str(text)?;
+        let policy: Policy = lenient::parse(text)?;
         let (seeds, curve) = (Some(policy.seeds), Some(policy.curve));
         let usual = Exceptions { seeds, curve, ..Exceptions::default() };
-        let exceptions = policy.parts.values().chain(policy.tests.values());
-        for Exceptions { points, seeds, curve, .. } in exceptions.chain([&usual]) {
-            let points = points.unwrap_or_default();
-            ensure!(points >= 0.0 && points.is_finite(), "points must not be negative");
-            ensure!(*seeds != Some(0), "seeds must be at least 1");
-            curve.map_or(Ok(()), Curve::check)?;
+        usual.check()?;
+        for (name, exceptions) in policy.parts.iter().chain(&policy.tests) {
+            exceptions.check().with_context(|| name.clone())?;
         }
         let percent = policy.late.as_ref().map_or(0.0, |late| late.percent_per_day);
         ensure!((0.0..=100.0).contains(&percent), "`percent_per_day` must be from 0 to 100");
@@ -258,12 +284,18 @@ impl Policy {
             ensure!(there, "the policy names test {test}, which does not exist");
         }
         let mut terms: Vec<Terms> = suite.iter().map(|about| self.terms_of(about)).collect();
-        for (part, policy) in &self.parts {
-            let Some(points) = policy.points else { continue };
-            let of_part = terms.iter_mut().filter(|terms| terms.about.part == *part);
-            let (own, sharing): (Vec<_>, Vec<_>) = of_part.partition(|terms| {
-                self.tests.get(&terms.about.test).is_some_and(|test| test.points.is_some())
-            });
+        let mut totals: BTreeMap<String, f64> = self
+            .parts
+            .iter()
+            .filter_map(|(part, policy)| Some((part.clone(), policy.points?)))
+            .collect();
+        if self.graded == Graded::Mit {
+            self.keep_mits(&mut terms, &mut totals)?;
+        }
+        for (part, points) in totals {
+            let of_part = terms.iter_mut().filter(|terms| terms.about.part == part);
+            let (own, sharing): (Vec<_>, Vec<_>) =
+                of_part.partition(|terms| self.gives_points(terms));
             let rest = points - own.iter().map(|terms| terms.points).sum::<f64>();
             ensure!(
                 rest > -1e-9 && (!sharing.is_empty() || rest < 1e-9),
@@ -278,6 +310,30 @@ impl Policy {
             }
         }
         Ok(terms)
+    }
+
+    fn gives_points(&self, terms: &Terms) -> bool {
+        self.tests.get(&terms.about.test).is_some_and(|test| test.points.is_some())
+    }
+
+    /// Removes the tests that [`Graded::Mit`] does not grade, and adds the totals that their parts had.
+    fn keep_mits(&self, terms: &mut Vec<Terms>, totals: &mut BTreeMap<String, f64>) -> Result<()> {
+        // Such as the stress tests, if the policy gives them points.
+        let mut other_parts: Vec<String> = totals.keys().cloned().collect();
+        for test in mit::TESTS {
+            let found = terms.iter().find(|terms| terms.about.test == test);
+            let part =
+                &found.with_context(|| format!("MIT's test {test} does not exist"))?.about.part;
+            let of_part = terms.iter().filter(|terms| terms.about.part == *part);
+            totals.entry(part.clone()).or_insert_with(|| of_part.map(|terms| terms.points).sum());
+            other_parts.retain(|other| other != part);
+        }
+        terms.retain(|terms| {
+            mit::TESTS.contains(&&*terms.about.test)
+                || self.gives_points(terms)
+                || other_parts.contains(&terms.about.part)
+        });
+        Ok(())
     }
 
     /// Returns the terms of a test, without the points that the policy gives to its part.

@@ -1,10 +1,29 @@
 //! Text as people save it: in any encoding, and with any line ends.
 
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+
 pub(crate) struct Decoded {
     pub(crate) text: String,
     /// The name of the encoding, if it had to be guessed.
-    #[expect(dead_code, reason = "names of files need no warning")]
     pub(crate) guess: Option<&'static str>,
+}
+
+/// Reads a text file. Lines end in `\n`, and those of a Markdown code fence are empty.
+pub(crate) fn read(file: &Path) -> Result<String> {
+    let name = file.display();
+    let bytes = fs::read(file).with_context(|| name.to_string())?;
+    let is_office = bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0");
+    ensure!(!is_office, "{name} is a workbook or a document: save it as CSV or as plain text");
+    let Decoded { text, guess } = decode(&bytes);
+    if let Some(guess) = guess {
+        eprintln!("{name} is not UTF-8, and is read as {guess}");
+    }
+    let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n").replace('\r', "\n");
+    let lines = text.split('\n').map(|line| if line.starts_with("```") { "" } else { line });
+    Ok(lines.collect::<Vec<_>>().join("\n"))
 }
 
 /// Decodes UTF-8 and UTF-16, with or without a byte order mark, and guesses any other encoding.
@@ -37,4 +56,18 @@ fn guessed(bytes: &[u8]) -> Decoded {
 #[cfg(not(feature = "formats"))]
 fn guessed(bytes: &[u8]) -> Decoded {
     Decoded { text: bytes.iter().copied().map(char::from).collect(), guess: Some("ISO-8859-1") }
+}
+
+/// Replaces full-width letters, no-break spaces and the like by the usual ones, and joins letters with their accents,
+/// which file names on macOS keep apart.
+pub(crate) fn normalized(text: &str) -> String {
+    #[cfg(feature = "formats")]
+    return unicode_normalization::UnicodeNormalization::nfkc(text).collect();
+    #[cfg(not(feature = "formats"))]
+    text.to_owned()
+}
+
+/// Returns the letters and digits of a name in lower case, so that `Extra days` equals `extra_days`.
+pub(crate) fn key(name: &str) -> String {
+    normalized(name).to_lowercase().chars().filter(|c| c.is_alphanumeric()).collect()
 }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Class;
 use super::late::{Counts, Late, Time};
+use super::sheet::{self, Sheet};
 use crate::grade::{Grade, TestGrade};
 use crate::outputs::{self, csv};
 use crate::policy::{Policy, Terms};
@@ -22,6 +23,9 @@ pub struct Gradebook {
     pub roster: BTreeMap<String, u64>,
     /// All submissions of the class, including those of other shards. Those of a student are in the order of time.
     pub rows: Vec<Row>,
+    /// What goes back to Canvas or Moodle.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sheet: Option<Sheet>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -60,6 +64,13 @@ pub struct Standing<'a> {
     pub notes: Vec<&'static str>,
 }
 
+impl Row {
+    fn is_numbered_like(&self, other: &Row) -> bool {
+        let without_digits = |row: &Row| row.submission.replace(|c: char| c.is_ascii_digit(), "");
+        without_digits(self) == without_digits(other)
+    }
+}
+
 impl Marks {
     pub fn of(grade: &Grade) -> Marks {
         let passed =
@@ -94,6 +105,7 @@ impl Gradebook {
             late: policy.late.clone(),
             roster: class.roster.clone(),
             rows: rows.collect(),
+            sheet: class.sheet.clone(),
         }
     }
 
@@ -105,6 +117,13 @@ impl Gradebook {
         outputs::write(&folder.join("gradebook.json"), &(serde_json::to_string(self)? + "\n"))?;
         outputs::write(&folder.join("grades.csv"), &csv::submissions(self)?)?;
         outputs::write(&folder.join("students.csv"), &csv::students(self)?)?;
+        for file in [sheet::CANVAS, sheet::MOODLE] {
+            match self.sheet.as_ref().filter(|sheet| sheet.file == file) {
+                Some(sheet) => outputs::write(&folder.join(file), &csv::sheet(self, sheet)?)?,
+                // An earlier run, with another roster, may have left old scores.
+                None => drop(std::fs::remove_file(folder.join(file))),
+            }
+        }
         outputs::write(&folder.join("summary.txt"), &self.summary()?)
     }
 
@@ -176,12 +195,26 @@ impl Gradebook {
         let lacks_time = time_matters && own.iter().any(|row| row.time.is_none());
         // Submissions with and without a time cannot be compared.
         let is_mixed = lacks_time && own.iter().any(|row| row.time.is_some());
-        let score = row.map_or(Some(0.0), worth).filter(|_| !is_mixed);
+        // Without different times, only its name has made a submission the last. That is trusted if they are numbered.
+        let is_rival = |other: &&Row| {
+            row.is_some_and(|last| other.time == last.time && at_most(other) > at_most(last))
+        };
+        let rivals: Vec<&Row> = own.iter().copied().filter(is_rival).collect();
+        let is_unordered =
+            row.is_some_and(|last| !rivals.iter().all(|other| other.is_numbered_like(last)));
+        // The work may have come under another name.
+        let may_be_unmatched =
+            own.is_empty() && self.rows.iter().any(|row| !self.roster.contains_key(&row.student));
+        let score = row
+            .map_or(Some(0.0), worth)
+            .filter(|_| !is_mixed && !is_unordered && !may_be_unmatched);
         let notes = [
             (own.is_empty(), "nothing handed in"),
             (score.is_none(), "no score yet"),
             (extra_days.is_none() && !self.roster.is_empty(), "not on the roster"),
+            (may_be_unmatched, "may be one of those not on the roster"),
             (lacks_time, "time unknown"),
+            (!rivals.is_empty(), "the last by name is not the best"),
         ];
         let notes =
             notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect();

@@ -1,9 +1,8 @@
 //! What late work is worth, and which of a student's submissions counts.
 
-use std::time::{Duration, SystemTime};
-
-use anyhow::{Context as _, Result};
 use serde::{Deserialize, Serialize};
+
+pub use super::time::Time;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
@@ -40,34 +39,4 @@ pub enum Counts {
     Last,
     /// The one with the highest score after the deduction for late days.
     Best,
-}
-
-/// An instant, written as in RFC 3339: `2026-11-25T23:59:00-05:00`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Time(pub SystemTime);
-
-impl TryFrom<String> for Time {
-    type Error = anyhow::Error;
-
-    fn try_from(text: String) -> Result<Time> {
-        // humantime reads only UTC.
-        let with_offset = || {
-            let (local, offset) = text.split_at_checked(text.len().checked_sub(6)?)?;
-            let local = humantime::parse_rfc3339(&format!("{local}Z")).ok()?;
-            let (hours, minutes) = offset.strip_prefix(['+', '-'])?.split_once(':')?;
-            let by =
-                Duration::from_mins(hours.parse::<u64>().ok()? * 60 + minutes.parse::<u64>().ok()?);
-            Some(if offset.starts_with('+') { local - by } else { local + by })
-        };
-        let time = with_offset().or_else(|| humantime::parse_rfc3339(&text).ok());
-        time.map(Time)
-            .with_context(|| format!("`{text}` is not a time such as 2026-11-25T23:59:00-05:00"))
-    }
-}
-
-impl From<Time> for String {
-    fn from(time: Time) -> String {
-        humantime::format_rfc3339(time.0).to_string()
-    }
 }

@@ -6,7 +6,7 @@ use std::{fs, iter};
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::{Entry, Layout};
+use super::{Entry, Layout, sheet};
 use crate::archive::stream::without_ending;
 use crate::submission::{NoWorkspace, Submission};
 use crate::workspace::resolved;
@@ -15,11 +15,11 @@ use crate::{hash, text};
 /// Files and folders that are beside the folders of the submissions' results.
 const RESERVED: [&str; 8] = [
     "build",
-    "canvas.csv",
+    sheet::CANVAS,
     "gradebook.json",
     "grades.csv",
     "grading.json",
-    "moodle.csv",
+    sheet::MOODLE,
     "students.csv",
     "summary.txt",
 ];
@@ -175,7 +175,7 @@ pub(super) fn order(name: &str) -> Vec<u8> {
     key
 }
 
-pub(super) fn file_name(path: &Path) -> String {
+fn file_name(path: &Path) -> String {
     text::decode(path.file_name().unwrap_or_default().as_encoded_bytes()).text
 }
 

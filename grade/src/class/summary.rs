@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
 use super::gradebook::{Gradebook, Marks};
+use super::sheet::Sheet;
 use crate::grade::Problem;
 use crate::outputs::rounded;
 
@@ -19,6 +20,7 @@ impl Gradebook {
         self.distribution(&mut text)?;
         self.pass_rates(&mut text)?;
         self.attention(&mut text)?;
+        self.sheet_notes(&mut text)?;
         Ok(text)
     }
 
@@ -108,5 +110,23 @@ impl Gradebook {
         lists
             .iter()
             .try_for_each(|(why, who)| writeln!(text, "{why} ({}): {}", who.len(), who.join(", ")))
+    }
+
+    fn sheet_notes(&self, text: &mut String) -> fmt::Result {
+        let Some(sheet @ Sheet { file, maximum, scale, .. }) = &self.sheet else { return Ok(()) };
+        let mut left_out = self.standings();
+        left_out.retain(|standing| sheet.line(standing).is_none());
+        if !left_out.is_empty() {
+            let names: Vec<&str> = left_out.iter().map(|standing| standing.student).collect();
+            writeln!(text, "not in {file} ({}): {}", names.len(), names.join(", "))?;
+        }
+        let most = rounded(self.max_score());
+        if let Some(maximum) = maximum.filter(|maximum| !scale && (maximum - most).abs() > 0.001) {
+            writeln!(
+                text,
+                "{file} has scores out of {most}, but the assignment has {maximum} points; --scale converts them"
+            )?;
+        }
+        Ok(())
     }
 }

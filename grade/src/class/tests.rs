@@ -1,4 +1,7 @@
+mod tables;
+
 use std::os::unix::fs::symlink;
+use std::path::Path;
 use std::{env, fs};
 
 use serde_json::json;
@@ -18,7 +21,7 @@ fn time(text: &str) -> Time {
 
 fn find(paths: &[PathBuf], roster: Option<&Path>, times: Option<&Path>) -> Result<Class> {
     let (roster, times) = (roster.map(Path::to_owned), times.map(Path::to_owned));
-    Class::find(paths, &Tables { roster, times }, Layout::Class)
+    Class::find(paths, &Tables { roster, times, ..Tables::default() }, Layout::Class)
 }
 
 /// Creates empty files, and lists the class. The part of each path before `|` is what `grade run` is given.
@@ -113,7 +116,7 @@ fn the_roster_names_students_and_namesakes_are_not_confused() {
     let paths = ["liwei_1_900_a.tar.gz", "liwei_2_901_a.tar.gz"];
     assert_eq!(listed(&paths, "wl1,1,\nwl2,2,\n").unwrap(), "liwei_1=wl1 liwei_2=wl2");
     let error = listed(&paths, "wl1,liwei,\n").unwrap_err().to_string();
-    assert_eq!(error, "`liwei` in the roster matches several students");
+    assert!(error.contains("row 2: `liwei` matches several students"), "{error}");
 }
 
 #[test]
@@ -148,6 +151,7 @@ fn book(policy: &str, rows: &[(&str, &str, Option<u64>)]) -> Gradebook {
             .map(|(name, days)| (name.to_owned(), days))
             .into(),
         rows: rows.collect(),
+        sheet: None,
     }
 }
 
@@ -164,7 +168,7 @@ fn late_days_are_deducted_before_the_best_is_chosen() {
     ];
     let late = "[late]\ndue = '2026-11-10T00:00:00-05:00'\nfree_days = 1\npercent_per_day = 10";
     let rest = [
-        "dora,0,100,,,0,nothing handed in",
+        "dora,,100,,,0,nothing handed in; no score yet; may be one of those not on the roster",
         "eve,70,100,eve@7,70,0,not on the roster; time unknown",
     ];
     for (counts, expected) in [
@@ -222,11 +226,17 @@ fn the_summary_points_out_a_test_that_nearly_all_fail() {
 }
 
 #[test]
-fn times_need_a_zone() {
-    assert_eq!(time("2026-11-10T05:30:00.000000+05:30"), time("2026-11-10T00:00:00Z"));
-    for text in ["2026-11-10T00:00:00", "2026-11-10", "noon", "ééééé"] {
-        assert!(Time::try_from(text.to_owned()).is_err(), "{text}");
-    }
+fn a_name_alone_does_not_make_worse_work_the_last() {
+    let standing = |names: [&str; 2], passed: [u64; 2]| {
+        let mut book = book("", &passed.map(|passed| ("ada", "", Some(passed))));
+        book.rows.iter_mut().zip(names).for_each(|(row, name)| row.submission = name.to_owned());
+        let standings = book.standings();
+        assert_eq!(standings[1].score, Some(0.0), "bob has handed in nothing");
+        (standings[0].score, standings[0].notes.contains(&"the last by name is not the best"))
+    };
+    assert_eq!(standing(["ada@new", "ada@old"], [100, 50]), (None, true));
+    assert_eq!(standing(["ada@lab", "ada@lab-final"], [50, 100]), (Some(100.0), false));
+    assert_eq!(standing(["ada@v9", "ada@v10"], [100, 50]), (Some(50.0), true));
 }
 
 #[test]

@@ -1,10 +1,11 @@
-//! `grades.csv` and `students.csv`. A score that is not known yet is empty, and not 0.
+//! `grades.csv`, `students.csv`, and the files for Canvas and Moodle. A score that is not known yet is empty, and not 0.
 
 use anyhow::Result;
 use csv::{Terminator, Writer, WriterBuilder};
 
 use super::rounded;
 use crate::class::gradebook::{Gradebook, Standing};
+use crate::class::sheet::{CANVAS, Sheet};
 
 /// Formats `grades.csv`, which has a line for each submission.
 pub fn submissions(book: &Gradebook) -> Result<String> {
@@ -32,7 +33,7 @@ pub fn submissions(book: &Gradebook) -> Result<String> {
         let scores = columns.map(|tests| number(tests.iter().map(|n| book.points(row, *n)).sum()));
         writer.write_record(fields.into_iter().chain(scores))?;
     }
-    Ok(String::from_utf8(writer.into_inner()?)?)
+    for_excel(writer)
 }
 
 /// Formats `students.csv`, which has a line for each student.
@@ -58,7 +59,32 @@ pub fn students(book: &Gradebook) -> Result<String> {
             notes.join("; "),
         ])?;
     }
-    Ok(String::from_utf8(writer.into_inner()?)?)
+    for_excel(writer)
+}
+
+/// Formats the file for Canvas or Moodle.
+pub fn sheet(book: &Gradebook, sheet: &Sheet) -> Result<String> {
+    let mut writer = writer();
+    writer.write_record(sheet.header.iter().map(|cell| harmless(cell)))?;
+    let most = book.max_score();
+    if sheet.file == CANVAS {
+        writer.write_record(["Points Possible", "", "", &number(sheet.maximum.or(Some(most)))])?;
+    }
+    let factor =
+        sheet.maximum.filter(|_| sheet.scale && most > 0.0).map_or(1.0, |maximum| maximum / most);
+    for standing in book.standings() {
+        if let Some((cells, score)) = sheet.line(&standing) {
+            let cells = cells.iter().map(|cell| harmless(cell));
+            writer.write_record(cells.chain([number(Some(score * factor))]))?;
+        }
+    }
+    for_excel(writer)
+}
+
+/// Returns the text. Excel reads it as UTF-8 only after a byte order mark, which plain ASCII does not need.
+pub(crate) fn for_excel(writer: Writer<Vec<u8>>) -> Result<String> {
+    let text = String::from_utf8(writer.into_inner()?)?;
+    Ok(if text.is_ascii() { text } else { format!("\u{feff}{text}") })
 }
 
 fn writer() -> Writer<Vec<u8>> {
@@ -69,8 +95,38 @@ fn number(points: Option<f64>) -> String {
     points.map(|points| rounded(points).to_string()).unwrap_or_default()
 }
 
-/// Escapes text that a spreadsheet would interpret as a formula.
+/// Escapes text that a spreadsheet would interpret as a formula, even if it trims cells or splits them at `;`.
 pub(crate) fn harmless(field: &str) -> String {
-    let quote = if field.starts_with(['=', '+', '-', '@']) { "'" } else { "" };
-    format!("{quote}{field}")
+    let is_skipped = |c: char| c.is_whitespace() || c.is_control() || c == '"';
+    let mut escaped = String::new();
+    for piece in field.split_inclusive([';', '\t', '\r', '\n']) {
+        // A dash alone is how Moodle writes that there is no value.
+        if field != "-"
+            && piece.trim_start_matches(is_skipped).starts_with(|c| "=+-@＝＋－＠".contains(c))
+        {
+            escaped.push('\'');
+        }
+        escaped.push_str(piece);
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_part_of_a_cell_can_become_a_formula() {
+        for (text, escaped) in [
+            ("=1", "'=1"),
+            (" =1", "' =1"),
+            ("\t@a", "\t'@a"),
+            ("a;=1;\"+2", "a;'=1;'\"+2"),
+            ("a\r\n-1", "a\r\n'-1"),
+            ("＝1", "'＝1"),
+            ("Anne-Marie; ada@1", "Anne-Marie; ada@1"),
+        ] {
+            assert_eq!(harmless(text), escaped);
+        }
+    }
 }

@@ -131,3 +131,91 @@ fn the_final_grading_has_no_more_real_runs() {
         .unwrap();
     assert_eq!([terms[0].seeds, terms[1].seeds], [3, 20]);
 }
+
+#[test]
+fn a_policy_is_read_as_people_write_it() {
+    let clean = "seeds = 20\ncounts = 'best'\nleaderboard = true\nparts.3A.points = 12.5\n\
+                 [late]\ndue = '2026-11-26T04:59:00Z'\nfree_days = 2\npercent_per_day = 10";
+    for (usual, other) in [
+        ("'2026-11-26T04:59:00Z'", "2026-11-25T23:59:00-05:00"),
+        ("'2026-11-26T04:59:00Z'", "'Nov 25, 2026 11:59 PM -0500'"),
+        ("seeds = 20", "Seeds\u{a0}= 20.0"),
+        ("20\n", "'20'\n"),
+        ("12.5", "\"12.5\""),
+        ("'best'", "“Best”"),
+        ("true", "'true'"),
+        ("3A", "3a"),
+        ("[late]", "[Late]"),
+        ("free_days", "free-days"),
+        ("= 10", "= '10 %'"),
+    ] {
+        let text = clean.replace(usual, other);
+        assert_eq!(Policy::parse(&text).unwrap(), Policy::parse(clean).unwrap(), "{other}");
+    }
+    for (usual, other, said) in [
+        ("'2026-11-26T04:59:00Z'", "2026-11-25T23:59:00", "needs a zone"),
+        ("'2026-11-26T04:59:00Z'", "2026-11-25", "line 6"),
+        ("20\n", "20.5\n", "line 1"),
+        ("20\n", "20\nSEEDS = 5\n", "`seeds` is set twice"),
+        ("free_days", "freedays", "unknown field `freedays`"),
+        ("12.5", "-1", "3A: points must not be negative"),
+    ] {
+        let error = format!("{:#}", Policy::parse(&clean.replace(usual, other)).unwrap_err());
+        assert!(error.contains(said), "{error}");
+    }
+}
+
+#[test]
+fn mits_tests_exist() {
+    let lab = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/lab");
+    for test in mit::TESTS {
+        let (module, name) = test.split_once("::").unwrap();
+        let source = std::fs::read_to_string(lab.join(format!("{module}.rs"))).unwrap();
+        assert!(source.replace('\r', "").contains(&format!("\n#[test]\nfn {name}()")), "{test}");
+    }
+}
+
+#[test]
+fn mits_tests_can_have_all_points_of_their_parts() {
+    let others =
+        [("raft_3A::new", 9), ("raft_3A_hidden::h", 3), ("shard_5A::s", 4), ("torture::t", 0)];
+    let all = mit::TESTS.into_iter().map(|test| (test, 1)).chain(others);
+    let suite: Vec<About> = all.map(|(test, points)| about(test, points)).collect();
+    for (more, count, points_of_3a, total) in [
+        ("", 51, 5.0, 63.0),
+        ("parts.3A.points = 30", 51, 10.0, 78.0),
+        ("tests.'raft_3A_hidden::h'.points = 3", 52, 4.0, 63.0),
+        ("parts.torture.points = 7", 52, 5.0, 70.0),
+    ] {
+        let terms =
+            Policy::parse(&format!("graded = 'mit'\n{more}")).unwrap().terms(&suite).unwrap();
+        assert_eq!(terms.len(), count, "{more}");
+        near(terms[0].points, points_of_3a);
+        near(terms.iter().map(|terms| terms.points).sum(), total);
+    }
+    let error = Policy::parse("graded = 'mit'").unwrap().terms(&suite[1..]).unwrap_err();
+    assert_eq!(error.to_string(), "MIT's test raft_3A::initial_election does not exist");
+}
+
+#[test]
+fn a_new_test_changes_neither_named_points_nor_a_named_total() {
+    let suite = [about("raft_3A::a", 4), about("raft_3A::b", 10), about("raft_3A::new", 1)];
+    let a = "parts.3A.points = 32\ntests.'raft_3A::a'.points = 10";
+    for (policy, points) in [
+        (a, [10.0, 20.0, 2.0]),
+        (&format!("{a}\ntests.'raft_3A::b'.points = 22"), [10.0, 22.0, 0.0]),
+    ] {
+        let terms = Policy::parse(policy).unwrap().terms(&suite).unwrap();
+        terms.iter().zip(points).for_each(|(terms, points)| near(terms.points, points));
+    }
+}
+
+/// A grading resumes only if its policy is saved as it was when the grading began.
+#[test]
+fn newer_settings_are_not_saved_unless_they_are_used() {
+    assert!(
+        serde_json::to_string(&Policy::default())
+            .unwrap()
+            .starts_with(r#"{"seeds":20,"final_seeds":null,"#)
+    );
+}

@@ -1,0 +1,91 @@
+//! The columns of rosters and tables of times, and how people, Canvas, Moodle and Gradescope spell them.
+
+use crate::text;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Column {
+    Student,
+    FirstName,
+    LastName,
+    Login,
+    Email,
+    /// A number that the school has given the student.
+    Number,
+    Alias,
+    CanvasId,
+    /// Moodle's `Participant 7001`.
+    Participant,
+    /// Gradescope's number of the submission.
+    SubmissionId,
+    ExtraDays,
+    Submission,
+    Time,
+    Date,
+}
+
+impl Column {
+    /// Returns the accepted headers as [`text::key`] writes them, the best first.
+    fn spellings(self) -> &'static str {
+        match self {
+            Column::Student => "student students studentname fullname name 学生 姓名",
+            Column::FirstName => "firstname givenname",
+            Column::LastName => "lastname surname familyname",
+            Column::Login => "username login sisloginid loginid netid user githubusername github",
+            Column::Email => "emailaddress email mail 邮箱",
+            Column::Number => "studentid studentnumber sid sisuserid idnumber 学号",
+            Column::Alias => "alias aliases 别名",
+            Column::CanvasId => "id userid canvasid canvasuserid",
+            Column::Participant => "identifier",
+            Column::SubmissionId => "submissionid",
+            Column::ExtraDays => "extradays extraday extensiondays 延期天数",
+            Column::Submission => "submission submissions submissionname filename file folder",
+            Column::Time => {
+                "time times submissiontime lastmodifiedsubmission submittedat timesubmitted timestamp datetime \
+                 submitted createdat received 提交时间 时间"
+            }
+            Column::Date => "date submissiondate datesubmitted 日期",
+        }
+    }
+
+    /// Returns how good a spelling of this column the header is, from 0, or `None` if it is none.
+    pub(super) fn rank(self, header: &str) -> Option<usize> {
+        let key = text::key(header);
+        self.spellings().split_whitespace().position(|spelling| spelling == key)
+    }
+
+    /// Returns the usual header of a column that can change a grade without anything else looking wrong. A table has
+    /// at most one of each.
+    pub(super) fn usual(self) -> Option<&'static str> {
+        match self {
+            Column::Alias => Some("alias"),
+            Column::ExtraDays => Some("extra_days"),
+            Column::Submission => Some("submission"),
+            Column::Time => Some("time"),
+            _ => None,
+        }
+    }
+
+    /// Returns the usual header if an unknown one looks like a misspelling of it.
+    pub(super) fn misspelt_as(self, header: &str) -> Option<&'static str> {
+        let usual = self.usual().or((self == Column::Student).then_some("student"))?;
+        let mistakes = if usual.len() <= 5 { 1 } else { 2 };
+        let distance = strsim::damerau_levenshtein(&text::key(header), &text::key(usual));
+        (distance <= mistakes).then_some(usual)
+    }
+}
+
+/// Returns `true` if a header may be another word for `extra_days`.
+pub(super) fn suggests_extension(header: &str) -> bool {
+    let key = text::key(header);
+    let is_about_days = ["day", "hour"].iter().any(|unit| key.contains(unit))
+        && ["extra", "late", "slip", "grace", "free", "add"].iter().any(|word| key.contains(word));
+    let is_extension =
+        key.contains("exten") || key.contains("延期") || ["extra", "days"].contains(&&*key);
+    (is_about_days || is_extension) && canvas_assignment(header).is_none()
+}
+
+/// Returns the title in the header of an assignment of Canvas, such as `Lab 3 (551)`.
+pub(super) fn canvas_assignment(header: &str) -> Option<&str> {
+    let (title, id) = header.strip_suffix(')')?.rsplit_once(" (")?;
+    id.parse::<u64>().is_ok().then_some(title)
+}

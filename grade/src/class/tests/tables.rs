@@ -1,0 +1,216 @@
+//! Rosters and times as they really come, and the files that go back.
+
+use super::*;
+use crate::outputs::csv;
+
+const CANVAS: [&str; 2] = ["brandtzoë_11_901_lab.zip", "ruizomar_LATE_12_902_lab.zip"];
+const MOODLE: [&str; 2] =
+    ["Zoë Brandt_71_assignsubmission_file_a.zip", "Omar Ruiz_72_assignsubmission_file_a.zip"];
+
+const ROSTER: &str = "student,alias,extra_days\nzoë,11,0\nomar,12,2\n";
+const TIMES: &str =
+    "submission,time\nbrandtzoë_11,2026-11-25T20:00:00Z\nruizomar_12,2026-12-01T09:00:00Z\n";
+const CLEAN: &str =
+    "omar +2 ruizomar_12 2026-12-01T09:00:00Z; zoë +0 brandtzoë_11 2026-11-25T20:00:00Z";
+
+/// Finds the class with these files. An empty table is not passed.
+fn class(files: &[&str], roster: impl AsRef<[u8]>, times: &str, tables: Tables) -> Result<Class> {
+    let folder = Scratch::new(&env::temp_dir())?;
+    let write = |name: &str, bytes: &[u8]| {
+        fs::write(folder.0.join(name), bytes).unwrap();
+        folder.0.join(name)
+    };
+    let paths: Vec<PathBuf> = files.iter().map(|name| write(name, b"")).collect();
+    let table = |name, bytes: &[u8]| (!bytes.is_empty()).then(|| write(name, bytes));
+    let (roster, times) = (table("roster", roster.as_ref()), table("times", times.as_bytes()));
+    let class = Class::find(&paths, &Tables { roster, times, ..tables }, Layout::Class);
+    let prefix = format!("{}/", folder.0.display());
+    class.map_err(|error| anyhow::Error::msg(format!("{error:#}").replace(&prefix, "")))
+}
+
+fn in_utc() -> Tables {
+    Tables { time_zone: Some(Zone::Offset(0)), ..Tables::default() }
+}
+
+/// Describes each submission: its student, extension, name and time.
+fn read(files: &[&str], roster: impl AsRef<[u8]>, times: &str) -> String {
+    let class = match class(files, roster, times, in_utc()) {
+        Ok(class) => class,
+        Err(error) => return error.to_string(),
+    };
+    let line = |Entry { student, name, time, .. }: &Entry| {
+        let days =
+            class.roster.get(student).map_or("unknown".to_owned(), |days| format!("+{days}"));
+        format!("{student} {days} {name} {}", time.map(String::from).unwrap_or_default())
+            .trim()
+            .to_owned()
+    };
+    class.entries.iter().map(line).collect::<Vec<_>>().join("; ")
+}
+
+/// Returns the file that goes back if every submission has 80 of 100 points.
+fn sheet(class: &Class) -> (String, String) {
+    let policy = Policy::parse("seeds = 5\ncurve.slope = {}").unwrap();
+    let mut book =
+        Gradebook::new(class, &policy.terms(&[about("raft_3A::a", 100)]).unwrap(), &policy);
+    for row in &mut book.rows {
+        row.marks = Some(Marks { complete: true, passed: vec![Some(4)], ..Marks::default() });
+    }
+    (
+        csv::sheet(&book, book.sheet.as_ref().unwrap()).unwrap().replace('\r', ""),
+        book.summary().unwrap(),
+    )
+}
+
+#[test]
+fn a_roster_is_read_however_it_was_saved() {
+    for roster in [
+        ROSTER,
+        "\u{feff}Student;Alias;Extra days\r\nzoë;11;\r\nomar;12,0;2,0\r\n;;\r\n",
+        "Students\n\nEXTRA-DAYS\talias\tstudent\n-\t11\tzoë\n2 days\t12\tomar",
+        "sep=,\rstudent, remark, alias, extra_days,\rzoë, \"a, \"\"b\"\"\", 11\r\romar, , =\"12\", 2.0,\rTotal,,,2",
+        "```\n| student | alias | extra_days |\n| --- | --- | --- |\n| zoë | 11 | 0 |\n| omar | 12 | 2 |\n```",
+        "学生,别名,延期天数\nzoë,Brandt Zoë,0\nomar,ruizomar_12,2\n",
+    ] {
+        assert_eq!(read(&CANVAS, roster, TIMES), CLEAN, "{roster}");
+    }
+    let utf16: Vec<u8> = ROSTER.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(read(&CANVAS, utf16, TIMES), CLEAN);
+}
+
+#[test]
+#[cfg(feature = "formats")]
+fn names_match_in_any_encoding() {
+    assert_eq!(read(&["Zoe\u{308}.zip"], b"student\nZo\xeb\n", ""), "Zoë +0 Zoe\u{308}");
+    let roster = encoding_rs::GBK.encode("学号,姓名,延期天数\n2301,王小明,1\n2302,李华,0\n").0;
+    assert_eq!(read(&["王小明.zip", "2302.zip"], roster, ""), "李华 +0 2302; 王小明 +1 王小明");
+}
+
+#[test]
+fn a_roster_that_could_be_misread_is_refused() {
+    for (usual, other, said) in [
+        (
+            "extra_days",
+            "extra_dyas",
+            "row 1: the column `extra_dyas` is unknown, but resembles `extra_days`",
+        ),
+        ("extra_days", "Slip days", "row 1: the column `Slip days` is unknown"),
+        ("extra_days", "Extension", "row 1: the column `Extension` is unknown"),
+        ("alias", "alais", "row 1: the column `alais` is unknown, but resembles `alias`"),
+        ("alias", "Extra Days", "row 1: the columns `Extra Days` and `extra_days` mean the same"),
+        ("12,2", "12,1.5", "row 3, column `extra_days`: `1.5` is not a whole number"),
+        ("12,2", "12,-2", "row 3, column `extra_days`: `-2` is not a whole number"),
+        ("omar", "Ruiz, Omar", "row 3: `2` is in no column"),
+        ("omar", "Zoë", "row 2, column `student`: `zoë` is in the roster twice, here and in row 3"),
+        ("omar,12", ",", "row 3, column `student`: there is no name"),
+        ("omar,12", "omar,11", "row 2 and roster: row 3 are both about `brandtzoë_11`"),
+        ("zoë", "\"zoë", "row 2: a quote is not closed"),
+        (",1", ",5", "no row matches a submission"),
+        ("student,alias,extra_days\n", "", "no row is a header"),
+    ] {
+        let error = read(&CANVAS, ROSTER.replace(usual, other), "");
+        assert!(error.starts_with(&format!("roster: {said}")), "{error}");
+    }
+}
+
+#[test]
+fn times_are_read_however_they_name_a_submission() {
+    for times in [
+        "Submission;Time\nbrandtzoë_11;25.11.2026 20:00\nruizomar_12;01.12.2026 09:00",
+        "student,submitted at\nzoë,11/25/26 8:00 PM\nOmar,12/1/26 9:00 AM\nnobody,",
+        "submission,date,time\nzoë,25/11/2026,20:00\n12,01/12/2026,10:00 +0100",
+        "file,timestamp\nbrandtzoë_11_901_lab.zip,1795636800\nruizomar_LATE_12_902_lab.zip,1796115600",
+        "user_id,submitted_at\n11,2026-11-25T20:00:00Z\n12,2026-12-01T09:00:00Z",
+    ] {
+        assert_eq!(read(&CANVAS, ROSTER, times), CLEAN, "{times}");
+    }
+}
+
+#[test]
+fn times_that_could_be_misread_are_refused() {
+    for (usual, other, said) in [
+        ("ruizomar_12", "zoë", "row 3, column `time`: `brandtzoë_11` already has a time, in row 2"),
+        (
+            "ruizomar_12",
+            "ruizomar_13",
+            "row 3, column `submission`: `ruizomar_13` matches no submission",
+        ),
+        (
+            "2026-12-01T",
+            "01/12/2026 ",
+            "row 3, column `time`: `01/12/2026 09:00:00Z` can be two dates",
+        ),
+        ("09:00:00Z", "09:00:00", "row 3, column `time`: `2026-12-01T09:00:00` has no zone"),
+        ("T09:00:00Z", "", "row 3, column `time`: `2026-12-01` is not a date with a time of day"),
+        (",time", ",tiem", "row 1: the column `tiem` is unknown, but resembles `time`"),
+        (",time", ",when", "row 1: there is no column `time`"),
+    ] {
+        let error =
+            class(&CANVAS, ROSTER, &TIMES.replace(usual, other), Tables::default()).unwrap_err();
+        assert!(error.to_string().starts_with(&format!("times: {said}")), "{error}");
+    }
+}
+
+#[test]
+fn scores_go_back_to_canvas_and_a_namesake_gets_nothing() {
+    let export = "\u{feff}Student,ID,SIS User ID,SIS Login ID,Section,Extra day trip (4),Lab 3 (5),Current Score\n\
+        ,,,,,,Manual Posting,\n    Points Possible,,,,,10.00,50.00,(read only)\n\
+        \"Brandt, Zoë\",11,S1,zb,A,9.00,,90\n\"Ruiz, Omar\",13,S3,or2,A,,,\n\"Ruiz, Omar\",12,S2,or1,B,,,\n";
+    let options =
+        |scale| Tables { assignment: Some("lab 3".to_owned()), scale, ..Tables::default() };
+    let (file, summary) = sheet(&class(&CANVAS, export, "", options(true)).unwrap());
+    let expected = "\u{feff}Student,ID,Section,Lab 3 (5)\nPoints Possible,,,50\n\"Brandt, Zoë\",11,A,40\n\
+        \"Ruiz, Omar (12)\",12,B,40\n";
+    assert_eq!((&*file, summary.contains("--scale")), (expected, false));
+    let (file, summary) = sheet(&class(&CANVAS, export, "", options(false)).unwrap());
+    assert!(
+        file.contains(",11,A,80\n") && summary.contains("out of 100, but the assignment has 50")
+    );
+
+    let (file, _) = sheet(&class(&CANVAS[1..], "", "", Tables::default()).unwrap());
+    assert_eq!(file, "Student,ID,Section,raftlab\nPoints Possible,,,100\nruizomar_12,12,,80\n");
+    let error = class(&CANVAS, export.replace("Lab 3", "Lab 4"), "", options(false)).unwrap_err();
+    assert!(error.to_string().ends_with("must name one of `Extra day trip (4)`, `Lab 4 (5)`"));
+}
+
+#[test]
+fn moodles_worksheet_is_roster_and_times_and_goes_back() {
+    let worksheet = "Identifier,\"Full name\",\"Email address\",Status,Grade,\"Maximum grade\",\"Grade can be changed\",\
+        \"Last modified (submission)\",\"Last modified (grade)\",\"Feedback comments\"\n\
+        \"Participant 71\",\"Zoë Brandt\",z@example.edu,\"Submitted for grading\",,100.00,Yes,\
+        \"Wednesday, 25 November 2026, 8:00 PM\",-,\"Two\nlines\"\n\
+        \"Participant 72\",\"Omar Ruiz\",o@example.edu,\"Submitted for grading\",,100.00,Yes,-,-,\n\
+        \"Participant 73\",\"Al Wu\",a@example.edu,\"No submission\",,100.00,Yes,\"Monday, 2 November 2026, 1:00 PM\",-,\n";
+    let expected = "Omar Ruiz +0 Omar Ruiz_72; Zoë Brandt +0 Zoë Brandt_71 2026-11-25T20:00:00Z";
+    assert_eq!(read(&MOODLE, worksheet, worksheet), expected);
+    let expected = "\u{feff}Identifier,Full name,Last modified (grade),Grade\n\
+        Participant 72,Omar Ruiz,-,80\nParticipant 71,Zoë Brandt,-,80\n";
+    assert_eq!(sheet(&class(&MOODLE, worksheet, "", in_utc()).unwrap()).0, expected);
+
+    let gradebook = "First name,Last name,ID number,Email address\nOmar,Ruiz,71,o@example.edu\nAl,Wu,72,a@example.edu";
+    let (file, summary) = sheet(&class(&MOODLE, gradebook, "", in_utc()).unwrap());
+    assert_eq!(file, "Email address,raftlab\no@example.edu,80\n");
+    assert!(summary.contains("not in moodle.csv (2): Al Wu, Zoë Brandt_71"), "{summary}");
+}
+
+#[test]
+fn gradescopes_scores_are_roster_and_times_even_for_a_group() {
+    let scores = "First Name,Last Name,SID,Email,Total Score,Status,Submission ID,Submission Time,Lateness (H:M:S)\n\
+        Al,Wu,1,a@example.edu,0.0,Graded,500,2026-11-25 15:00:00 -0500,00:00:00\n\
+        Bo,Li,2,b@example.edu,0.0,Graded,500,2026-11-25 15:00:00 -0500,00:00:00\n\
+        Cy,Ng,3,c@example.edu,,Missing,,,\n";
+    let expected = "Al Wu +0 submission_500 2026-11-25T20:00:00Z; Bo Li +0 submission_500~2 2026-11-25T20:00:00Z";
+    assert_eq!(read(&["submission_500", "submission_metadata.yml"], scores, scores), expected);
+}
+
+#[test]
+fn columns_that_only_look_helpful_do_not_outweigh_a_name() {
+    let roster = "id,student,name\n1,ruizomar,\n2,ro2,Ruiz Omar";
+    assert_eq!(read(&CANVAS[1..], roster, ""), "ruizomar +0 ruizomar_12");
+}
+
+#[test]
+fn names_that_are_each_others_reverse_are_not_guessed() {
+    let error = read(&["liwei_1_9_a.zip", "weili_2_8_a.zip"], "name\nWei Li\nLi Wei", "");
+    assert!(error.contains("`Wei Li` matches several students"), "{error}");
+}

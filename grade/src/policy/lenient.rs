@@ -1,0 +1,57 @@
+//! Reads `grade.toml` as people write it: a value or key that can mean only one thing is accepted.
+
+use anyhow::{Result, bail};
+use serde::de::DeserializeOwned;
+use toml::Spanned;
+use toml::de::{DeTable, DeValue, Deserializer};
+
+use crate::text;
+
+/// Errors quote the line, as those of `toml` do.
+pub(super) fn parse<T: DeserializeOwned>(text: &str) -> Result<T> {
+    // Text from a web page or a word processor.
+    let text = text::normalized(text).replace(['“', '”'], "\"").replace(['‘', '’'], "'");
+    let mut root = DeTable::parse(&text)?;
+    tidy_table(root.get_mut(), "", &text)?;
+    T::deserialize(Deserializer::from(root)).map_err(|mut error| {
+        error.set_input(Some(&text));
+        error.into()
+    })
+}
+
+/// Tidies the table with the key `name`. `text` is the whole file.
+fn tidy_table<'a>(table: &mut DeTable<'a>, name: &str, text: &'a str) -> Result<()> {
+    for (key, mut value) in std::mem::take(table) {
+        let written = key.get_ref().trim();
+        let usual = match name {
+            "tests" => written.to_owned(),
+            "parts" if written.starts_with(|c: char| c.is_ascii_digit()) => written.to_uppercase(),
+            _ => written.to_lowercase().replace(['-', ' '], "_"),
+        };
+        if let DeValue::Table(inner) = value.get_mut() {
+            tidy_table(inner, &usual, text)?;
+        } else if let Some(tidied) = tidy_value(&value, &usual, text) {
+            *value.get_mut() = tidied;
+        }
+        if table.insert(Spanned::new(key.span(), usual.clone().into()), value).is_some() {
+            bail!("`{usual}` is set twice, in two spellings");
+        }
+    }
+    Ok(())
+}
+
+/// Returns the usual form of a value, if it has another.
+fn tidy_value<'a>(value: &Spanned<DeValue<'a>>, key: &str, text: &'a str) -> Option<DeValue<'a>> {
+    let written = text.get(value.span())?.trim_matches(['"', '\'', ' ']);
+    let bare =
+        if key == "percent_per_day" { written.trim_end_matches(['%', ' ']) } else { written };
+    // `1.000` could be a thousand.
+    let whole = bare.split_once('.').filter(|(_, decimals)| ["0", "00"].contains(decimals));
+    match (value.get_ref(), DeValue::parse(whole.map_or(bare, |(whole, _)| whole))) {
+        (DeValue::Datetime(_), _) => Some(DeValue::String(written.into())),
+        _ if key == "due" => None,
+        (DeValue::String(_) | DeValue::Float(_), Ok(unquoted)) => Some(unquoted.into_inner()),
+        (DeValue::String(word), Err(_)) => Some(DeValue::String(word.trim().to_lowercase().into())),
+        _ => None,
+    }
+}
