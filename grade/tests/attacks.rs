@@ -14,7 +14,11 @@
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
+#[path = "archives/attacks.rs"]
+mod archives;
 mod common;
+#[path = "archives/formats.rs"]
+mod formats;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

@@ -7,7 +7,10 @@ mod common;
 #[cfg(target_os = "linux")]
 mod cut_off;
 mod feedback;
+#[path = "../archives/formats.rs"]
+mod formats;
 mod machines;
+mod packaging;
 mod shards;
 
 use std::fs;

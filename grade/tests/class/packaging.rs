@@ -1,0 +1,151 @@
+//! A class as it really arrives gets the grades of the same class in clean form.
+
+use std::fmt::Write as _;
+use std::fs;
+
+use grade::workspace::{self, Files};
+
+use crate::common::read_grade;
+use crate::formats::{FORMATS, Members, file, pack};
+use crate::{Course, KINDS};
+
+const POLICY: &str = "seeds = 1\n[late]\ndue = 2026-11-25T23:59:00-05:00\npercent_per_day = 10";
+
+const NAMES: [&str; 5] = ["Müller", "Nuñez", "O'Neil", "Van der Berg", "王"];
+
+/// Returns the files that the `n`-th student uploads, by name.
+fn uploads(n: usize, work: &Files) -> Vec<(String, Vec<u8>)> {
+    let below = |folder: &str| -> Members {
+        work.iter().map(|(path, text)| file(format!("{folder}{path}"), text)).collect()
+    };
+    let format = FORMATS[n % FORMATS.len()];
+    let old = || pack("tar.gz", &vec![file("raft/src/lib.rs", "pub const WORKS: bool = false;")]);
+    let mut name = format!("lab.{format}");
+    let members = match n / FORMATS.len() {
+        // From GitHub, with the archive of an earlier `make submit`.
+        0 => [below("lab-main/"), vec![file("lab-main/submission.tar.gz", old())]].concat(),
+        // From macOS.
+        1 => {
+            let shadows =
+                [file("__MACOSX/lab/raft/src/._lib.rs", "\0"), file("lab/raft/src/._lib.rs", "\0")];
+            [below("./lab/"), shadows.into()].concat()
+        }
+        // From Windows.
+        2 => {
+            let windows = |(path, text): (&String, &Vec<u8>)| {
+                let text = String::from_utf8_lossy(text).replace('\n', "\r\n");
+                file(format!("Desktop/lab/{path}").replace('/', "\\"), format!("\u{feff}{text}"))
+            };
+            work.iter().map(windows).chain([file(b"\xb1\xa8\xb8\xe6.txt", "a report")]).collect()
+        }
+        // Everything that was in the folder.
+        3 => {
+            let others = [
+                file("target/submit/tree/raft/src/lib.rs", "old"),
+                file("raft/src/report.pdf", vec![b'%'; 1_200_000]),
+                file("raft/src/old.rs", "static UNFINISHED: {"),
+            ];
+            [others.into(), below("")].concat()
+        }
+        // Packed twice, under a name that tells nothing.
+        _ => {
+            "upload".clone_into(&mut name);
+            vec![file("submission.tar.gz", pack("tar.gz", &below("")))]
+        }
+    };
+    let report = ("report.docx".to_owned(), pack("zip", &vec![file("word/document.xml", "")]));
+    [(name, pack(format, &members)), report].into_iter().take(1 + usize::from(n % 4 == 0)).collect()
+}
+
+#[test]
+fn thirty_students_get_the_same_grades_in_any_packaging() {
+    let course = Course::new("class-packaging", POLICY, 0);
+    let write = |path: &str, contents: &[u8]| fs::write(course.0.join(path), contents).unwrap();
+    let mut roster = String::from("student,alias,extra_days\n");
+    let mut times = String::from("submission,time\n");
+    let mut export = String::from(
+        "Student;ID;SIS Login ID;Section;Lab 3 (7);Extra days\r\n  Points Possible;;;;35,00;\r\n",
+    );
+    let mut sheet = String::from("Lab 3: times\n\nID\tSubmitted at\n");
+    let mut mixed = Files::new();
+    for n in 0..30 {
+        let (name, id) = (
+            format!("{}, {}", NAMES[n % 5], char::from(b'A' + u8::try_from(n / 5).unwrap())),
+            100 + n,
+        );
+        // Correct, wrong, partly correct, not compiling, cheating.
+        course.hand_in(&format!("s{n}"), KINDS[[0, 2, 0, 1, 4, 2, 5][n % 7]].1);
+        let clean = fs::read(course.0.join(format!("class/s{n}.tar.gz"))).unwrap();
+        for (upload, (file, contents)) in
+            (10 * n..).zip(uploads(n, &grade::archive::unpack(&clean).unwrap()))
+        {
+            let user = name.to_lowercase().replace(|c: char| !c.is_alphabetic(), "");
+            mixed.insert(format!("{user}_{id}_{upload}_{file}"), contents);
+        }
+        let (day, extra_days) = (25 + n % 4, n % 3);
+        writeln!(roster, "\"{name}\",s{n},{extra_days}").unwrap();
+        writeln!(times, "s{n},2026-11-{day}T21:30:00-05:00").unwrap();
+        writeln!(export, "{name};{id};login{n};A;;{extra_days},0\r").unwrap();
+        writeln!(sheet, "{id}\t11/{day}/26 9:30 PM").unwrap();
+    }
+    write("roster.csv", roster.as_bytes());
+    write("times.csv", times.as_bytes());
+    course.run("--out=clean --roster=roster.csv --times=times.csv -q", 0);
+
+    workspace::write(&mixed, &course.0.join("class")).unwrap();
+    write("export.csv", format!("\u{feff}{export};;;;;\r\n").as_bytes());
+    write(
+        "sheet.txt",
+        &format!("\u{feff}{sheet}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>(),
+    );
+    let summary =
+        course.run("--out=mixed --roster=export.csv --times=sheet.txt --time-zone=-05:00 -q", 0);
+
+    let table = |path: &str, columns: &[usize]| -> Vec<Vec<String>> {
+        let rows = csv::Reader::from_path(course.0.join(path)).unwrap().into_records();
+        rows.map(|row| columns.iter().map(|n| row.as_ref().unwrap()[*n].to_owned()).collect())
+            .collect()
+    };
+    // All but the name of the submission.
+    let [clean, mixed] =
+        ["clean", "mixed"].map(|out| table(&format!("{out}/students.csv"), &[0, 1, 2, 4, 5, 6]));
+    assert_eq!(clean, mixed);
+    // The student with the number 2: correct, two days late, and two extra days. The number 9 has none, and is a day late.
+    assert!(
+        clean.len() == 30 && clean.iter().any(|row| row[..2] == ["O'Neil, A", "35"]),
+        "{clean:?}"
+    );
+    assert!(clean.iter().any(|row| row[..2] == ["王, B", "31.5"]), "{clean:?}");
+    assert_eq!(table("mixed/canvas.csv", &[0, 3])[1..], table("clean/students.csv", &[0, 1]));
+    assert!(
+        course.read("mixed/canvas.csv").starts_with("\u{feff}Student,ID,Section,Lab 3 (7)\r\n")
+    );
+    assert!(summary.contains("has other versions that were not graded (6)"), "{summary}");
+}
+
+/// As Gradescope passes it.
+#[test]
+fn a_single_submission_is_told_what_was_graded_or_why_nothing_was() {
+    let course = Course::new("class-single", "seeds = 1", 0);
+    course.hand_in("submission/old", r#""safety""#);
+    course.hand_in("submission/new", r#""pass""#);
+    let summary = course.run("--out=out --gradescope=results.json", 1);
+    assert!(summary.contains("needs staff, cannot be read (1): submission"), "{summary}");
+    assert!(course.read("results.json").contains("only one can be graded: new.tar.gz, old.tar.gz"));
+    assert!(course.read("out/students.csv").contains("\nsubmission,,35,"));
+
+    let sources = crate::common::sources(&course.0.join("toy"), &["raft", "kvraft"]);
+    workspace::write(&sources, &course.0.join("class/submission/lab")).unwrap();
+    fs::write(course.0.join("class/submission/notes.txt"), "").unwrap();
+    course.run("--out=out --gradescope=results.json", 0);
+    assert!(
+        read_grade(&course.0.join("out"), "submission")
+            .notice()
+            .ends_with(": new.tar.gz, old.tar.gz")
+    );
+    let report = course.read("out/submission/feedback/report.txt");
+    assert!(
+        report.contains("35 of 35") && report.contains("notes.txt: not a Rust source"),
+        "{report}"
+    );
+}
