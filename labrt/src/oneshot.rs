@@ -87,11 +87,14 @@ impl<T> Receiver<T> {
     #[inline(never)]
     #[track_caller]
     fn into_reply(self) -> Result<Option<T>, Unwinding> {
-        if mode() == Mode::Simulated {
-            let location = Location::caller();
-            kernel::with(|kernel| kernel.note_locks_held(location));
+        let location = Location::caller();
+        let holds_a_lock =
+            mode() == Mode::Simulated && kernel::with(|kernel| kernel.note_locks_held(location));
+        let reply = self.try_wait_for(LiveTask::REPLY);
+        if holds_a_lock && reply.is_ok() {
+            kernel::with(|kernel| kernel.note_blocked_by_call(location));
         }
-        self.try_wait_for(LiveTask::REPLY)
+        reply
     }
 
     /// Like [`wait`](Self::wait), for something other than a call. `what` completes "waits for" in reports.

@@ -35,6 +35,9 @@ pub struct Summary {
     pub warnings: Vec<String>,
     /// A warning for each lock that was held across a call, in alphabetical order.
     pub locked_calls: Vec<String>,
+    /// The last lock for which a task had to wait long because its holder waited as well: when that ended, and a
+    /// description. Waits for anything but a reply count only if they last until the run fails.
+    pub blocking_lock: Option<(Duration, String)>,
 }
 
 /// The failure that ended a run before its main closure returned.

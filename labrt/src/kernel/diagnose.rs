@@ -17,6 +17,9 @@ use crate::sim::FailureKind;
 /// Maximum number of tasks that are listed one by one.
 const LISTED: usize = 5;
 
+/// A task that waits this long for a lock misses a heartbeat.
+const LONG_WAIT: Duration = Duration::from_millis(100);
+
 impl Kernel {
     /// Returns the tasks that live on a node, oldest first.
     pub(crate) fn tasks_of(&self, node: NodeId) -> Vec<LiveTask> {
@@ -233,12 +236,51 @@ impl Kernel {
         })
     }
 
-    /// Warns about the locks that the running task holds while it waits for an answer from another task.
+    /// Warns about the locks that the running task holds while it waits for an answer from another task. Returns
+    /// `true` if there are any.
     #[inline]
-    pub(crate) fn note_locks_held(&mut self, at: &Location<'_>) {
-        if let Some(slot) = self.current.filter(|slot| self.holds_a_lock(*slot)) {
+    pub(crate) fn note_locks_held(&mut self, at: &Location<'_>) -> bool {
+        let holder = self.current.filter(|slot| self.holds_a_lock(*slot));
+        if let Some(slot) = holder {
             self.note_locked_call(slot, at);
         }
+        holder.is_some()
+    }
+
+    /// Notes whether the running task, whose call has just returned, has blocked others with its locks.
+    #[cold]
+    pub(crate) fn note_blocked_by_call(&mut self, at: &Location<'_>) {
+        if let Some(slot) = self.current {
+            self.note_blocked_by(slot, LiveTask::REPLY, at);
+        }
+    }
+
+    /// Notes whether a waiting task blocks others with its locks.
+    pub(super) fn note_blocked_by_waiting_tasks(&mut self) {
+        for (_, slot) in self.live_tasks() {
+            let task = self.task(slot);
+            if let Some(at) = task.wait.location.filter(|_| task.state == State::Parked) {
+                self.note_blocked_by(slot, task.wait.what, at);
+            }
+        }
+    }
+
+    /// Notes a task that has waited long for a lock of `holder`, which waits for `what`.
+    fn note_blocked_by(&mut self, holder: u32, what: &str, at: &Location<'_>) {
+        let holder_since = self.task(holder).wait.since;
+        let blocked = self.held_by(holder).find_map(|held| {
+            let wait = &self.task(self.first_waiter(held.lock)?).wait;
+            let waited = Duration::from_nanos(self.now - wait.since.max(holder_since));
+            (waited >= LONG_WAIT).then_some((held.taken_at, wait.location?, waited))
+        });
+        let Some((taken_at, wanted_at, waited)) = blocked else { return };
+        let [taken_at, at, wanted_at] = [taken_at, at, wanted_at].map(file_line);
+        let text = format!(
+            "the lock taken at {taken_at} is held during a wait for {what} at {at}, and has blocked \
+             another task at {wanted_at} for {} ms",
+            waited.as_millis()
+        );
+        self.blocking_lock = Some((Duration::from_nanos(self.now), text));
     }
 
     #[cold]

@@ -169,6 +169,7 @@ pub(crate) struct Kernel {
     pub(crate) kill_requests: Vec<NodeId>,
     pub(crate) warnings: BTreeSet<String>,
     locked_calls: BTreeSet<String>,
+    blocking_lock: Option<(Duration, String)>,
     pub(crate) progress: Arc<Progress>,
 }
 
@@ -205,6 +206,7 @@ impl Kernel {
             kill_requests: Vec::new(),
             warnings: BTreeSet::new(),
             locked_calls: BTreeSet::new(),
+            blocking_lock: None,
             progress,
         }
     }
@@ -391,6 +393,9 @@ impl Kernel {
 
     /// Ends the run with a failure of the running task, unless it has failed already.
     pub(crate) fn fail(&mut self, kind: FailureKind, message: String) {
+        if self.failure.is_none() {
+            self.note_blocked_by_waiting_tasks();
+        }
         let task = self.current.map(|slot| self.task_info(slot));
         let at = Duration::from_nanos(self.now);
         self.failure.get_or_insert(Failure {
@@ -433,6 +438,7 @@ impl Kernel {
             trace_hash: self.hash,
             warnings: self.warnings.into_iter().collect(),
             locked_calls: self.locked_calls.into_iter().collect(),
+            blocking_lock: self.blocking_lock,
         }
     }
 }

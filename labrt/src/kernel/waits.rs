@@ -158,6 +158,11 @@ impl Kernel {
         self.waits.of(key).next().is_some()
     }
 
+    /// Returns the task that has been parked on `key` for the longest time.
+    pub(super) fn first_waiter(&self, key: Key) -> Option<u32> {
+        self.waits.of(key).next().map(|task| task.slot)
+    }
+
     pub(super) fn is_waiting(&self, task: TaskRef) -> bool {
         let found = &self.tasks[task.slot as usize];
         found.epoch == task.epoch && found.state == State::Parked
