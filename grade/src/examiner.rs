@@ -143,7 +143,7 @@ impl Examiner<'_> {
         }
         let mut text = report.to_string();
         if let Some(earlier) = earlier {
-            write!(text, "\n  earlier    {earlier}")?;
+            write!(text, "\n{}", labrecord::labelled_line("earlier", &earlier.to_string()))?;
         }
         if let Some(shrunk) = shrunk {
             write!(text, "\n  shrunk     {shrunk}")?;

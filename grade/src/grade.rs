@@ -243,6 +243,15 @@ impl TestGrade {
         if let left @ 1.. = seeds.saturating_sub(self.records.len() as u64) {
             let _ = write!(text, "; {left} were not run, because they could not earn points");
         }
+        // Other seeds would repeat it with other times.
+        let noted = self.records.iter().find(|record| record.notes().next().is_some());
+        for note in noted
+            .filter(|_| self.terms.detail != Detail::Rule)
+            .iter()
+            .flat_map(|record| record.notes())
+        {
+            let _ = write!(text, "\n{}", labrecord::labelled_line("warning", note));
+        }
         if let Some(report) = self.first_failure().and_then(|record| record.report.as_ref()) {
             let _ = match (self.terms.detail, &self.analysis) {
                 (Detail::Rule, _) => {

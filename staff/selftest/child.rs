@@ -48,7 +48,14 @@ pub(crate) fn report(output: &Output) -> String {
     let end = lines.iter().position(|line| line.trim_start().starts_with("rerun "));
     let end = end.unwrap_or_else(|| panic!("no report in:\n{printed}"));
     let start = lines[..end].iter().rposition(|line| !line.starts_with(' ')).unwrap();
+    // A long command continues on the next line.
+    let end = end + usize::from(lines[end].ends_with('\\'));
     lines[start..=end].join("\n")
+}
+
+/// Joins the lines of each part of a report.
+pub(crate) fn unwrapped(report: &str) -> String {
+    report.replace(&format!(" \\\n{:13}", ""), " ").replace(&format!("\n{:13}", ""), " ")
 }
 
 /// Set in the processes that [`fails`] and [`again`] start.

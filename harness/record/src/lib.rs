@@ -16,6 +16,7 @@
 //!
 //! No lab crate is used here, so that grading does not depend on whether a student's Raft compiles.
 
+mod layout;
 mod order;
 mod passes;
 mod record;
@@ -23,9 +24,10 @@ mod report;
 mod shrunk;
 mod text;
 
+pub use layout::{WIDTH, command_line, labelled_line, wrap};
 pub use order::{About, Message, Order};
 pub use passes::Passes;
-pub use record::{Record, Seed, effort_line, fail_line};
+pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, Seed, effort_line, fail_line};
 pub use report::{Report, Verdict};
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
 pub use text::read_text;

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::layout::wrap;
 use crate::order::About;
 use crate::report::{Report, Verdict};
 use crate::shrunk::{EarlierViolation, Shrunk};
@@ -68,6 +69,12 @@ impl<'de> Deserialize<'de> for Seed {
     }
 }
 
+/// The beginning of the warning about a violation that only `view` shows.
+pub const SHOWN_BY_VIEW: &str = "view() shows a violation, which costs no points: ";
+
+/// The beginning of the warning about a check that could not be made.
+pub const NOT_CHECKED: &str = "not checked: ";
+
 /// The result of one run of one test on one seed.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {
@@ -104,7 +111,7 @@ pub struct Record {
     pub switches: u64,
     /// A hash of the steps that the run took, in hexadecimal.
     pub trace: String,
-    /// Observations that are not failures but deserve attention, such as a lock held across a call.
+    /// Observations that are not failures but deserve attention, such as a lock that has blocked a task.
     pub warnings: Vec<String>,
     /// Files that were written about the run: what each is, and its path.
     pub artefacts: BTreeMap<String, String>,
@@ -170,6 +177,13 @@ impl Record {
         }
     }
 
+    /// Returns the warnings that are worth showing even if the run has passed.
+    pub fn notes(&self) -> impl Iterator<Item = &str> {
+        let is_note =
+            |text: &&str| text.starts_with(SHOWN_BY_VIEW) || text.starts_with(NOT_CHECKED);
+        self.warnings.iter().map(String::as_str).filter(is_note)
+    }
+
     /// Adds the record to a file, as one line of JSON.
     ///
     /// # Errors
@@ -186,8 +200,11 @@ impl Record {
 /// Returns the line printed when a test has failed and its run is about to be analysed, which takes a moment.
 #[must_use]
 pub fn fail_line(part: &str, title: &str, failure: &str, seed: Seed, limit: Duration) -> String {
-    let (title, limit) = (format!("Test ({part}): {title}"), limit.as_secs());
-    format!("{title:<66} ... Failed -- {failure}; analysing seed {seed} for up to {limit} s\n")
+    let limit = limit.as_secs();
+    let line = format!(
+        "Test ({part}): {title} ... Failed -- {failure}; analysing seed {seed} for up to {limit} s"
+    );
+    wrap(&line, 2) + "\n"
 }
 
 /// CPU time below this multiple of the reference's is not reported, because the reference's is an estimate.

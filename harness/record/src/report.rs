@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::layout::{command_line, labelled_line};
+
 /// The verdict on one run of one test on one seed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -61,18 +63,9 @@ pub struct Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.title)?;
-        let lines = [
-            ("expected", &self.expected),
-            ("observed", &self.observed),
-            ("hint", &self.hint),
-            ("rerun", &self.rerun),
-        ];
-        for (n, (label, text)) in lines.into_iter().enumerate() {
-            let newline = if n == 0 { "" } else { "\n" };
-            // Further lines of a text are aligned with its first line.
-            let text = text.trim_end().replace('\n', "\n             ");
-            write!(f, "{newline}  {label:<10} {text}")?;
-        }
-        Ok(())
+        writeln!(f, "{}", labelled_line("expected", &self.expected))?;
+        writeln!(f, "{}", labelled_line("observed", &self.observed))?;
+        writeln!(f, "{}", labelled_line("hint", &self.hint))?;
+        f.write_str(&command_line("rerun", &self.rerun))
     }
 }

@@ -5,9 +5,11 @@ use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::run::Test;
 use labrecord::Seed;
 use labtester::report::Attachment;
+
+use crate::run::Test;
+use crate::settings::{Seeds, Settings, Timelines};
 
 /// Writes the attachments of a run. Returns what each one is, with its path.
 ///
@@ -28,9 +30,33 @@ pub(crate) fn replay(test: &Test, seed: Seed, contents: &str) -> String {
     write_one(&test.name, seed, "replay", contents)
 }
 
+/// Removes the pages and histories of a test that has passed; with `LAB_SEED`, only those of that seed. Replay files
+/// stay, because they check a fix.
+pub(crate) fn remove_pages(test: &str, settings: &Settings) {
+    if settings.timelines == Timelines::Always || settings.supervised {
+        return;
+    }
+    let start = match settings.seeds {
+        Seeds::One(seed) => format!("{}-{seed}.", stem(test)),
+        Seeds::Derived(_) => format!("{}-0x", stem(test)),
+    };
+    for entry in fs::read_dir(folder()).into_iter().flatten().flatten() {
+        let path = entry.path();
+        let is_page = path.extension().is_some_and(|ending| ending == "html" || ending == "txt");
+        if is_page && entry.file_name().to_string_lossy().starts_with(&start) {
+            // A page that stays does no harm.
+            let _ = fs::remove_file(path);
+        }
+    }
+}
+
+fn stem(test: &str) -> String {
+    test.replace("::", ".")
+}
+
 fn write_one(test: &str, seed: Seed, ending: &str, contents: &str) -> String {
     let folder = folder();
-    let path = folder.join(format!("{}-{seed}.{ending}", test.replace("::", ".")));
+    let path = folder.join(format!("{}-{seed}.{ending}", stem(test)));
     let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&path, contents));
     match written {
         // Relative to the workspace, as a user would type it.

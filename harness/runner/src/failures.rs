@@ -31,8 +31,8 @@ pub(crate) fn unforeseen(end: &sim::Failure, time_limit: Duration) -> Failure {
             .hint("the loop around that line: time passes only while tasks wait, so what it polls for never happens"),
         FailureKind::TimeLimit => Failure::liveness(titles::TOO_LONG)
             .expected(format!("the test ends within {} of virtual time", span(time_limit)))
-            .observed(message)
-            .hint("the tasks above: one of them waits for something that never happens"),
+            .observed(format!("the test was still running {}", at(when)))
+            .hint("what makes each step slow: elections, or how long it takes a follower to catch up after it was away"),
         FailureKind::Stuck => Failure::new(Verdict::Stuck, "a task is stuck")
             .expected("tasks block only in labrt calls, and no loop runs forever without one")
             .observed(format!("{} {message}", of(task)))

@@ -3,7 +3,7 @@
 //! ```text
 //!  Lab + story ──▶ a run for each seed ──▶ Record ──▶ terminal, LAB_RECORDS, grade
 //!                     │ if it fails          ▲
-//!                     ├─▶ again, recorded ───┤ the timeline, the first violation
+//!                     ├─▶ again, recorded ───┤ the cause; if it is new, the timeline, and:
 //!                     ├─▶ other endings ─────┤ when it was lost
 //!                     └─▶ with fewer faults ─┘ a file for LAB_REPLAY
 //! ```
@@ -19,12 +19,15 @@
 
 mod artefacts;
 mod batch;
+mod causes;
+mod describe;
 mod failures;
 pub mod hunt;
 mod lab;
 pub mod lines;
 pub mod log;
 mod notes;
+mod print;
 mod progress;
 mod recorder;
 mod repeat;

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use labrecord::Record;
-use labtester::notes::{NOT_CHECKED, SHOWN_BY_VIEW};
+use labrecord::{NOT_CHECKED, Record, SHOWN_BY_VIEW, command_line, labelled_line, wrap};
 use parking_lot::Mutex;
 
 use crate::log;
 
 /// Prints the notes of a run that has passed, unless this process has printed one of the same kind. `rerun` returns
-/// the command that repeats the run with these variables.
+/// the command that repeats the run with this variable, and fails on such a violation.
 pub(crate) fn print(record: &Record, rerun: impl Fn(&str) -> String) {
     static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let is_new = |kind: &str| PRINTED.lock().insert(kind.to_owned());
@@ -17,16 +16,18 @@ pub(crate) fn print(record: &Record, rerun: impl Fn(&str) -> String) {
         if let Some(violation) = warning.strip_prefix(SHOWN_BY_VIEW) {
             let (title, details) = violation.split_once(". ").unwrap_or((violation, ""));
             if is_new(title) {
-                let rerun = rerun(&format!("LAB_VIEW=strict LAB_SEED={}", record.seed));
-                log::print(&format!(
-                    "\nWARNING: {title}\n  This is a bug in your server or in view(). It costs no points, since only view() shows it.\n  \
-                     observed   {details}\n  rerun      {rerun}\n\n"
-                ));
+                let lines = [
+                    format!("WARNING: {title}"),
+                    "  This is a bug in your server or in view(). It costs no points, since only view() shows it.".to_owned(),
+                    labelled_line("observed", details),
+                    command_line("rerun", &rerun(&format!("LAB_SEED={}", record.seed))),
+                ];
+                log::print(&format!("\n{}\n\n", lines.join("\n")));
             }
         } else if (warning.starts_with(NOT_CHECKED) || warning.contains("view()"))
             && is_new(warning)
         {
-            log::print(&format!("  {}: {warning}\n", record.test));
+            log::print(&(wrap(&format!("  {}: {warning}", record.test), 4) + "\n"));
         }
     }
 }

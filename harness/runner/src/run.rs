@@ -13,13 +13,13 @@ use labtester::checker::Measures;
 use labtester::choices::{Choices, Happened, Subset};
 use labtester::cluster::{Cluster, ServiceKind};
 use labtester::forced::Forced;
-use labtester::report::{Failure, Report, Verdict};
+use labtester::report::{Failure, Verdict};
 
 use crate::lab::Lab;
-use crate::recorder::{self, Drawing, Failed, Subject};
+use crate::recorder::{self, Failed, Subject};
 use crate::repeat::GRACE;
 use crate::settings::Settings;
-use crate::{failures, log, spec, unwritten, when};
+use crate::{failures, log, spec, unwritten};
 
 pub(crate) type Story = Arc<dyn Fn(&Cluster, &Arc<Measures>) + Send + Sync>;
 
@@ -140,28 +140,27 @@ impl Test {
         spec::enforce(self, seed, how, run)
     }
 
-    /// Repeats the run with a recorder, and draws its timeline. `failed` is the report of the run, if it failed.
-    pub(crate) fn draw(&self, seed: Seed, how: &How, run: &Run, failed: Option<Report>) -> Drawing {
-        let failed = run.failure.as_ref().zip(failed).map(|(failure, report)| Failed {
-            verdict: failure.verdict,
-            report,
-            at: run.ended.unwrap_or(run.report.virtual_time),
-            subject: (*failure.subject).clone(),
-        });
+    /// Repeats the run that had this trace with a recorder.
+    pub(crate) fn recording(
+        &self,
+        seed: Seed,
+        how: &How,
+        trace: u64,
+        failed: Option<Failed>,
+    ) -> timeline::Run {
         let subject = Subject {
             test: &self.name,
             title: self.lab.title,
             seed: seed.to_string(),
             system: self.lab.setup.system,
             servers: self.lab.setup.servers,
-            trace: run.report.trace_hash,
+            trace,
             failed,
-            samples: when::samples(self, seed, how, run),
         };
         let choices = Arc::new(Choices::new(how.kept.clone(), false));
         let body = self.body(&Arc::default(), &choices);
         let config = Config { quiet: true, ..self.config(seed, how) }; // printed by the first run
-        recorder::draw(&config, &subject, body)
+        recorder::record(&config, &subject, body)
     }
 
     pub(crate) fn config(&self, seed: Seed, how: &How) -> Config {

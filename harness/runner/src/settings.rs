@@ -304,6 +304,17 @@ impl Settings {
         Ok(settings)
     }
 
+    /// Lowers the time limits of analyses that the environment has not set, for a test on many seeds. Other tests are
+    /// waiting, and the command after `rerun` has the full time.
+    pub(crate) fn shorten_analyses(&mut self) {
+        const SHORT: Duration = Duration::from_secs(2);
+        for (name, limit) in [("LAB_SHRINK", &mut self.shrink), ("LAB_WHEN", &mut self.when)] {
+            if matches!(self.seeds, Seeds::Derived(_)) && env::var_os(name).is_none() {
+                *limit = limit.map(|_| SHORT);
+            }
+        }
+    }
+
     /// Returns the time limit for all analyses of a failing run, or `None` if they are off.
     pub(crate) fn analysis(&self) -> Option<Duration> {
         self.shrink.into_iter().chain(self.when).reduce(|a, b| a + b)

@@ -1,16 +1,11 @@
 //! `LAB_SPEC`: checks the steps of a run against the formal specification of Raft. See [`labspec`].
 
-use std::sync::Arc;
-
 use labrecord::{Passes, Seed};
-use labrt::sim::Config;
 use labspec::{Outcome, Refusal};
-use labtester::choices::Choices;
 use labtester::report::Failure;
 use raftapi::ServerId;
 
 use crate::log;
-use crate::recorder::{self, Subject};
 use crate::run::{How, Run, Test};
 
 const TITLE: &str = "the specification permits no such step";
@@ -20,19 +15,8 @@ const UNCHECKED: &str = "the specification did not check";
 /// Repeats a run with a recorder. Returns the first step that the specification refuses, if any, and what it could not
 /// check.
 pub(crate) fn check(test: &Test, seed: Seed, how: &How) -> Outcome {
-    let subject = Subject {
-        test: &test.name,
-        title: test.lab.title,
-        seed: seed.to_string(),
-        system: test.lab.setup.system,
-        servers: test.lab.setup.servers,
-        trace: 0, // only a timeline compares it
-        failed: None,
-        samples: Vec::new(),
-    };
-    let body = test.body(&Arc::default(), &Arc::new(Choices::new(how.kept.clone(), false)));
-    let config = Config { quiet: true, ..test.config(seed, how) };
-    labspec::check(&recorder::record(&config, &subject, body))
+    // Only a timeline compares the trace.
+    labspec::check(&test.recording(seed, how, 0, None))
 }
 
 /// With `LAB_SPEC=yes`, turns a run that passed into a failure if the specification refuses one of its steps.

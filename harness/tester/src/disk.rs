@@ -19,7 +19,7 @@ use crate::system::{RaftServer, System};
 use crate::views;
 
 /// One server's disk: its Raft state and its snapshot.
-pub(crate) type Disk = (Vec<u8>, Vec<u8>);
+pub type Disk = (Vec<u8>, Vec<u8>);
 
 /// Returns what a disk holds now.
 pub fn copy(disk: &Persister) -> Disk {
@@ -28,7 +28,7 @@ pub fn copy(disk: &Persister) -> Disk {
 
 /// Starts server `me` of `servers` from a copy of a disk, on a node of its own. Returns `None` if it does
 /// not start. The caller must register its service on the network.
-pub(crate) fn start(
+pub fn start(
     system: System,
     network: &Network,
     me: ServerId,

@@ -4,15 +4,11 @@
 
 use std::sync::atomic::Ordering;
 
+pub use labrecord::{NOT_CHECKED, SHOWN_BY_VIEW};
+
 use crate::cluster::Cluster;
 use crate::report::Failure;
 use crate::views::{self, ViewUse};
-
-/// The beginning of the warning about a violation that only `view` shows.
-pub const SHOWN_BY_VIEW: &str = "view() shows a violation, which costs no points: ";
-
-/// The beginning of the warning about a check that could not be made.
-pub const NOT_CHECKED: &str = "not checked: ";
 
 impl Cluster {
     /// Makes a violation that only `view` shows end the run, as `LAB_VIEW=strict` does. For tests without points.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use labgob::Bytes;
 use labrpc::Network;
 use labrt::node::Node;
-use raftapi::{EntryId, LogIndex, Persister, ServerId};
+use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
 
 use crate::purpose::Purpose;
 use crate::system::RaftServer;
@@ -45,6 +45,8 @@ pub trait Recorder: Send + Sync {
     fn applied(&self, server: ServerId, id: EntryId, command: &Bytes) {}
     /// Records that a server passed a snapshot to its service.
     fn installed(&self, server: ServerId, id: EntryId) {}
+    /// Records that the running task, which belongs to a student's service, has received a message from its Raft.
+    fn delivered(&self, message: &ApplyMsg) {}
     /// Records that a service passed a snapshot to its server.
     fn snapshot(&self, server: ServerId, index: LogIndex) {}
     /// Records that a server accepted a command.

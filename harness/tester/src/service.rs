@@ -66,11 +66,12 @@ pub trait Hooks: Send + Sync {
 /// The hooks of a cluster, if the test has set any.
 pub(crate) type SharedHooks = Arc<OnceLock<Box<dyn Hooks>>>;
 
-/// Arranges for the hooks to be called in Lab 4. There the service is the student's and its apply channel
-/// is private, but the harness can observe what is received from it.
-pub(crate) fn observe_student_service(hooks: &SharedHooks) {
-    let hooks = Arc::clone(hooks);
+/// Arranges for the recorder and the hooks to be called in Lab 4. There the service is the student's and its apply
+/// channel is private, but the harness can observe what is received from it.
+pub(crate) fn observe_student_service(hooks: &SharedHooks, recorder: &Arc<dyn Recorder>) {
+    let (hooks, recorder) = (Arc::clone(hooks), Arc::clone(recorder));
     labrt::sim::tap(move |message: &ApplyMsg| {
+        recorder.delivered(message);
         let Some(hooks) = hooks.get() else { return };
         let Some(server) = server(&Node::current().name()) else { return };
         hooks.on_message(server, message);

@@ -4,7 +4,7 @@
 //! request's term; one that replies is in the reply's term. That is enough for drawing and for timing, but not for
 //! other rules, because the state between two messages is unknown.
 
-use crate::model::{Change, Event, EventKind, Role, Run};
+use crate::model::{Change, Elected, Event, EventKind, Micros, Role, Run};
 use crate::replay::State;
 use crate::rules::talk::{Message, Method, Way, messages};
 
@@ -22,7 +22,22 @@ pub fn add_derived_states(run: &mut Run) {
     let mut known = vec![State::default(); run.servers];
     let mut added = Vec::new();
     let mut events = run.events.iter().peekable();
-    for message in messages(run) {
+    let mut elected = run.elected.iter().peekable();
+    // The last step is the end of the run.
+    for message in messages(run).into_iter().map(Some).chain([None]) {
+        let now = message.as_ref().map_or(Micros::MAX, |message| message.at);
+        // A leader may send nothing at all.
+        while let Some(&Elected { at, server, term }) = elected.next_if(|elected| elected.at < now)
+        {
+            let state = &mut known[server];
+            if (state.term, state.role) == (term, Role::Candidate) && derived.contains(&server) {
+                state.role = Role::Leader;
+                let what =
+                    EventKind::State(Change { role: Some(Role::Leader), ..Change::default() });
+                added.push(Event { at, server: Some(server), task: None, what });
+            }
+        }
+        let Some(message) = message else { break };
         while let Some(event) = events.next_if(|event| event.at <= message.at) {
             if event.what == EventKind::Started
                 && let Some(known) = event.server.and_then(|server| known.get_mut(server))
@@ -50,6 +65,8 @@ fn change_by(message: &Message, old: &State) -> Change {
     let State { mut term, mut role, mut vote, .. } = *old;
     match (message.way, message.method) {
         (_, Method::Other) => {}
+        // A server may repeat a request for a vote after its election is decided.
+        (Way::RequestLeaves, Method::Vote) if request == Some(term) && term > 0 => {}
         // A late request of an earlier term says nothing about the present.
         (Way::RequestLeaves, method) if request.is_none_or(|asked| asked >= term) => {
             term = request.unwrap_or(term);
@@ -59,7 +76,8 @@ fn change_by(message: &Message, old: &State) -> Change {
         (Way::ReplyLeaves, _) => {
             let granted = message.reply.granted == Some(true);
             let accepted = message.reply.success == Some(true);
-            let told = message.reply.term.or(request.filter(|_| granted || accepted));
+            // A reply may have the term from before the request.
+            let told = message.reply.term.max(request.filter(|_| granted || accepted));
             if let Some(newer) = told.filter(|told| *told > term) {
                 (term, role, vote) = (newer, Role::Follower, None);
             }

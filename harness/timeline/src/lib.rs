@@ -12,6 +12,7 @@
 //! - [`rules`] finds violations of the protocol.
 //! - [`words`] parses the contents of messages.
 //! - [`Diagnosis`] is the reason why a run made no progress.
+//! - [`Explanation`] selects what a report says: the violation that can have led to the failure, and the hint.
 //! - [`why`] walks back from the verdict along messages and local steps.
 //! - [`risk`] finds the moments at which the failure became likely.
 //! - [`page`](page()) and [`page_beside`] draw a run, alone or beside another one; [`run_of_file`] reads it back.
@@ -20,6 +21,9 @@
 
 mod derive;
 mod diagnosis;
+mod dialect;
+mod explanation;
+mod hints;
 pub mod model;
 mod page;
 pub mod replay;
@@ -32,6 +36,7 @@ pub mod words;
 
 pub use derive::add_derived_states;
 pub use diagnosis::{Diagnosis, titles};
+pub use explanation::Explanation;
 pub use model::Run;
 pub use page::{page, page_beside};
 pub use stored::{run_of_file, run_of_page};

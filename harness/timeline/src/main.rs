@@ -5,16 +5,18 @@ use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
-use timeline::Run;
+use labrecord::labelled_line;
 use timeline::why::Story;
+use timeline::{Explanation, Run};
 
 const USAGE: &str = "\
-timeline RUN [--html FILE] [--json FILE] [--story FILE]
+timeline RUN [--html FILE] [--json FILE] [--story FILE] [--cause FILE]
 timeline compare RUN OTHER [--html FILE]
 
 RUN is a page (`target/lab/<test>-<seed>.html`) or the JSON of one. `--story` writes the violations,
-and the steps that led to the failure, as JSON. `compare` draws RUN, usually one that fails, beside
-OTHER, usually one that passes, and marks the first event that differs.";
+and the steps that led to the failure, as JSON; `--cause` writes what a report says about the cause.
+`compare` draws RUN, usually one that fails, beside OTHER, usually one that passes, and marks the
+first event that differs.";
 
 fn main() -> ExitCode {
     match work(env::args().skip(1)) {
@@ -49,12 +51,28 @@ fn work(mut arguments: impl Iterator<Item = String>) -> Result<(), String> {
             ("html", None) => Ok(timeline::page(&run, &Story::of(&run))),
             ("json", None) => serde_json::to_string(&run),
             ("story", None) => serde_json::to_string_pretty(&Story::of(&run)),
+            ("cause", None) => Ok(cause(&run)),
             _ => return Err(USAGE.to_owned()),
         };
         let text = text.map_err(|error| error.to_string())?;
         fs::write(&path, text).map_err(|error| format!("{path}: {error}"))?;
     }
     Ok(())
+}
+
+/// Explains the failure of a run with the rules of this version.
+fn cause(run: &Run) -> String {
+    let Some(verdict) = &run.verdict else { return "the run has passed\n".to_owned() };
+    let explanation = Explanation::of(run, &Story::of(run).findings);
+    let lines = [
+        ("observed", verdict.observed.lines().next()),
+        ("", explanation.diagnosis.as_ref().map(|diagnosis| diagnosis.seen.as_str())),
+        ("", explanation.lock.as_deref()),
+        ("earlier", explanation.earlier.as_ref().map(|found| found.text.as_str())),
+        ("check", explanation.cause()),
+    ];
+    let lines = lines.map(|(label, text)| text.map(|text| labelled_line(label, text) + "\n"));
+    format!("{}\n{}", verdict.title, lines.into_iter().flatten().collect::<String>())
 }
 
 fn read(path: &str) -> Result<Run, String> {

@@ -58,6 +58,15 @@ pub struct Run {
     /// Tasks of servers that waited for others without a timeout when the run ended.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<Waiting>,
+    /// The last lock for which a task had to wait long, because its holder waited as well.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub blocking_lock: Option<BlockingLock>,
+    /// When servers without a view were first seen to lead a term, by their `get_state`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub elected: Vec<Elected>,
+    /// What servers without a view restarted with, as far as that is known.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub restarts: Vec<Restart>,
     /// How the probability of the failure changed during the run, if that was measured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub risk: Option<crate::risk::Risk>,
@@ -71,6 +80,42 @@ impl Run {
 
     /// Version of the format. It changes whenever names or meanings do.
     pub const VERSION: u32 = 1;
+}
+
+/// A lock that has blocked a task.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BlockingLock {
+    /// When the wait ended; when the run failed, if it never did.
+    pub until: Micros,
+    /// Where the lock was taken, and where both tasks waited.
+    pub text: String,
+}
+
+/// A server that says that it leads a term.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Elected {
+    /// When it first said so.
+    pub at: Micros,
+    /// The server.
+    pub server: usize,
+    /// The term.
+    pub term: u64,
+}
+
+/// What a server restarted with. Only its own code can read its disk, so a copy of it is started from the same disk and
+/// left alone, until its request for votes shows the end of its log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restart {
+    /// When the server restarted.
+    pub at: Micros,
+    /// The server.
+    pub server: usize,
+    /// The term in which the copy started.
+    pub term: u64,
+    /// The method of the copy's first request.
+    pub method: String,
+    /// The contents of that request.
+    pub request: String,
 }
 
 /// A task that waits without a timeout.

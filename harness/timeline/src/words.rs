@@ -57,9 +57,7 @@ impl fmt::Display for Words {
 impl Words {
     /// Parses the text of a message.
     pub fn of(text: &str) -> Words {
-        let whole =
-            serde_json::from_str(text).or_else(|_| serde_json::from_str(&repair_truncated(text)));
-        let Ok(Value::Object(object)) = whole else { return Words::default() };
+        let Some(Value::Object(object)) = parse(text) else { return Words::default() };
         let fields: Map<String, Value> =
             object.into_iter().map(|(name, value)| (plain(&name), value)).collect();
         let get = |names: &[&str]| names.iter().find_map(|name| fields.get(*name));
@@ -134,18 +132,24 @@ impl Words {
     }
 }
 
+/// Parses a text, or the fields that are complete if it was truncated.
+pub(crate) fn parse(text: &str) -> Option<Value> {
+    serde_json::from_str(text).or_else(|_| serde_json::from_str(&repair_truncated(text))).ok()
+}
+
 /// Normalizes a name, so that `prev_log_index`, `prevLogIndex` and `PrevLogIndex` are equal.
 pub(crate) fn plain(name: &str) -> String {
     name.chars().filter(|c| *c != '_').map(|c| c.to_ascii_lowercase()).collect()
 }
 
 /// Returns whether this word for an outcome means success, or `None` if it means neither success nor failure.
-fn is_yes(word: &str) -> Option<bool> {
-    const YES: &str = "accept success ok match append agree";
-    const NO: &str = "refus reject fail conflict mismatch stale deni old inconsisten behind";
+pub(crate) fn is_yes(word: &str) -> Option<bool> {
+    const YES: &str = "accept success ok match append agree grant yes";
+    const NO: &str =
+        "refus reject fail conflict mismatch stale deni old inconsisten behind retry rewind";
     let word = plain(word);
     let begins = |stems: &str| stems.split(' ').any(|stem| word.starts_with(stem));
-    match (begins(YES), begins(NO)) {
+    match (begins(YES), begins(NO) || word == "no") {
         (true, _) => Some(true),
         (false, true) => Some(false),
         (false, false) => None,

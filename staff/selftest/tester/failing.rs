@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use labrunner::unwritten::todos;
 use labsystem::lab;
+use labtester::Failure;
 use rand::RngExt as _;
 
 use crate::child::{GRADED, INSIDE, command, fails, report, run};
@@ -54,8 +55,44 @@ fn a_lock_held_across_a_call_is_reported() {
     });
     let report = report(&output);
     assert!(report.starts_with("a lock is held across a call\n"), "{report}");
-    let hint = report.lines().find(|line| line.starts_with("  hint ")).unwrap();
-    assert_eq!(hint.matches("staff/selftest/tester/failing.rs:").count(), 2, "{report}");
+    assert_eq!(report.matches("staff/selftest/tester/failing.rs:").count(), 2, "{report}");
+}
+
+/// Holds a lock across a call that takes a second, and then fails.
+fn fails_after_a_locked_call(is_wanted: bool) {
+    let mutex = std::sync::Arc::new(labrt::sync::Mutex::new(()));
+    let (reply, wait) = labrt::oneshot::channel();
+    labrt::event::after(Duration::from_secs(1), move || reply.send(()));
+    let _guard = mutex.lock();
+    if is_wanted {
+        let mutex = mutex.clone();
+        labrt::thread::spawn(move || drop(mutex.lock()));
+    }
+    wait.wait().unwrap();
+    Failure::liveness("no agreement").hint("everything").raise();
+}
+
+#[test]
+fn a_lock_that_no_other_task_wants_is_not_blamed() {
+    let output = fails(lab("self", "a lock"), &[], |_| fails_after_a_locked_call(false));
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(printed.contains("  hint       check everything\n"), "{printed}");
+    assert!(!printed.contains("the lock taken at"), "{printed}");
+}
+
+#[test]
+fn a_lock_that_has_blocked_a_task_is_blamed() {
+    let report = report(&fails(lab("self", "a lock"), &[], |_| fails_after_a_locked_call(true)));
+    assert!(report.contains("  hint       check which locks a task holds"), "{report}");
+    assert_eq!(report.matches("staff/selftest/tester/failing.rs:").count(), 3, "{report}");
+}
+
+#[test]
+fn rerun_has_the_variables_that_matter() {
+    let variables = [("LAB_VIEW", "no"), ("LAB_SCHEDULE", "pos"), ("LAB_RUNS", "3")];
+    let output = fails(lab("self", "a failure"), &variables, |_| Failure::safety("a rule").raise());
+    let report = report(&output);
+    assert!(report.contains("  rerun      LAB_SCHEDULE=pos LAB_VIEW=no LAB_SEED=0x"), "{report}");
 }
 
 /// The command on a report's last line causes the same failure at the same virtual time, which depends on the seed.
@@ -71,10 +108,9 @@ fn the_last_line_of_a_report_repeats_it() {
     });
     let first = report(&output);
     let lines: Vec<&str> = first.lines().collect();
-    assert_eq!(lines.len(), 5, "{first}");
     assert_eq!(lines[0], "no agreement");
 
-    let again = lines[4].trim().strip_prefix("rerun").unwrap().trim();
+    let again = first.split_once("\n  rerun").unwrap().1.trim();
     assert!(again.starts_with("LAB_SEED=0x"), "{again}");
     let mut shell = command("sh");
     // All packages: cargo would build the tester again for this one alone, with fewer features of other crates.

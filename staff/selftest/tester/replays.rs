@@ -9,7 +9,7 @@ use labtester::Cluster;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use crate::child::{GRADED, WORKSPACE, fails, report, run};
+use crate::child::{GRADED, WORKSPACE, fails, report, run, unwrapped};
 
 /// Returns the rest of the line that begins with this label.
 fn line(output: &Output, label: &str) -> String {
@@ -95,7 +95,7 @@ fn a_failing_run_is_reduced_and_can_be_replayed() {
     let replay: Replay = file_text.parse().unwrap();
     assert_eq!(replay.fails, "no agreement");
 
-    let report = report(&fail(&[("LAB_REPLAY", file)]));
+    let report = unwrapped(&report(&fail(&[("LAB_REPLAY", file)])));
     assert!(report.starts_with("no agreement\n"), "{report}");
     assert!(report.contains(&format!("rerun      LAB_REPLAY={file} cargo test ")), "{report}");
 

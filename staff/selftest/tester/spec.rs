@@ -9,7 +9,7 @@ use labtester::Failure;
 use labtester::system::{RaftServer, System};
 use raftapi::{EntryId, LogIndex, NotLeader, RaftView, Term};
 
-use crate::child::{GRADED, fails, report};
+use crate::child::{GRADED, fails, report, unwrapped};
 
 /// The reference, but its view has match indexes that no follower has acknowledged. The tester does not check these.
 struct Optimist(Arc<dyn RaftServer>);
@@ -57,10 +57,10 @@ fn a_refused_step_fails_the_test_on_request() {
     let output = fails(Lab::new(OPTIMISTS, "self", "optimists"), &variables, |cluster| {
         cluster.expect_one_leader();
     });
-    let report = report(&output);
+    let report = unwrapped(&report(&output));
     assert!(report.starts_with("the specification permits no such step\n"), "{report}");
     assert!(report.contains("rerun      LAB_SPEC=yes LAB_SEED="), "{report}");
-    let printed = String::from_utf8_lossy(&output.stdout);
+    let printed = unwrapped(&String::from_utf8_lossy(&output.stdout));
     assert!(report.contains(NEAREST) && !printed.contains("\n  spec "), "{printed}");
     assert!(printed.contains("replay     LAB_SPEC=yes LAB_REPLAY="), "{printed}");
 }
@@ -78,7 +78,7 @@ fn the_report_of_another_failure_names_the_refused_step() {
         cluster.expect_one_leader();
         Failure::safety("something else").raise()
     });
-    let printed = String::from_utf8_lossy(&output.stdout);
+    let printed = unwrapped(&String::from_utf8_lossy(&output.stdout));
     let line = printed.lines().find(|line| line.starts_with("  spec "));
     assert!(line.is_some_and(|line| line.contains(NEAREST)), "{printed}");
 }

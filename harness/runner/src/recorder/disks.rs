@@ -13,10 +13,10 @@ use labtester::system::System;
 use parking_lot::Mutex;
 use raftapi::{Persister, RaftView, ServerId};
 use timeline::Run;
-use timeline::model::EventKind;
+use timeline::model::{EventKind, Micros};
 
-use super::Tape;
 use super::views::difference;
+use super::{Tape, restarts};
 
 /// What servers have saved, until it can be read.
 #[derive(Default)]
@@ -25,8 +25,8 @@ pub(super) struct Saves {
     /// The last snapshot of each server. Snapshots seldom change, so saves share them.
     snapshots: BTreeMap<ServerId, Arc<Vec<u8>>>,
     bytes: usize,
-    /// The logs from which commands are read in Lab 4: each server's log just before each new snapshot, and its last one.
-    pub(super) logs: Vec<Save>,
+    /// The first restarts: when each happened, and the save that it began with.
+    restarts: Vec<(Micros, Save)>,
 }
 
 #[derive(Clone)]
@@ -57,17 +57,14 @@ impl Tape {
         let saved = EventKind::Saved { bytes, snapshot: snapshot.len(), same, disk: None };
         self.add(server, saved);
         let event = self.run.lock().events.len() - 1;
-        if !same {
-            saves.keep_log(server);
-        }
         saves.bytes += bytes;
         saves.keep_at_most(MOST);
         saves.kept.push_back(Save { event, server, state, snapshot });
     }
 }
 
-/// How many logs are kept. Operations whose entries are only in later logs cannot be traced.
-const LOGS: usize = 2_000;
+/// How many restarts are repeated. A server that forgets something does so in most of them.
+const RESTARTS: usize = 200;
 
 impl Saves {
     fn keep_at_most(&mut self, bytes: usize) {
@@ -78,16 +75,23 @@ impl Saves {
         }
     }
 
-    fn keep_log(&mut self, server: ServerId) {
+    pub(super) fn started(&mut self, server: ServerId, at: Micros) {
         let last = self.kept.iter().rev().find(|save| save.server == server);
-        if let Some(last) = last.filter(|_| self.logs.len() < LOGS) {
-            self.logs.push(last.clone());
+        if let Some(last) = last.filter(|_| self.restarts.len() < RESTARTS) {
+            self.restarts.push((at, last.clone()));
+        }
+    }
+
+    /// Adds what servers have restarted with, for a run in which no view shows it.
+    pub(super) fn repeat_restarts(&mut self, system: System, run: &mut Run) {
+        for (at, Save { server, state, snapshot, .. }) in mem::take(&mut self.restarts) {
+            let saved = (state, snapshot.to_vec());
+            run.restarts.extend(restarts::repeat(system, server, run.servers, at, saved));
         }
     }
 
     /// Adds to each save of the run what a server would read back.
     pub(super) fn read_into(&mut self, system: System, run: &mut Run) {
-        (0..run.servers).for_each(|server| self.keep_log(ServerId(server)));
         if run.verdict.is_none() {
             self.keep_at_most(MOST_IF_PASSED);
         }
@@ -126,23 +130,4 @@ impl Saves {
             last[server.0] = view;
         }
     }
-}
-
-/// Index and term of each entry, and its command.
-pub(super) type Commands = BTreeMap<(u64, u64), Vec<u8>>;
-
-/// Returns all commands in these logs, which are only bytes to the tester.
-///
-/// A Raft in a cluster of one is a majority by itself: it commits and applies all of a saved log as soon as it is
-/// given another command. A log is skipped if its Raft does not become leader there.
-pub(super) fn commands(system: System, logs: Vec<Save>) -> Commands {
-    const END: &[u8] = b"the end";
-    let read = |log: Save| {
-        let saved = vec![(ServerId(0), (log.state, log.snapshot.to_vec()))];
-        disk::aside(0, move || disk::agree(system, saved, 1, END))
-    };
-    let all = logs.into_iter().filter_map(read).flatten();
-    all.filter(|(_, (_, command))| command != END)
-        .map(|(index, (term, command))| ((index.0, term.0), command))
-        .collect()
 }

@@ -10,7 +10,7 @@ use linearize::{
 use timeline::Run;
 use timeline::model::{EventKind, Mark, Operation, micros};
 
-use super::disks::Commands;
+use super::service::Commands;
 
 /// How many characters of an answer or a value are shown.
 const SHOWN: usize = 80;

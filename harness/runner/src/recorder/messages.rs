@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 
 use labrpc::{NetEvent, NetEventKind};
 use labtester::nemesis::server;
-use raftapi::LogIndex;
 use timeline::Run;
 use timeline::model::{Call, Fate, Leg, micros};
-use timeline::words::Words;
 
 use super::Tape;
 
@@ -29,13 +27,6 @@ impl Tape {
         };
         if let Some(sender) = sender {
             self.look(sender);
-        }
-        if event.kind == NetEventKind::RequestSent
-            && event.method.to_lowercase().contains("install")
-            && let (Some(to), Some(text)) = (server(event.to), event.content)
-            && let Some((index, _)) = Words::of(text).snapshot
-        {
-            self.views.lock().offered.insert((to, LogIndex(index)));
         }
         self.calls.lock().enter(event, &mut self.run.lock());
     }

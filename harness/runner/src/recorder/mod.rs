@@ -1,14 +1,16 @@
 //! Records a run for the timeline: the messages on the network, the state of the servers, what they saved,
 //! applied and logged, and what the test did to them.
 //!
-//! A run that fails is repeated with a recorder, by [`draw`]; nothing is recorded in the runs before.
+//! A run that fails is repeated with a recorder, by [`record`]; nothing is recorded in the runs before.
 //! A recorded run has the same trace as one that is not recorded.
 
 mod disks;
-mod draw;
 mod history;
 mod lines;
 mod messages;
+mod repetition;
+mod restarts;
+mod service;
 mod views;
 
 use std::any::Any;
@@ -25,13 +27,14 @@ use labtester::task::is_testers;
 use labtester::text::command as show;
 use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
-use raftapi::{EntryId, LogIndex, Persister, RaftView, ServerId};
+use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, RaftView, ServerId};
 use timeline::Run;
-use timeline::model::{Awaited, Check, Event, EventKind, Waiting, micros};
+use timeline::model::{Awaited, Check, Elected, Event, EventKind, Waiting, micros};
 
 use disks::Saves;
-pub(crate) use draw::{Drawing, Failed, Subject, draw, record};
 use messages::Calls;
+pub(crate) use repetition::{Failed, Subject, record};
+use service::Deliveries;
 use views::Views;
 
 /// Records a run on a tape.
@@ -44,6 +47,7 @@ struct Tape {
     /// The latest incarnation of each server.
     nodes: Mutex<Vec<Option<Node>>>,
     saves: Mutex<Saves>,
+    deliveries: Mutex<Deliveries>,
     history: Mutex<Option<linearize::Recorder>>,
 }
 
@@ -65,6 +69,8 @@ impl Recorder for TapeRecorder {
 
     fn started(&self, server: ServerId) {
         self.0.views.lock().seen[server.0] = RaftView::default();
+        self.0.deliveries.lock().started(server);
+        self.0.saves.lock().started(server, micros(sim::elapsed()));
         self.0.add(server, EventKind::Started);
     }
 
@@ -110,6 +116,15 @@ impl Recorder for TapeRecorder {
     fn installed(&self, server: ServerId, id: EntryId) {
         self.look(server);
         self.0.add(server, EventKind::Installed { index: id.index.0, term: id.term.0 });
+    }
+
+    fn delivered(&self, message: &ApplyMsg) {
+        let Some(server) = labtester::nemesis::server(&Node::current().name()) else { return };
+        let event = self.0.deliveries.lock().add(server, message);
+        if let Some(event) = event {
+            self.look(server);
+            self.0.add(server, event);
+        }
     }
 
     fn snapshot(&self, server: ServerId, index: LogIndex) {
@@ -162,6 +177,7 @@ impl Tape {
             views: Mutex::new(Views::new(servers)),
             nodes: Mutex::new(vec![None; servers]),
             saves: Mutex::default(),
+            deliveries: Mutex::default(),
             history: Mutex::default(),
         }
     }
@@ -189,18 +205,25 @@ impl Tape {
         let Some(view) = sim::observe(|| labtester::views::of(&*raft)) else {
             return self.views.lock().is_closed(server, micros(sim::elapsed()));
         };
+        if view.is_none() {
+            self.look_for_leader(server, &*raft);
+        }
         drop(raft);
         let mut views = self.views.lock();
         views.is_open(server, micros(sim::elapsed()));
-        let applied = self.history.lock().is_some().then(|| views.applied(server, view.as_ref()));
         let change = views.saw(server, view);
         drop(views);
         if let Some(change) = change {
             self.add(server, EventKind::State(change));
         }
-        // In Lab 4 the service is the student's, so what it receives is inferred from the server's view.
-        for what in applied.into_iter().flatten() {
-            self.add(server, what);
+    }
+
+    /// Records that a server without a view leads a new term, if it says so.
+    fn look_for_leader(&self, ServerId(server): ServerId, raft: &dyn RaftServer) {
+        let Some((term, true)) = sim::observe(|| raft.get_state()) else { return };
+        let elected = &mut self.run.lock().elected;
+        if !elected.iter().rev().any(|known| (known.server, known.term) == (server, term.0)) {
+            elected.push(Elected { at: micros(sim::elapsed()), server, term: term.0 });
         }
     }
 }

@@ -1,11 +1,10 @@
 //! The last observed state of each server, and what has changed since.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use labtester::system::RaftServer;
-use raftapi::{FollowerView, LogIndex, RaftView, RoleView, ServerId};
-use timeline::model::{Change, EventKind, Micros, Role};
+use raftapi::{FollowerView, RaftView, RoleView, ServerId};
+use timeline::model::{Change, Micros, Role};
 
 pub(super) struct Views {
     /// These must be dropped while no lock is held, and before the run is over: their destructors may call labrt.
@@ -13,8 +12,6 @@ pub(super) struct Views {
     pub(super) seen: Vec<RaftView>,
     /// `true` if a server has returned no view.
     pub(super) hidden: bool,
-    /// Each server with the last indexes of the snapshots that were sent to it.
-    pub(super) offered: BTreeSet<(ServerId, LogIndex)>,
     /// Since when each server could not be observed.
     closed: Vec<Option<Micros>>,
     blocked: Vec<(ServerId, Micros, Micros)>,
@@ -29,7 +26,6 @@ impl Views {
             rafts: (0..servers).map(|_| None).collect(),
             seen: vec![RaftView::default(); servers],
             hidden: false,
-            offered: BTreeSet::new(),
             closed: vec![None; servers],
             blocked: Vec::new(),
         }
@@ -54,30 +50,6 @@ impl Views {
             self.is_open(ServerId(server), now);
         }
         std::mem::take(&mut self.blocked)
-    }
-
-    /// Returns what a server has passed to its service since its last view.
-    pub(super) fn applied(&self, server: ServerId, view: Option<&RaftView>) -> Vec<EventKind> {
-        let (Some(view), seen) = (view, &self.seen[server.0]) else { return Vec::new() };
-        let (base, mut from) = (view.last_included, seen.last_applied);
-        let mut given = Vec::new();
-        // Between two views, a server may apply entries and then take a snapshot of them.
-        let is_own = seen.last_included != base
-            && seen.term_at(base.index) == Some(base.term)
-            && !self.offered.contains(&(server, base.index));
-        if base.index > from && !is_own {
-            from = base.index.min(view.last_applied);
-            // A server that has just started has its snapshot from the disk.
-            if *seen != RaftView::default() && from == base.index {
-                given.push(EventKind::Installed { index: base.index.0, term: base.term.0 });
-            }
-        }
-        for index in from.0 + 1..=view.last_applied.0 {
-            let term = view.term_at(LogIndex(index)).or(seen.term_at(LogIndex(index)));
-            let Some(term) = term else { continue };
-            given.push(EventKind::Applied { index, term: term.0, command: String::new() });
-        }
-        given
     }
 
     /// Records the view of a server, if it has one. Returns what has changed, if anything.
@@ -137,6 +109,3 @@ fn log_difference(old: &RaftView, new: &RaftView) -> Option<(u64, Vec<u64>)> {
     let stays = usize::try_from(kept.0 - from.0).unwrap_or(usize::MAX);
     Some((kept.0, new.entries[stays..].iter().map(|term| term.0).collect()))
 }
-
-#[cfg(test)]
-mod tests;

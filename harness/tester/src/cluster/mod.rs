@@ -195,7 +195,7 @@ impl Cluster {
             }),
         };
         if let ServiceKind::Kv { .. } = setup.service {
-            service::observe_student_service(&cluster.shared.hooks);
+            service::observe_student_service(&cluster.shared.hooks, &cluster.shared.recorder);
         }
         cluster.recorder().watch_network(&cluster.shared.network);
         for server in cluster.servers() {

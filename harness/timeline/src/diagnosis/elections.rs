@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::{EventKind, Micros, Role};
+use crate::hints;
+use crate::model::{Event, EventKind, Micros, Role};
 use crate::rules::Act;
 use crate::rules::talk::{Exchange, Method};
 use crate::words::Entry;
@@ -34,12 +35,7 @@ const COUNT: Hint = Hint::new(
     "when a candidate becomes leader (5.2): as soon as it has votes from a majority of \
      all servers, without waiting for other replies",
 );
-const TERMS: Hint = Hint::new(
-    Role::Follower,
-    Act::Term,
-    "what a server does with a newer term in any request or reply (5.1; Figure 2, All \
-     Servers): it updates currentTerm and becomes a follower, even if it rejects the request",
-);
+const TERMS: Hint = Hint::new(Role::Follower, Act::Term, hints::NEWER_TERM);
 const VOTES: Hint = Hint::new(
     Role::Follower,
     Act::Vote,
@@ -68,26 +64,39 @@ const NEVER: Hint = Hint::new(
     Act::Timer,
     "what starts an election (5.2): a timer that runs on every server except the leader",
 );
-const HEEDED: Hint = Hint::new(
-    Role::Follower,
-    Act::Timer,
-    "what resets the election timer (5.2): any AppendEntries or InstallSnapshot from \
-     the current leader",
-);
-const TIMEOUTS: Hint = Hint::new(
+const HEEDED: Hint = Hint::new(Role::Follower, Act::Timer, hints::HEEDS_LEADER);
+pub(super) const TIMEOUTS: Hint = Hint::new(
     Role::Leader,
     Act::Request,
     "the heartbeat interval (5.2): even the shortest election timeout must be several \
      times as long",
 );
-const DIVIDED: Hint = Hint::new(
+const DIVIDED: Hint = Hint::new(Role::Candidate, Act::Timer, hints::RANDOM_TIMEOUTS);
+const SILENT: Hint = Hint::new(Role::Leader, Act::Request, hints::FIRST_HEARTBEAT);
+const NEW_TERM: Hint = Hint::new(Role::Candidate, Act::Campaign, hints::NEW_TERM);
+const OLD_TERM_IN_REPLY: Hint = Hint::new(
+    Role::Follower,
+    Act::Vote,
+    "the term in a reply (Figure 2): it is currentTerm after the request's newer term was \
+     adopted. A candidate may discard a vote that has an older term",
+);
+const ALONE_ELECTED: Hint = Hint::new(
     Role::Candidate,
-    Act::Timer,
-    "how election timeouts are chosen (5.2): at random for each election, from an \
-     interval much longer than a message takes to arrive",
+    Act::Elected,
+    "when a candidate counts its votes (5.2): its own is a majority if it is alone, and no \
+     reply will come",
+);
+const ALONE_COMMITS: Hint = Hint::new(
+    Role::Leader,
+    Act::Commit,
+    "when a leader advances commitIndex (5.3): if it is alone, its own copy is a majority \
+     as soon as start() has appended it, and no reply will come",
 );
 
 pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
+    if seen.run.servers == 1 {
+        return alone(seen);
+    }
     if seen.leader().is_some() {
         return terms(seen);
     }
@@ -95,17 +104,45 @@ pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
     votes
         .elected_and_silent(seen)
         .or_else(|| terms(seen))
+        .or_else(|| votes.stays_in_its_term(seen))
         .or_else(|| votes.refused_without_reason(seen))
         .or_else(|| votes.does_not_campaign(seen))
         .or_else(|| votes.divided(seen))
 }
 
-/// Finds a server that answers in an older term than that of the request, or stays in an old term.
+/// Finds what the only server of a cluster does not do without messages.
+fn alone(seen: &Seen) -> Option<Diagnosis> {
+    let accepted = seen.events.iter().rev().find_map(|event| match event.what {
+        EventKind::Command { index, term, .. } => Some((index, term)),
+        _ => None,
+    });
+    if let Some((index, term)) = accepted.filter(|(index, _)| *index > seen.applied(0)) {
+        let seen = format!(
+            "S0 is the only server, and has accepted T{term}:i{index} as its leader, but has not applied it"
+        );
+        return Some(Diagnosis { seen, hint: ALONE_COMMITS });
+    }
+    let leads = |event: &Event| matches!(&event.what, EventKind::State(change) if change.role == Some(Role::Leader));
+    let has_led =
+        accepted.is_some() || !seen.run.elected.is_empty() || seen.events.iter().any(leads);
+    let seen = "S0 is the only server, and was never seen to lead".to_owned();
+    (!has_led).then_some(Diagnosis { seen, hint: ALONE_ELECTED })
+}
+
+/// Finds a server that keeps answering in an older term than one that it was told of, or sends requests in it.
 pub(super) fn terms(seen: &Seen) -> Option<Diagnosis> {
     let outdated = |server: usize| -> Vec<&Exchange> {
         let answers = seen.calls.iter().filter(|call| call.to == server && call.sent >= seen.from);
         let raft = answers.filter(|call| call.method != Method::Other && call.reply.term.is_some());
-        raft.filter(|call| call.reply.term < call.request.term).collect()
+        let mut raft: Vec<&Exchange> = raft.collect();
+        raft.sort_by_key(|call| call.replied);
+        // A server may fill in its reply before it enters the newer term, so only its next reply shows whether it has.
+        let ignored = raft.windows(2).filter(|two| {
+            two[0].reply.term < two[0].request.term
+                && two[1].arrived > two[0].replied
+                && two[1].reply.term < two[0].request.term
+        });
+        ignored.map(|two| two[0]).collect()
     };
     let worst = (0..seen.run.servers).rev().map(outdated).max_by_key(Vec::len)?;
     if worst.len() >= OFTEN {
@@ -248,9 +285,17 @@ impl<'a> Votes<'a> {
             }
         }
         let (won, term, candidate, voters, silent) = found.iter().max()?;
-        let silent = match silent.as_str() {
-            "" => String::new(),
-            silent => format!("; {silent} had not replied"),
+        let mut requests = self.campaigns[&(*term, *candidate)].iter();
+        let is_old = |call: &&Exchange| {
+            call.reply.granted == Some(true) && call.reply.term.is_some_and(|told| told < *term)
+        };
+        let (silent, hint) = match silent.as_str() {
+            _ if seen.has_led(*candidate, *term) => ("; it did become leader".to_owned(), SILENT),
+            "" if requests.any(is_old) => {
+                ("; the votes came with an older term".to_owned(), OLD_TERM_IN_REPLY)
+            }
+            "" => (String::new(), COUNT),
+            silent => (format!("; {silent} had not replied"), COUNT),
         };
         let again = match found.len() {
             1 => String::new(),
@@ -264,7 +309,27 @@ impl<'a> Votes<'a> {
             list(std::iter::once(*candidate).chain(voters.iter().copied())),
             at(*won)
         );
-        Some(Diagnosis { seen, hint: COUNT })
+        Some(Diagnosis { seen, hint })
+    }
+
+    /// Finds a candidate that keeps asking a server that has answered, and never begins a new term.
+    fn stays_in_its_term(&self, seen: &Seen) -> Option<Diagnosis> {
+        self.campaigns.iter().rev().find_map(|(&(term, candidate), calls)| {
+            let is_last = !self.campaigns.keys().any(|&(later, other)| other == candidate && later > term);
+            let first = calls.iter().find(|call| call.answered.is_some())?;
+            let again = calls.iter().filter(|call| call.to == first.to && call.sent > first.sent + SHORTEST);
+            let (count, last) = (again.clone().count(), again.last()?);
+            let is_current = last.sent + LONGEST > seen.until && last.sent > first.sent + LONGEST / 2;
+            (is_last && is_current && count >= 2).then(|| {
+                let seen = format!(
+                    "S{candidate} asked S{} for its vote {} times in {}, always in T{term}, although it had a reply",
+                    first.to,
+                    count + 1,
+                    span(last.sent - first.sent)
+                );
+                Diagnosis { seen, hint: NEW_TERM }
+            })
+        })
     }
 
     /// Finds a vote that was refused although the voter had not voted and the candidate's log is up-to-date.
@@ -365,6 +430,14 @@ impl<'a> Votes<'a> {
         let (what, hint) = match (led, asked) {
             (Some(led), asked) if asked.is_none_or(|asked| asked.sent < led.sent) => {
                 (format!(", which led T{},", led.request.term?), STEPPED_DOWN)
+            }
+            (_, Some(asked))
+                if seen.has_led(server, asked.request.term?) && asked.sent == since =>
+            {
+                (
+                    format!(", which won T{} but sent nothing as leader,", asked.request.term?),
+                    SILENT,
+                )
             }
             (_, Some(asked)) if asked.sent == since => {
                 let term = asked.request.term?;

@@ -4,10 +4,10 @@
 //! for something that a correct Raft does not do repeatedly, and the report names it: for example a follower and the
 //! entries that it lacks, a candidate that had enough votes but did not lead, or a server that does not campaign.
 //! Only what is observed from outside is used, such as messages, saves and applied entries, so this works for servers
-//! without a view. (What a service of Lab 4 has applied is known only from its view.) It runs after a failure, so it
-//! cannot make a correct server fail.
+//! without a view. It runs after a failure, so it cannot make a correct server fail.
 
 mod elections;
+mod lagging;
 mod replication;
 mod saves;
 mod seen;
@@ -17,9 +17,11 @@ use std::time::Duration;
 
 use labrecord::Verdict;
 
+use crate::hints;
 use crate::model::{Micros, Role, Run};
 use crate::rules::Act;
 use seen::Seen;
+pub(crate) use seen::waiting_since;
 
 /// What was observed in a failed run, and where to look.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,6 +50,24 @@ impl Hint {
 }
 
 impl Diagnosis {
+    /// Returns `true` if it only shows that elections begin or end at the wrong time, which can have several reasons.
+    pub(crate) fn is_about_timing(&self) -> bool {
+        matches!(self.hint.act, Act::Elected | Act::Timer) || self.hint == elections::TIMEOUTS
+    }
+
+    /// Returns `true` if it is about something that a server did not do, and not about what it did.
+    pub(crate) fn is_about_silence(&self) -> bool {
+        let Hint { act, text, .. } = self.hint;
+        let others = [
+            replication::HANDLERS.text,
+            elections::TIMEOUTS.text,
+            hints::HANGING_CALL,
+            hints::FIRST_HEARTBEAT,
+        ];
+        matches!(act, Act::Elected | Act::Timer | Act::Commit | Act::Apply)
+            || others.contains(&text)
+    }
+
     /// Replaces everything after the first line of a report's `observed`, and its general hint, with this diagnosis.
     pub fn add_to(&self, observed: &mut String, hint: &mut String) {
         observed.truncate(observed.find('\n').unwrap_or(observed.len()));
@@ -70,9 +90,12 @@ impl Diagnosis {
             (Verdict::Budget, _) => {
                 verdict.subject.resource.and_then(|it| replication::waste(&seen, it))
             }
-            (Verdict::Liveness, title) => {
-                let slow = if title == titles::TOO_LONG { slow::diagnose(&seen) } else { None };
-                slow.or_else(|| replication::diagnose(&seen)).or_else(|| elections::diagnose(&seen))
+            (Verdict::Liveness, titles::TOO_LONG) => lagging::waits_for_a_call(&seen, 0)
+                .or_else(|| slow::diagnose(&seen))
+                .or_else(|| replication::diagnose(&seen))
+                .or_else(|| elections::diagnose(&seen)),
+            (Verdict::Liveness, _) => {
+                replication::diagnose(&seen).or_else(|| elections::diagnose(&seen))
             }
             (Verdict::Safety, titles::APPLY_OUT_OF_ORDER) => saves::diagnose(&seen),
             _ => None,
@@ -94,6 +117,24 @@ pub mod titles {
     pub const TOO_LONG: &str = "the test took too long";
     /// A server skipped an index, or applied one twice.
     pub const APPLY_OUT_OF_ORDER: &str = "apply out of order";
+    /// An operation of a client missed its deadline.
+    pub const SLOW_OPERATION: &str = "an operation takes too long";
+
+    /// Returns `true` if a title only says that something did not happen in time.
+    pub(crate) fn is_stall(title: &str) -> bool {
+        const OTHERS: [&str; 9] = [
+            "a follower does not catch up without a new command",
+            "no agreement",
+            "no leader",
+            "too few leaders",
+            "the only server that can win is not elected",
+            "servers disagree on the term",
+            "an accepted command was not applied",
+            "an operation does not end",
+            "a client makes little progress",
+        ];
+        [TOO_LONG, SLOW_OPERATION].contains(&title) || OTHERS.contains(&title)
+    }
 }
 
 /// Formats a time as `3.210 s`.

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use crate::hints;
 use crate::model::{Awaited, EventKind, Micros, Resource, Role, Waiting};
 use crate::rules::Act;
 use crate::rules::talk::{Exchange, Method};
 use crate::words::Entry;
 
 use super::seen::Seen;
-use super::{Diagnosis, Hint, at, list, span};
+use super::{Diagnosis, Hint, at, lagging, list, span};
 
 /// A pattern that occurs this often is not a coincidence.
 const OFTEN: usize = 3;
@@ -23,23 +24,9 @@ const STEPS: u64 = 8;
 /// A follower applies an entry within this time once it has the entry and is told that it is committed.
 const APPLIES: Micros = 500_000;
 
-const NEXT_INDEX: Hint = Hint::new(
-    Role::Leader,
-    Act::Progress,
-    "what a leader does when a follower rejects AppendEntries (5.3): it decreases \
-     nextIndex and retries",
-);
-const HOLDS: Hint = Hint::new(
-    Role::Follower,
-    Act::Append,
-    "what a follower compares with prevLogIndex and prevLogTerm (5.3, 7): the entry at \
-     that index, which can be the last one in its snapshot",
-);
-const PREV_TERM: Hint = Hint::new(
-    Role::Leader,
-    Act::Request,
-    "how a server looks up the term at an index (7): for the last entry in its snapshot, it is lastIncludedTerm",
-);
+const NEXT_INDEX: Hint = Hint::new(Role::Leader, Act::Progress, hints::CONFLICTS);
+const HOLDS: Hint = Hint::new(Role::Follower, Act::Append, hints::REJECTS);
+const PREV_TERM: Hint = Hint::new(Role::Leader, Act::Request, hints::PREV_TERM);
 const NEEDS_SNAPSHOT: Hint = Hint::new(
     Role::Leader,
     Act::Request,
@@ -88,18 +75,8 @@ const NEXT_FROM: Hint = Hint::new(
     "how a leader computes nextIndex and matchIndex (5.3): from prevLogIndex and the \
      number of entries in the accepted request, not from the length of a log",
 );
-const COMMIT: Hint = Hint::new(
-    Role::Leader,
-    Act::Commit,
-    "when a leader commits (5.3, 5.4.2): as soon as a majority of all servers, including \
-     itself, has an entry of its own term",
-);
-const TOLD: Hint = Hint::new(
-    Role::Follower,
-    Act::Commit,
-    "what a follower does with leaderCommit (Figure 2): it advances commitIndex, even if \
-     the request has no entries, and applies the committed entries",
-);
+const COMMIT: Hint = Hint::new(Role::Leader, Act::Commit, hints::LEADER_COMMITS);
+const TOLD: Hint = Hint::new(Role::Follower, Act::Commit, hints::LEARNS_COMMIT);
 const COMMITTED: Hint = Hint::new(
     Role::Leader,
     Act::Apply,
@@ -111,7 +88,7 @@ const WOKEN: Hint = Hint::new(
     "the loop around that wait: a notification sent before the wait begins is lost, so check for \
      committed entries first, with the lock held, and wait only if there are none",
 );
-const HANDLERS: Hint = Hint::new(
+pub(super) const HANDLERS: Hint = Hint::new(
     Role::Follower,
     Act::Append,
     "what the handler waits for: often a lock that another task holds during an RPC, \
@@ -159,12 +136,15 @@ pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
             Pair { seen, leader, term, follower, calls }
         })
         .collect();
-    let patterns = [
-        Pair::next_jumped,
-        Pair::snapshot_again,
-        Pair::same_again,
-        Pair::back_step_by_step,
-        Pair::answers_nothing,
+    let patterns: [fn(&Pair) -> Option<Diagnosis>; _] = [
+        |pair| lagging::rejects_before_snapshot(pair.seen, &pair.calls),
+        |pair| lagging::goes_in_circles(pair.seen, &pair.calls),
+        |pair| pair.next_jumped(),
+        |pair| pair.snapshot_again(),
+        |pair| pair.same_again(),
+        |pair| pair.back_step_by_step(),
+        |pair| pair.answers_nothing(),
+        |pair| lagging::is_sent_nothing(pair.seen, &pair.calls),
     ];
     patterns
         .iter()
@@ -172,6 +152,7 @@ pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
         .or_else(|| not_committed(seen, &pairs))
         .or_else(|| pairs.iter().find_map(Pair::not_applied))
         .or_else(|| not_applied_by_leader(seen, &pairs))
+        .or_else(|| lagging::waits_for_a_call(seen, seen.from))
 }
 
 /// A leader of a term, and one of its followers.
@@ -441,7 +422,7 @@ impl<'a> Pair<'a> {
         if arrived.len() <= 2 * OFTEN || arrived.iter().any(|call| call.replied.is_some()) {
             return None;
         }
-        let mut seen = format!(
+        let seen = format!(
             "S{} received {} requests from S{}, the leader of T{}, since {}, but replied to none",
             self.follower,
             arrived.len(),
@@ -449,11 +430,6 @@ impl<'a> Pair<'a> {
             self.term,
             at(arrived[0].sent)
         );
-        let blocks = |task: &&Waiting| task.server == self.follower && !task.holds.is_empty();
-        if let Some(Waiting { what, at, .. }) = self.seen.run.waiting.iter().find(blocks) {
-            let _ =
-                write!(seen, "; one of its tasks holds a lock while it waits for {what}, at {at}");
-        }
         Some(Diagnosis { seen, hint: HANDLERS })
     }
 

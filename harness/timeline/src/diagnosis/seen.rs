@@ -1,7 +1,7 @@
 //! The calls between servers before a failure, and what can be inferred from them.
 
-use crate::model::{Event, EventKind, Micros, Run};
-use crate::replay::Replay;
+use crate::model::{Event, EventKind, Micros, Role, Run};
+use crate::replay::{Replay, State};
 use crate::rules::talk::{Exchange, calls};
 
 /// A server that has sent nothing as a leader for this long is not considered a leader.
@@ -9,6 +9,12 @@ const SILENT: Micros = 1_500_000;
 
 /// Messages are examined from this long before a failure, if it is not known when the test began to wait.
 const BEFORE: Micros = 10_000_000;
+
+/// Returns when the test began to wait for the expectation that failed at `until`.
+pub(crate) fn waiting_since(run: &Run, until: Micros) -> Micros {
+    let failed = run.checks.iter().rev().find(|check| !check.ok && check.from <= until);
+    failed.map_or(until.saturating_sub(BEFORE), |check| check.from)
+}
 
 /// What was observed until a failure.
 pub(super) struct Seen<'a> {
@@ -28,8 +34,7 @@ impl<'a> Seen<'a> {
         let events = &run.events[..run.events.partition_point(|event| event.at <= until)];
         let mut calls = calls(run, until);
         calls.sort_by_key(|call| (call.sent, call.call));
-        let failed = run.checks.iter().rev().find(|check| !check.ok && check.from <= until);
-        let from = failed.map_or(until.saturating_sub(BEFORE), |check| check.from);
+        let from = waiting_since(run, until);
         let replay = Replay::after(run.servers, events);
         let up = replay.servers.iter().map(|server| server.up).collect();
         Seen { run, events, calls, from, until, up }
@@ -86,7 +91,32 @@ impl<'a> Seen<'a> {
         })
     }
 
-    /// Returns `false` if nothing shows what servers apply: in Lab 4, that is known only from a view with a log.
+    /// Returns `true` if this server has been seen to lead this term, by its view or by `get_state`.
+    pub(super) fn has_led(&self, server: usize, term: u64) -> bool {
+        let mut state = State::default();
+        self.events_of(server).any(|event| {
+            if let EventKind::State(change) = &event.what {
+                state.apply(change);
+            }
+            (state.term, state.role) == (term, Role::Leader)
+        })
+    }
+
+    /// Returns when this server last saved a new snapshot, and the last index that it had applied by then.
+    pub(super) fn last_snapshot(&self, server: usize) -> Option<(Micros, u64)> {
+        let mut own = self.events_of(server).rev().skip_while(|event| {
+            !matches!(event.what, EventKind::Saved { snapshot: 1.., same: false, .. })
+        });
+        let saved = own.next()?.at;
+        own.find_map(|event| match event.what {
+            EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
+                Some((saved, index))
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns `false` if nothing shows what servers apply, as in a recording of real processes.
     pub(super) fn knows_applied(&self) -> bool {
         self.run.operations.is_empty()
             || self.events.iter().any(|event| matches!(event.what, EventKind::Applied { .. }))
@@ -95,7 +125,10 @@ impl<'a> Seen<'a> {
     /// Returns the last index that this server has applied since it last started.
     pub(super) fn applied(&self, server: usize) -> u64 {
         let last = self.events_of(server).rev().find_map(|event| match event.what {
-            EventKind::Started => Some(self.snapshot_of(server).unwrap_or(0)),
+            EventKind::Started => {
+                let of_service = || self.last_snapshot(server).map(|(_, applied)| applied);
+                Some(self.snapshot_of(server).or_else(of_service).unwrap_or(0))
+            }
             // In Lab 4, the student's service takes the snapshots, and they are not recorded.
             EventKind::State(ref change) if !self.run.operations.is_empty() => change.applied,
             EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => Some(index),

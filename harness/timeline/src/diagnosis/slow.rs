@@ -1,5 +1,6 @@
 //! Commands that take long, though they are applied in the end.
 
+use crate::hints;
 use crate::model::{Event, EventKind, Micros, Role};
 use crate::rules::Act;
 use crate::rules::talk::Method;
@@ -13,11 +14,7 @@ const LAST: usize = 100;
 /// A command takes a few round trips. One that takes longer than this waits for something.
 const SLOW: Micros = 300_000;
 
-const SENT: Hint = Hint::new(
-    Role::Leader,
-    Act::Request,
-    "what start() triggers (5.3): a new entry is sent immediately, not when a timer expires",
-);
+const SENT: Hint = Hint::new(Role::Leader, Act::Request, hints::SENDS_IMMEDIATELY);
 const HELD: Hint = Hint::new(
     Role::Leader,
     Act::Progress,

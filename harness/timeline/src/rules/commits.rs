@@ -1,5 +1,6 @@
 //! Rules for servers that commit and apply entries.
 
+use crate::hints;
 use crate::model::{Micros, Role};
 use crate::replay::{Server, State};
 use crate::table::Table;
@@ -17,6 +18,8 @@ pub(super) struct Commits {
     applied: Table<u64, (u64, String, usize)>,
     /// The index that each server applied last since it started.
     last_applied: Table<usize, u64>,
+    /// The last index of the snapshot that each server delivered last.
+    last_installed: Table<usize, u64>,
     /// The highest index that a leader has committed.
     by_leaders: u64,
     /// For each leader, an index that it could commit but has not: the index, since when, and at which event.
@@ -36,6 +39,7 @@ impl Commits {
 
     pub(super) fn installed(&mut self, context: &mut Context, index: u64) {
         let server = context.server;
+        self.last_installed.insert(server, index);
         if let Some(last) = self.last_applied.insert(server, index).filter(|last| *last > index) {
             let text = format!(
                 "S{server} installs a snapshot up to i{index}, but has already applied i{last}"
@@ -50,7 +54,11 @@ impl Commits {
             && index != last + 1
         {
             let text = format!("S{server} applies i{index} after i{last}");
-            context.report(Rule::InOrder, Act::Apply, Some(index), text).term = term;
+            let found = context.report(Rule::InOrder, Act::Apply, Some(index), text);
+            found.term = term;
+            if self.last_installed.get(&server) == Some(&last) {
+                found.hint = hints::SNAPSHOT_ORDER;
+            }
         }
         let (of, other, by) = self.applied.or_insert(index, (term, command.to_owned(), server));
         if (*of, other.as_str()) != (term, command) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::hints;
 use crate::model::{Micros, Role};
 use crate::replay::State;
 use crate::table::Table;
@@ -152,7 +153,7 @@ impl Elections {
                     let text = format!(
                         "S{server} is in T{term}, but tells S{other} that it is in T{answers}"
                     );
-                    context.report(Rule::NewerTerm, Act::Term, None, text);
+                    context.report(Rule::NewerTerm, Act::Term, None, text).hint(hints::REPLY_TERM);
                 }
                 refusal(context, message);
             }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::diagnosis::at;
+use crate::hints;
 use crate::model::{Micros, Role};
 use crate::words::{Entry, Words};
 
@@ -10,10 +11,20 @@ use super::{Act, Context, Rule};
 
 #[derive(Default)]
 pub(super) struct Holdings {
-    /// For each index: the entry's term, when the server last showed that it has it, and whether it has acknowledged it.
-    entries: BTreeMap<u64, (u64, Micros, bool)>,
+    entries: BTreeMap<u64, Held>,
     /// The steps in which the server rebuilt its log.
     steps: Vec<Step>,
+    /// When a restart last showed that the log was complete.
+    complete: Micros,
+}
+
+#[derive(Clone, Copy)]
+struct Held {
+    term: u64,
+    /// When the server last showed that it has the entry.
+    shown: Micros,
+    /// When it first let another server rely on the entry.
+    acknowledged: Option<Micros>,
 }
 
 struct Step {
@@ -25,23 +36,31 @@ struct Step {
 
 impl Holdings {
     pub(super) fn term_at(&self, index: u64) -> Option<u64> {
-        self.entries.get(&index).map(|(term, ..)| *term)
+        self.entries.get(&index).map(|held| held.term)
     }
 
     /// Returns `true` if the server had this entry before that time.
     pub(super) fn had(&self, before: Micros, (index, term): Entry) -> bool {
-        self.entries.get(&index).is_some_and(|&(of, since, _)| of == term && since < before)
+        self.entries.get(&index).is_some_and(|held| held.term == term && held.shown < before)
     }
 
     pub(super) fn last(&self) -> Entry {
-        self.entries.last_key_value().map_or((0, 0), |(index, (term, ..))| (*index, *term))
+        self.entries.last_key_value().map_or((0, 0), |(index, held)| (*index, held.term))
     }
 
     /// Adds the entries of a request that the server sends or acknowledges.
     pub(super) fn learn(&mut self, now: Micros, request: &Words, acknowledges: bool) {
         for (index, term) in request.named() {
-            let had = self.entries.get(&index).is_some_and(|old| old.0 == term && old.2);
-            self.entries.insert(index, (term, now, had || acknowledges));
+            let old = self.entries.get(&index).filter(|old| old.term == term);
+            let acknowledged = old.and_then(|old| old.acknowledged).or(acknowledges.then_some(now));
+            self.entries.insert(index, Held { term, shown: now, acknowledged });
+        }
+    }
+
+    /// Notes that a leader has counted its own copy of this entry.
+    pub(super) fn count(&mut self, now: Micros, index: u64) {
+        if let Some(held) = self.entries.get_mut(&index) {
+            held.acknowledged.get_or_insert(now);
         }
     }
 
@@ -62,52 +81,90 @@ impl Holdings {
     pub(super) fn step(&mut self, context: &Context, act: Act, does: String) {
         if act == Act::Restart {
             // Leaders may send entries before they save them (section 10.2.1 of Ongaro's thesis).
-            self.entries.retain(|_, (.., is_acknowledged)| *is_acknowledged);
+            self.entries.retain(|_, held| held.acknowledged.is_some());
         }
         let place = (context.at, context.event, context.server);
         self.steps.push(Step { place, role: context.memory().role, act, does });
     }
 
-    /// Returns `true` if the log was rebuilt since the entry at this index was last seen.
-    pub(super) fn was_rebuilt(&self, index: u64) -> bool {
-        self.steps.last().is_some_and(|step| step.place.0 >= self.entries[&index].1)
+    /// Checks the last entry with which the server has just restarted.
+    pub(super) fn restored(&mut self, context: &mut Context, (index, term): Entry) {
+        let (last, own) = self.last();
+        if (term, index) >= (own, last) {
+            self.complete = context.at + 1;
+            return;
+        }
+        let held = self.entries[&last];
+        // If only its snapshot is left, that may have replaced too much, or the rest may not have been restored.
+        let compacted = self.steps_since(held.shown).any(|step| step.act != Act::Restart);
+        let log = match index {
+            0 => "an empty log".to_owned(),
+            _ => format!("a log that ends with T{term}:i{index}"),
+        };
+        let text = format!(
+            "S{} restarts with {log}, although it {} T{own}:i{last} at {}",
+            context.server,
+            held.verb(),
+            at(held.acknowledged.unwrap_or(held.shown))
+        );
+        let found = context.report(Rule::Persistence, Act::Restart, Some(last), text);
+        if compacted {
+            found.hint = hints::COMPACTED_LOG_SAVED;
+        }
+        self.entries.clear();
     }
 
-    /// Returns when the server acknowledged the entry at this index, if it has restarted since.
+    /// Returns the steps that may have damaged what the log contained at this time.
+    fn steps_since(&self, since: Micros) -> impl Iterator<Item = &Step> {
+        self.steps.iter().filter(move |step| step.place.0 >= since.max(self.complete))
+    }
+
+    /// Returns `true` if the log was rebuilt since the entry at this index was last seen.
+    pub(super) fn was_rebuilt(&self, index: u64) -> bool {
+        self.steps_since(self.entries[&index].shown).next().is_some()
+    }
+
+    /// Returns when the server acknowledged the entry at this index, if it may have lost it in a restart since.
     pub(super) fn acknowledged_before_restart(&self, index: u64) -> Option<Micros> {
-        let since = self.entries[&index].1;
-        self.steps
-            .iter()
-            .any(|step| step.act == Act::Restart && step.place.0 >= since)
-            .then_some(since)
+        let held = self.entries[&index];
+        held.acknowledged
+            .filter(|_| self.steps_since(held.shown).any(|step| step.act == Act::Restart))
     }
 
     /// Reports that the entry at this index is gone, as shown by what the server `does`.
     pub(super) fn lacks(&mut self, context: &mut Context, index: u64, does: &str) {
-        let (term, since, is_acknowledged) = self.entries[&index];
-        let had = if is_acknowledged { "acknowledged" } else { "still had" };
-        let what = format!("lacks T{term}:i{index}, which it {had} at {}: it {does}", at(since));
-        self.report(context, since, index, &what);
+        let held = self.entries[&index];
+        let (term, had, when) =
+            (held.term, held.verb(), at(held.acknowledged.unwrap_or(held.shown)));
+        let what = format!("lacks T{term}:i{index}, which it {had} at {when}: it {does}");
+        let step = self.steps_since(held.shown).next();
+        report(context, step, index, &what);
         self.entries.clear();
     }
 
     /// Reports `what` is wrong with the log, at the first step that has rebuilt it `since` it was correct.
     pub(super) fn report(&self, context: &mut Context, since: Micros, index: u64, what: &str) {
-        let server = context.server;
-        let Some(step) = self.steps.iter().find(|step| step.place.0 >= since) else {
-            context.report(
-                Rule::Consistency,
-                Act::Append,
-                Some(index),
-                format!("S{server} {what}"),
-            );
-            return;
-        };
-        let (rule, act) = match step.act {
-            Act::Restart => (Rule::Persistence, Act::Save),
-            act => (Rule::Compaction, act),
-        };
-        let text = format!("S{server} {}, and then {what}", step.does);
-        context.report_at(step.place, rule, act, Some(index), text).role = step.role;
+        report(context, self.steps.iter().find(|step| step.place.0 >= since), index, what);
     }
+}
+
+impl Held {
+    fn verb(&self) -> &'static str {
+        if self.acknowledged.is_some() { "acknowledged" } else { "still had" }
+    }
+}
+
+/// Reports `what` is wrong with a log, at the step that has rebuilt it, if there is one.
+fn report(context: &mut Context, step: Option<&Step>, index: u64, what: &str) {
+    let server = context.server;
+    let Some(step) = step else {
+        context.report(Rule::Consistency, Act::Append, Some(index), format!("S{server} {what}"));
+        return;
+    };
+    let (rule, act) = match step.act {
+        Act::Restart => (Rule::Persistence, Act::Save),
+        act => (Rule::Compaction, act),
+    };
+    let text = format!("S{server} {}, and then {what}", step.does);
+    context.report_at(step.place, rule, act, Some(index), text).role = step.role;
 }

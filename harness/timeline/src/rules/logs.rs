@@ -1,5 +1,6 @@
 //! Rules for followers that append entries, and for leaders, which only append to their logs.
 
+use crate::hints;
 use crate::model::{Change, EventKind, Role};
 use crate::replay::State;
 use crate::table::Table;
@@ -122,7 +123,7 @@ impl Logs {
             let text = format!(
                 "S{server} receives a request from S{other}, which leads T{term}, but remains a candidate in that term"
             );
-            context.report(Rule::OldLeader, Act::Append, None, text);
+            context.report(Rule::OldLeader, Act::Append, None, text).hint(hints::CANDIDATE_YIELDS);
         }
         if success {
             // Without saves, only later events show that its lock has hidden a change.
@@ -142,7 +143,8 @@ impl Logs {
                     "S{server} rejects AppendEntries from S{other} that follow T{}:i{}, although {has} that entry",
                     prev.1, prev.0
                 );
-                context.report(Rule::Consistency, Act::Append, Some(prev.0), text);
+                let hint = if covered { hints::BEFORE_SNAPSHOT } else { hints::REJECTS };
+                context.report(Rule::Consistency, Act::Append, Some(prev.0), text).hint(hint);
             }
         }
     }
@@ -160,7 +162,7 @@ impl Logs {
                 "S{server} accepts AppendEntries from S{other} that follow T{prev_term}:i{prev}, but has {}",
                 has(prev)
             );
-            context.report(Rule::Consistency, Act::Append, Some(prev), text);
+            context.report(Rule::Consistency, Act::Append, Some(prev), text).hint(hints::PREVIOUS);
             return;
         }
         let Some(entries) = &message.request.entries else { return };
@@ -168,7 +170,10 @@ impl Logs {
         if let Some((index, sent)) = sent.find(|(index, sent)| !memory.holds(*index, **sent)) {
             let text =
                 format!("S{server} accepts T{sent}:i{index} from S{other}, but has {}", has(index));
-            context.report(Rule::Consistency, Act::Append, Some(index), text);
+            let found = context.report(Rule::Consistency, Act::Append, Some(index), text);
+            if prev < memory.base.0 {
+                found.hint = hints::BEFORE_SNAPSHOT;
+            }
             return;
         }
         let most = self.sent.get(&(server, term)).copied().unwrap_or(u64::MAX);
@@ -197,7 +202,7 @@ fn deletes(context: &mut Context, old: &State) {
             "S{server} deletes T{term}:i{index}, which S{leader}, the leader of T{}, has as well",
             new.term
         );
-        context.report(Rule::Consistency, Act::Append, Some(index), text);
+        context.report(Rule::Consistency, Act::Append, Some(index), text).hint(hints::DELETES);
     }
 }
 

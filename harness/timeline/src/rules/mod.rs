@@ -3,7 +3,7 @@
 //!
 //! The rules are the paper's properties and its rules for servers, applied to the observed states of
 //! servers and to their messages. Servers without a view are judged by their messages, saves and applied entries.
-//! Messages are understood only if their fields have the usual names ([`crate::words`]).
+//! Fields that have neither the usual names ([`crate::words`]) nor unambiguous values are not used.
 
 mod clients;
 mod commits;
@@ -21,6 +21,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use crate::hints;
 use crate::model::{Change, Event, EventKind, Micros, Role, Run};
 use crate::replay::State;
 use crate::table::Table;
@@ -47,6 +48,17 @@ pub struct Finding {
     pub term: u64,
     /// The log index that it is about, if there is one.
     pub index: Option<u64>,
+    /// What to check, as a clause after "check"; empty if the violation can only be the consequence of another one.
+    #[serde(skip)]
+    pub hint: &'static str,
+}
+
+impl Finding {
+    /// Replaces the usual hint for its rule with a more exact one.
+    fn hint(&mut self, hint: &'static str) -> &mut Finding {
+        self.hint = hint;
+        self
+    }
 }
 
 /// What a server or a client does.
@@ -161,7 +173,7 @@ pub fn findings(run: &Run) -> Vec<Finding> {
         commits: commits::Commits::default(),
         progress: progress::Progress::default(),
         snapshots: snapshots::Snapshots::default(),
-        spoken: spoken::Spoken::default(),
+        spoken: spoken::Spoken::new(run),
         timers: timers::Timers::new(run, is_understood),
     };
     let mut messages = messages.into_iter().peekable();
@@ -378,6 +390,11 @@ impl<'a> Context<'a> {
         self.run.verdict.as_ref().is_some_and(|verdict| verdict.kind == labrecord::Verdict::Safety)
     }
 
+    /// Returns `true` if all that is known of the failure is that something did not happen in time.
+    fn is_stalled(&self) -> bool {
+        self.run.verdict.as_ref().is_some_and(|verdict| crate::titles::is_stall(&verdict.title))
+    }
+
     /// Returns `true` if the run failed, and its report is about this server.
     fn is_blamed(&self, server: usize) -> bool {
         self.run.verdict.as_ref().is_some_and(|verdict| verdict.subject.servers.contains(&server))
@@ -417,7 +434,8 @@ impl<'a> Context<'a> {
         text: String,
     ) -> &mut Finding {
         let State { role, term, .. } = self.past.replay.servers[server].memory;
-        self.found.push_mut(Finding { at, event, server, role, act, rule, text, term, index })
+        let hint = hints::usual(rule, act, role);
+        self.found.push_mut(Finding { at, event, server, role, act, rule, text, term, index, hint })
     }
 }
 

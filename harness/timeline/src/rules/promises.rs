@@ -1,6 +1,7 @@
 //! Checks that servers save what their messages depend on (Figure 2, "Updated on stable storage before responding to
 //! RPCs").
 
+use crate::hints;
 use crate::model::Role;
 use crate::table::Table;
 use crate::words::Entry;
@@ -27,11 +28,14 @@ impl Promises {
         let term = new.term;
         if term < old.term {
             let text = format!("S{server} restarts in T{term}; before, it was in T{}", old.term);
-            context.report(Rule::Persistence, Act::Restart, None, text).term = old.term;
+            context
+                .report(Rule::Persistence, Act::Restart, None, text)
+                .hint(hints::TERM_SAVED)
+                .term = old.term;
         }
         if let Some(vote) = old.vote.filter(|_| term == old.term && new.vote != old.vote) {
             let text = format!("S{server} restarts without its vote for S{vote} in T{term}");
-            context.report(Rule::Persistence, Act::Restart, None, text);
+            context.report(Rule::Persistence, Act::Restart, None, text).hint(hints::VOTE_SAVED);
         }
         if let Some((index, term)) = old.committed.filter(|&(index, term)| !new.holds(index, term))
         {
@@ -77,20 +81,23 @@ fn check_disk(context: &mut Context, message: &Message, asks: bool) {
         return;
     }
     let of_log = message.method == Method::Append && memory.role == Role::Follower;
-    let unsaved = if term != disk.term {
-        format!("its term, T{term} (on disk: T{})", disk.term)
+    let (unsaved, hint) = if term != disk.term {
+        (format!("its term, T{term} (on disk: T{})", disk.term), hints::TERM_SAVED)
     } else if let (Some(vote), true) = (memory.vote, memory.vote != disk.vote) {
         let there = disk.vote.map_or("none".to_owned(), |vote| format!("for S{vote}"));
         let whom = if vote == server { "itself".to_owned() } else { format!("S{vote}") };
-        format!("its vote for {whom} in T{term} (on disk: {there})")
+        (format!("its vote for {whom} in T{term} (on disk: {there})"), hints::VOTE_SAVED)
     } else if message.method == Method::Install && disk.base.0 < memory.base.0 {
-        format!("the snapshot up to i{} (on disk: up to i{})", memory.base.0, disk.base.0)
+        let (own, saved) = (memory.base.0, disk.base.0);
+        (format!("the snapshot up to i{own} (on disk: up to i{saved})"), hints::SNAPSHOT_SAVED)
     } else if of_log && (index, last) != (on_disk, disk_last) {
-        format!("its log up to T{last}:i{index} (on disk: up to T{disk_last}:i{on_disk})")
+        let log =
+            format!("its log up to T{last}:i{index} (on disk: up to T{disk_last}:i{on_disk})");
+        (log, hints::LOG_SAVED)
     } else {
         return;
     };
     let does = if asks { "sends a request to" } else { "replies to" };
     let text = format!("S{server} {does} S{other} before it has saved {unsaved}");
-    context.report(Rule::Persistence, Act::Save, None, text);
+    context.report(Rule::Persistence, Act::Save, None, text).hint(hint);
 }

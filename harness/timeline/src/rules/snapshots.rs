@@ -2,6 +2,7 @@
 
 use labrecord::Verdict;
 
+use crate::hints;
 use crate::model::{EventKind, Micros, Role};
 use crate::replay::State;
 use crate::table::Table;
@@ -130,7 +131,7 @@ impl Snapshots {
                 "S{server} saves a snapshot, and would now restart without its vote for S{vote} in T{}: the vote is not saved with a snapshot, or not read with one",
                 disk.term
             );
-            context.report(Rule::Persistence, Act::Save, None, text);
+            context.report(Rule::Persistence, Act::Save, None, text).hint(hints::VOTE_SAVED);
         }
         let base = disk.base.0;
         if base > old.map_or(0, |old| old.base.0) && same {
@@ -171,7 +172,10 @@ impl Snapshots {
         if before > 0 && size == 0 {
             let text = format!("S{server} saves its state without the snapshot that it had saved");
             // This violation is not about a term.
-            context.report(Rule::Persistence, Act::Save, None, text).term = 0;
+            context
+                .report(Rule::Persistence, Act::Save, None, text)
+                .hint(hints::SNAPSHOT_SAVED)
+                .term = 0;
         }
     }
 

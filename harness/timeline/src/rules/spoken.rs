@@ -3,14 +3,15 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::{EventKind, Micros, Role};
+use crate::hints;
+use crate::model::{EventKind, Micros, Role, Run};
 use crate::table::Table;
 use crate::words::Entry;
 
 use super::commits::miscounts;
 use super::elections::{act_of, heeds_its_leader};
 use super::holdings::Holdings;
-use super::talk::{Message, Method, Way, accepts};
+use super::talk::{Message, Method, Restored, Way, accepts, restored};
 use super::{Act, Context, Rule, SOON};
 
 /// What servers have told others.
@@ -25,6 +26,8 @@ pub(super) struct Spoken {
     applied: Table<u64, u64>,
     /// The command for which `start` returned each entry, and when.
     commands: Table<Entry, (String, Micros)>,
+    /// What servers restart with, by the time and the server.
+    restored: Table<(Micros, usize), Restored>,
 }
 
 /// What a server has told others.
@@ -36,8 +39,16 @@ struct Told {
     term: (u64, Micros, u32),
     /// The newest vote: its term, the candidate, and the value of `starts` when it was sent.
     vote: Option<(u64, usize, u32)>,
-    /// The last index that its snapshot includes. It may reject entries that follow an earlier one.
+    /// The last index that its snapshot may include. It may reject entries that follow an earlier one.
     snapshot: u64,
+    /// The last index that it has delivered to its service.
+    applied: u64,
+    /// The size of its saved Raft state.
+    bytes: usize,
+    /// The end of a request that it is handling, if that ends before entries that it has acknowledged in the same term.
+    short_request: Option<u64>,
+    /// A reply in an older term than that of the request, until it is known whether the server has entered the newer one.
+    old_reply: Option<OldReply>,
     log: Holdings,
     /// When it last accepted entries that begin within its snapshot, and the index of the first one.
     overlap: (Micros, u64),
@@ -55,6 +66,13 @@ struct Told {
     commit: u64,
     /// The newest term in which it has accepted a request, and up to which index its log matches that leader's.
     matches: (u64, u64),
+}
+
+struct OldReply {
+    place: (Micros, usize, usize),
+    act: Act,
+    asked: u64,
+    text: String,
 }
 
 struct Leadership {
@@ -75,20 +93,39 @@ impl Leadership {
 }
 
 impl Spoken {
+    pub(super) fn new(run: &Run) -> Spoken {
+        Spoken { restored: restored(run), ..Spoken::default() }
+    }
+
     pub(super) fn event(&mut self, context: &mut Context, what: &EventKind) {
         let told = self.servers.or_default(context.server);
         match *what {
             EventKind::Started => {
                 told.starts += 1;
-                told.leads = None;
+                (told.leads, told.old_reply, told.short_request) = (None, None, None);
                 told.log.step(context, Act::Restart, "restarts".to_owned());
+                if let Some(restored) = self.restored.get(&(context.at, context.server)) {
+                    restarts(told, context, restored);
+                }
             }
-            EventKind::Saved { .. } => (told.saved, told.newest_saved) = (context.at, told.newest),
+            EventKind::Saved { bytes, snapshot, same, .. } => {
+                // An empty snapshot looks the same as none.
+                if same && bytes < told.bytes && (snapshot > 0 || told.snapshot == 0) {
+                    truncates(told, context, bytes);
+                }
+                // In Lab 4, only a save shows that the service has taken a snapshot.
+                let has_service = !context.run.operations.is_empty();
+                if has_service && !same && snapshot > 0 && told.applied > told.snapshot {
+                    told.snapshot = told.applied;
+                    told.log.step(context, Act::Snapshot, "saves a snapshot".to_owned());
+                }
+                (told.saved, told.newest_saved, told.bytes) = (context.at, told.newest, bytes);
+            }
             EventKind::Command { index, term, ref command } => {
                 self.commands.insert((index, term), (command.clone(), context.at));
             }
             EventKind::Applied { index, term, ref command } => {
-                told.commit = told.commit.max(index);
+                (told.commit, told.applied) = (told.commit.max(index), index);
                 self.commits(context, (index, term));
                 self.applies(context, (index, term), command);
             }
@@ -124,13 +161,14 @@ impl Spoken {
                 "{commits}, but no request has shown that its log matches its leader's that far"
             );
             context.report(Rule::StateMachineSafety, Act::Commit, Some(index), text);
-        } else if leads.is_some_and(|leads| leads.stored_on(majority) < index)
-            && told.saved > 0
-            && context.is_unsafe()
-            && self.commands.get(&(index, term)).is_some_and(|(_, at)| told.saved + SOON < *at)
-        {
-            let text = format!("{commits} and counts its own copy, which it has not saved");
-            context.report(Rule::Persistence, Act::Save, Some(index), text);
+        } else if leads.is_some_and(|leads| leads.stored_on(majority) < index) {
+            let started = self.commands.get(&(index, term));
+            let is_unsaved = started.is_some_and(|(_, at)| told.saved + SOON < *at);
+            if is_unsaved && told.saved > 0 && context.is_unsafe() {
+                let text = format!("{commits} and counts its own copy, which it has not saved");
+                context.report(Rule::Persistence, Act::Save, Some(index), text);
+            }
+            told.log.count(context.at, index);
         }
     }
 
@@ -141,7 +179,9 @@ impl Spoken {
             verdict.subject.index == Some(index) && verdict.at < context.at + SOON
         });
         let started = self.commands.get(&(index, term));
-        if !is_subject || started.is_some_and(|(own, _)| own == command) {
+        // In Lab 4, it is not known what `start` returns.
+        let has_service = !context.run.operations.is_empty();
+        if !is_subject || has_service || started.is_some_and(|(own, _)| own == command) {
             return;
         }
         if let Some((&(place, _), &(_, since))) = self
@@ -166,7 +206,10 @@ impl Spoken {
                 ),
             };
             let text = format!("S{server} applies T{term}:i{index}, which {by}");
-            context.report(Rule::Consistency, act, Some(index), text).role = role;
+            context
+                .report(Rule::Consistency, act, Some(index), text)
+                .hint(hints::ONLY_START)
+                .role = role;
         }
     }
 
@@ -174,6 +217,7 @@ impl Spoken {
         let told = self.servers.or_default(message.server);
         let request = &message.request;
         let Some(term) = request.term else { return };
+        stays_behind(told, context, message);
         // An outcome that is not understood may be a success.
         let may_accept = accepts(request, &message.reply) != Some(false);
         match (message.way, message.method) {
@@ -182,6 +226,9 @@ impl Spoken {
                 follows(told, context, message);
                 told.log.doubt(request);
                 let reach = request.reach();
+                let (end, newest) = told.log.last();
+                let is_short = method == Method::Append && newest == term && reach < end;
+                told.short_request = is_short.then_some(reach);
                 let last = request.named().last().filter(|_| reach < u64::MAX);
                 told.newest = told.newest.max((last.map_or(term, |(_, of)| of), reach));
                 told.commit = told.commit.max(request.commit.unwrap_or(self.stored.min(reach)));
@@ -195,11 +242,8 @@ impl Spoken {
                     request.prev.filter(|(prev, _)| *prev < told.snapshot.min(reach) && may_accept)
                 {
                     told.overlap = (message.at, prev + 1);
-                    told.log.step(
-                        context,
-                        Act::Append,
-                        "accepts entries that begin within its snapshot".to_owned(),
-                    );
+                    let does = "accepts entries that begin before the end of its snapshot";
+                    told.log.step(context, Act::Append, does.to_owned());
                 }
             }
             (Way::ReplyArrives, Method::Vote) => {
@@ -219,6 +263,7 @@ impl Spoken {
                 }
             }
             (Way::ReplyLeaves, _) => {
+                told.short_request = None;
                 replies(told, context, message);
                 acknowledges(told, context, message);
             }
@@ -249,6 +294,55 @@ impl Spoken {
     }
 }
 
+/// Checks what a server has just restarted with.
+fn restarts(told: &mut Told, context: &mut Context, restored: &Restored) {
+    let before = told.term.0.max(told.vote.map_or(0, |(term, ..)| term));
+    if restored.term < before {
+        let (server, term) = (context.server, restored.term);
+        let text = format!("S{server} restarts in T{term}; before, it was in T{before}");
+        context.report(Rule::Persistence, Act::Restart, None, text).hint(hints::TERM_SAVED).term =
+            before;
+        told.term = (term, context.at, told.starts);
+    }
+    if let Some(last) = restored.last {
+        told.log.restored(context, last);
+    }
+}
+
+/// Checks a save that makes the Raft state shorter, without a new snapshot.
+fn truncates(told: &mut Told, context: &mut Context, bytes: usize) {
+    let Some(end) = told.short_request.take() else { return };
+    let (index, term) = told.log.last();
+    let text = format!(
+        "S{} receives an AppendEntries of T{term} that ends at i{end}, and saves a shorter Raft state ({bytes} bytes instead of {}), although it has acknowledged T{term}:i{index} and nothing conflicts",
+        context.server, told.bytes
+    );
+    context.report(Rule::Consistency, Act::Append, Some(index), text).hint(hints::DELETES);
+}
+
+/// Reports a reply in an old term if this message shows that the server has stayed in it. Otherwise it has only filled in
+/// its reply before it entered the newer term, which does no harm.
+fn stays_behind(told: &mut Told, context: &mut Context, message: &Message) {
+    let Some(old) = &told.old_reply else { return };
+    let term = match (message.way, message.method) {
+        (Way::ReplyLeaves, _) if message.came > old.place.0 => message.reply.term,
+        // A request may have been prepared before.
+        (Way::RequestLeaves, _) if message.at < old.place.0 + SOON => None,
+        (Way::RequestLeaves, method) if method.leads() => message.request.term,
+        _ => None,
+    };
+    if let Some(term) = term
+        && let Some(old) = told.old_reply.take().filter(|old| term < old.asked)
+    {
+        let text = format!(
+            "{}, and is still in T{term} at {}",
+            old.text,
+            crate::diagnosis::at(message.at)
+        );
+        context.report_at(old.place, Rule::NewerTerm, old.act, None, text).term = term;
+    }
+}
+
 /// Checks the previous entry of a request that has just arrived, if the server is going to accept it.
 fn follows(told: &Told, context: &mut Context, message: &Message) {
     let Message { server, at, ref request, ref reply, .. } = *message;
@@ -270,7 +364,7 @@ fn follows(told: &Told, context: &mut Context, message: &Message) {
         .flat_map(|call| call.request.arrived.iter().chain(&call.copies));
     if arrivals.filter(|at| handled.contains(at)).count() == 1 {
         let text = format!("S{server} accepts entries that follow T{of}:i{prev}, but {has}");
-        context.report(Rule::Consistency, Act::Append, Some(prev), text);
+        context.report(Rule::Consistency, Act::Append, Some(prev), text).hint(hints::PREVIOUS);
     }
 }
 
@@ -279,7 +373,8 @@ fn announces(told: &Told, context: &mut Context, term: u64, does: &str, other: u
     if term > told.term.0 && told.saved < told.asked && told.saved > 0 {
         let text =
             format!("S{} {does} S{other} before it has saved its term, T{term}", context.server);
-        context.report(Rule::Persistence, Act::Save, None, text);
+        context.report(Rule::Persistence, Act::Save, None, text).hint(hints::TERM_SAVED).term =
+            term;
     }
 }
 
@@ -293,13 +388,19 @@ fn votes(told: &mut Told, context: &mut Context, term: u64, candidate: usize) {
             (Rule::Persistence, Act::Save, "; it was restarted in between")
         } else if candidate == server {
             (Rule::OneVote, Act::Campaign, "")
+        } else if told.matches.0 == term {
+            (Rule::OneVote, Act::Vote, "; it has heard from the leader of that term")
         } else {
             (Rule::OneVote, Act::Vote, "")
         };
         let text = format!(
             "S{server} votes for S{candidate} in T{term}, but had already voted for S{first} in that term{when}"
         );
-        context.report(rule, act, None, text).term = term;
+        let found = context.report(rule, act, None, text);
+        found.term = term;
+        if rule == Rule::Persistence {
+            found.hint = hints::VOTE_SAVED;
+        }
     }
     if told.vote.is_none_or(|vote| vote.0 <= term) {
         told.vote = Some((term, candidate, told.starts));
@@ -319,11 +420,13 @@ fn replies(told: &mut Told, context: &mut Context, message: &Message) {
         let text = format!(
             "S{server} receives a request from S{other}, which is in T{asked}, but answers in T{term}"
         );
-        context.report(Rule::NewerTerm, act_of(message.method), None, text).term = term;
+        let (place, act) = ((context.at, context.event, server), act_of(message.method));
+        told.old_reply = Some(OldReply { place, act, asked, text });
     }
     if term < newest && start != told.starts {
         let text = format!("S{server} restarts in T{term}; before, it was in T{newest}");
-        context.report(Rule::Persistence, Act::Restart, None, text).term = newest;
+        context.report(Rule::Persistence, Act::Restart, None, text).hint(hints::TERM_SAVED).term =
+            newest;
         told.term = (term, message.at, told.starts);
     } else if term < newest && when < message.came {
         let text = format!("S{server} goes back from T{newest} to T{term}");
@@ -355,7 +458,7 @@ fn replies(told: &mut Told, context: &mut Context, message: &Message) {
             let text = format!(
                 "S{server} votes in T{asked} for S{other}, whose log ends with T{theirs}:i{index}; {but}"
             );
-            context.report(Rule::BetterLog, Act::Vote, None, text);
+            context.report(Rule::BetterLog, Act::Vote, None, text).term = asked;
         }
         votes(told, context, asked, other);
     }
@@ -364,11 +467,16 @@ fn replies(told: &mut Told, context: &mut Context, message: &Message) {
 /// Checks a reply to the leader of the newest term that the server knows of.
 fn acknowledges(told: &mut Told, context: &mut Context, message: &Message) {
     let Message { server, other, ref request, ref reply, .. } = *message;
-    if request.term != reply.term || request.term < context.past.newest.get(&server).copied() {
+    if request.term < reply.term
+        || reply.term.is_none()
+        || request.term < context.past.newest.get(&server).copied()
+    {
         return;
     }
     let outcome = accepts(request, reply).or(request.snapshot.map(|_| true));
     if outcome == Some(true) && message.method.leads() {
+        let overlaps = request.prev.is_some_and(|(prev, _)| prev < told.snapshot)
+            && told.overlap.0 >= message.came;
         if let Some((index, term)) =
             request.named().last().filter(|&(index, term)| (term, index) > told.newest_saved)
             && told.saved > 0
@@ -377,9 +485,16 @@ fn acknowledges(told: &mut Told, context: &mut Context, message: &Message) {
             let text = format!(
                 "S{server} acknowledges T{term}:i{index} to S{other}, but has saved nothing since it received that entry"
             );
-            context.report(Rule::Persistence, Act::Save, Some(index), text);
+            if overlaps {
+                let text =
+                    format!("{text}, in a request that begins before the end of its snapshot");
+                context.report(Rule::Compaction, Act::Append, Some(index), text);
+            } else {
+                context.report(Rule::Persistence, Act::Save, Some(index), text);
+            }
         }
-        told.log.learn(message.at, request, true);
+        // What a request that overlaps the snapshot does to the log comes after its arrival.
+        told.log.learn(if overlaps { message.came } else { message.at }, request, true);
     } else if let Some((prev, of)) = request.prev.filter(|(prev, _)| *prev >= told.snapshot)
         && outcome == Some(false)
         && told.log.had(message.came, (prev, of))

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::rc::Rc;
 
-use crate::model::{Call, Leg, Micros, Role, Run};
+use crate::dialect::Dialect;
+use crate::model::{Call, EventKind, Leg, Micros, Role, Run};
 use crate::replay::{Replay, State};
 use crate::table::Table;
-use crate::words::Words;
+use crate::words::{Entry, Words, plain};
 
 /// A message that leaves its sender or reaches its receiver.
 pub(crate) struct Message {
@@ -43,14 +44,15 @@ pub(crate) enum Method {
 }
 
 impl Method {
-    fn of(name: &str) -> Method {
-        let name = name.rsplit('.').next().unwrap_or(name).to_lowercase();
+    /// Returns the role of a method, if its name shows it.
+    pub(crate) fn named(name: &str) -> Option<Method> {
+        let name = plain(name.rsplit('.').next().unwrap_or(name));
         match () {
-            () if name.contains("pre") => Method::Other, // a pre-vote changes nothing
-            () if name.contains("append") => Method::Append,
-            () if name.contains("install") => Method::Install,
-            () if name.contains("vote") => Method::Vote,
-            () => Method::Other,
+            () if name.contains("prevote") => Some(Method::Other), // a pre-vote changes nothing
+            () if name.contains("append") => Some(Method::Append),
+            () if name.contains("install") || name.contains("snap") => Some(Method::Install),
+            () if name.contains("vote") => Some(Method::Vote),
+            () => None,
         }
     }
 
@@ -112,31 +114,40 @@ pub(crate) fn are_understood(run: &Run, messages: &[Message]) -> bool {
 
 /// Returns the calls between servers, as they were at the time `until`.
 pub(crate) fn calls(run: &Run, until: Micros) -> Vec<Exchange> {
-    let mut known: Vec<Option<Rc<Words>>> = vec![None; run.contents.len()];
-    let mut words = |leg: &Leg| {
-        let Some(content) = leg.content else { return Rc::default() };
-        let read = || Rc::new(Words::of(&run.contents[content]));
-        known
-            .get_mut(content)
-            .map(|words| Rc::clone(words.get_or_insert_with(read)))
-            .unwrap_or_default()
-    };
+    let dialect = Dialect::of(run);
+    let text = |leg: &Leg| run.contents.get(leg.content?).map(String::as_str);
+    // Many messages have the same contents.
+    let mut requests: Table<(Option<usize>, usize), (Method, Rc<Words>)> = Table::default();
+    let mut replies: Table<(Option<usize>, usize), Rc<Words>> = Table::default();
     let by_then = |at: &Micros| *at <= until;
     let mut calls = Vec::new();
     for (number, call) in run.calls.iter().enumerate() {
         if call.from.max(call.to) >= run.servers || call.request.sent > until {
             continue;
         }
-        let request = words(&call.request);
+        let key = (call.request.content, call.method);
+        if !requests.contains_key(&key) {
+            let (role, words) =
+                dialect.request(call.method, text(&call.request).unwrap_or_default());
+            requests.insert(key, (role, Rc::new(words)));
+        }
+        let (role, request) = requests[&key].clone();
         let arrivals = call.request.arrived.iter().chain(&call.copies).copied();
         let reply = call.reply.as_ref().filter(|reply| reply.sent <= until);
-        // A pre-vote changes nothing.
-        let method = run.methods.get(call.method).filter(|_| !request.pre);
+        let mut words = |reply: &Leg| {
+            let key = (reply.content, call.method);
+            if !replies.contains_key(&key) {
+                let words = dialect.reply(call.method, role, text(reply).unwrap_or_default());
+                replies.insert(key, Rc::new(words));
+            }
+            Rc::clone(&replies[&key])
+        };
         calls.push(Exchange {
             call: number,
             from: call.from,
             to: call.to,
-            method: method.map_or(Method::Other, |name| Method::of(name)),
+            // A pre-vote changes nothing.
+            method: if request.pre { Method::Other } else { role },
             sent: call.request.sent,
             arrived: arrivals.filter(by_then).min(),
             request,
@@ -146,6 +157,50 @@ pub(crate) fn calls(run: &Run, until: Micros) -> Vec<Exchange> {
         });
     }
     calls
+}
+
+/// What a server had on its disk when it restarted.
+pub(crate) struct Restored {
+    pub(crate) term: u64,
+    pub(crate) last: Option<Entry>,
+}
+
+/// Returns what servers have restarted with, by the time and the server.
+pub(crate) fn restored(run: &Run) -> Table<(Micros, usize), Restored> {
+    let mut restored = Table::default();
+    if run.restarts.is_empty() {
+        return restored;
+    }
+    let dialect = Dialect::of(run);
+    for restart in &run.restarts {
+        let method = run.methods.iter().position(|name| *name == restart.method);
+        let last = method.and_then(|method| dialect.request(method, &restart.request).1.last);
+        restored.insert((restart.at, restart.server), Restored { term: restart.term, last });
+    }
+    restored
+}
+
+/// Returns since when two servers have been running, and connected in both directions, at the time `now`. Returns `None`
+/// if they are not.
+pub(crate) fn reachable_since(run: &Run, ends: [usize; 2], now: Micros) -> Option<Micros> {
+    let before = &run.events[..run.events.partition_point(|event| event.at <= now)];
+    let mut since = 0;
+    for [own, other] in [ends, [ends[1], ends[0]]] {
+        let events = || before.iter().rev().filter(|event| event.server == Some(own));
+        let link = events().find_map(|event| match event.what {
+            EventKind::Link { to, up } if to == other => Some((event.at, up)),
+            _ => None,
+        });
+        let life = events().find_map(|event| match event.what {
+            EventKind::Started | EventKind::Resumed => Some((event.at, true)),
+            EventKind::Crashed | EventKind::Paused => Some((event.at, false)),
+            _ => None,
+        });
+        for (at, works) in link.into_iter().chain(life) {
+            since = since.max(works.then_some(at)?);
+        }
+    }
+    Some(since)
 }
 
 /// Returns the departures and arrivals of all messages between servers, in order of time.

@@ -7,12 +7,13 @@ use std::collections::BTreeSet;
 
 use labrecord::Verdict;
 
+use crate::hints;
 use crate::model::{EventKind, Micros, Resource, Role, Run};
 use crate::replay::State;
 use crate::table::Table;
 
 use super::elections::LATELY;
-use super::talk::{Message, Method, Way};
+use super::talk::{Message, Method, Way, reachable_since};
 use super::{Act, Context, Finding, Rule, SOON};
 
 /// A server may campaign this long after it has decided to.
@@ -89,8 +90,12 @@ struct Server {
     sent: u64,
     /// Its requests with entries that have not been answered yet.
     unanswered: BTreeSet<usize>,
-    /// If it is a candidate: since when, at which event, and the servers that it has asked.
-    asks: Option<(Micros, usize, BTreeSet<usize>)>,
+    /// If it is a candidate: since when, and at which event.
+    asks: Option<(Micros, usize)>,
+    /// The last term in which it asked each server for a vote, and the last in which it sent anything as a leader.
+    /// Requests can leave before its lock lets the new role be observed.
+    asked: Table<usize, u64>,
+    led: u64,
 }
 
 impl Server {
@@ -127,6 +132,7 @@ impl Server {
 struct Spoken {
     at: Micros,
     event: usize,
+    call: usize,
     commit: Option<u64>,
     /// Number of empty requests in a row that came too soon after the previous one.
     hasty: u32,
@@ -187,8 +193,12 @@ impl Timers {
                     own.heard()
                 );
                 let place = (due, context.event, server);
-                let act = if own.asks_again { Act::Campaign } else { Act::Timer };
-                context.report_at(place, Rule::Elections, act, None, text);
+                let (act, hint) = if own.asks_again {
+                    (Act::Campaign, hints::NEW_TERM)
+                } else {
+                    (Act::Timer, hints::ELECTION_TIMER)
+                };
+                context.report_at(place, Rule::Elections, act, None, text).hint(hint);
             }
             let is_current = peer.up && context.past.newest.get(&server) <= Some(&term);
             if let Some(elected) = own.elected.take_if(|at| *at + GONE < now)
@@ -207,26 +217,34 @@ impl Timers {
                     text,
                 );
             }
-            let is_silent = |(since, _): &mut (Micros, usize)| slow && *since + AT_ONCE < now;
-            if let Some((since, event)) = own.silent.take_if(is_silent) {
+            // A short delay does not explain a stall.
+            let patience = if context.is_stalled() { SILENCE } else { AT_ONCE };
+            let is_silent = |(since, _): &mut (Micros, usize)| slow && *since + patience < now;
+            if let Some((since, event)) = own.silent.take_if(is_silent).filter(|_| is_current) {
                 let text = format!(
                     "S{server} begins to lead T{term} and sends nothing for {} ms",
-                    AT_ONCE / 1000
+                    patience / 1000
                 );
-                context.report_at((since, event, server), Rule::Speech, Act::Request, None, text);
+                let place = (since, event, server);
+                context
+                    .report_at(place, Rule::Speech, Act::Request, None, text)
+                    .hint(hints::FIRST_HEARTBEAT);
             }
             let candidate = peer.up && role == Role::Candidate;
-            let asks = own.asks.take_if(|(since, ..)| !candidate || *since + ASK < now);
-            if let Some((since, event, asked)) = asks.filter(|_| candidate && slow)
-                && asked.len() + 1 < run.servers
+            let asks = own.asks.take_if(|(since, _)| !candidate || *since + ASK < now);
+            let asked = own.asked.values().filter(|last| **last >= term).count();
+            if let Some((since, event)) = asks.filter(|_| candidate && is_current && slow)
+                && asked + 1 < run.servers
             {
                 let text = format!(
-                    "S{server} asks for votes in T{term}, but has asked only {} of {} servers after {} ms",
-                    asked.len(),
+                    "S{server} asks for votes in T{term}, but has asked only {asked} of {} servers after {} ms",
                     run.servers - 1,
                     ASK / 1000
                 );
-                context.report_at((since, event, server), Rule::Speech, Act::Request, None, text);
+                let place = (since, event, server);
+                context
+                    .report_at(place, Rule::Speech, Act::Request, None, text)
+                    .hint(hints::IN_PARALLEL);
             }
             let waiting = own.waiting.take_if(|(since, ..)| much && *since + AT_ONCE < now);
             if let Some((since, event, index)) = waiting
@@ -238,7 +256,9 @@ impl Timers {
                     AT_ONCE / 1000
                 );
                 let place = (since, event, server);
-                context.report_at(place, Rule::Speech, Act::Request, Some(index), text);
+                context
+                    .report_at(place, Rule::Speech, Act::Request, Some(index), text)
+                    .hint(hints::SENDS_IMMEDIATELY);
             }
         }
     }
@@ -259,10 +279,10 @@ impl Timers {
         if new.is_elected_since(old) {
             self.divided.clear();
             own.elected = (!context.run.shows(context.server)).then_some(at);
-            own.silent = (context.run.servers > 1).then_some((at, event));
+            own.silent = (context.run.servers > 1 && own.led < new.term).then_some((at, event));
         }
         if new.role == Role::Candidate && new.term > old.term {
-            own.asks = Some((at, event, BTreeSet::new()));
+            own.asks = Some((at, event));
             own.may_wait(at);
             self.campaign(context);
         }
@@ -290,7 +310,7 @@ impl Timers {
                 "S{server} campaigns {:.1} ms after it gave its vote to S{other}",
                 ms(at - then)
             );
-            context.report(Rule::Elections, Act::Campaign, None, text);
+            context.report(Rule::Elections, Act::Campaign, None, text).hint(hints::HEEDS_VOTE);
         }
         let last = self.divided.last().map(|(.., term, _)| *term);
         match self.campaigns.insert(term, (at, server)) {
@@ -311,7 +331,10 @@ impl Timers {
             let (at, event, server, term, text) = &self.divided[0];
             let text = format!("{text}, as in the next {} elections", OFTEN - 1);
             let place = (*at, *event, *server);
-            context.report_at(place, Rule::Elections, Act::Campaign, None, text).term = *term;
+            context
+                .report_at(place, Rule::Elections, Act::Campaign, None, text)
+                .hint(hints::RANDOM_TIMEOUTS)
+                .term = *term;
         }
     }
 
@@ -341,14 +364,12 @@ impl Timers {
             }
             (Way::RequestLeaves, Method::Vote) => {
                 own.asks_again |= own.voters.contains(&message.other);
-                if let Some((.., asked)) = &mut own.asks {
-                    asked.insert(message.other);
-                }
+                own.asked.insert(message.other, request.term.unwrap_or(u64::MAX));
             }
             // A pre-vote begins no term, but is a reason to wait for the replies.
             (Way::RequestLeaves, Method::Other) => own.may_wait(at),
             (Way::RequestLeaves, method) if method.leads() => {
-                own.silent = None;
+                (own.silent, own.led) = (None, own.led.max(request.term.unwrap_or(0)));
                 if request.has_entries() {
                     (own.waiting, own.sent) = (None, request.reach());
                     own.unanswered.insert(message.call);
@@ -365,18 +386,12 @@ impl Timers {
     fn speaks(&mut self, context: &mut Context, message: &Message) {
         let (server, other, at) = (context.server, message.other, context.at);
         let commit = message.request.commit;
-        let mut now = Spoken { at, event: context.event, commit, hasty: 0 };
+        let mut now = Spoken { at, event: context.event, call: message.call, commit, hasty: 0 };
         let spoken = &mut self.servers[server].spoken;
         let Some(last) = spoken.insert(other, now) else { return };
         let gap = at - last.at;
         if gap > SILENCE {
-            let text = format!(
-                "S{server} leads T{} and sends nothing to S{other} for {:.0} ms",
-                context.memory().term,
-                ms(gap)
-            );
-            let place = (last.at, last.event, server);
-            context.report_at(place, Rule::Speech, Act::Request, None, text);
+            silence(context, other, last);
         }
         if message.request.has_entries()
             || last.commit != commit
@@ -392,9 +407,39 @@ impl Timers {
                 "S{server} sends S{other} one empty request after another, the last two {:.1} ms apart",
                 ms(gap)
             );
-            context.report(Rule::Speech, Act::Request, None, text);
+            context.report(Rule::Speech, Act::Request, None, text).hint(hints::TOO_OFTEN);
         }
     }
+}
+
+/// Reports a leader that has sent a follower nothing since `last`, if the follower could have received it.
+fn silence(context: &mut Context, follower: usize, last: Spoken) {
+    let Context { run, server, at, .. } = *context;
+    let Some(reachable) = reachable_since(run, [server, follower], at) else { return };
+    let since = last.at.max(reachable);
+    let campaigns = context
+        .past
+        .asked
+        .iter()
+        .any(|&(term, candidate)| candidate == follower && term > context.memory().term);
+    let matters = !context.is_stalled() || campaigns || at - since > LONGEST / 2;
+    if at - since <= SILENCE || !matters {
+        return;
+    }
+    let reply = run.calls[last.call].reply.as_ref().and_then(|reply| reply.arrived);
+    let (why, hint) = if reply.is_some_and(|arrived| arrived < last.at + SILENCE) {
+        ("", hints::HEARTBEATS)
+    } else {
+        ("; its last call to that server has no reply", hints::HANGING_CALL)
+    };
+    let text = format!(
+        "S{server} leads T{} and sends nothing to S{follower} for {:.0} ms, although it can reach it{why}",
+        context.memory().term,
+        ms(at - since)
+    );
+    context
+        .report_at((since, last.event, server), Rule::Speech, Act::Request, None, text)
+        .hint(hint);
 }
 
 /// Removes what the test caused: everything after it called `kill`, and the timing of servers that it paused.
@@ -411,6 +456,22 @@ pub(super) fn excuse(run: &Run, found: &mut Vec<Finding>) {
                     && event.server == Some(found.server)
                     && found.at.abs_diff(event.at) < LONGEST)
             }),
+            // A stopped task sends late what it had prepared.
+            EventKind::Fault(text) if text.starts_with("stop a task of ") => {
+                found.retain(|found| {
+                    let is_timed = matches!(
+                        found.rule,
+                        Rule::Elections
+                            | Rule::Speech
+                            | Rule::Progress
+                            | Rule::NewerTerm
+                            | Rule::Followers
+                    );
+                    !(is_timed
+                        && text.starts_with(&format!("stop a task of S{},", found.server))
+                        && found.at.abs_diff(event.at) < 2 * LONGEST)
+                })
+            }
             _ => {}
         }
     }

@@ -70,7 +70,7 @@ fn next_index_that_is_wrong() {
         "S0 sent 19 AppendEntries with prevLogIndex 9 and prevLogTerm 1 to S1 in 1.8 s, and S1 rejected \
          them, the last one with {\"term\":3,\"success\":false}; S1 has applied its log up to i2, S0 up \
          to i9",
-        "what a leader does when a follower rejects AppendEntries",
+        "how the leader sets nextIndex",
     );
     // A refusal does not count after a later success.
     let mut script = Script::of(3);
@@ -256,8 +256,8 @@ fn a_newer_term_that_is_not_taken_over() {
         let reply = r#"{"term":3,"granted":false}"#;
         script.call((term - 3) * S, (0, 1), VOTE, [&request, reply]);
     }
-    let last = "S1 received a request of T8 from S0 at 5.000 s, but replied in T3; it ignored the newer \
-                terms of 4 requests";
+    let last = "S1 received a request of T7 from S0 at 4.000 s, but replied in T3; it ignored the newer \
+                terms of 3 requests";
     for title in ["no leader", "a needless election", "the term keeps changing"] {
         script.clone().titled(title, 6 * S, last, "what a server does with a newer term");
     }

@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod diagnosis;
+mod dialects;
+mod reports;
 mod rules;
 mod violations;
 

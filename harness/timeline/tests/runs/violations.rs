@@ -2,11 +2,13 @@
 
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use timeline::model::{Change, EventKind, FailureReport, Micros, Subject};
+use timeline::model::{
+    BlockingLock, Change, Elected, EventKind, FailureReport, Micros, Restart, Subject,
+};
 use timeline::rules::findings;
-use timeline::{Diagnosis, Run, add_derived_states};
+use timeline::{Diagnosis, Explanation, Run, add_derived_states};
 
-use crate::Script;
+use crate::{Script, VOTE};
 
 const CASES: &str = include_str!("violations.txt");
 
@@ -56,6 +58,19 @@ impl Script {
                 self.0.verdict =
                     Some(FailureReport { kind, title, at, subject, ..FailureReport::default() });
             }
+            ["blocked"] => {
+                self.0.blocking_lock = Some(BlockingLock { until: at, text: "a lock".to_owned() });
+            }
+            [server, "leads", term] => {
+                let (server, term) = (peer(server), term.parse().unwrap());
+                self.0.elected.push(Elected { at, server, term });
+            }
+            [server, "restores", term, request] => {
+                let (server, term) = (peer(server), term.parse().unwrap());
+                let (method, request) = (self.0.methods[VOTE].clone(), object(request));
+                self.0.restarts.push(Restart { at, server, term, method, request });
+                self.event(at, server, EventKind::Started);
+            }
             [server, what] => {
                 let change = parse(what).filter(|change| *change != Change::default());
                 self.event(at, peer(server), parse(what).or(change.map(EventKind::State)).unwrap());
@@ -86,7 +101,7 @@ impl Script {
     }
 }
 
-fn run(steps: &str) -> Run {
+pub(crate) fn run(steps: &str) -> Run {
     let mut script = Script::of(3);
     script.0.peers.extend(["C0".to_owned(), "C1".to_owned()]);
     script.0.methods.push("Kv".to_owned());
@@ -108,11 +123,16 @@ fn each_rule_finds_its_violation() {
         let run = run(steps);
         let found = findings(&run).into_iter().map(|found| (found.act, found.text));
         let diagnosis = Diagnosis::of(&run).map(|found| (found.hint.act, found.seen));
-        let found: Vec<String> =
+        let mut found: Vec<String> =
             found.chain(diagnosis).map(|(act, text)| format!("{act:?}: {text}")).collect();
+        let explanation = Explanation::of(&run, &findings(&run));
+        found.extend(explanation.cause().map(|hint| format!("hint: {hint}")));
+        found
+            .extend(explanation.earlier.iter().map(|earlier| format!("earlier: {}", earlier.text)));
         let (start, end) = expected.split_once(" ... ").unwrap_or((expected, ""));
         let is_correct = match expected {
             "nothing" => found.is_empty(),
+            "no earlier" => explanation.earlier.is_none(),
             _ => found.iter().any(|text| text.starts_with(start) && text.contains(end)),
         };
         if !is_correct {

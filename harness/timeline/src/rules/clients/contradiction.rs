@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::hints;
 use crate::model::{Event, EventKind, Mark, Micros, Operation};
-use crate::replay::Replay;
 
-use super::super::Act;
+use super::super::{Act, SOON};
 use super::{Answer, Clients};
 
 impl<'a> Clients<'a> {
@@ -13,12 +13,11 @@ impl<'a> Clients<'a> {
     pub(super) fn contradiction(&mut self) {
         let marked = |mark| self.run.operations.iter().filter(move |op| op.mark == Some(mark));
         let Some(culprit) = marked(Mark::Culprit).next() else {
-            let mut returned =
-                self.run.operations.iter().filter(|op| op.to.is_some() && !op.entries.is_empty());
-            if let Some(early) = returned.find(|op| self.committed(op).is_empty()) {
+            let mut returned = self.run.operations.iter().filter(|op| op.to.is_some());
+            if let Some(early) = returned.find(|op| self.is_answered_early(op)) {
                 self.returns(early);
-                if let Some(answer) = self.answer(early).filter(|_| self.found.is_empty()) {
-                    self.missing(early, answer);
+                if self.found.is_empty() {
+                    self.early(early);
                 }
             }
             return;
@@ -52,10 +51,12 @@ impl<'a> Clients<'a> {
             }
         }
         for operation in twice.iter().take(1) {
-            self.twice(operation, answer);
+            if self.retries(operation).is_none() {
+                self.twice(operation, answer);
+            }
         }
         if let Some(operation) = missing.first() {
-            self.missing(operation, answer);
+            self.missing(operation, culprit, answer);
         }
         if self.found.is_empty() {
             let what = culprit.answer.clone().unwrap_or_else(|| "done".to_owned());
@@ -63,7 +64,7 @@ impl<'a> Clients<'a> {
                 "S{} answers \u{201c}{}\u{201d} of {} with {what}, which nothing explains",
                 answer.server, culprit.call, culprit.client
             );
-            self.add(answer.left, answer.server, Act::Answer, None, text);
+            self.add(answer.left, answer.server, Act::Answer, None, text).hint("");
         }
     }
 
@@ -137,7 +138,11 @@ impl<'a> Clients<'a> {
             "S{server} answers \u{201c}{}\u{201d} of {} without having heard from a majority since the request arrived: other servers may have committed more by then",
             operation.call, operation.client
         );
-        self.add(left, server, Act::Answer, None, text);
+        self.add(left, server, Act::Answer, None, text).hint(if operation.reads {
+            hints::READS
+        } else {
+            hints::ANSWERS
+        });
     }
 
     /// Returns the events at which servers applied this entry.
@@ -164,26 +169,31 @@ impl<'a> Clients<'a> {
 
     /// Returns when and how a server got a snapshot that includes this entry, before `until`, and where it ends.
     fn covered(&self, server: usize, index: u64, until: Micros) -> Option<(Micros, Act, u64)> {
-        let mut replay = Replay::new(self.run.servers);
-        let (mut started, mut covered) = (0, None);
-        for event in self.run.events.iter().take_while(|event| event.at <= until) {
-            let before = replay.servers[server].memory.base.0;
-            replay.step(event);
-            if event.server != Some(server) {
-                continue;
-            }
-            let base = replay.servers[server].memory.base.0;
+        // What it had applied when it saved its snapshot; the snapshot may end earlier.
+        let (mut applied, mut saved) = (0, 0);
+        let (mut restart, mut covered) = (None, None);
+        let own = self.run.events.iter().filter(|event| event.server == Some(server));
+        for event in own.take_while(|event| event.at <= until) {
             match event.what {
-                EventKind::Started => (started, covered) = (event.at, None),
-                EventKind::State(_) if base >= index && before == 0 && covered.is_none() => {
-                    let first = replay.servers[server].memory.applied <= base;
-                    let disk = replay.servers[server].disk.as_ref();
-                    if first && started > 0 && disk.is_some_and(|disk| disk.base.0 >= index) {
-                        covered = Some((started, Act::Restart, base));
+                EventKind::Saved { snapshot: 1.., same: false, ref disk, .. } => {
+                    saved = disk.as_ref().and_then(|disk| disk.base).map_or(applied, |base| base.0);
+                }
+                EventKind::Started => {
+                    restart = Some(event.at);
+                    covered = (saved >= index).then_some((event.at, Act::Restart, saved));
+                }
+                EventKind::Applied { index: next, .. } => {
+                    applied = next;
+                    // The first entry after a restart shows where the snapshot ends.
+                    if let Some(at) = restart.take() {
+                        covered = (next > index).then_some((at, Act::Restart, next - 1));
                     }
                 }
-                EventKind::Installed { index: base, .. } if base >= index => {
-                    covered = Some((event.at, Act::Install, base));
+                EventKind::Installed { index: base, .. } => {
+                    applied = base;
+                    let is_own = restart.take().is_some_and(|at| event.at < at + SOON);
+                    let act = if is_own { Act::Restart } else { Act::Install };
+                    covered = (base >= index).then_some((event.at, act, base)).or(covered);
                 }
                 _ => {}
             }
@@ -230,26 +240,45 @@ impl<'a> Clients<'a> {
                 let text = format!(
                     "S{server} executes {again}, \u{201c}{call}\u{201d} of {client}, which it had executed as {done}"
                 );
-                self.add(at, server, Act::Execute, Some(second.0), text);
+                self.add(at, server, Act::Execute, Some(second.0), text).hint(hints::DUPLICATES);
             }
             _ => {}
         }
     }
 
-    fn missing(&mut self, operation: &Operation, answer: Answer<'_>) {
-        let Operation { client, call, .. } = operation;
-        let Some(&entry) = self.committed(operation).first() else {
-            let Some(own) = self.answer(operation) else { return };
-            let where_ = match operation.entries.first() {
-                Some(entry) => format!("{}, which is not committed", name(*entry)),
-                None => "in no log".to_owned(),
-            };
-            let text = format!(
-                "S{} answers {client} that \u{201c}{call}\u{201d} is done, but it is {where_}",
-                own.server
-            );
-            return self.add(own.left, own.server, Act::Answer, None, text);
+    /// Returns `true` if a write was answered before any server had applied it.
+    fn is_answered_early(&self, operation: &Operation) -> bool {
+        // Its entries are recognized by its value, so that must be unique, and the service must store it as it is.
+        let operations = &self.run.operations;
+        let is_unique = |value: &String| {
+            value.len() > 2
+                && operations.iter().filter(|op| op.value.as_ref() == Some(value)).count() == 1
         };
+        let is_applied = |to: Micros| {
+            let mut events = operation.entries.iter().flat_map(|entry| self.applied(*entry));
+            events.any(|event| event.at <= to)
+        };
+        operation.to.is_some_and(|to| !is_applied(to))
+            && operation.value.as_ref().is_some_and(is_unique)
+            && operations.iter().any(|op| !op.entries.is_empty())
+    }
+
+    fn early(&mut self, operation: &Operation) {
+        let Some(Answer { server, left, .. }) = self.answer(operation) else { return };
+        let Operation { client, call, .. } = operation;
+        let text = format!(
+            "S{server} answers {client} that \u{201c}{call}\u{201d} is done, but no server has applied it"
+        );
+        self.add(left, server, Act::Answer, None, text);
+    }
+
+    /// Looks for the reason why the answer to a get lacks a write.
+    fn missing(&mut self, operation: &Operation, get: &Operation, answer: Answer<'_>) {
+        if self.is_answered_early(operation) {
+            return self.early(operation);
+        }
+        let Operation { client, call, .. } = operation;
+        let Some(&entry) = self.committed(operation).first() else { return };
         let Answer { server, left, .. } = answer;
         let name = name(entry);
         if let Some((at, act, base)) = self.covered(server, entry.0, left) {
@@ -257,9 +286,17 @@ impl<'a> Clients<'a> {
             let text = format!(
                 "S{server} {does} a snapshot up to i{base}, but lacks the effect of {name}: \u{201c}{call}\u{201d} of {client}"
             );
-            return self.add(at, server, act, Some(entry.0), text);
+            self.add(at, server, act, Some(entry.0), text);
+            return;
         }
-        let Some(at) = self.applied_by(server, entry, left) else { return };
+        let Some(at) = self.applied_by(server, entry, left) else {
+            let text = format!(
+                "S{server} answers \u{201c}{}\u{201d} of {} before it has applied {name}, \u{201c}{call}\u{201d} of {client}, which had returned",
+                get.call, get.client
+            );
+            self.add(left, server, Act::Answer, Some(entry.0), text).hint(hints::READS);
+            return;
+        };
         // A snapshot that is saved after later entries were applied may contain a part of their effects.
         if let Some((.., base)) = self.covered(server, 1, at)
             && let Some((saved, taker)) = self.taken_at(base)
@@ -270,10 +307,27 @@ impl<'a> Clients<'a> {
             );
             self.add(saved, taker, Act::Snapshot, Some(entry.0), text);
         } else {
-            let text = format!(
-                "S{server} applies {name}, \u{201c}{call}\u{201d} of {client}, but does not execute it"
+            let lacks = format!(
+                "S{server} receives {name}, \u{201c}{call}\u{201d} of {client}, from Raft, but its answer to \u{201c}{}\u{201d} of {} at {} lacks it",
+                get.call,
+                get.client,
+                crate::diagnosis::at(left)
             );
-            self.add(at, server, Act::Execute, Some(entry.0), text);
+            let is_seen = |op: &Operation| {
+                op.reads && op.key == get.key && op.answer.is_some() && shows(op, operation)
+            };
+            let is_seen_here = |op: &&Operation| {
+                is_seen(op)
+                    && self
+                        .answer(op)
+                        .is_some_and(|answer| answer.server == server && answer.left > left)
+            };
+            if self.run.operations.iter().any(|op| is_seen_here(&op)) {
+                let text = format!("{lacks}; a later answer of S{server} has it");
+                self.add(at, server, Act::Answer, Some(entry.0), text).hint(hints::READS);
+            } else {
+                self.add(at, server, Act::Execute, Some(entry.0), lacks);
+            }
         }
     }
 }

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 
 use labrecord::Verdict;
 
+use crate::hints;
 use crate::model::{Call, EventKind, Micros, Operation, Run};
 use crate::replay::{Replay, Server};
 use crate::table::Table;
@@ -109,13 +110,21 @@ impl<'a> Clients<'a> {
     }
 
     /// Adds a violation by a server, or by a client.
-    fn add(&mut self, at: Micros, server: usize, act: Act, index: Option<u64>, text: String) {
+    fn add(
+        &mut self,
+        at: Micros,
+        server: usize,
+        act: Act,
+        index: Option<u64>,
+        text: String,
+    ) -> &mut Finding {
         let event = self.run.events.partition_point(|event| event.at <= at).saturating_sub(1);
         let before = Replay::after(self.run.servers, &self.run.events[..=event]);
         let role_and_term = |known: &Server| (known.memory.role, known.memory.term);
         let (role, term) = before.servers.get(server).map(role_and_term).unwrap_or_default();
         let rule = Rule::Clients;
-        self.found.push(Finding { at, event, server, role, act, rule, text, term, index });
+        let hint = hints::usual(rule, act, role);
+        self.found.push_mut(Finding { at, event, server, role, act, rule, text, term, index, hint })
     }
 
     /// Reports the last save of the server whose log or snapshots exceed a limit.
@@ -133,11 +142,11 @@ impl<'a> Clients<'a> {
             size => format!("a snapshot of {size} bytes"),
         };
         let text = format!("S{server} saves {bytes} bytes of Raft state, and {snapshot}");
-        self.add(at, server, Act::Snapshot, None, text);
-        self.found.last_mut().expect("just added").rule = Rule::Compaction;
+        // It only shows where the limit was exceeded.
+        self.add(at, server, Act::Snapshot, None, text).hint("").rule = Rule::Compaction;
     }
 
-    /// Reports clients that have the same id, and retries that differ from the first attempt.
+    /// Reports clients that have the same id.
     fn identities(&mut self) {
         let mut known: Table<String, usize> = Table::default();
         let doubles = self.calls.iter().filter_map(|(client, calls)| {
@@ -152,26 +161,35 @@ impl<'a> Clients<'a> {
             let text = format!("{name} uses the same client id as {other}: {id}");
             self.add(at, client, Act::Request, None, text);
         }
-        let different = self.run.operations.iter().find_map(|operation| {
-            let calls = self.of(operation);
-            let first = self.text(calls.first()?.request.content)?;
-            let differs =
-                |call: &&Call| self.text(call.request.content).is_some_and(|text| text != first);
-            Some((operation, calls.into_iter().find(differs)?))
-        });
-        if let Some((Operation { client, call, .. }, retry)) = different {
-            let text = format!(
-                "{client} repeats \u{201c}{call}\u{201d} under another request id: no server can recognize the retry"
-            );
-            self.add(retry.request.sent, retry.from, Act::Request, None, text);
-        }
+    }
+
+    /// Reports a retry that differs from the first attempt, for an operation that was executed twice.
+    fn retries(&mut self, operation: &Operation) -> Option<()> {
+        let calls = self.of(operation);
+        let first = self.text(calls.first()?.request.content)?;
+        let (retry, other) = calls.into_iter().find_map(|call| {
+            Some((call, self.text(call.request.content).filter(|text| *text != first)?))
+        })?;
+        let Operation { client, call, .. } = operation;
+        let text =
+            format!("{client} sends \u{201c}{call}\u{201d} as {first}, and retries it as {other}");
+        self.add(retry.request.sent, retry.from, Act::Request, None, text);
+        Some(())
     }
 }
 
+/// Returns the client's id in a request, as it is written there: it may be too large for a JSON parser.
 fn identity(text: &str) -> Option<String> {
-    const NAMES: [&str; 5] = ["client", "clientid", "ckid", "clerk", "clerkid"];
-    let value: serde_json::Value = serde_json::from_str(text).ok()?;
-    let mut fields = value.as_object()?.iter();
-    let (_, id) = fields.find(|(name, _)| NAMES.contains(&plain(name).as_str()))?;
-    Some(id.to_string())
+    const NAMES: [&str; 7] = ["client", "clientid", "cid", "ckid", "clerk", "clerkid", "session"];
+    let mut parts = text.split('"').peekable();
+    while let Some(name) = parts.next() {
+        let value = parts.peek()?.strip_prefix(':').map(|value| value.trim_end_matches([',', '}']));
+        if let Some(id) =
+            value.filter(|id| id.parse::<i128>().is_ok() || id.parse::<u128>().is_ok())
+            && NAMES.contains(&plain(name).as_str())
+        {
+            return Some(id.to_owned());
+        }
+    }
+    None
 }

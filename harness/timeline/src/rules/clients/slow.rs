@@ -1,7 +1,9 @@
 //! Servers that answer late or never, and clients that keep asking a server that cannot help.
 
-use crate::model::{Call, Event, EventKind, Micros};
+use crate::hints;
+use crate::model::{Call, Event, EventKind, Micros, Operation};
 use crate::table::Table;
+use crate::titles;
 
 use super::super::Act;
 use super::super::timers::ms;
@@ -27,7 +29,7 @@ impl Clients<'_> {
     /// Reports requests that wait although the server could answer.
     pub(super) fn slow(&mut self) {
         let end = self.run.verdict.as_ref().map_or(self.run.end, |verdict| verdict.at);
-        let mut late: Vec<(Micros, usize, String)> = Vec::new();
+        let mut late: Vec<(Micros, usize, String, &str)> = Vec::new();
         let mut again: Table<(usize, usize, &str), usize> = Table::default();
         for call in self.calls.values().flatten() {
             let Some(came) = call.request.arrived else { continue };
@@ -44,6 +46,9 @@ impl Clients<'_> {
                 continue;
             }
             let operation = self.operation(call);
+            if !operation.is_some_and(|operation| self.matters(operation)) {
+                continue;
+            }
             let is_asked = |event: &&Event| match event.what {
                 EventKind::Applied { index, term, .. } => {
                     operation.is_some_and(|operation| operation.entries.contains(&(index, term)))
@@ -64,17 +69,17 @@ impl Clients<'_> {
                 };
                 let text = format!(
                     "S{server} has applied {what} at {:.6} s, but does not answer for {} ms",
-                    ms(came) / 1000.0,
+                    ms(applied) / 1000.0,
                     (left - applied) / 1000
                 );
-                late.push((applied + AT_ONCE, server, text));
+                late.push((applied + AT_ONCE, server, text, hints::WAKES));
             } else if came + ANSWER_LIMIT < left {
                 let text = format!(
                     "S{server} was asked by {name} at {:.6} s, and neither answers nor refuses for {:.1} s",
                     ms(came) / 1000.0,
                     ms(left - came) / 1000.0
                 );
-                late.push((came + ANSWER_LIMIT, server, text));
+                late.push((came + ANSWER_LIMIT, server, text, hints::WAKES));
             }
             if applied.is_some()
                 && let Some(text) = self.reply(call).filter(|text| self.refusals.contains(text))
@@ -85,14 +90,22 @@ impl Clients<'_> {
                     let text = format!(
                         "S{server} applies an entry after {name}'s request arrives, but answers with {text}, for the third time"
                     );
-                    late.push((left, server, text));
+                    late.push((left, server, text, hints::WRONG_REFUSAL));
                 }
             }
         }
         late.sort_unstable();
-        for (at, server, text) in late.into_iter().take(10) {
-            self.add(at, server, Act::Answer, None, text);
+        for (at, server, text, hint) in late.into_iter().take(10) {
+            self.add(at, server, Act::Answer, None, text).hint(hint);
         }
+    }
+
+    /// Returns `true` if the failure can be about this operation. A deadline is missed by one that is under way.
+    fn matters(&self, operation: &Operation) -> bool {
+        self.run.verdict.as_ref().is_none_or(|verdict| {
+            verdict.title != titles::SLOW_OPERATION
+                || operation.to.is_none_or(|to| to + AT_ONCE > verdict.at)
+        })
     }
 
     pub(super) fn wasteful(&mut self) {
@@ -104,11 +117,11 @@ impl Clients<'_> {
                 let silent = pair[0].reply.as_ref().is_none_or(|reply| reply.arrived.is_none());
                 let to = pair[1].to;
                 sticky = if silent && pair[0].to == to { sticky + 1 } else { 0 };
-                if sticky == STICKY {
+                if sticky == STICKY && self.operation(pair[1]).is_some_and(|op| self.matters(op)) {
                     let text = format!(
                         "{name} calls S{to} again, although it has not answered the last {STICKY} calls"
                     );
-                    found.push((pair[1].request.sent, *client, text));
+                    found.push((pair[1].request.sent, *client, text, hints::NEXT_SERVER));
                 }
             }
             let round = 4 * self.run.servers;
@@ -121,7 +134,7 @@ impl Clients<'_> {
             if let Some(calls) = hasty {
                 let text =
                     format!("{name} asks {round} times within 30 ms, and is refused each time");
-                found.push((calls[round - 1].request.sent, *client, text));
+                found.push((calls[round - 1].request.sent, *client, text, hints::CLERK_PAUSES));
             }
             let (mut astray, mut last) = (0, None);
             for operation in self.run.operations.iter().filter(|op| op.client == *name) {
@@ -132,13 +145,13 @@ impl Clients<'_> {
                         "{name} first asks S{}, although another server answered its previous operation, for the {ASTRAY}rd time in a row",
                         first.to
                     );
-                    found.push((first.request.sent, *client, text));
+                    found.push((first.request.sent, *client, text, hints::REMEMBERS_LEADER));
                 }
                 last = self.answer(operation).map(|answer| answer.server).or(last);
             }
         }
-        for (at, client, text) in found {
-            self.add(at, client, Act::Request, None, text);
+        for (at, client, text, hint) in found {
+            self.add(at, client, Act::Request, None, text).hint(hint);
         }
     }
 }

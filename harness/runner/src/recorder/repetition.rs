@@ -1,23 +1,19 @@
-//! Repeats a run with a recorder, and draws its timeline.
+//! Repeats a run with a recorder.
 
 use std::sync::Arc;
 
-use labrecord::EarlierViolation;
 use labrt::sim::{self, Backend, Config, FailureKind};
 use labrt::time::Duration;
 use labtester::Recorder;
-use labtester::report::{Attachment, Report, Verdict};
+use labtester::report::{Report, Verdict};
 use labtester::system::System;
 use labtester::task::is_testers;
 use raftapi::ServerId;
-use timeline::model::{Event, EventKind, micros};
-use timeline::risk::{Risk, Sample};
-use timeline::why::Story;
-use timeline::{Diagnosis, Run};
+use timeline::Run;
+use timeline::model::{BlockingLock, Event, EventKind, micros};
 
-use super::{Tape, TapeRecorder, disks, history, lines::Scribe, waiting};
+use super::{Tape, TapeRecorder, history, lines::Scribe, waiting};
 use crate::lines::Lines;
-use crate::spec;
 
 /// The run that is repeated, and how it ended.
 pub(crate) struct Subject<'a> {
@@ -29,7 +25,6 @@ pub(crate) struct Subject<'a> {
     /// The trace hash of the run that is repeated.
     pub(crate) trace: u64,
     pub(crate) failed: Option<Failed>,
-    pub(crate) samples: Vec<Sample>,
 }
 
 pub(crate) struct Failed {
@@ -37,47 +32,6 @@ pub(crate) struct Failed {
     pub(crate) report: Report,
     pub(crate) at: Duration,
     pub(crate) subject: timeline::model::Subject,
-}
-
-pub(crate) struct Drawing {
-    pub(crate) page: Attachment,
-    pub(crate) diagnosis: Option<Diagnosis>,
-    pub(crate) earlier: Option<EarlierViolation>,
-    pub(crate) spec: Option<String>,
-    pub(crate) risk: Option<Risk>,
-}
-
-/// Repeats the run `body` with a recorder, and draws the timeline.
-pub(crate) fn draw(
-    config: &Config,
-    subject: &Subject<'_>,
-    body: impl FnOnce(Arc<dyn Recorder>) + Send + 'static,
-) -> Drawing {
-    let mut run = record(config, subject, body);
-    let diagnosis = Diagnosis::of(&run);
-    if let (Some(diagnosis), Some(verdict)) = (&diagnosis, &mut run.verdict) {
-        diagnosis.add_to(&mut verdict.observed, &mut verdict.hint);
-    }
-    let story = Story::of(&run);
-    run.risk = Risk::of(&run, &story.findings, subject.samples.clone());
-    let text = timeline::page(&run, &story);
-    let page = Attachment { what: "timeline", ending: "html", text };
-    Drawing {
-        page,
-        diagnosis,
-        earlier: earlier(&run, &story),
-        spec: spec::line(&run),
-        risk: run.risk,
-    }
-}
-
-/// Returns the first violation, unless it came after the failure.
-fn earlier(run: &Run, story: &Story) -> Option<EarlierViolation> {
-    let (first, verdict) = (story.findings.first()?, run.verdict.as_ref()?);
-    (first.at <= verdict.at).then(|| EarlierViolation {
-        virtual_seconds: Duration::from_micros(first.at).as_secs_f64(),
-        text: first.text.clone(),
-    })
 }
 
 /// Repeats the run `body` with a recorder.
@@ -104,6 +58,9 @@ pub(crate) fn record(
     run.seed.clone_from(&subject.seed);
     run.trace = format!("{:016x}", outcome.report.trace_hash);
     run.end = micros(outcome.report.virtual_time);
+    let blocking_lock = outcome.report.blocking_lock.clone();
+    run.blocking_lock =
+        blocking_lock.map(|(until, text)| BlockingLock { until: micros(until), text });
     // Some of these tasks were gone by the time the recorder looked. Those of the tester can be part of a deadlock.
     if let Some(end) = outcome.result.as_ref().err().filter(|end| !end.tasks.is_empty()) {
         let tasks = end
@@ -138,11 +95,15 @@ pub(crate) fn record(
             .to_owned(),
     );
     run.verdict = subject.failed.as_ref().map(verdict_of);
-    tape.saves.lock().read_into(subject.system, &mut run);
+    if !hidden {
+        tape.saves.lock().read_into(subject.system, &mut run);
+    }
+    if hidden || hides_log {
+        tape.saves.lock().repeat_restarts(subject.system, &mut run);
+    }
     let clients = tape.history.lock().take();
     if let Some(clients) = clients {
-        let commands = disks::commands(subject.system, std::mem::take(&mut tape.saves.lock().logs));
-        history::add(&clients.history(), &commands, &mut run);
+        history::add(&clients.history(), &tape.deliveries.lock().commands, &mut run);
     }
     if hidden {
         timeline::add_derived_states(&mut run);

@@ -1,0 +1,79 @@
+//! The layout of reports on a terminal: labels, and lines that fit.
+
+/// The longest line, in characters. Only a single word, such as a path, can be longer.
+pub const WIDTH: usize = 120;
+
+/// The column in which the text after a label begins.
+const TEXT: usize = 13;
+
+/// Breaks a line at spaces. The further lines are indented by `indent` spaces.
+#[must_use]
+pub fn wrap(line: &str, indent: usize) -> String {
+    let mut wrapped = String::new();
+    let mut column = 0;
+    for word in line.split_inclusive(' ') {
+        if column > indent && column + word.trim_end().chars().count() > WIDTH {
+            wrapped.truncate(wrapped.trim_end().len());
+            wrapped.push('\n');
+            wrapped.push_str(&" ".repeat(indent));
+            column = indent;
+        }
+        wrapped.push_str(word);
+        column += word.chars().count();
+    }
+    wrapped
+}
+
+/// Formats a part of a report. All lines of the text are aligned with its first line.
+#[must_use]
+pub fn labelled_line(label: &str, text: &str) -> String {
+    let lines = text.trim_end().split('\n').enumerate().map(|(number, line)| {
+        let label = if number == 0 { label } else { "" };
+        let indent = line.len() - line.trim_start().len();
+        wrap(&format!("  {label:<10} {line}"), TEXT + indent)
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// Formats a shell command. A long one continues after a backslash, so that it can still be pasted.
+#[must_use]
+pub fn command_line(label: &str, command: &str) -> String {
+    let line = format!("  {label:<10} {command}");
+    if line.chars().count() <= WIDTH {
+        return line;
+    }
+    let continued = format!(" \\\n{:TEXT$}", "");
+    let line = line.replacen(" cargo ", &format!("{continued}cargo "), 1);
+    if line.lines().all(|line| line.chars().count() <= WIDTH) {
+        return line;
+    }
+    // The path of a replay file needs a line of its own if other variables come first.
+    line.replacen(
+        " LAB_REPLAY=",
+        &format!("{continued}LAB_REPLAY="),
+        usize::from(!command.starts_with("LAB_REPLAY=")),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_text_is_broken_at_spaces() {
+        let (long, path) = ("word ".repeat(22), "p".repeat(130));
+        let text = labelled_line("observed", &format!("{long}end\n  {path} end"));
+        let lines: Vec<&str> = text.lines().collect();
+        assert_eq!(lines[0], format!("  observed   {}", "word ".repeat(21).trim_end()));
+        assert_eq!(lines[1], "             word end");
+        assert_eq!(lines[2..], [format!("{:15}{path}", ""), format!("{:15}end", "")]);
+    }
+
+    #[test]
+    fn a_long_command_continues_after_a_backslash() {
+        assert_eq!(command_line("rerun", "A=1 cargo test"), "  rerun      A=1 cargo test");
+        let name = "n".repeat(95);
+        let expected = format!("  rerun      A=1 \\\n             cargo test {name}");
+        assert_eq!(command_line("rerun", &format!("A=1 cargo test {name}")), expected);
+    }
+}

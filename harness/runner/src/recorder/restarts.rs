@@ -1,0 +1,48 @@
+//! Finds out what a server without a view has restarted with. See [`Restart`].
+
+use std::sync::Arc;
+
+use labrpc::{NetEventKind, Network};
+use labrt::time::{self, Duration, Instant};
+use labtester::disk::{self, Disk};
+use labtester::system::System;
+use parking_lot::Mutex;
+use raftapi::ServerId;
+use timeline::model::{Micros, Restart};
+
+/// A server that is alone asks for votes within this time.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Starts a copy of a server that restarted `at` from this disk. Returns `None` if it fails, or sends nothing.
+pub(super) fn repeat(
+    system: System,
+    server: ServerId,
+    servers: usize,
+    at: Micros,
+    saved: Disk,
+) -> Option<Restart> {
+    disk::aside(0, move || {
+        let network = Network::new();
+        network.show_contents();
+        let first = Arc::new(Mutex::new(None));
+        let heard = Arc::clone(&first);
+        network.observe(move |event| {
+            if let (NetEventKind::RequestSent, Some(text)) = (event.kind, event.content) {
+                heard.lock().get_or_insert_with(|| (event.method.to_owned(), text.to_owned()));
+            }
+        });
+
+        let (node, raft, _applies) = disk::start(system, &network, server, servers, saved)?;
+        // Some servers read their disk in a separate task.
+        time::sleep(Duration::from_millis(1));
+        let (term, _) = node.run(|| raft.get_state()).ok()?;
+        let deadline = Instant::now() + PATIENCE;
+        while first.lock().is_none() && Instant::now() < deadline {
+            time::sleep(Duration::from_millis(100));
+        }
+        node.kill();
+
+        let (method, request) = first.lock().take()?;
+        Some(Restart { at, server: server.0, term: term.0, method, request })
+    })
+}

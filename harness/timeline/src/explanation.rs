@@ -1,0 +1,217 @@
+//! What a report says about the cause of a failure.
+//!
+//! A run can contain violations that have nothing to do with its failure: a late heartbeat does not make two servers
+//! apply different commands, and a vote that is not saved does no harm without a crash. So each violation is compared with
+//! the kind of the failure, and the first that can have led to it is named.
+
+use labrecord::Verdict;
+
+use crate::diagnosis::waiting_since;
+use crate::model::{EventKind, FailureReport, Micros, Resource, Run};
+use crate::rules::{Act, Finding, Rule};
+use crate::{Diagnosis, hints, titles};
+
+/// A violation within this time before the failure is the step that the tester has seen.
+const SAME_STEP: Micros = 3_000;
+
+/// A mistake of timing has no effect after this time.
+const LASTS: Micros = 2_500_000;
+
+/// The cause of a failure, as far as the run shows it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Explanation {
+    /// The first violation that can have led to the failure.
+    pub violation: Option<Finding>,
+    /// The same, unless it is the step at which the test failed.
+    pub earlier: Option<Finding>,
+    /// What kept the run from making progress.
+    pub diagnosis: Option<Diagnosis>,
+    /// A lock that has kept a server from working.
+    pub lock: Option<String>,
+    /// The first violation of safety, if none can have led to the failure.
+    pub unrelated: Option<Finding>,
+    /// What to check, the most likely first.
+    hints: Vec<&'static str>,
+}
+
+impl Explanation {
+    /// Explains the failure of a run that has these violations.
+    pub fn of(run: &Run, findings: &[Finding]) -> Explanation {
+        let Some(verdict) = &run.verdict else { return Explanation::default() };
+        let diagnosis = Diagnosis::of(run);
+        let failure = Failure { run, verdict, diagnosis: diagnosis.as_ref() };
+
+        let before =
+            || findings.iter().filter(|found| found.at <= verdict.at && !found.hint.is_empty());
+        let causes: Vec<&Finding> = before().filter(|found| failure.can_follow(found)).collect();
+        let cause = failure.closest(&causes);
+        let unrelated = before().find(|found| cause.is_none() && is_about_safety(found)).cloned();
+        let lock = failure.blocking_lock(cause);
+
+        let found =
+            cause.map(|found| found.hint).or(diagnosis.as_ref().map(|found| found.hint.text));
+        let mut hints: Vec<_> = lock.iter().map(|_| hints::LOCKS).chain(found).collect();
+        hints.dedup();
+        // The report shows this step already.
+        let is_failure =
+            |found: &&Finding| found.rule == Rule::InOrder && found.at + SAME_STEP > verdict.at;
+        let earlier = cause.filter(|found| !is_failure(found)).cloned();
+        Explanation { violation: cause.cloned(), earlier, diagnosis, lock, unrelated, hints }
+    }
+
+    /// Returns the rule that is most likely broken. Failures for which it is the same have one cause.
+    pub fn cause(&self) -> Option<&'static str> {
+        self.hints.first().copied()
+    }
+
+    /// Adds what was observed to a report, and puts the hints about the cause first. The test's own hint stays, unless
+    /// it is a general one.
+    pub fn add_to(&self, report: &mut FailureReport) {
+        let seen = self.diagnosis.iter().map(|diagnosis| &diagnosis.seen).chain(&self.lock);
+        if self.diagnosis.is_some() {
+            report.observed.truncate(report.observed.find('\n').unwrap_or(report.observed.len()));
+        }
+        seen.for_each(|line| report.observed.extend(["\n", line]));
+
+        let mut hints: Vec<String> =
+            self.hints.iter().map(|hint| format!("check {hint}")).collect();
+        let own = std::mem::take(&mut report.hint);
+        match report.kind {
+            _ if hints.is_empty() => hints.push(own),
+            // The place of a panic, or the advice of a test of costs, which is more exact than a pattern in messages.
+            Verdict::Panic => hints.insert(0, own),
+            Verdict::Budget if self.earlier.is_none() => hints.insert(0, own),
+            Verdict::Liveness if titles::is_stall(&report.title) => {}
+            // The rule that has failed is only a consequence.
+            Verdict::Safety
+                if self.earlier.as_ref().is_some_and(|found| found.rule != Rule::Clients) => {}
+            _ => hints.push(own),
+        }
+        hints.retain(|hint| !hint.is_empty());
+        report.hint = hints.join("\n");
+    }
+}
+
+/// Returns `true` if this is about who may vote or lead.
+fn is_about_votes(found: &Finding) -> bool {
+    match found.rule {
+        Rule::OneVote | Rule::Majority | Rule::ElectionSafety => true,
+        Rule::Persistence => [hints::TERM_SAVED, hints::VOTE_SAVED].contains(&found.hint),
+        _ => false,
+    }
+}
+
+fn is_about_timing(found: &Finding) -> bool {
+    matches!(found.rule, Rule::Elections | Rule::Speech | Rule::Locks | Rule::Progress)
+}
+
+/// Returns `true` if this violation can make servers disagree in some run.
+fn is_about_safety(found: &Finding) -> bool {
+    is_about_votes(found) || matches!(found.rule, Rule::Persistence | Rule::OwnTerm | Rule::Stored)
+}
+
+struct Failure<'a> {
+    run: &'a Run,
+    verdict: &'a FailureReport,
+    diagnosis: Option<&'a Diagnosis>,
+}
+
+impl Failure<'_> {
+    /// Returns `true` if the failure can be a consequence of this violation.
+    fn can_follow(&self, found: &Finding) -> bool {
+        if found.rule == Rule::Persistence && found.act == Act::Save && !self.has_crashed(found) {
+            return false;
+        }
+        let subject = &self.verdict.subject;
+        match self.verdict.kind {
+            Verdict::Safety if subject.term.is_some() && subject.index.is_none() => {
+                is_about_votes(found)
+                    || matches!(found.rule, Rule::NewerTerm | Rule::OldLeader)
+                    || found.hint == hints::TERM_GOES_BACK
+            }
+            Verdict::Safety | Verdict::Panic => {
+                !is_about_timing(found) && found.hint != hints::ONLY_MISSING
+            }
+            Verdict::Deadlock => found.rule == Rule::Locks,
+            Verdict::Liveness | Verdict::Budget => self.can_delay(found),
+            _ => false,
+        }
+    }
+
+    /// Returns `true` if what was not saved can have been lost.
+    fn has_crashed(&self, found: &Finding) -> bool {
+        let FailureReport { kind, at, title, .. } = self.verdict;
+        // Such a failure comes from a copy of the disk.
+        if *kind == Verdict::Safety
+            && ["crash", "disk", "saved"].iter().any(|word| title.contains(word))
+        {
+            return true;
+        }
+        // Some violations are noticed only after the restart.
+        let since = if *kind == Verdict::Safety && found.at + LASTS > *at { 0 } else { found.at };
+        let mut own = self.run.events.iter().filter(|event| event.server == Some(found.server));
+        own.any(|event| {
+            let restarts = event.what == EventKind::Started && event.at == found.at;
+            (event.what == EventKind::Crashed && (since..=*at).contains(&event.at)) || restarts
+        })
+    }
+
+    /// Returns `true` if this violation can have made the run slow or expensive.
+    fn can_delay(&self, found: &Finding) -> bool {
+        let verdict = self.verdict;
+        let is_about_size =
+            matches!(verdict.subject.resource, Some(Resource::Bytes | Resource::Snapshots));
+        // Costs add up over the whole run.
+        let is_recent = verdict.kind == Verdict::Budget
+            || verdict.title == titles::TOO_LONG
+            || found.at + LASTS >= waiting_since(self.run, verdict.at);
+        match found.rule {
+            _ if found.hint == hints::NEW_TERM_NEW_VOTE => self.diagnosis.is_none_or(|diagnosis| {
+                diagnosis.hint.act == Act::Vote || diagnosis.is_about_timing()
+            }),
+            _ if is_about_votes(found) => false,
+            Rule::OwnTerm => false,
+            Rule::Elections | Rule::Speech => {
+                // Otherwise the diagnosis explains why the servers had time for such a step.
+                let fits = self.diagnosis.is_none_or(|diagnosis| {
+                    diagnosis.hint.text == found.hint || diagnosis.is_about_timing()
+                });
+                is_recent && !is_about_size && (fits || verdict.kind == Verdict::Budget)
+            }
+            Rule::Locks | Rule::Progress | Rule::NewerTerm | Rule::OldLeader => is_recent,
+            // Requests wait because Raft makes no progress.
+            Rule::Clients => self.diagnosis.is_none() || found.hint == hints::NEXT_SERVER,
+            _ => true,
+        }
+    }
+
+    /// Returns the first of these violations; or a later one of the same kind, if that has the failure's subject.
+    fn closest<'f>(&self, causes: &[&'f Finding]) -> Option<&'f Finding> {
+        let first = *causes.first()?;
+        let subject = &self.verdict.subject;
+        let has_subject = |found: &&Finding| match subject.index {
+            Some(_) => found.index == subject.index,
+            None => Some(found.term) == subject.term,
+        };
+        let mut same_kind = causes.iter().copied().filter(|found| found.hint == first.hint);
+        Some(same_kind.find(has_subject).unwrap_or(first))
+    }
+
+    /// Returns the lock that has blocked a task, if the failure and this cause of it can follow from that.
+    fn blocking_lock(&self, cause: Option<&Finding>) -> Option<String> {
+        let lock = self.run.blocking_lock.as_ref()?;
+        let is_slow = match self.verdict.kind {
+            Verdict::Liveness | Verdict::Deadlock => true,
+            Verdict::Budget => self.verdict.subject.resource == Some(Resource::Time),
+            _ => false,
+        };
+        let is_recent = lock.until + LASTS >= waiting_since(self.run, self.verdict.at);
+        // A lock makes a server silent. It does not make it send or answer something wrong.
+        let is_silence = match (cause, self.diagnosis) {
+            (Some(found), _) => is_about_timing(found) || found.hint == hints::WAKES,
+            (None, Some(diagnosis)) => diagnosis.is_about_silence(),
+            (None, None) => true,
+        };
+        (is_slow && is_recent && is_silence).then(|| lock.text.clone())
+    }
+}

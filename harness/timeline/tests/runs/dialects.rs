@@ -1,0 +1,107 @@
+//! The same violation is found whatever methods and fields are called, and however they are laid out.
+
+use timeline::add_derived_states;
+use timeline::model::EventKind;
+use timeline::rules::findings;
+
+use crate::{APPEND, Script, VOTE};
+
+/// The four messages of a design. `$t` is the term, `$s` the sender, `$i` and `$j` the index and the term of the entry that
+/// is named, `$e` the entries, and `$c` the commit index.
+struct Design {
+    vote: &'static str,
+    granted: &'static str,
+    append: &'static str,
+    accepted: &'static str,
+    entry: &'static str,
+    /// What the design adds to an index.
+    offset: i64,
+}
+
+/// Returns the violations in a run in which S1 acknowledges two entries, and then votes for an empty log.
+fn violations(design: &Design) -> Vec<String> {
+    let fill = |text: &str, term: i64, sender: i64, (index, of): (i64, i64), entries: usize| {
+        let values = [term, sender, index + design.offset, of, design.offset.min(0)];
+        let entries = vec![design.entry; entries].join(",");
+        let names = ["$t", "$s", "$i", "$j", "$c"].into_iter().zip(values);
+        names.fold(text.replace("$e", &entries), |text, (name, value)| {
+            text.replace(name, &value.to_string())
+        })
+    };
+    let mut script = Script::of(3);
+    script.0.methods = vec!["A.First".to_owned(), "A.Second".to_owned()];
+    for index in [1, 2] {
+        script.event(1_500, 0, EventKind::Command { index, term: 1, command: "x".to_owned() });
+    }
+    let calls = [
+        (1_000, 0, VOTE, 1, (0, 0), 0),
+        (2_000, 0, APPEND, 1, (0, 0), 2),
+        (3_000, 0, APPEND, 1, (2, 1), 0),
+        (9_000, 2, VOTE, 3, (0, 0), 0),
+        (9_900, 0, VOTE, 4, (2, 1), 0),
+    ];
+    for (at, from, method, term, entry, entries) in calls {
+        let texts = if method == VOTE {
+            [design.vote, design.granted]
+        } else {
+            [design.append, design.accepted]
+        };
+        let [request, reply] = texts.map(|text| fill(text, term, from, entry, entries));
+        script.call(at, (from.try_into().unwrap(), 1), method, [&request, &reply]);
+    }
+    add_derived_states(&mut script.0);
+    findings(&script.0).into_iter().map(|found| found.text).collect()
+}
+
+const DESIGNS: [Design; 4] = [
+    // Names that say nothing.
+    Design {
+        vote: r#"{"a":$j,"b":$s,"c":$t,"d":$i}"#,
+        granted: r#"{"x":true,"y":$t}"#,
+        append: r#"{"a":$c,"b":$j,"c":[$e],"d":$s,"e":$i,"f":$t}"#,
+        accepted: r#"{"x":$t,"y":true,"z":0}"#,
+        entry: r#"{"p":[120],"q":$t}"#,
+        offset: 0,
+    },
+    // Tuples, enums and options.
+    Design {
+        vote: r#"{"epoch":$t,"from":$s,"tip":[$j,$i]}"#,
+        granted: r#"{"Granted":{"epoch":$t}}"#,
+        append: r#"{"epoch":$t,"from":$s,"after":[$i,$j],"batch":[$e],"committed":$c}"#,
+        accepted: r#"{"epoch":$t,"retry_from":null}"#,
+        entry: r#"[$t,"x"]"#,
+        offset: 0,
+    },
+    // A log that begins at 0, and replies that say `reject`.
+    Design {
+        vote: r#"{"term":$t,"last_log_index":$i,"last_log_term":$j}"#,
+        granted: r#"{"term":$t,"reject":false}"#,
+        append: r#"{"term":$t,"index":$i,"log_term":$j,"entries":[$e],"commit":$c}"#,
+        accepted: r#"{"term":$t,"reject":false}"#,
+        entry: r#"{"term":$t,"data":"x"}"#,
+        offset: -1,
+    },
+    // The length of a log with a dummy entry, and the next index.
+    Design {
+        vote: r#"{"term":$t,"log_len":$i,"log_term":$j}"#,
+        granted: r#"{"term":$t,"ok":true}"#,
+        append: r#"{"term":$t,"next":$i,"term_before":$j,"entries":[$e],"commit":$c}"#,
+        accepted: r#"{"term":$t,"ok":true}"#,
+        entry: r#"{"term":$t,"data":"x"}"#,
+        offset: 1,
+    },
+];
+
+#[test]
+fn messages_are_understood_by_their_shapes_and_values() {
+    let expected = ["S1 votes in T3 for S2, whose log ends with T0:i0; its own has T1:i2"];
+    for design in &DESIGNS {
+        assert_eq!(violations(design), expected, "{}", design.append);
+    }
+}
+
+#[test]
+fn messages_that_are_not_understood_accuse_no_server() {
+    let design = Design { append: r#"{"payload":[1,2,3]}"#, accepted: "null", ..DESIGNS[0] };
+    assert_eq!(violations(&design), [""; 0]);
+}
