@@ -75,8 +75,8 @@ fairness: RUNS := 1
 fairness: ## check that no verdict depends on view or on the names of methods and fields: make fairness ONLY=R01,C310
 	$(MUTANTS) --runs $(RUNS) fairness
 
-explain: ## check that reports of buggy servers point at the bug: make explain ONLY=R50
-	$(MUTANTS) explain
+explain: ## check that reports of buggy servers point at the bug: make explain ONLY=R50 (QUICK=yes: print them)
+	$(MUTANTS) explain $(if $(QUICK),--quick)
 
 spec: ## check that the specification refuses the runs that `make explain` has recorded
 	$(MUTANTS) spec

@@ -11,7 +11,7 @@ use labrecord::{Record, Verdict};
 use serde::{Deserialize, Serialize};
 use timeline::model::Micros;
 use timeline::why::Story;
-use timeline::{Diagnosis, Run};
+use timeline::{Diagnosis, Explanation as Cause, Run};
 
 use crate::explained::{self, Explanation, Judgement, Lost, Row};
 use crate::mutant::Mutant;
@@ -72,6 +72,28 @@ pub(crate) fn run(options: &Options, buggy: &[&Mutant], sources: &Sources) -> Re
     }
     let correct = rows.iter().filter(|row| explained::is_correct(&row.with));
     Ok(100 * correct.count() >= GOAL * rows.len())
+}
+
+/// Prints the report of each buggy server without a view. Returns true if enough of them point at the bug.
+pub(crate) fn print_reports(
+    options: &Options,
+    buggy: &[&Mutant],
+    sources: &Sources,
+) -> Result<bool> {
+    let archive = Archive { folder: options.place().join("explained-without-view"), view: "no" };
+    let copy = options.copy(sources, 0);
+    let mut correct = 0;
+    copy.build_each(buggy, |mutant, tests| {
+        let tests = tests.map(|tests| tests.with("LAB_VIEW", archive.view));
+        let found = tests.and_then(|tests| failing_run(&copy, &tests, mutant, options));
+        archive.write(mutant, sources.key(mutant), found.map_err(|error| format!("{error:#}")))?;
+        let explanation = archive.explanation(mutant);
+        correct += usize::from(explained::is_correct(&explanation));
+        print(&explained::report(mutant, &explanation));
+        Ok(())
+    })?;
+    print(&format!("{correct} of {} reports point at the bug\n", buggy.len()));
+    Ok(100 * correct >= GOAL * buggy.len())
 }
 
 /// A folder for the records and timelines of failed runs.
@@ -149,16 +171,17 @@ fn failing_run(
     fail_again(&failed[0].test, &failed[0].seed)?.context("the failure does not repeat")
 }
 
-/// Compares the first violation in a timeline, or else the diagnosis in the report, with the step and role in the header
+/// Compares the violation that the report names, or else its diagnosis, with the step and role in the header
 /// of the patch.
 fn judge(mutant: &Mutant, run: &Run) -> Judgement {
     let story = Story::of(run);
     let lost = lost(mutant, run, &story);
-    let (step, role, text) = match (story.findings.first(), Diagnosis::of(run)) {
+    let cause = Cause::of(run, &story.findings);
+    let (step, role, text) = match (cause.violation, cause.diagnosis) {
         (Some(first), _) if first.server < run.servers => {
-            (word(first.act), word(first.role), first.text.clone())
+            (word(first.act), word(first.role), first.text)
         }
-        (Some(first), _) => (word(first.act), "client".to_owned(), first.text.clone()),
+        (Some(first), _) => (word(first.act), "client".to_owned(), first.text),
         (None, Some(Diagnosis { seen, hint })) => (word(hint.act), word(hint.role), seen),
         (None, None) => {
             let points_at = "nothing".to_owned();

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use anyhow::Result;
-use labrecord::{Record, Shrunk};
+use labrecord::{Record, Shrunk, labelled_line};
 
 use crate::mutant::{Lab, Mutant};
 use crate::summary::percentile;
@@ -66,6 +66,23 @@ pub(crate) fn line(Row { mutant, with, without }: &Row) -> String {
     format!("{id:<31} {with}\n{:<39}without a view: {without}\n", "")
 }
 
+/// Formats the report of one patch, and whether it points at the bug.
+pub(crate) fn report(mutant: &Mutant, explanation: &Explanation) -> String {
+    let id = mutant.id();
+    let (record, judgement) = match explanation {
+        Ok(both) => both,
+        Err(error) => return format!("{id}: NOT EXPLAINED: {error:#}\n\n"),
+    };
+    let mut text = format!("{id}: {}\n", verdict(judgement));
+    if let Some(report) = &record.report {
+        let _ = writeln!(text, "{report}");
+    }
+    if let Some(earlier) = &record.earlier {
+        let _ = writeln!(text, "{}", labelled_line("earlier", &earlier.to_string()));
+    }
+    text + "\n"
+}
+
 /// Formats EXPLAINED.md.
 pub(crate) fn markdown(rows: &[Row]) -> String {
     let mut text = format!(
@@ -76,9 +93,9 @@ pub(crate) fn markdown(rows: &[Row]) -> String {
          - *Shrunk*: faults, commands, and lost or late messages, before and after shrinking; and how long that took.\n\
          - *Bug*: the incorrect step, and the role of the server that takes it. They are in the header of the patch (`step:`, `by:`), \
          and were written before the timeline was seen; those of R57b, R122, R306, K217, K218 and K226 were corrected later.\n\
-         - *Points at*: the first step in red in the timeline. It is correct if it is the bug. For a lack of progress, which has no \
-         single incorrect step, it is correct if it is the step that was not taken, on the server that did not take it. If no \
-         step is red, this is the line that the report adds under `observed`.\n\
+         - *Points at*: the violation that the report names in `earlier`. It is correct if it is the bug. For a lack of progress, which has no \
+         single incorrect step, it is correct if it is the step that was not taken, on the server that did not take it. If there is \
+         none, this is the line that the report adds under `observed`.\n\
          - *Without view*: the same if the Raft does not implement `view`.\n\n{}",
         sums(rows)
     );

@@ -101,7 +101,11 @@ enum Command {
     /// Check that `--runs` seeds lead to the same runs without `view` and with other names of methods and fields.
     Fairness,
     /// Check whether the timelines of failures point at the bug, and write EXPLAINED.md.
-    Explain,
+    Explain {
+        /// Only print each report without a view, and neither shrink nor write anything.
+        #[arg(long)]
+        quick: bool,
+    },
     /// Check the runs that `explain` has recorded against the formal specification of Raft.
     Spec,
     /// Run systematic exploration on the Rafts, with at most `--runs` runs each.
@@ -190,8 +194,9 @@ fn run(options: &Options) -> Result<bool> {
         Ok(some)
     };
     match options.command {
-        Command::Explain => {
-            explain::run(options, &some("buggy servers", Mutant::is_buggy)?, &sources)
+        Command::Explain { quick } => {
+            let explain = if quick { explain::print_reports } else { explain::run };
+            explain(options, &some("buggy servers", Mutant::is_buggy)?, &sources)
         }
         Command::Spec => {
             spec::run(options, &some("safety or persistence bugs of 3A to 3C", spec::covers)?)

@@ -159,7 +159,8 @@ impl Tests {
         deadline: Instant,
     ) -> Result<()> {
         // If patches run one after the other, as in `explain`, each can run two tests at a time.
-        let one_by_one = options.jobs == 1 || matches!(options.command, crate::Command::Explain);
+        let one_by_one =
+            options.jobs == 1 || matches!(options.command, crate::Command::Explain { .. });
         let stop_tests = AtomicBool::new(false);
         let all: Vec<Mutex<Tested>> = tested.drain(..).map(Mutex::new).collect();
         parallel::each(if one_by_one { 2 } else { 1 }, &all, |_, tested| {
