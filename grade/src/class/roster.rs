@@ -40,6 +40,12 @@ impl Roster {
         for (person, row) in people.iter().zip(&table.rows) {
             extra_days.insert(person.name.clone(), days(&table, row)?);
         }
+        let extended = extra_days.iter().filter(|(_, days)| **days > 0);
+        let extended: Vec<String> =
+            extended.map(|(name, days)| format!("{name} +{days}")).collect();
+        if !extended.is_empty() {
+            eprintln!("extra days: {}", extended.join("; "));
+        }
         Ok(Roster { table, people, extra_days })
     }
 
