@@ -292,6 +292,7 @@ impl Policy {
         if self.graded == Graded::Mit {
             self.keep_mits(&mut terms, &mut totals)?;
         }
+        self.warn_of_open_totals(&terms, &totals);
         for (part, points) in totals {
             let of_part = terms.iter_mut().filter(|terms| terms.about.part == part);
             let (own, sharing): (Vec<_>, Vec<_>) =
@@ -310,6 +311,21 @@ impl Policy {
             }
         }
         Ok(terms)
+    }
+
+    /// A policy may have been written to give points to every test of a part, before the part got more tests.
+    fn warn_of_open_totals(&self, terms: &[Terms], totals: &BTreeMap<String, f64>) {
+        for of_part in terms.chunk_by(|a, b| a.about.part == b.about.part) {
+            let part = &of_part[0].about.part;
+            let (own, others): (Vec<_>, Vec<_>) =
+                of_part.iter().partition(|terms| self.gives_points(terms));
+            let rest: f64 = others.iter().map(|terms| terms.points).sum();
+            if !own.is_empty() && rest > 0.0 && !totals.contains_key(part) {
+                eprintln!(
+                    "part {part}: tests that the policy does not name add {rest} points; `parts.{part}.points` fixes the total"
+                );
+            }
+        }
     }
 
     fn gives_points(&self, terms: &Terms) -> bool {

@@ -52,8 +52,8 @@ pub fn read(root: &Path) -> Result<Files> {
         let entry = entry?;
         if entry.file_type().is_file() {
             let path = entry.path();
-            let name = path.strip_prefix(root)?.to_str();
-            let name = name.with_context(|| format!("{}: not UTF-8", path.display()))?;
+            // No source has a name in another encoding, but a student's report may.
+            let Some(name) = path.strip_prefix(root)?.to_str() else { continue };
             let contents = fs::read(path).with_context(|| path.display().to_string())?;
             files.insert(name.to_owned(), contents);
         }

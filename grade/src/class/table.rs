@@ -81,6 +81,9 @@ impl Table {
             eprintln!("{}: the last row is a total, and is ignored", table.name);
             table.rows.pop();
         }
+        if table.rows.is_empty() {
+            eprintln!("{} has no rows below its header", table.name);
+        }
         table.find_columns(known)?;
         table.check_other_columns(known)?;
         Ok(table)

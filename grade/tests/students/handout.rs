@@ -51,6 +51,8 @@ fn files_of_the_staff_are_not_handed_out() {
     assert_eq!(containing(&packed, &[MARKER]), ["labrpc/src/lib.rs", "raft/src/lib.rs"]);
     assert!(packed.iter().all(|(path, contents)| out[path] == *contents));
     assert_eq!(packed.len() + 1, out.len());
+    // Students do not build the libraries that only grading needs.
+    assert!(!containing(&out, &["default = [\"formats\""]).contains(&"grade/Cargo.toml"));
 
     let said = refused(&staff.join("out"), &HANDOUT);
     assert!(said.contains("is not the staff's workspace"), "{said}");
