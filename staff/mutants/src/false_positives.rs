@@ -31,7 +31,7 @@ pub(crate) fn run(options: &Options, correct: &[&Mutant], sources: &Sources) -> 
     if options.only.is_empty() {
         for name in third_party::names(&options.root)? {
             let folder = third_party::lay_out(&options.root, &name, sources)?;
-            let copy = WorkingCopy { folder, sources };
+            let copy = WorkingCopy { folder, sources, explores: false };
             let found =
                 copy.build().and_then(|tests| record(&tests, &copy, "", &["yes", "no"], options));
             clean &= report(&name, found);

@@ -137,7 +137,8 @@ impl Options {
     /// Returns the working copy of a job, numbered from 0.
     fn copy<'a>(&self, sources: &'a Sources, job: u32) -> WorkingCopy<'a> {
         let folder = self.place().join(format!("job{}", job + 1));
-        WorkingCopy { folder, sources }
+        let explores = matches!(self.command, Command::Search | Command::Methods(_));
+        WorkingCopy { folder, sources, explores }
     }
 
     /// Returns true if the patches are cargo-mutants' edits. There are hundreds, and it only matters whether a graded

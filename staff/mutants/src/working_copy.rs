@@ -20,6 +20,8 @@ use crate::switches::{self, Change, Switched};
 pub(crate) struct WorkingCopy<'a> {
     pub(crate) folder: PathBuf,
     pub(crate) sources: &'a Sources,
+    /// `true` if the code that explores and hunts is optimized, which takes longer to build.
+    pub(crate) explores: bool,
 }
 
 impl WorkingCopy<'_> {
@@ -91,10 +93,10 @@ impl WorkingCopy<'_> {
         let root = self.folder.clone();
         let build = Build { root };
         let mut cargo = build.command();
-        cargo
-            .args(cargo::OPTIMIZED)
-            .args(["--target-dir", "target"])
-            .env_remove("CARGO_TARGET_DIR");
+        if self.explores {
+            cargo.args(cargo::OPTIMIZED);
+        }
+        cargo.args(["--target-dir", "target"]).env_remove("CARGO_TARGET_DIR");
         Ok(Tests { binary: build.run(cargo)?, variables: Vec::new() })
     }
 

@@ -38,7 +38,9 @@ impl Cluster {
         let began = Instant::now();
         let answer = node.run(|| raft.start(command.to_vec()));
         let took = began.elapsed();
-        let Ok(answer) = answer else {
+        // Once `kill` has been called, a server may refuse a command that it has appended.
+        let is_running = self.shared.running.has(server);
+        let Some(answer) = answer.ok().filter(|answer| answer.is_ok() || is_running) else {
             self.checker().tell(|history, _| {
                 history.applied.cut_short(call);
                 Ok(())

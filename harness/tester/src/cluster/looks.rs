@@ -16,7 +16,9 @@ impl Cluster {
         // One at a time: otherwise an older answer could be recorded after a newer one.
         let _looking = self.shared.looking[server.0].lock();
         let first_calls = self.purposes().take_pending(server);
-        let state = node.run(|| raft.get_state()).ok()?;
+        // Once `kill` has been called, the answer may be anything.
+        let state =
+            node.run(|| raft.get_state()).ok().filter(|_| self.shared.running.has(server))?;
         let is_new_leader = self.checker().saw(server, node.incarnation(), state);
         if is_new_leader {
             tracing::info!(target: topic::TEST, "{server} leads {}", state.0);
