@@ -50,7 +50,7 @@ situations! {
     CrashesAtReply = "crashes-at-reply",
     /// A server crashed at the moment when its first reply in a term, usually a vote, was delivered.
     CrashesAtVote = "crashes-at-vote",
-    /// A server that had been unreachable crashed at one of its first replies, while there were no other faults.
+    /// A server that had been away crashed soon after its return.
     CrashesComingBack = "crashes-coming-back",
     /// A server crashed when its service had received a command, but not applied it.
     CrashesAtApply = "crashes-at-apply",

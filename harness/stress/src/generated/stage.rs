@@ -90,12 +90,14 @@ impl Stage {
         }
     }
 
-    /// Crashes and restarts a server with this probability, if the part has crashes.
-    pub(super) fn maybe_restart(&self, server: ServerId, probability: f64, dice: &mut Rng) {
-        if dice.random_bool(probability) && self.setting.part.has_crashes() {
+    /// Crashes and restarts a server with this probability, if the part has crashes. Returns whether it did.
+    pub(super) fn maybe_restart(&self, server: ServerId, probability: f64, dice: &mut Rng) -> bool {
+        let restarts = dice.random_bool(probability) && self.setting.part.has_crashes();
+        if restarts {
             self.cluster.restart(server);
             self.cluster.connect(server);
         }
+        restarts
     }
 
     /// Waits until one of these servers leads the newest term among them. Returns as soon as it does, so usually before

@@ -3,8 +3,7 @@
 //! In the first phase, everything in the `Environment` is injected. Every rule of the
 //! checker applies at each event, and occasionally a majority is started from copies of its disks (`durability`).
 //! In the second phase, the faults end for some majority, which must make progress within a stated time, and then
-//! for all servers. In the stress test of Raft, one server is then disconnected, and crashes as it comes back. In the
-//! end `kill()` must stop all servers.
+//! for all servers. In the end `kill()` must stop all servers.
 //!
 //! - [`raft`] and [`kv`] are the stories of the two stress tests.
 //! - The environment depends on the seed alone, and also decides the size of the cluster. It is printed in the log,

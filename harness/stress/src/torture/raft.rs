@@ -23,9 +23,6 @@ use super::task_leaks;
 /// After this time, all messages that were delayed by the faults have arrived.
 pub(super) const OLD_MESSAGES: Duration = Duration::from_secs(9);
 
-/// A server that comes back has missed fewer commands than this, which often include one or more snapshots.
-const MISSED: u64 = 40;
-
 /// How long the idle cluster is observed.
 const SILENCE: Duration = Duration::from_secs(3);
 
@@ -43,7 +40,6 @@ pub fn raft(cluster: &Cluster) {
     }
     injector.end();
     a_majority_makes_progress(cluster);
-    a_server_comes_back(cluster, &injector);
     all_servers_make_progress(cluster, &environment);
     conclude(cluster, &injector);
     task_leaks::expect_an_end(cluster);
@@ -105,23 +101,6 @@ fn end_faults(cluster: &Cluster) {
         cluster.restart_if_down(server);
         cluster.connect(server);
     }
-}
-
-/// Disconnects one server of a healthy cluster, reconnects it after the others have made progress, and
-/// crashes it at one of its first replies. The server must still have whatever it had just acknowledged,
-/// entries or a snapshot, or get it again from the same leader.
-fn a_server_comes_back(cluster: &Cluster, injector: &FaultInjector) {
-    let mut dice = cluster.dice("torture/who comes back");
-    end_faults(cluster);
-    let leader = cluster.expect_settled_leader();
-    let victim = cluster.after(leader, dice.random_range(1..cluster.len()));
-    cluster.disconnect(victim);
-    for _ in 0..dice.random_range(1..MISSED) {
-        cluster.expect_agreement_of(cluster.len() - 1);
-    }
-    injector.crash_at_answer(victim, dice.random_range(1..6));
-    cluster.connect(victim);
-    cluster.expect_agreement_of(cluster.len());
 }
 
 fn all_servers_make_progress(cluster: &Cluster, environment: &Environment) {

@@ -3,6 +3,7 @@
 
 use labrt::rand::Rng;
 use labrt::time::Duration;
+use labtester::coverage::Situation;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
@@ -75,7 +76,9 @@ pub(in crate::generated) fn comeback(
     } else {
         stage.cluster.sleep(Duration::from_millis(dice.random_range(0..600)));
     }
-    stage.maybe_restart(server, 0.3, dice);
+    if stage.maybe_restart(server, 0.3, dice) {
+        stage.injector.shared.coverage.met(Situation::CrashesComingBack);
+    }
     if stage.crown(server) {
         stage.load.release();
         stage.load.give(server, u64::from(held.is_some()), dice);

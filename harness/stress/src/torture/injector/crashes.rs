@@ -145,22 +145,6 @@ impl FaultInjector {
         });
     }
 
-    /// Crashes this server when its `n`-th reply from now on is delivered, and restarts it immediately.
-    pub(crate) fn crash_at_answer(&self, victim: ServerId, n: u64) {
-        let (cluster, shared) = (self.cluster.downgrade(), Arc::clone(&self.shared));
-        let answers = AtomicU64::new(0);
-        self.cluster.network().observe(move |event| {
-            if event.kind == NetEventKind::ReplyDelivered
-                && server(event.to) == Some(victim)
-                && answers.fetch_add(1, Ordering::Relaxed) + 1 == n
-                && let Some(cluster) = cluster.upgrade()
-                && cluster.choices().fault(Verb::Strike, || format!("{victim}, at an answer"))
-            {
-                shared.crash_now(&cluster, victim, Situation::CrashesComingBack);
-            }
-        });
-    }
-
     pub(super) fn bring_back(&self, victim: ServerId) {
         let _hands = self.shared.hands.lock();
         let connected = self.cluster.is_connected(victim);

@@ -32,18 +32,21 @@ use super::environment::{Environment, Every};
 const NOT_OVER_RAFT: [Situation; 3] =
     [Situation::Operations, Situation::Retries, Situation::SlowApplies];
 
-/// Situations that cannot be counted in the stress test of the service, because the service is the
-/// student's, and clients give the commands.
-const NOT_OVER_THE_SERVICE: [Situation; 5] = [
-    Situation::Stalls,
-    Situation::CallsBack,
-    Situation::CommandsTaken,
-    Situation::CommandsLost,
+/// Situations that only the scenes of generated runs bring about.
+const IN_SCENES: [Situation; 4] = [
     Situation::CrashesComingBack,
+    Situation::StopsAtGaps,
+    Situation::ChosenLeaders,
+    Situation::LateRivals,
 ];
 
+/// Situations that cannot be counted in the stress test of the service, because the service is the
+/// student's, and clients give the commands.
+const NOT_OVER_THE_SERVICE: [Situation; 4] =
+    [Situation::Stalls, Situation::CallsBack, Situation::CommandsTaken, Situation::CommandsLost];
+
 /// Situations that are counted by examining every message, or by the story of a stress test.
-const EFFECTS: [Situation; 14] = [
+const EFFECTS: [Situation; 13] = [
     Situation::ConflictsOfOne,
     Situation::ConflictsOfFew,
     Situation::ConflictsOfMany,
@@ -55,7 +58,6 @@ const EFFECTS: [Situation; 14] = [
     Situation::Pauses,
     Situation::CommandsTaken,
     Situation::CommandsLost,
-    Situation::CrashesComingBack,
     Situation::Operations,
     Situation::Retries,
 ];
@@ -116,6 +118,7 @@ impl FaultInjector {
         let injector = FaultInjector::idle(cluster, environment);
         injector.shared.effects.watch(cluster);
         injector.watch();
+        injector.shared.coverage.cannot_count(&IN_SCENES);
         injector
     }
 
