@@ -67,6 +67,9 @@ struct Options {
     /// Number of seeds of each test that a buggy server runs even if it has failed, for the shares in MATRIX.csv.
     #[arg(long, global = true, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     first_runs: u64,
+    /// Run a buggy server on every part of its lab, even if its own part fails it.
+    #[arg(long, global = true)]
+    every_part: bool,
     /// Only the graded tests with this in their names. No result is kept.
     #[arg(long, global = true)]
     tests: Option<String>,

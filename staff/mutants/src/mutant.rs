@@ -133,6 +133,11 @@ impl Mutant {
         format!("{}-{}", self.number, self.name)
     }
 
+    /// Returns the prefix of the tests of its part, such as `raft_3A`.
+    pub(crate) fn tests_of_its_part(&self) -> String {
+        format!("{}{}", self.lab.tests(), &self.part[1..])
+    }
+
     pub(crate) fn is_buggy(&self) -> bool {
         !self.number.starts_with('C')
     }

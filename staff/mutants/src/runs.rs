@@ -1,7 +1,7 @@
 //! Runs the tests on a server, with as many seeds as necessary.
 //!
-//! A buggy server runs every graded test on a few seeds; if none fails, on twice as many, up to the maximum. A correct
-//! server runs the maximum immediately, and then the stress tests.
+//! A buggy server runs the graded tests of its part on a few seeds; if none fails, on twice as many, up to the maximum;
+//! and then likewise those of its whole lab. A correct server runs the maximum immediately, and then the stress tests.
 
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -95,9 +95,13 @@ impl Tests {
             (true, true) => 1,
         };
         let all = self.binary.graded_and_stress()?;
-        let steps: [&[&str]; 2] = [&[mutant.lab.tests()], mutant.lab.stress_tests()];
-        let only_graded = mutant.is_buggy() || options.tests.is_some();
-        for prefixes in steps.into_iter().take(if only_graded { 1 } else { 2 }) {
+        let (lab, part) = ([mutant.lab.tests()], mutant.tests_of_its_part());
+        let steps: &[&[&str]] = match (mutant.is_buggy(), &options.tests) {
+            (true, None) if !options.every_part && !options.tries_edits() => &[&[&part], &lab],
+            (false, None) => &[&lab, mutant.lab.stress_tests()],
+            _ => &[&lab],
+        };
+        for prefixes in steps {
             let is_in = |test: &&String| {
                 prefixes.iter().any(|prefix| test.starts_with(prefix))
                     && options.tests.as_ref().is_none_or(|word| test.contains(word))

@@ -60,6 +60,9 @@ pub(super) struct Clients {
     /// Gets a message whenever a worker becomes idle.
     idle: (Sender<()>, Receiver<()>),
     values: u64,
+    /// The shares of gets among operations, and of puts among writes. In some runs a kind is absent for long.
+    gets: f64,
+    puts: f64,
 }
 
 impl Clients {
@@ -73,7 +76,11 @@ impl Clients {
             Payload::Plain | Payload::Many(_) => ["a", "b"].map(String::from).to_vec(),
         };
         let (workers, last, idle) = (Vec::new(), Vec::new(), channel::unbounded());
-        Clients { kv: kv.clone(), payload: setting.payload, keys, workers, last, idle, values: 0 }
+        let dice = &mut kv.dice("generated/mix");
+        let gets = pick(dice, &[(6, 0.35), (1, 0.0), (1, 0.8), (1, 1.0)]);
+        let puts = pick(dice, &[(5, 0.25), (2, 0.0), (1, 1.0)]);
+        let (kv, payload) = (kv.clone(), setting.payload);
+        Clients { kv, payload, keys, workers, last, idle, values: 0, gets, puts }
     }
 
     fn value(&mut self, dice: &mut Rng) -> String {
@@ -88,10 +95,14 @@ impl Clients {
         }
     }
 
+    /// Returns a write, unless this run has none.
     fn write(&mut self, dice: &mut Rng) -> Operation {
         let key = self.keys.choose(dice).cloned().unwrap_or_default();
+        if self.gets >= 1.0 {
+            return Operation::Get { key };
+        }
         let value = self.value(dice);
-        if dice.random_bool(0.25) {
+        if dice.random_bool(self.puts) {
             Operation::Put { key, value }
         } else {
             Operation::Append { key, value }
@@ -106,7 +117,7 @@ impl Clients {
             if dice.random_bool(new_clerks) {
                 operations.push(Operation::NewClerk);
             }
-            operations.push(match self.keys.choose(dice).filter(|_| dice.random_bool(0.35)) {
+            operations.push(match self.keys.choose(dice).filter(|_| dice.random_bool(self.gets)) {
                 Some(key) => Operation::Get { key: key.clone() },
                 None => self.write(dice),
             });

@@ -63,6 +63,14 @@ pub(in crate::generated) fn comeback(
         stage.cluster.crash(server);
     }
     go_on_without_it(stage, &others, extra, dice);
+    // It may be away again before it has digested the first return.
+    if dice.random_bool(if is_slow { 0.5 } else { 0.15 }) {
+        stage.bring_up(&all);
+        stage.cluster.heal();
+        stage.cluster.sleep(pick(dice, &[(1, 2 * stage.round_trip()), (2, TIMEOUT / 2)]));
+        stage.split_off(&[server]);
+        stage.write(&others, dice.random_range(1..12), dice);
+    }
 
     stage.bring_up(&all);
     stage.cluster.heal();
