@@ -27,6 +27,9 @@ fn check_file(file: &Path) -> Result<(), String> {
     let name = file.display();
     let text = labrecord::read_text(file).map_err(|error| format!("{name}: {error}"))?;
     let history = format::parse(&text).map_err(|error| format!("{name}: {error}"))?;
+    if history.is_empty() {
+        return Err(format!("{name} has no operations"));
+    }
     match check(&history, Budget::default()) {
         CheckResult::Linearizable(proof) => {
             let (operations, steps) = (history.len(), proof.steps);
