@@ -15,15 +15,15 @@ use labstress::real::Link;
 
 use crate::{Cluster, random};
 
-const PAGE: &str = concat!(
+const PAGE: [&str; 7] = [
     "<!doctype html><html lang=en><meta charset=utf-8><title>raftd</title><style>",
-    include_str!("../../timeline/page/page.css"),
+    timeline::STYLE,
     "</style>",
     include_str!("../page/live.html"),
     "<script>",
     include_str!("../page/live.js"),
     "</script></html>",
-);
+];
 
 /// Serves the page until the process ends, and returns its URL.
 pub fn serve(cluster: Arc<Cluster>) -> Result<String> {
@@ -31,7 +31,7 @@ pub fn serve(cluster: Arc<Cluster>) -> Result<String> {
     let expected = format!(" {root}");
     let address = net::listen(net::loopback(0), None, net::spawn_thread, move |to| {
         match http::request(to)?.split_once(&expected) {
-            Some(("GET", "")) => respond(to, "200 OK", "html", Some(PAGE)),
+            Some(("GET", "")) => respond(to, "200 OK", "html", Some(&PAGE.concat())),
             Some(("GET", "events")) => stream(&cluster, to),
             Some(("POST", action)) => match act(&cluster, action) {
                 Ok(()) => respond(to, "200 OK", "plain", Some("")),

@@ -38,5 +38,5 @@ pub use derive::add_derived_states;
 pub use diagnosis::{Diagnosis, titles};
 pub use explanation::Explanation;
 pub use model::Run;
-pub use page::{page, page_beside};
+pub use page::{STYLE, page, page_beside};
 pub use stored::{run_of_file, run_of_page};

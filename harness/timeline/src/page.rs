@@ -10,7 +10,9 @@ use crate::model::Run;
 use crate::why::Story;
 
 const TEMPLATE: &str = include_str!("../page/page.html");
-const STYLE: &str = include_str!("../page/page.css");
+
+/// The style sheet of the page.
+pub const STYLE: &str = include_str!("../page/page.css");
 
 /// The parts of the script, in the order of their dependencies.
 const SCRIPTS: [&str; 17] = [
