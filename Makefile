@@ -102,6 +102,12 @@ third-party: ## run the tests on third-party Rafts: make third-party NAMES=tikv 
 	    $(GRADE) sweep --root $$place --runs $(RUNS) $(if $(JOBS),--jobs $(JOBS)) $(ONLY) || status=1; \
 	done; exit $$status
 
+released-solution: ## run the graded tests on the solution of the release fc4ec35
+	.ci/released-solution
+
+packages: ## pack the crates; install grade and raftd from the packages and from git, and use them (some minutes)
+	.ci/packages --install
+
 dead-faults: ## check that tests notice when one of the tester's faults does nothing
 	.ci/dead-faults
 
