@@ -46,14 +46,15 @@ fn run_of_json(json: &Value) -> serde_json::Result<Run> {
         }));
     }
     let mut run = Run::deserialize(json)?;
-    // A run that passed does not show which release wrote it. A later one lacks nothing, so it stays as it is.
+    run.operations.iter_mut().for_each(recover_effect);
+
+    // Only a failed run shows that a later release wrote it. The steps below find nothing to add to its other runs.
     if json["verdict"].get("observed").is_some() {
         return Ok(run);
     }
     if let Some(report) = &mut run.verdict {
         recover_subject(report, run.servers);
     }
-    run.operations.iter_mut().for_each(recover_effect);
     recover_pauses(&mut run);
     if run.derived.is_empty() {
         add_derived_states(&mut run);
