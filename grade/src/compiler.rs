@@ -32,8 +32,10 @@ use crate::workspace::{self, Files, LAB_CRATES};
 const WALL_PER_CPU: u64 = 4;
 
 /// The variables that cargo gets. The linker of macOS needs the last two, if they are set.
-const VARIABLES: [&str; 7] =
-    ["PATH", "HOME", "CARGO_HOME", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN", "DEVELOPER_DIR", "SDKROOT"];
+const VARIABLES: [&str; 4] = ["PATH", "RUSTUP_TOOLCHAIN", "DEVELOPER_DIR", "SDKROOT"];
+
+/// The variables that name the folders of cargo and rustup, and where these are in the user's home by default.
+const HOMES: [(&str, &str); 2] = [("CARGO_HOME", ".cargo"), ("RUSTUP_HOME", ".rustup")];
 
 /// What cargo runs in place of rustc. A copy of this program is beside it.
 const WRAPPER: &str = r#"#!/bin/sh
@@ -49,10 +51,8 @@ pub(crate) struct Compiler {
 impl Compiler {
     /// Prepares builds on this machine. `work` is a folder for temporary files.
     pub(crate) fn new(limits: &Limits, work: &Path) -> Result<Compiler> {
-        let cargo_home =
-            home_of("CARGO_HOME", ".cargo").context("cargo's home folder is unknown")?;
-        let mut read = vec![cargo_home, sysroot(work)?];
-        read.extend(home_of("RUSTUP_HOME", ".rustup"));
+        let mut read = vec![sysroot(work)?];
+        read.extend(homes().map(|(_, folder)| folder));
         read.extend(["/usr", "/bin", "/etc", "/proc", "/dev", "/sys/fs/cgroup"].map(PathBuf::from));
         let sandbox = Sandbox {
             cpu_seconds: limits.build_cpu_seconds,
@@ -91,6 +91,8 @@ impl Compiler {
         }
         command.args(arguments).args(["--frozen", "--jobs=1"]).current_dir(root);
         command.envs(VARIABLES.iter().filter_map(|name| Some((name, env::var_os(name)?))));
+        // The user's home cannot be read, and a `.gitconfig` in it would make cargo fail on a dependency from git.
+        command.envs(homes()).env("HOME", root.join("target/tmp"));
         configure(&mut command, root);
         let (stdout, stderr) = (root.join("cargo.out"), root.join("cargo.err"));
         command.stdout(File::create(&stdout)?).stderr(File::create(&stderr)?);
@@ -163,9 +165,12 @@ pub(crate) fn wrap(sandbox: &Sandbox, rustc: &OsStr, arguments: &[OsString]) -> 
     Err(Command::new(rustc).args(arguments).exec().into())
 }
 
-/// Returns the folder that `variable` names, or by default the folder `usual` in the user's home.
-fn home_of(variable: &str, usual: &str) -> Option<PathBuf> {
-    env::var_os(variable).map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(usual)))
+/// Returns the variables of [`HOMES`], each with its folder.
+fn homes() -> impl Iterator<Item = (&'static str, PathBuf)> {
+    HOMES.into_iter().filter_map(|(variable, usual)| {
+        let named = env::var_os(variable).map(PathBuf::from);
+        Some((variable, named.or_else(|| Some(env::home_dir()?.join(usual)))?))
+    })
 }
 
 /// Returns the folder of the toolchain that builds in `folder`. The working directory may select another one.
