@@ -1,7 +1,7 @@
-# Grades a class on Kubernetes, as an indexed Job with 16 shards. This file is valid by the schema, but has not been run.
+# Grades a class on Kubernetes, as an indexed Job with 16 shards. Its command has been run, but not on Kubernetes.
 #
 #   kubectl apply -f grade/clusters/kubernetes-class.yaml
-#   kubectl wait --for=condition=complete job/raftlab-class --timeout=2h
+#   kubectl wait --for=jsonpath='{.status.conditions[0].status}'=True job/raftlab-class --timeout=2h   until it ends or fails
 #   grade merge shards/* --out graded                    in a copy of the volume
 #
 # The volume has the folder `submissions` and the file `secret`, which only root may read. A pod that is replaced resumes
@@ -21,18 +21,19 @@ spec:
       automountServiceAccountToken: false
       containers:
         - name: grade
-          # An image that has Rust, and the workspace in /raftlab.
+          # Built from the Dockerfile beside this file.
           image: registry.example.org/raftlab:latest
           workingDir: /raftlab
           env:
             - name: GRADE_SHARD_COUNT
               value: "16"
+          # Exit status 1 means that a submission needs staff. The shard is complete, and `grade merge` reports it.
           command:
             - /bin/sh
             - -c
             - >-
-              exec cargo run --locked --offline -p grade -- run /class/submissions/* --secret-file /class/secret
-              --jobs 2 --build /build --out /class/shards/$JOB_COMPLETION_INDEX
+              cargo run --locked --offline -p grade -- run /class/submissions/* --secret-file /class/secret
+              --jobs 2 --build /build --out /class/shards/$JOB_COMPLETION_INDEX || test $? -eq 1
           resources:
             requests: { cpu: "2", memory: 3Gi }
             limits: { memory: 4Gi }

@@ -1,8 +1,8 @@
-# Runs every graded test on 1,000 seeds on Kubernetes, as an indexed Job with 16 shards. This file is valid by the schema,
-# but has not been run.
+# Runs every graded test on 1,000 seeds on Kubernetes, as an indexed Job with 16 shards. Its command has been run, but
+# not on Kubernetes.
 #
 #   kubectl apply -f grade/clusters/kubernetes.yaml
-#   kubectl wait --for=condition=complete job/raftlab-sweep --timeout=2h
+#   kubectl wait --for=jsonpath='{.status.conditions[0].status}'=True job/raftlab-sweep --timeout=2h   until it ends or fails
 #   grade merge sweep-*.json                             in a copy of the volume with the results
 #
 # Kubernetes passes each pod its index (JOB_COMPLETION_INDEX), but not the number of pods: set GRADE_SHARD_COUNT to
@@ -21,7 +21,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: sweep
-          # An image that has Rust, and the workspace in /raftlab.
+          # Built from the Dockerfile beside this file.
           image: registry.example.org/raftlab:latest
           workingDir: /raftlab
           env:

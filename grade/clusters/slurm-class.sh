@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Grades a class on a Slurm cluster, as a job array. The arguments are those of `grade run`, without --out:
 #
-#   cargo build --locked -p grade
+#   cargo fetch --locked && cargo build --locked -p grade
 #   (umask 077; openssl rand -hex 16 > ../secret)
 #   sbatch --array=1-16 grade/clusters/slurm-class.sh ../submissions/* --secret-file ../secret
 #   grade merge target/shards/* --out ../graded          when all jobs have ended
@@ -17,4 +17,6 @@
 #SBATCH --output=target/class-%a.log
 set -euo pipefail
 cd "${SLURM_SUBMIT_DIR:-.}"
+# Nodes often have no network. They find the crates that `cargo fetch` has put in the shared home folder.
+export CARGO_NET_OFFLINE=true
 exec target/debug/grade run --jobs "${SLURM_CPUS_PER_TASK:-1}" --out "target/shards/$SLURM_ARRAY_TASK_ID" "$@"

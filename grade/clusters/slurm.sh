@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs every graded test on 1,000 seeds on a Slurm cluster, as a job array:
 #
-#   cargo build --locked -p grade
+#   cargo fetch --locked && cargo build --locked -p grade
 #   sbatch --array=1-16 grade/clusters/slurm.sh          starts 16 shards
 #   grade merge target/sweep-*.json                      when all jobs have ended
 #
@@ -18,6 +18,8 @@
 #SBATCH --output=target/sweep-%a.log
 set -euo pipefail
 cd "${SLURM_SUBMIT_DIR:-.}"
+# Nodes often have no network. They find the crates that `cargo fetch` has put in the shared home folder.
+export CARGO_NET_OFFLINE=true
 # Each job has its own target folder, because jobs on a shared file system would wait for each other's builds.
 export CARGO_TARGET_DIR="${TMPDIR:-/tmp}/raftlab-$UID-$SLURM_ARRAY_TASK_ID"
 exec target/debug/grade sweep \

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
+mod clusters;
 #[path = "../common/mod.rs"]
 mod common;
 #[cfg(target_os = "linux")]
