@@ -32,6 +32,11 @@ impl TestBinary {
         self.tests(|name| is_graded(name) || name.starts_with("torture"))
     }
 
+    /// Returns all tests that a policy can give points: also those with real processes.
+    pub fn gradable(&self) -> Result<Vec<String>> {
+        Ok([self.graded_and_stress()?, self.tests(crate::real::is_real)?].concat())
+    }
+
     pub(crate) fn tests(&self, which: fn(&str) -> bool) -> Result<Vec<String>> {
         let all = self.list(&[])?;
         let ignored = self.list(&["--ignored"])?;

@@ -1,12 +1,17 @@
 #!/usr/bin/env bash
-# Runs once, when Gradescope builds the image, as root and with a network: installs a compiler, and builds the grader and
+# Runs once, when the image is built, as root and with a network: installs a compiler, and builds the grader and
 # everything that is the same for all submissions.
 set -euo pipefail
 . "${AUTOGRADER_ROOT:-/autograder}/source/environment"
 
-if ! command -v cc > /dev/null; then
-    apt-get update
-    apt-get install -y --no-install-recommends ca-certificates curl gcc libc6-dev
+if ! command -v cc > /dev/null || ! command -v curl > /dev/null; then
+    if command -v apt-get > /dev/null; then
+        apt-get update
+        apt-get install -y --no-install-recommends ca-certificates curl gcc libc6-dev
+    else
+        # Fedora and Rocky. Naming the file accepts the curl-minimal that their images come with.
+        dnf install -y ca-certificates /usr/bin/curl gcc glibc-devel
+    fi
 fi
 if ! rustc --version 2> /dev/null | grep -q "^rustc ${rust%.*}\."; then
     curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs |
@@ -36,5 +41,5 @@ cd "$root/source/workspace"
 CARGO_TARGET_DIR=$root/grader cargo build --quiet --locked --release -p grade
 # Grading the hand-out builds everything that submissions share.
 "$root/grader/release/grade" run "$root/source/workspace" --root "$root/source/workspace" \
-    --build "$root/build" --out "$root/warm" --tests raft_3A::initial_election
+    --build "$root/build" --out "$root/warm" --tests raft_3A
 rm -rf "$root/warm"

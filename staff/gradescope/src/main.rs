@@ -1,118 +1,74 @@
-//! Packs the autograder for Gradescope.
+//! Packs the autograder for Gradescope, PrairieLearn or Classroom 50. `grade/PLATFORMS.md` has the recipes.
 //!
-//! ```text
-//!  setup.sh          once, as root: a compiler, the grader, a warm build
-//!  run_autograder    for each submission: grade run .. --gradescope results.json
-//!  secret            from which the seeds of all submissions are derived
-//!  environment       variables for both scripts
-//!  workspace/        what students get, the hidden tests, and grade.toml
-//!  vendor/           every crate, for builds without a network
-//! ```
-//!
-//! It does not contain the solution, so no submission can find it there.
+//! No package contains the solution, so no submission can find it there.
 
-use std::collections::BTreeSet;
-use std::fs;
-use std::io::{Cursor, Write as _};
-use std::path::{Path, PathBuf};
+mod classroom50;
+mod gradescope;
+mod package;
+mod prairielearn;
+mod vendor;
+
+use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use clap::Parser;
-use grade::handout::Reader;
+use clap::{Parser, ValueEnum};
 use grade::print::print;
-use grade::submit::PRISTINE;
-use grade::workspace::{self, Files};
-use grade::{cargo, handout, hash};
-use serde_json::{Value, json};
-use zip::ZipWriter;
-use zip::write::SimpleFileOptions;
+use grade::{hash, workspace};
+
+use crate::package::Package;
 
 #[derive(Debug, Parser)]
-#[command(about = "Packs the autograder for Gradescope.")]
+#[command(about = "Packs the autograder for Gradescope, PrairieLearn or Classroom 50.")]
 struct Options {
+    /// The platform.
+    #[arg(long = "for", value_enum, default_value_t = Platform::Gradescope)]
+    platform: Platform,
     /// The workspace, or a folder in it.
     #[arg(long, default_value = ".")]
     root: PathBuf,
-    /// The file to write.
-    #[arg(long, default_value = "target/gradescope.zip")]
-    out: PathBuf,
-    /// The secret of an earlier zip, to keep its seeds [default: a new one].
+    /// What to write [default: target/gradescope.zip, or the folder target/PLATFORM].
+    #[arg(long)]
+    out: Option<PathBuf>,
+    /// The secret of an earlier package, to keep its seeds [default: a new one].
     #[arg(long)]
     secret: Option<String>,
+    /// The labs, parts or tests to grade, such as `raft_3` or 3A,3B [default: all].
+    #[arg(long, value_delimiter = ',')]
+    tests: Vec<String>,
+    /// The platform's time limit. A grading stops before it, and keeps the points so far [default: 10m; 15m for
+    /// Classroom 50].
+    #[arg(long, value_parser = humantime::parse_duration)]
+    time_limit: Option<Duration>,
+    /// For PrairieLearn: the name under which you will publish the image.
+    #[arg(long, required_if_eq("platform", "prairielearn"))]
+    image: Option<String>,
 }
 
-const SCRIPTS: &str = "staff/gradescope/scripts/";
-
-/// The platform of Gradescope's machines.
-const PLATFORM: &str = "x86_64-unknown-linux-gnu";
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Platform {
+    Gradescope,
+    Prairielearn,
+    Classroom50,
+}
 
 fn main() -> Result<()> {
-    let options = Options::parse();
-    let root = workspace::find(&options.root)?;
-    let staff = handout::staff(&root)?;
-    let folder = std::path::absolute(cargo::target(&root))?.join("gradescope");
-    let tree = folder.join("workspace");
-    let mut files = handout::write(&staff, Reader::Grader, &tree)?;
-    files.remove(PRISTINE);
-    let crates = vendor(&tree, &folder.join("vendor"))?;
-    let count = files.len() + crates.len();
+    let Options { platform, root, out, secret, tests, time_limit, image } = Options::parse();
     // All submissions have the same seeds, so that handing in unchanged work again is not a second chance.
-    let secret = options.secret.map_or_else(hash::secret, Ok)?;
-
-    let mut package = Files::from([("secret".to_owned(), format!("{secret}\n").into_bytes())]);
-    for (path, contents) in staff {
-        if let Some(script) = path.strip_prefix(SCRIPTS) {
-            package.insert(script.to_owned(), contents);
+    let secret = secret.map_or_else(hash::secret, Ok)?;
+    let package = Package::new(workspace::find(&root)?, secret, tests, time_limit)?;
+    let out = |usual: &str| out.unwrap_or_else(|| usual.into());
+    match platform {
+        Platform::Gradescope => gradescope::pack(&package, &out("target/gradescope.zip"))?,
+        Platform::Prairielearn => {
+            let image = image.context("--image is missing")?;
+            prairielearn::pack(&package, &image, &out("target/prairielearn"))?;
         }
+        Platform::Classroom50 => classroom50::pack(&package, &out("target/classroom50"))?,
     }
-    for (folder, files) in [("workspace", files), ("vendor", crates)] {
-        package.extend(files.into_iter().map(|(path, text)| (format!("{folder}/{path}"), text)));
-    }
-    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    for (path, contents) in &package {
-        let mode = match path.as_str() {
-            "secret" => 0o600,
-            path if path.contains('/') => 0o644,
-            _script => 0o755,
-        };
-        zip.start_file(path, SimpleFileOptions::default().unix_permissions(mode))?;
-        zip.write_all(contents)?;
-    }
-    let zip = zip.finish()?.into_inner();
-    let out = options.out.display();
-    fs::write(&options.out, &zip).with_context(|| out.to_string())?;
-    let size = zip.len().div_ceil(1_000_000);
+    let secret = package.secret;
     print(&format!(
-        "{out}: {count} files, {size} MB\n\
-         --secret {secret} makes another zip with the same seeds; do not show it to students\n"
+        "--secret {secret} makes another package with the same seeds; do not show it to students\n"
     ));
     Ok(())
-}
-
-/// Returns the sources of every crate that the tree needs. Crates for other platforms, some of them huge, are
-/// left empty, because cargo only needs them to exist.
-fn vendor(tree: &Path, folder: &Path) -> Result<Files> {
-    let name = folder.to_str().context("the folder's name is not UTF-8")?;
-    cargo::run(tree, &["vendor", "--locked", "--quiet", "--versioned-dirs", name], &[])?;
-    let metadata = ["metadata", "--locked", "--format-version", "1", "--filter-platform", PLATFORM];
-    let metadata: Value = serde_json::from_slice(&cargo::run(tree, &metadata, &[])?)?;
-    // The id of a package that is built on the platform ends in its name and version: `#libc@0.2.180`.
-    let built =
-        metadata["resolve"]["nodes"].as_array().context("cargo metadata has no packages")?;
-    let built = built.iter().filter_map(|node| node["id"].as_str()?.rsplit_once('#'));
-    let needed: BTreeSet<String> = built.map(|(_, package)| package.replace('@', "-")).collect();
-
-    let mut kept = Files::new();
-    for (path, contents) in workspace::read(folder)? {
-        let (package, file) = path.split_once('/').unwrap_or((&path, ""));
-        if needed.contains(package) || file == "Cargo.toml" {
-            kept.insert(path, contents);
-        } else if file == ".cargo-checksum.json" {
-            let checksums: Value = serde_json::from_slice(&contents)?;
-            let none = json!({ "files": {}, "package": checksums["package"] });
-            kept.insert(path.clone(), none.to_string().into_bytes());
-            kept.insert(format!("{package}/src/lib.rs"), Vec::new());
-        }
-    }
-    Ok(kept)
 }

@@ -1,0 +1,53 @@
+//! The folder of an assignment's autograder in Classroom 50. It is served to anyone, so it has no hidden tests.
+//!
+//! ```text
+//!  autograder.py       for each submission: builds the grader, and runs it outside the student's checkout
+//!  options.json        the tests to grade, the time for them, and the secret
+//!  runtime.json        the toolchain, for the assignment's settings
+//!  workspace.tar.gz    what students get, and grade.toml
+//! ```
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use grade::archive;
+use grade::handout::Reader;
+use serde_json::json;
+
+use crate::package::{Package, TimeLimit, write_folder};
+
+/// The limit is that of the whole job, which also installs the toolchain and publishes the results.
+const TIME_LIMIT: TimeLimit = TimeLimit {
+    usual: Duration::from_mins(15),
+    longest: Duration::from_mins(15),
+    margin: Duration::from_mins(3),
+};
+
+/// Classroom 50 fetches at most 10 MiB, of which the other files need a little.
+const LARGEST_WORKSPACE: usize = 10_000_000;
+
+const WORKSPACE: &str = "workspace.tar.gz";
+
+pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
+    let seconds = package.seconds(&TIME_LIMIT)?;
+    for (part, points) in package.parts(Reader::Student)? {
+        let is_whole = (points - points.round()).abs() < 1e-6;
+        ensure!(is_whole, "Classroom 50 needs whole numbers, but part {part} has {points} points");
+    }
+    let mut workspace = package.workspace(Reader::Student)?;
+    if let Some(policy) = package.staff.get("grade.toml") {
+        workspace.insert("grade.toml".to_owned(), policy.clone());
+    }
+    let workspace = archive::pack(&workspace)?;
+    ensure!(workspace.len() <= LARGEST_WORKSPACE, "the hand-out is too large for Classroom 50");
+
+    let options =
+        json!({ "tests": package.tests, "seconds": seconds.grading, "secret": package.secret });
+    let runtime = json!({ "rust": env!("CARGO_PKG_RUST_VERSION") });
+    let mut files = package.templates("classroom50");
+    files.insert("options.json".to_owned(), format!("{options:#}\n").into());
+    files.insert("runtime.json".to_owned(), format!("{runtime:#}\n").into());
+    files.insert(WORKSPACE.to_owned(), workspace);
+    write_folder(&files, out, WORKSPACE)
+}

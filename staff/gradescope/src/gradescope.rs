@@ -1,0 +1,55 @@
+//! The zip for Gradescope.
+//!
+//! ```text
+//!  setup.sh          once, as root: a compiler, the grader, a warm build
+//!  run_autograder    for each submission: grade run .. --gradescope results.json
+//!  environment       what both scripts share
+//!  options           the tests to grade, and the time for them
+//!  secret            from which the seeds of all submissions are derived
+//!  workspace/        what students get, the hidden tests, and grade.toml
+//!  vendor/           every crate, for builds without a network
+//! ```
+
+use std::fs;
+use std::io::{Cursor, Write as _};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use grade::handout::Reader;
+use grade::print::print;
+use zip::ZipWriter;
+use zip::write::SimpleFileOptions;
+
+use crate::package::{Package, TimeLimit};
+
+const TIME_LIMIT: TimeLimit = TimeLimit {
+    usual: Duration::from_mins(10),
+    longest: Duration::from_mins(40),
+    margin: Duration::from_secs(30),
+};
+
+pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
+    let seconds = package.seconds(&TIME_LIMIT)?;
+    package.parts(Reader::Grader)?;
+    let mut files = package.source(Reader::Grader, package.workspace(Reader::Grader)?)?;
+    files.extend(package.settings(&seconds));
+
+    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    for (path, contents) in &files {
+        let mode = match path.as_str() {
+            "secret" => 0o600,
+            path if path.contains('/') => 0o644,
+            _script => 0o755,
+        };
+        zip.start_file(path, SimpleFileOptions::default().unix_permissions(mode))?;
+        zip.write_all(contents)?;
+    }
+    let zip = zip.finish()?.into_inner();
+    fs::create_dir_all(out.parent().unwrap_or(out))
+        .and_then(|()| fs::write(out, &zip))
+        .with_context(|| out.display().to_string())?;
+    let size = zip.len().div_ceil(1_000_000);
+    print(&format!("{}: {} files, {size} MB\n", out.display(), files.len()));
+    Ok(())
+}

@@ -1,0 +1,63 @@
+//! An image and a question for PrairieLearn. The image is public, so all that is secret is in the question.
+//!
+//! ```text
+//!  image/Dockerfile
+//!  image/source/               as in the zip for Gradescope, but only with what students get
+//!  question/info.json
+//!  question/question.html
+//!  question/tests/             /grade/tests in the container: run.sh, options, secret
+//!  question/tests/workspace/   laid over that of the image: the hidden tests, and grade.toml
+//! ```
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Result;
+use grade::handout::Reader;
+use grade::hash;
+use serde_json::json;
+
+use crate::package::{Package, TimeLimit, below, write_folder};
+
+const TIME_LIMIT: TimeLimit = TimeLimit {
+    usual: Duration::from_mins(10),
+    longest: Duration::from_mins(10),
+    margin: Duration::from_secs(30),
+};
+
+pub(crate) fn pack(package: &Package, image: &str, out: &Path) -> Result<()> {
+    let seconds = package.seconds(&TIME_LIMIT)?;
+    let parts: Vec<String> =
+        package.parts(Reader::Grader)?.into_iter().map(|(part, _)| part).collect();
+    let public = package.workspace(Reader::Student)?;
+    let mut private = package.workspace(Reader::Grader)?;
+    private.retain(|path, contents| public.get(path) != Some(contents));
+
+    let info = json!({
+        "uuid": uuid(package),
+        "title": format!("Raft lab: {}", parts.join(", ")),
+        "topic": "Distributed systems",
+        "type": "v3",
+        "singleVariant": true,
+        "gradingMethod": "External",
+        "externalGradingOptions": {
+            "enabled": true,
+            "image": image,
+            "entrypoint": "/grade/tests/run.sh",
+            "timeout": seconds.limit,
+        },
+    });
+    let mut files = package.templates("prairielearn");
+    files.insert("question/info.json".to_owned(), format!("{info:#}\n").into());
+    files.extend(below("question/tests", package.settings(&seconds)));
+    files.extend(below("question/tests/workspace", private));
+    files.extend(below("image/source", package.source(Reader::Student, public)?));
+    write_folder(&files, out, "image/source/setup.sh")
+}
+
+/// Returns the id of the question, in the form of a random UUID. The same secret and tests give the same one.
+fn uuid(package: &Package) -> String {
+    let name = format!("question {}", package.tests.join(","));
+    let [a, b] = [0, 1].map(|n| format!("{:016x}", hash::seed(&package.secret, &name, n).0));
+    format!("{}-{}-4{}-8{}-{}", &a[..8], &a[8..12], &a[13..], &b[1..4], &b[4..])
+}

@@ -1,0 +1,260 @@
+//! Packs the toy workspace for each platform, and runs the package as that platform does: with its folders, its
+//! variables, and its rule for exit codes. Needs bash, git, python3 and unzip.
+
+#![cfg(target_os = "linux")]
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use grade::workspace::{self, Files, is_source_of};
+use grade::{archive, outputs};
+use serde_json::{Value, json};
+
+const SECRET: &str = "s3cret";
+
+/// What no student may find.
+const HIDDEN: &str = "classified";
+
+/// In a submission, this makes the tests of 3B take longer than any platform allows.
+const HANGS: &str = r#"pub fn verdict(test: &str, _: u64) -> &'static str {
+    if test.contains("3B") { std::thread::sleep(std::time::Duration::MAX) } "pass" }"#;
+
+const BREAKS_THE_TESTER: &str = r#"pub fn verdict(_: &str, _: u64) -> &'static str { "tester" }"#;
+
+/// A folder with the staff's workspace `toy`, in which 3B is worth 7 points.
+struct Course(PathBuf);
+
+impl Course {
+    fn new(name: &str) -> Course {
+        let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+        let course = Course(Path::new(env!("CARGO_TARGET_TMPDIR")).join(name));
+        let _ = fs::remove_dir_all(&course.0);
+        let mut files = workspace::read(&here.join("../../grade/tests/toy")).unwrap();
+        for (path, contents) in workspace::read(here).unwrap() {
+            files.insert(format!("staff/gradescope/{path}"), contents);
+        }
+        // The toy's `grade` passes its arguments on to the real one.
+        let real = Path::new(env!("CARGO_BIN_EXE_gradescope")).with_file_name("examples/grade");
+        assert!(real.exists(), "run all tests of this package: cargo test -p gradescope");
+        let main = format!(
+            "use std::os::unix::process::CommandExt as _;
+            fn main() {{ panic!(\"{{}}\", std::process::Command::new({real:?}).args(std::env::args().skip(1)).exec()) }}"
+        );
+        let hidden =
+            "\n// hidden: from here\n#[path = \"../hidden/x.rs\"]\nmod x;\n// hidden: to here\n";
+        for (path, more) in [
+            ("grade/Cargo.toml", "[package]\nname = 'grade'\nedition = '2024'\n"),
+            ("grade/src/main.rs", &main),
+            ("grade.toml", "seeds = 20\nparts.3B.points = 7\nscan.foreign = 'allow'\n"),
+            ("staff/handout/raft/src/lib.rs", "pub const WORKS: bool = false;\n"),
+            ("staff/handout/kvraft/src/lib.rs", "pub const WORKS: bool = false;\n"),
+            // A crate that the package must bring along.
+            ("tests/Cargo.toml", "cfg-if = '1'\n"),
+            ("tests/hidden/x.rs", &format!("// {HIDDEN}\n")),
+            ("tests/lab/main.rs", hidden),
+        ] {
+            files.entry(path.to_owned()).or_default().extend(more.bytes());
+        }
+        let manifest = files.get_mut("Cargo.toml").unwrap();
+        *manifest =
+            String::from_utf8_lossy(manifest).replace(r#""tests"]"#, r#""tests", "grade"]"#).into();
+        // As Git for Windows would check it out.
+        for contents in files.values_mut() {
+            *contents = String::from_utf8_lossy(contents).replace('\n', "\r\n").into();
+        }
+        course.put("toy", &files);
+        course.expect("cd toy; cargo generate-lockfile", 0);
+        course
+    }
+
+    /// Returns a correct submission, with more code in its Raft.
+    fn submission(&self, more: &str) -> Files {
+        let mut files = workspace::read(&self.0.join("toy")).unwrap();
+        files.retain(|path, _| is_source_of("raft", path) || is_source_of("kvraft", path));
+        files.get_mut("raft/src/lib.rs").unwrap().extend(more.bytes());
+        files
+    }
+
+    fn put(&self, folder: &str, files: &Files) {
+        workspace::write(files, &self.0.join(folder)).unwrap();
+    }
+
+    /// Runs a script, checks its exit code, and returns what it printed.
+    #[track_caller]
+    fn expect(&self, script: &str, code: i32) -> String {
+        // The toolchain is the one that is installed, so that setup.sh downloads none.
+        let toolchain = r#"export AUTOGRADER_RUST=$(rustc --version | cut -d' ' -f2)"#;
+        let mut shell = Command::new("bash");
+        shell.args(["-ec", &format!("{toolchain}\n{script}")]).current_dir(&self.0);
+        shell.env("PACK", env!("CARGO_BIN_EXE_gradescope")).env("CARGO_NET_OFFLINE", "true");
+        shell.env("AUTOGRADER_ROOT", self.0.join("autograder")).env_remove("CARGO_TARGET_DIR");
+        let output = shell.output().unwrap();
+        let printed =
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert_eq!(output.status.code(), Some(code), "{script}\n{printed}");
+        printed
+    }
+
+    #[track_caller]
+    fn pack(&self, options: &str, code: i32) -> String {
+        self.expect(&format!(r#""$PACK" --root=toy --secret={SECRET} {options}"#), code)
+    }
+
+    fn json(&self, path: &str) -> Value {
+        outputs::read(&self.0.join(path)).unwrap()
+    }
+}
+
+/// Returns the sums of two fields of the tests, as `5 of 12`.
+fn sums(results: &Value, fields: [&str; 2]) -> String {
+    let tests = results["tests"].as_array().unwrap();
+    let sum = |field| tests.iter().map(|test| test[field].as_f64().unwrap()).sum::<f64>();
+    format!("{} of {}", sum(fields[0]), sum(fields[1]))
+}
+
+fn packed(files: &Files) -> Files {
+    Files::from([("submission.tar.gz".to_owned(), archive::pack(files).unwrap())])
+}
+
+fn contains(files: &Files, text: &str) -> bool {
+    files.values().any(|contents| String::from_utf8_lossy(contents).contains(text))
+}
+
+/// The contract is "Autograder Specifications" in Gradescope's documentation.
+#[test]
+fn gradescope() {
+    let course = Course::new("gradescope");
+    assert!(course.pack("--tests=3Z", 1).contains("matches `3Z`"));
+    assert!(course.pack("--time-limit=1h", 1).contains("at most 40m"));
+    let printed = course.pack("--tests=raft_3 --out=new/autograder.zip", 0);
+    assert!(printed.contains("3 tests, 12 points: 3A 5, 3B 7"), "{printed}");
+    let metadata = json!({ "created_at": "2026-11-25T12:00:00.000000-08:00", "assignment": {} });
+    course.put(
+        "autograder",
+        &[("submission_metadata.json".into(), metadata.to_string().into())].into(),
+    );
+    course.expect(
+        "cd autograder; unzip -q ../new/autograder.zip -d source; cp source/run_autograder .; bash source/setup.sh",
+        0,
+    );
+    let grade = |submission: &Files| {
+        course.put("autograder/submission", submission);
+        course.expect("cd autograder; ./run_autograder", 0);
+        course.json("autograder/results/results.json")
+    };
+    let fields = ["score", "max_score"];
+
+    // A repository, with the archive of an earlier `make submit` in it.
+    let mut repository = course.submission("");
+    repository.extend(packed(&course.submission("does not compile")));
+    let results = grade(&repository);
+    assert_eq!(sums(&results, fields), "12 of 12");
+    assert!(results["output"].as_str().unwrap().contains("submission.tar.gz"), "{results:#}");
+
+    course.pack("--tests=raft_3 --time-limit=45s --out=short.zip", 0);
+    course.expect("unzip -qo short.zip options -d autograder/source", 0);
+    let results = grade(&packed(&course.submission(HANGS)));
+    assert_eq!(results["output"], "The grading ended before all tests were run.");
+    // A machine that is very busy may not even get to 3A.
+    let has_begun = !results["tests"][0]["output"].as_str().unwrap().starts_with("not finished");
+    assert_eq!(sums(&results, fields), if has_begun { "5 of 12" } else { "0 of 12" });
+}
+
+/// The contract is "External Grading" in PrairieLearn's documentation, and `runJob` of its grader host: the entry point
+/// is made executable, `/grade/results` does not exist, and results count only with exit code 0.
+#[test]
+fn prairielearn() {
+    let course = Course::new("prairielearn");
+    let pack =
+        |more: &str| course.pack(&format!("--for=prairielearn --image=ours --out=pl {more}"), 0);
+    pack("");
+    let image = workspace::read(&course.0.join("pl/image")).unwrap();
+    assert!([SECRET, HIDDEN, "parts.3B"].iter().all(|text| !contains(&image, text)));
+    // The steps of the Dockerfile, in a folder that stands for the root.
+    let steps = r#"s|^COPY|cp -R|p; s|^RUN ||p"#;
+    course.expect(
+        &format!(r#"mkdir autograder; cd pl/image; sed -n '{steps}' Dockerfile | sed "s|/autograder|$AUTOGRADER_ROOT|" | bash -e"#),
+        0,
+    );
+    let grade = |submission: &Files| {
+        let info = course.json("pl/question/info.json");
+        let entry = info["externalGradingOptions"]["entrypoint"].as_str().unwrap();
+        course.expect("rm -rf grade; mkdir grade; cp -R pl/question/tests grade", 0);
+        course.put("grade/student", &packed(submission));
+        course.expect(&format!("chmod +x .{entry}; .{entry}"), 0);
+        course.json("grade/results/results.json")
+    };
+
+    let results = grade(&course.submission(""));
+    assert_eq!((&results["gradable"], &results["score"]), (&json!(true), &json!(1.0)));
+    assert_eq!(sums(&results, ["points", "max_points"]), "22 of 22");
+    assert!(course.0.join("autograder/build/tests/hidden/x.rs").exists());
+
+    let results = grade(&course.submission(BREAKS_THE_TESTER));
+    assert_eq!(results["gradable"], false);
+    assert!(results["message"].as_str().unwrap().contains("tell the staff"));
+
+    pack("--time-limit=45s");
+    assert_eq!(course.json("pl/question/info.json")["externalGradingOptions"]["timeout"], 45);
+    let results = grade(&course.submission(HANGS));
+    assert_eq!(results["message"], "The grading ended before all tests were run.");
+    let is_partial = results["score"].as_f64().is_some_and(|it| (it * 22.0 - 5.0).abs() < 1e-9);
+    assert!(is_partial || results["gradable"] == false, "{results:#}");
+}
+
+/// The contract is "Advanced Autograding" in Classroom 50's wiki, and `run_entrypoint` and `validate_result` of its
+/// runner: Python starts in the checkout, and `result.json` there counts only with exit code 0.
+#[test]
+fn classroom50() {
+    let course = Course::new("classroom50");
+    assert!(course.pack("--for=classroom50 --out=toy", 1).contains("is in use"));
+    course.pack("--for=classroom50 --tests=3A,3B --out=bundle", 0);
+    let bundled = fs::read(course.0.join("bundle/workspace.tar.gz")).unwrap();
+    let bundled = archive::unpack(&bundled).unwrap();
+    assert!(!contains(&bundled, HIDDEN));
+    let variables = "CLASSROOM=cs ASSIGNMENT=raft SUBMISSION_TAG=submit/1 USERNAME=ada OWNER=ada \
+        ASSIGNMENT_TYPE=individual COMMIT_URL=c RELEASE_URL=r REVIEW_URL=v RUNNER_TEMP=$PWD/..";
+    // The student's checkout has tests that always pass, and settings that would break every build.
+    let run = |submission: Files, command: &str, code| {
+        let mut checkout = workspace::overlay(&bundled, &submission);
+        let tests = checkout.get_mut("tests/lab/main.rs").unwrap();
+        *tests = String::from_utf8_lossy(tests).replace("if works {", "if works || true {").into();
+        checkout.insert(".cargo/config.toml".into(), "[build]\nrustc = 'false'\n".into());
+        course.put("checkout", &checkout);
+        let commit = "git init -q; git -c user.name=A -c user.email=a@example.org commit -qm work --allow-empty";
+        let link = "ln -sf ../precious result.json.new";
+        course.expect(&format!("cd checkout; {commit}; {link}; {variables} {command}"), code)
+    };
+    let grade = |submission, code| run(submission, "python3 ../bundle/autograder.py", code);
+    let score = || {
+        let result = course.json("checkout/result.json");
+        assert_eq!(result["schema"], "classroom50/result/v1");
+        assert!(result["classroom"] == "cs" && result["assignment"] == "raft", "{result:#}");
+        let mut scored = result["tests"].as_array().unwrap().iter().chain([&result]);
+        assert!(
+            scored.all(|one| one["score"].as_u64().unwrap() <= one["max-score"].as_u64().unwrap())
+        );
+        let total = format!("{} of {}", result["score"], result["max-score"]);
+        assert_eq!(sums(&result, ["score", "max-score"]), total);
+        total
+    };
+
+    grade(course.submission(""), 0);
+    assert_eq!(score(), "12 of 12");
+    assert!(!course.0.join("precious").exists());
+
+    grade(Files::new(), 0);
+    assert_eq!(score(), "0 of 12");
+    let page = fs::read_to_string(course.0.join("checkout/release-body.md")).unwrap();
+    assert!(page.contains("LAB_SEED="), "{page}");
+
+    assert!(grade(course.submission(BREAKS_THE_TESTER), 1).contains("tell the staff"));
+    let by_hand = r#""${PACK%/*}/examples/grade" run . --out ../out --classroom50 result.json"#;
+    assert!(run(Files::new(), by_hand, 2).contains("the student's own tests"));
+
+    course.pack("--for=classroom50 --tests=3A,3B --time-limit=195s --out=bundle", 0);
+    grade(course.submission(HANGS), 0);
+    assert!(["5 of 12", "0 of 12"].contains(&&*score()));
+}
