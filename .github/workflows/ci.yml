@@ -21,4 +21,26 @@ jobs:
         with:
           path: ~/.cargo/raftlab-tools
           key: cargo-${{ hashFiles('.ci/run') }}
+      - name: Tools that are installed
+        run: sudo apt-get update -qq && sudo apt-get install -y -qq strace shellcheck mypy pyflakes3
       - run: .ci/run
+  # What students and instructors run on a Mac. The sandbox there has only resource limits.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - name: The toolchain that the workspace declares
+        run: |
+          rustup toolchain install 1.95 --profile minimal
+          rustup default 1.95
+      - name: The graded tests
+        run: cargo test --locked
+      - name: The runtime, with its watchdog
+        run: cargo test --locked -p labrt
+      - name: Grading
+        run: |
+          cargo test --locked -p grade --lib --test run --test outputs
+          cargo run --locked -p grade -- doctor
+          cargo run --locked -p grade -- run . --tests 3A --out target/graded
+          grep -E '^[^:]+: ([1-9][0-9]*) of \1 points' target/graded/*/feedback/report.txt
