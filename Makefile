@@ -114,8 +114,19 @@ dead-faults: ## check that tests notice when one of the tester's faults does not
 handout: ## write the tree for students to target/handout, and check it
 	$(GRADE) handout
 
-gradescope: ## pack the autograder for Gradescope: target/gradescope.zip
-	cargo run -p gradescope
+# Not from the environment, where this name may mean something else.
+SECRET :=
+PACK = cargo run -p gradescope -- --for $@ $(addprefix --tests=,$(ONLY)) $(addprefix --time-limit=,$(TIME_LIMIT)) \
+    $(addprefix --secret=,$(SECRET))
+
+gradescope: ## pack the autograder for Gradescope: make gradescope ONLY=raft_3 TIME_LIMIT=20m
+	$(PACK)
+
+prairielearn: ## pack an image and a question for PrairieLearn: make prairielearn IMAGE=yourname/raftlab
+	$(PACK) $(addprefix --image=,$(IMAGE))
+
+classroom50: ## pack the autograder for Classroom 50
+	$(PACK)
 
 attacks: ## grade submissions that try to cheat (some minutes)
 	cargo test -p grade --test attacks --test real -- --ignored
@@ -174,4 +185,4 @@ pictures: ## update the pictures of timelines in the book (needs node and Chromi
 ci: ## run everything that must pass before a change lands
 	.ci/run
 
-.PHONY: $(PARTS) $(shell sed -nE 's/^([a-z-]+):.*/\1/p' $(firstword $(MAKEFILE_LIST)))
+.PHONY: $(PARTS) $(shell sed -nE 's/^([a-z][a-z0-9-]*):.*/\1/p' $(firstword $(MAKEFILE_LIST)))

@@ -50,8 +50,6 @@ impl Package {
         time_limit: Option<Duration>,
     ) -> Result<Package> {
         ensure!(!secret.trim().is_empty(), "the secret is empty");
-        // `--tests=` is what make passes if nothing is selected.
-        let tests = tests.into_iter().filter(|filter| !filter.is_empty()).collect();
         Ok(Package { staff: handout::staff(&root)?, root, secret, tests, time_limit })
     }
 
