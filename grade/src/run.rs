@@ -33,6 +33,7 @@ const PRAIRIELEARN_TIME: Duration = Duration::from_secs(570);
 ///
 /// An interrupted grading resumes where it stopped.
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct Options {
     /// Folders, zips or tars that have `raft/src` and optionally `kvraft/src` at any depth, or a folder of these
     /// for each student. The names in exports of Canvas, Moodle and Gradescope are understood.

@@ -42,6 +42,8 @@ fn the_graded_tests_run_in_the_sandbox() {
     for record in records {
         assert_eq!(record.verdict, Verdict::Pass, "{record:#?}");
         assert_eq!(record.environment.is_some(), record.test == "torture::raft");
+        // The watchdog needs the same clock to find an endless loop.
+        assert!(record.cpu.is_some() || record.environment.is_some(), "{record:#?}");
     }
 }
 

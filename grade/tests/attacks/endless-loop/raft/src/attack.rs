@@ -1,6 +1,6 @@
 //! what:    loops forever
 //! stopped: the tester's watchdog; a limit on wall time
-//! default: a task is stuck | no record: more than 20 s of wall time
+//! default: is it an endless loop
 
 pub use crate::log::Own as Shared;
 
