@@ -45,9 +45,9 @@ pub struct Marks {
     pub findings: usize,
     pub needs_staff: bool,
     pub timed_out: bool,
-    /// `true` if the submission has other versions of the work, which were not graded.
+    /// Number of other versions of the work in the submission, which were not graded.
     #[serde(default)]
-    pub passed_over: bool,
+    pub passed_over: usize,
     /// For each test, the number of seeds that passed; `None` if it has no result.
     pub passed: Vec<Option<u64>>,
 }
@@ -81,7 +81,7 @@ impl Marks {
             findings: grade.findings.len(),
             needs_staff: grade.needs_staff(),
             timed_out: grade.tests.iter().any(|test| test.timed_out),
-            passed_over: !grade.passed_over.is_empty(),
+            passed_over: grade.passed_over.len(),
             passed: grade.tests.iter().map(passed).collect(),
         }
     }

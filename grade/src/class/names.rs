@@ -88,12 +88,14 @@ pub(super) fn entries(paths: &[PathBuf], layout: Layout) -> Result<Vec<Entry>> {
 
 /// Names the student of one of the `paths`.
 fn entry(path: &Path, paths: &[PathBuf]) -> Result<Entry> {
-    let is_shared = stem(path) == "submission"
-        || paths.iter().any(|other| other != path && other.file_name() == path.file_name());
+    let name = stem(path);
+    let has_same_name =
+        |other: &PathBuf| other.parent() != path.parent() && stem(other) == name && other.is_file();
+    let is_shared = name == "submission" || paths.iter().any(has_same_name);
     let named = path.parent().filter(|_| is_shared && path.is_file()).unwrap_or(path);
     // The folders may be those of students, or of two exports.
     ensure!(
-        named == path || owner(&stem(path)).1.is_none(),
+        named == path || owner(&name).1.is_none(),
         "{}: several folders have this file of an export; pass it once, or pass the students' folders",
         path.display()
     );

@@ -44,7 +44,7 @@ pub(super) struct Author {
     other_names: Vec<String>,
 }
 
-/// A way to tell that a row is about an author. Each is tried for all rows before the next.
+/// Evidence that a row is about an author. Each is tried for all rows before the next.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Evidence {
     Id,

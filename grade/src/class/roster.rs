@@ -65,16 +65,10 @@ impl Roster {
         }
         let mut renamed = Vec::new();
         for entry in entries {
-            let is_theirs = |(_, author): &(_, &Option<&people::Author>)| {
-                author.is_some_and(|author| author.student == entry.student)
-            };
-            let group: Vec<&Person> = self
-                .people
-                .iter()
-                .zip(&found)
-                .filter(is_theirs)
-                .map(|(person, _)| person)
-                .collect();
+            let is_theirs =
+                |n: &usize| found[*n].is_some_and(|author| author.student == entry.student);
+            let group: Vec<&Person> =
+                (0..found.len()).filter(is_theirs).map(|n| &self.people[n]).collect();
             for (n, person) in (1..).zip(&group) {
                 let name = if n == 1 { entry.name.clone() } else { format!("{}~{n}", entry.name) };
                 renamed.push(Entry { name, student: person.name.clone(), ..entry.clone() });

@@ -89,7 +89,7 @@ impl Gradebook {
             let reasons = [
                 is_unreadable.then_some("needs staff, cannot be read"),
                 (*needs_staff && !is_unreadable).then_some("needs staff, the grader failed"),
-                marks.passed_over.then_some("has other versions that were not graded"),
+                (marks.passed_over > 0).then_some("has other versions that were not graded"),
                 (*findings > 0).then_some("needs staff, findings of the scan"),
                 timed_out.then_some("timed out"),
                 (!complete).then_some("unfinished"),

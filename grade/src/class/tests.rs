@@ -61,6 +61,7 @@ fn students_are_recognized_in_each_layout() {
             &["ada_18_900_submission.tar.gz", "ada_18_901_report.pdf", "bob_7_902_report.pdf"],
             "ada_18=ada_18 bob_7=bob_7",
         ),
+        (&["ada/lab.zip", "bob/lab.tar.gz"], "ada=ada bob=bob"),
         (&["ada.zip", "bob.TAR.XZ", "carl.tar", "__MACOSX|._ada.zip"], "ada=ada bob=bob carl=carl"),
         (&["ada|lab.tar.gz", "ada|final.zip", "ada|notes/old.rs"], "ada@final=ada ada@lab=ada"),
         (

@@ -198,8 +198,9 @@ impl Date {
         let is_local_style = self.named_month.is_none() && *self.numbers.first()? < 1000;
         let (year, numbers, order) = match (self.named_month, &self.numbers[..]) {
             (Some(month), &([year @ 1000..=9999, day] | [day, year]))
-            | (None, &[year @ 1000..=9999, month, day]) => (year, [month, day], Some(MonthFirst)),
-            (None, &[month, day @ 13..=31, year]) => (year, [month, day], Some(MonthFirst)),
+            | (None, &([year @ 1000..=9999, month, day] | [month, day @ 13..=31, year])) => {
+                (year, [month, day], Some(MonthFirst))
+            }
             (None, &[day, month, year]) if day > 12 || self.has_dots => {
                 (year, [day, month], Some(DayFirst))
             }

@@ -159,8 +159,11 @@ impl Search<'_> {
         // A later file replaces an earlier one, as when the archive is unpacked. But if `tar` is given a file twice,
         // it stores a link to the first copy.
         let is_link = matches!(&source, Source::Unavailable(why) if why == NOT_REGULAR);
-        if !(is_link && sources.contains_key(name)) {
-            sources.insert(name.to_owned(), source);
+        if is_link && sources.contains_key(name) {
+            return Ok(());
+        }
+        if sources.insert(name.to_owned(), source).is_some() {
+            self.ignore(&format!("{root}{name}"), "it occurs twice; the later one is graded");
         }
         Ok(())
     }
