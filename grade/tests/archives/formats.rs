@@ -37,7 +37,7 @@ fn zip(members: &Members) -> Vec<u8> {
                 zip.write_all(contents).unwrap();
             }
             Member::Symlink(to) | Member::HardLink(to) => {
-                zip.add_symlink(name, to, options).unwrap()
+                zip.add_symlink(name, to, options).unwrap();
             }
         }
     }
