@@ -54,7 +54,10 @@ fn uploads(n: usize, work: &Files) -> Vec<(String, Vec<u8>)> {
         }
     };
     let report = ("report.docx".to_owned(), pack("zip", &vec![file("word/document.xml", "")]));
-    [(name, pack(format, &members)), report].into_iter().take(1 + usize::from(n % 4 == 0)).collect()
+    [(name, pack(format, &members)), report]
+        .into_iter()
+        .take(1 + usize::from(n.is_multiple_of(4)))
+        .collect()
 }
 
 #[test]
