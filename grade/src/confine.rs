@@ -8,7 +8,7 @@
 //!
 //! | restricted | by | available |
 //! | --- | --- | --- |
-//! | CPU, memory, file size, processes, open files | resource limits | any Unix; macOS does not limit memory |
+//! | CPU, memory, file size, processes, open files | resource limits | Linux; on macOS, neither memory nor processes |
 //! | network, and processes that outlive the run | namespaces | Linux, as root or where users may create them |
 //! | files: only libraries can be read, and nothing can be written | Landlock | Linux 5.13 |
 //! | its own memory and descriptors under `/proc` | the binary cannot be read, so the process is not dumpable; and Landlock | Linux |
@@ -365,6 +365,7 @@ mod system {
 
     pub(super) fn end_with_parent() {}
 
+    #[expect(clippy::unnecessary_wraps, reason = "it can fail on Linux")]
     pub(super) fn restrict_files(
         _run: Option<&Path>,
         _read: &[PathBuf],

@@ -7,6 +7,12 @@ use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 
+/// The limit on processes, which `nix` does not have for macOS.
+#[cfg(target_os = "linux")]
+const PROCESSES: Option<Resource> = Some(Resource::RLIMIT_NPROC);
+#[cfg(not(target_os = "linux"))]
+const PROCESSES: Option<Resource> = None;
+
 /// A limit of the policy that the machine does not grant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Deviation {
@@ -89,8 +95,8 @@ impl Limits {
         if seconds < wanted {
             deviations.push(Deviation::LessCpu { seconds, wanted });
         }
-        if let Some(wanted) = self.processes {
-            let count = limit(Resource::RLIMIT_NPROC, wanted, 0).context("RLIMIT_NPROC")?;
+        if let Some((processes, wanted)) = PROCESSES.zip(self.processes) {
+            let count = limit(processes, wanted, 0).context("RLIMIT_NPROC")?;
             if count < wanted {
                 deviations.push(Deviation::FewerProcesses { count, wanted });
             }
@@ -122,6 +128,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn hard_limits_that_are_lower_stay() {
         let ceiling = |resource| if resource == Resource::RLIMIT_AS { 512 << 20 } else { 50 };
         let set = |resource, _, hard| (hard <= ceiling(resource)).then_some(()).ok_or(Errno::EPERM);

@@ -23,6 +23,7 @@ fn every_version_of_landlock_grades_and_keeps_the_secret() {
     let course = Course::new("class-landlock", "seeds = 1\nscan.outside = 'flag'", 1);
     let secret = course.0.join("secret");
     fs::write(&secret, "classified").unwrap();
+    let secret = secret.to_str().unwrap();
     course.hand_in("eve", &format!("compile_error!(include_str!({secret:?}))"));
     let grade = |name: &str, script: &str| {
         ended(course.within(script, &format!("--out={name} --tests=3A")), 0);

@@ -38,6 +38,7 @@ impl Course {
         // The toy's `grade` passes its arguments on to the real one.
         let real = Path::new(env!("CARGO_BIN_EXE_gradescope")).with_file_name("examples/grade");
         assert!(real.exists(), "run all tests of this package: cargo test -p gradescope");
+        let real = real.to_str().unwrap();
         let main = format!(
             "use std::os::unix::process::CommandExt as _;
             fn main() {{ panic!(\"{{}}\", std::process::Command::new({real:?}).args(std::env::args().skip(1)).exec()) }}"
@@ -85,7 +86,7 @@ impl Course {
     #[track_caller]
     fn expect(&self, script: &str, code: i32) -> String {
         // The toolchain is the one that is installed, so that setup.sh downloads none.
-        let toolchain = r#"export AUTOGRADER_RUST=$(rustc --version | cut -d' ' -f2)"#;
+        let toolchain = "export AUTOGRADER_RUST=$(rustc --version | cut -d' ' -f2)";
         let mut shell = Command::new("bash");
         shell.args(["-ec", &format!("{toolchain}\n{script}")]).current_dir(&self.0);
         shell.env("PACK", env!("CARGO_BIN_EXE_gradescope")).env("CARGO_NET_OFFLINE", "true");
@@ -173,7 +174,7 @@ fn prairielearn() {
     let image = workspace::read(&course.0.join("pl/image")).unwrap();
     assert!([SECRET, HIDDEN, "parts.3B"].iter().all(|text| !contains(&image, text)));
     // The steps of the Dockerfile, in a folder that stands for the root.
-    let steps = r#"s|^COPY|cp -R|p; s|^RUN ||p"#;
+    let steps = "s|^COPY|cp -R|p; s|^RUN ||p";
     course.expect(
         &format!(r#"mkdir autograder; cd pl/image; sed -n '{steps}' Dockerfile | sed "s|/autograder|$AUTOGRADER_ROOT|" | bash -e"#),
         0,
