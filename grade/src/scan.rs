@@ -82,11 +82,8 @@ impl fmt::Display for Finding {
 }
 
 /// The items of each crate that may be used, with all that is below them. Any other name that starts a path is a
-/// module of the submission.
-const ALLOWED: [(&str, &str); 9] = [
-    ("std", STD),
-    ("core", STD),
-    ("alloc", STD),
+/// module of the submission, or `core` or `alloc`, whose safe items only compute.
+const ALLOWED: [(&str, &str); 7] = [ ("std", STD),
     (
         "labrt",
         "channel::Receiver channel::RecvError channel::RecvTimeoutError channel::Select
@@ -295,8 +292,8 @@ impl Scanner<'_> {
     fn path_ends(&mut self, rest: &[TokenTree], path: &[String], at: &Ident) {
         let renamed = rest.first().is_some_and(|token| is_ident(token, "as"));
         let may_end = match path {
-            // A variable can have the name of one of the other crates.
-            [root] => !["std", "core", "alloc"].contains(&&**root),
+            // A variable can have the name of a crate. But a macro could make it the start of a path.
+            [root] => root != "std" || !self.in_macro,
             [root, module] => root == "labrt" && self.is_partly_allowed(module),
             _ => false,
         };

@@ -40,6 +40,16 @@ fn ordinary_code_is_allowed() {
 }
 
 #[test]
+fn students_may_use_the_names_of_the_standard_crates() {
+    nothing("mod core; use crate::core::{Node, *}; struct S { core: core::Node, alloc: u8 }");
+    nothing("fn f(core: Core, std: f64) { let alloc = core.step(std); debug!(?core); }");
+    one("m!(std);", Kind::Foreign, "std");
+    one("use std; fn f() { crate::std::fs::read(x) }", Kind::Foreign, "std::fs");
+    one("use core::env as e;", Kind::Outside, "env");
+    one("use core::arch::global_asm as g;", Kind::Linking, "global_asm");
+}
+
+#[test]
 fn access_at_compile_time_is_found() {
     one("const X: &str = include_str!(\"/etc/passwd\");", Kind::Outside, "include_str");
     one("include!(\"../../tests/lab.rs\");", Kind::Outside, "include");
