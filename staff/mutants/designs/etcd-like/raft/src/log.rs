@@ -16,9 +16,9 @@ pub(crate) struct RaftLog {
     pub(crate) snapshot: Bytes,
     pub(crate) committed: u64,
     pub(crate) applied: u64,
-    /// Whether `entries` has changed since the last save.
+    /// Set if `entries` has changed since the last save.
     pub(crate) unstable: bool,
-    /// Whether `snapshot` has changed since the last save.
+    /// Set if `snapshot` has changed since the last save.
     pub(crate) unstable_snapshot: bool,
 }
 

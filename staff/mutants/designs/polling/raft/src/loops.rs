@@ -93,7 +93,7 @@ impl Raft {
     }
 
     /// Sends a peer everything from its `next_idx` on.
-    fn send_to(&self, rf: &mut Data, i: usize) {
+    pub(crate) fn send_to(&self, rf: &mut Data, i: usize) {
         rf.sent_idx[i] = rf.last_index();
         rf.sent_at[i] = Instant::now();
         let me = self.clone();

@@ -50,7 +50,7 @@ pub(crate) struct State {
     pub(crate) match_index: Vec<usize>,
     /// Until when the leader waits for the reply to its last snapshot, for each follower.
     pub(crate) installing_until: Vec<Option<Instant>>,
-    /// Whether the heartbeat timer has already been moved forward.
+    /// Set while the heartbeat timer is moved forward.
     pub(crate) hurried: bool,
     killed: bool,
 }
