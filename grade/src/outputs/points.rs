@@ -43,7 +43,7 @@ fn divide(tests: &[TestGrade], scale: f64, round: fn(f64) -> u64) -> Vec<Points<
     both.map(|(score, lost)| Points { score, most: score + lost }).collect()
 }
 
-/// Rounds each share down, and adds what is missing of `total` to those that have lost most, the first ones first.
+/// Rounds each share down, and gives the rest of `total` to those that have lost most, the first ones first.
 fn apportion(total: u64, shares: impl Iterator<Item = f64>) -> Vec<u64> {
     let shares: Vec<f64> = shares.collect();
     let mut units: Vec<u64> = shares.iter().copied().map(floor).collect();
