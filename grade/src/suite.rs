@@ -37,7 +37,8 @@ impl TestBinary {
         Ok([self.graded_and_stress()?, self.tests(crate::real::is_real)?].concat())
     }
 
-    pub(crate) fn tests(&self, which: fn(&str) -> bool) -> Result<Vec<String>> {
+    /// Returns the tests whose names `which` accepts, except those that are ignored.
+    pub fn tests(&self, which: fn(&str) -> bool) -> Result<Vec<String>> {
         let all = self.list(&[])?;
         let ignored = self.list(&["--ignored"])?;
         let chosen = |name: &String| which(name) && !ignored.contains(name);

@@ -17,13 +17,24 @@ pub struct Gap {
 
 pub(crate) struct Hook {
     folder: &'static str,
+    /// `true` if a task's first operation after its start or a wait counts as the end of a gap.
+    after_waits: bool,
     call: Arc<dyn Fn(Gap) + Send + Sync>,
 }
 
 /// Calls `hook` at every [`Gap`] that begins from now on, in source files whose path contains `folder`. The hook runs in
 /// the task, and may sleep. Does nothing outside a simulation.
 pub fn at_gaps(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static) {
-    let hook = Hook { folder, call: Arc::new(hook) };
+    install(Hook { folder, after_waits: false, call: Arc::new(hook) });
+}
+
+/// Like [`at_gaps`], but also calls `hook` before a task's first operation after its start or a wait: what made it run may
+/// be out of date by then. Both places of such a gap are the same. Tasks that only visit a node are left alone there.
+pub fn at_gaps_and_wakeups(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static) {
+    install(Hook { folder, after_waits: true, call: Arc::new(hook) });
+}
+
+fn install(hook: Hook) {
     let before = kernel::try_with(|kernel| kernel.gap_hook.replace(hook));
     drop(before); // only here, where the kernel is not borrowed
 }
@@ -32,11 +43,16 @@ pub fn at_gaps(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static)
 #[cold]
 pub(crate) fn offer(before: &'static Location<'static>) {
     let find = |kernel: &mut Kernel| {
-        let folder = kernel.gap_hook.as_ref()?.folder;
+        let Hook { folder, after_waits, .. } = *kernel.gap_hook.as_ref()?;
         let slot = kernel.current.filter(|slot| !kernel.holds_a_lock(*slot))?;
         let inside = |place: &Location<'_>| place.file().contains(folder);
-        let released = &mut kernel.task_mut(slot).released;
-        let after = released.take_if(|after| inside(before) && inside(after))?;
+        let task = kernel.task_mut(slot);
+        let has_woken = after_waits && task.released.is_none() && task.nodes.len() == 1;
+        let after = if has_woken {
+            Some(before).filter(|before| inside(before))?
+        } else {
+            task.released.take_if(|after| inside(before) && inside(after))?
+        };
         Some((Arc::clone(&kernel.gap_hook.as_ref()?.call), Gap { after, before }))
     };
     if let Some((hook, gap)) = kernel::with(find)
@@ -75,5 +91,15 @@ mod tests {
             drop(lock.lock());
         };
         assert_eq!((gaps("labrt/src", nested), gaps("labrt/src", waiting)), (0, 0));
+    }
+
+    #[test]
+    fn a_task_can_be_stopped_before_its_first_lock() {
+        let run = sim::run(Config::default(), || {
+            at_gaps_and_wakeups("labrt/src/gap.rs", |_| sleep(Duration::from_secs(1)));
+            drop(Mutex::new(()).lock());
+            sim::elapsed().as_secs()
+        });
+        assert_eq!(run.result.unwrap(), 1);
     }
 }

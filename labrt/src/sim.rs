@@ -12,7 +12,7 @@ use crate::backend::Job;
 pub use crate::channel::tap::{tap, tap_real};
 pub use crate::config::{Backend, Config, Engine, Fork, Preempt, Schedule};
 use crate::foreign::Registered;
-pub use crate::gap::{Gap, at_gaps};
+pub use crate::gap::{Gap, at_gaps, at_gaps_and_wakeups};
 use crate::kernel::{self, Kernel, Trace};
 use crate::mode::{Mode, ask, mode};
 pub use crate::observe::observe;

@@ -289,5 +289,5 @@ fn persist_partition_unreliable_linearizable() {
 #[test]
 fn generated_runs() {
     let lab = lab("4A", "generated runs").points(5);
-    generated::setup(lab, Part::Service, 20).run_kv(|kv| generated::kv(kv, Part::Service));
+    generated::setup(lab, Part::Service, 30).run_kv(|kv| generated::kv(kv, Part::Service));
 }

@@ -174,6 +174,6 @@ fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
 #[test]
 fn generated_runs() {
     let lab = lab("4B", "generated runs").points(5);
-    generated::setup(lab, Part::CompactService, 25)
+    generated::setup(lab, Part::CompactService, 35)
         .run_kv(|kv| generated::kv(kv, Part::CompactService));
 }

@@ -209,6 +209,6 @@ fn heartbeats_of_an_old_term_are_rejected() {
 #[test]
 fn generated_runs() {
     let lab = lab("3A", "generated runs").points(2);
-    generated::setup(lab, Part::Elections, 15)
+    generated::setup(lab, Part::Elections, 20)
         .run(|cluster| generated::raft(cluster, Part::Elections));
 }

@@ -380,5 +380,5 @@ fn count_commands(cluster: &Cluster) -> Option<()> {
 #[test]
 fn generated_runs() {
     let lab = lab("3B", "generated runs").points(4);
-    generated::setup(lab, Part::Log, 30).run(|cluster| generated::raft(cluster, Part::Log));
+    generated::setup(lab, Part::Log, 45).run(|cluster| generated::raft(cluster, Part::Log));
 }

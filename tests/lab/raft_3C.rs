@@ -311,6 +311,6 @@ fn churn_client(cluster: &Cluster, client: u64, stop: &AtomicBool) {
 #[test]
 fn generated_runs() {
     let lab = lab("3C", "generated runs").points(3);
-    generated::setup(lab, Part::Persistence, 30)
+    generated::setup(lab, Part::Persistence, 35)
         .run(|cluster| generated::raft(cluster, Part::Persistence));
 }

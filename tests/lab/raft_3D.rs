@@ -259,6 +259,6 @@ fn expect_small_states(cluster: &Cluster) {
 #[test]
 fn generated_runs() {
     let lab = lab("3D", "generated runs").points(3);
-    generated::setup(lab, Part::Snapshots, 35)
+    generated::setup(lab, Part::Snapshots, 40)
         .run(|cluster| generated::raft(cluster, Part::Snapshots));
 }

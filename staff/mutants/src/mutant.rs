@@ -24,6 +24,9 @@
 //! With `design: timers` the diff is against `staff/mutants/designs/timers`, whose `raft/src` or `kvraft/src` replace
 //! those of the reference. This is for bugs that cannot occur in the reference. A patch without a diff stands for the
 //! reference or the design itself.
+//!
+//! `source:` names the public report of a bug. `ungraded: alone::` names the tests without points that must fail a server
+//! that is correct by the hand-out. All of these labels are model-labelled.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -50,6 +53,8 @@ pub(crate) struct Mutant {
     pub(crate) step: String,
     /// The role in which it is taken: `leader`, ..., `client`, or `any` server.
     pub(crate) by: String,
+    /// The prefix of the ungraded tests that must fail it, if the hand-out does not demand what it lacks.
+    pub(crate) ungraded: Option<String>,
     pub(crate) text: String,
 }
 
@@ -124,8 +129,22 @@ impl Mutant {
             [field("type")?, field("go")?, field("step")?, field("by")?]
         };
         let [name, what, paper] = [field("name")?, field("what")?, field("paper")?];
-        let design = field("design").ok();
-        Ok(Mutant { number, name, what, paper, part, lab, design, kind, go, step, by, text })
+        let (design, ungraded) = (field("design").ok(), field("ungraded").ok());
+        Ok(Mutant {
+            number,
+            name,
+            what,
+            paper,
+            part,
+            lab,
+            design,
+            kind,
+            go,
+            step,
+            by,
+            ungraded,
+            text,
+        })
     }
 
     /// Returns the id, such as `R01-double-vote`.

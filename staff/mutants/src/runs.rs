@@ -94,9 +94,11 @@ impl Tests {
             (true, false) => options.first_runs.min(most),
             (true, true) => 1,
         };
-        let all = self.binary.graded_and_stress()?;
+        let all = self.binary.tests(|_| true)?;
         let (lab, part) = ([mutant.lab.tests()], mutant.tests_of_its_part());
+        let ungraded: Vec<&str> = mutant.ungraded.as_deref().into_iter().collect();
         let steps: &[&[&str]] = match (mutant.is_buggy(), &options.tests) {
+            _ if !ungraded.is_empty() => &[&ungraded],
             (true, None) if !options.every_part && !options.tries_edits() => &[&[&part], &lab],
             (false, None) => &[&lab, mutant.lab.stress_tests()],
             _ => &[&lab],

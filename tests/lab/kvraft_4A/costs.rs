@@ -10,7 +10,7 @@ use super::{lab_4a, wait_in_a_minority};
 fn operations_are_quick_and_cheap() {
     lab_4a("time and requests of an operation").points(1).run_kv(|kv| {
         kv.expect_speed(200);
-        Campaign::of(5).rounds(1).run(kv);
+        Campaign::of(4).rounds(1).run(kv);
     });
 }
 

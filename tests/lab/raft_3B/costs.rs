@@ -29,7 +29,7 @@ fn a_command_is_sent_immediately() {
             // A round trip takes 1 ms at most; the rest allows for servers that batch commands for a while.
             limit: Duration::from_millis(15),
             why: "a message takes half a millisecond here",
-            hint: "what start() wakes; what a new entry waits for before it is sent",
+            hint: "what a new entry waits for: start() should send it immediately to each follower that has nothing in flight, and a reply should send what has gathered meanwhile",
         }
         .expect(cluster, total / COMMANDS);
     });
@@ -154,7 +154,7 @@ fn entries_in_flight_are_not_sent_again() {
             // A leader whose timer often resends everything unacknowledged needs up to 4.7 MB.
             5_000_000,
             "each of a hundred commands of 1000 bytes goes to each follower once, which is 100 kB; a leader that resends everything unacknowledged with each start() sends 5.2 MB",
-            "what start() sends: entries in flight should not be sent again",
+            "what start() sends: send only to followers that have nothing in flight, and send what has gathered when a reply arrives; heartbeats go out regardless",
         );
     });
 }

@@ -10,6 +10,7 @@ use super::setting::Payload;
 use super::stage::Stage;
 
 pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
+    stage.heal();
     stage.injector.end();
     // A fault that began at the last moment ends now.
     stage.cluster.sleep(Duration::from_millis(1));

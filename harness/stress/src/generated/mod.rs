@@ -76,7 +76,7 @@ fn play(cluster: &Cluster, setting: Setting, load: Box<dyn Load>) {
     let injector = FaultInjector::without_effects(cluster, setting.environment.clone());
     injector.begin();
     let scenes = setting.scenes.clone();
-    let mut stage = Stage { cluster: cluster.clone(), injector, setting, load };
+    let mut stage = Stage { cluster: cluster.clone(), injector, setting, load, cut: None };
     for (n, scene) in scenes.into_iter().enumerate() {
         tracing::info!(target: topic::TEST, "scene: {scene}");
         scene.play(&mut stage, &mut cluster.dice(&format!("generated/scene {n}")));

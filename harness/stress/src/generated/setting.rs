@@ -4,6 +4,7 @@ use std::fmt;
 
 use labrpc::{Conditions, DelayRange};
 use labrt::rand::Stream;
+use labrt::time::Duration;
 use labtester::cluster::{ServiceKind, Setup};
 use labtester::coverage::Situation;
 use rand::RngExt as _;
@@ -73,6 +74,8 @@ pub(super) struct Setting {
     pub(super) payload: Payload,
     /// `true` if a call over a dead link may hang for seconds.
     pub(super) has_long_delays: bool,
+    /// `true` if messages that are under way still arrive when a scene cuts their link.
+    pub(super) has_soft_cuts: bool,
     pub(super) has_empty_snapshots: bool,
 }
 
@@ -117,8 +120,9 @@ impl Setting {
         choose_snapshots(&mut environment, part, dice);
         if is_heavy || is_long {
             environment.chances.clear();
-        } else if dice.random_bool(0.4) {
-            environment.chances.insert(Situation::StopsAtGaps, dice.random_range(0.1..0.5));
+            environment.tried_on_disks = 0.0;
+        } else {
+            choose_delays(&mut environment, part, dice);
         }
         Setting {
             part,
@@ -126,6 +130,7 @@ impl Setting {
             scenes,
             payload,
             has_long_delays: !is_heavy && dice.random_bool(0.2),
+            has_soft_cuts: dice.random_bool(0.5),
             has_empty_snapshots: part == Part::Snapshots && !is_heavy && dice.random_bool(0.05),
         }
     }
@@ -171,7 +176,7 @@ fn network(part: Part, is_long: bool, dice: &mut Rng) -> Conditions {
         conditions.request_loss = dice.random_range(0.0..0.2);
         conditions.reply_loss = dice.random_range(0.0..0.2);
     }
-    conditions.duplicate = sometimes(dice, 0.9);
+    conditions.duplicate = sometimes(dice, 1.0);
     conditions.duplicate_delay = lateness(dice);
     conditions.late_request = sometimes(dice, 0.3);
     conditions.late_request_delay = lateness(dice);
@@ -198,7 +203,24 @@ fn limit_faults(environment: &mut Environment, part: Part, is_storm: bool, dice:
     environment.chances.retain(|what, _| is_taught(*what) && dice.random_bool(share));
     environment.length /= 2;
     // Lab 3 has tried the disks of the Raft below a service.
-    environment.tried_on_disks = if part.has_crashes() && !part.is_service() { 0.1 } else { 0.0 };
+    environment.tried_on_disks = if part.has_crashes() && !part.is_service() { 0.04 } else { 0.0 };
+    if !part.has_commands() {
+        environment.commands = 0;
+    }
+}
+
+/// Chooses what is slow within a server: tasks, the disk, the service.
+fn choose_delays(environment: &mut Environment, part: Part, dice: &mut Rng) {
+    if dice.random_bool(0.45) {
+        environment.chances.insert(Situation::StopsAtGaps, dice.random_range(0.08..0.35));
+    }
+    if part.has_crashes() && dice.random_bool(0.2) {
+        environment.chances.insert(Situation::SlowDisk, dice.random_range(0.1..0.9));
+    }
+    if part.has_commands() && dice.random_bool(0.2) {
+        environment.longest_apply =
+            Duration::from_millis(pick(dice, &[(1, 20), (1, 200), (1, 1500)]));
+    }
 }
 
 fn choose_snapshots(environment: &mut Environment, part: Part, dice: &mut Rng) {
@@ -235,7 +257,7 @@ impl fmt::Display for Setting {
             write!(f, "; snapshot() may be called with an earlier index")?;
         }
         if environment.chances.contains_key(&Situation::StopsAtGaps) {
-            write!(f, "; tasks are stopped between two locks")?;
+            write!(f, "; tasks are stopped before they take a lock")?;
         }
         Ok(())
     }

@@ -4,6 +4,7 @@ use labrt::rand::Rng;
 use labrt::sim;
 use labrt::time::Duration;
 use labtester::Cluster;
+use labtester::cluster::LinkConditions;
 use labtester::coverage::Situation;
 use raftapi::ServerId;
 use rand::RngExt as _;
@@ -44,6 +45,8 @@ pub(super) struct Stage {
     pub(super) injector: FaultInjector,
     pub(super) setting: Setting,
     pub(super) load: Box<dyn Load>,
+    /// The links that lose messages at present.
+    pub(super) cut: Option<LinkConditions>,
 }
 
 impl Stage {
@@ -73,13 +76,42 @@ impl Stage {
     }
 
     /// Links these servers with each other, and no other server with any.
-    pub(super) fn link_only(&self, group: &[ServerId]) {
-        self.cluster.partition(|server| if group.contains(&server) { 0 } else { 1 + server.0 });
+    pub(super) fn link_only(&mut self, group: &[ServerId]) {
+        self.partition(|server| if group.contains(&server) { 0 } else { 1 + server.0 });
     }
 
     /// Partitions the servers into these and the others.
-    pub(super) fn split_off(&self, group: &[ServerId]) {
-        self.cluster.partition(|server| usize::from(group.contains(&server)));
+    pub(super) fn split_off(&mut self, group: &[ServerId]) {
+        self.partition(|server| usize::from(group.contains(&server)));
+    }
+
+    fn partition(&mut self, side_of: impl Fn(ServerId) -> usize) {
+        if self.setting.has_soft_cuts {
+            return self.cut_links(|from, to| side_of(from) != side_of(to));
+        }
+        self.cut = None;
+        self.cluster.partition(side_of);
+    }
+
+    /// Loses the messages from one server to another if `is_cut` says so, and no others.
+    pub(super) fn cut_links(&mut self, is_cut: impl Fn(ServerId, ServerId) -> bool) {
+        let links = self
+            .cluster
+            .servers()
+            .flat_map(|from| self.cluster.servers().map(move |to| (from, to)));
+        let links: Vec<_> = links.filter(|(from, to)| from != to && is_cut(*from, *to)).collect();
+        self.cut = None; // this restores its links, so it must come first
+        self.cut = (!links.is_empty()).then(|| self.cluster.lose_messages_on(links));
+        if !self.setting.has_soft_cuts {
+            self.cluster.heal();
+        }
+    }
+
+    /// Restores all links, and starts all servers.
+    pub(super) fn heal(&mut self) {
+        self.bring_up(&self.all());
+        self.cut = None;
+        self.cluster.heal();
     }
 
     /// Starts those of these servers that are down.

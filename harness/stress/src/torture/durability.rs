@@ -13,6 +13,7 @@
 use labgob::Bytes;
 use labrt::rand::Stream;
 use labrt::sim;
+use labrt::time::Duration;
 use labtester::cluster::Cluster;
 use labtester::coverage::{Coverage, Situation};
 use labtester::disk;
@@ -38,16 +39,55 @@ pub(crate) fn try_disks(
     command: &Bytes,
     dice: Stream,
 ) {
+    let mut dice = dice.at(u64::MAX / 2 - id.index.0);
+    let mut candidates = cluster.all_but(&[server]);
+    candidates.shuffle(&mut dice);
+    let entry = AppliedEntry { id, command: command.clone(), by: server, when: sim::elapsed() };
+    try_majority(cluster, coverage, &entry, &candidates, dice.random());
+}
+
+/// Checks that a majority that includes `suspect` still has the last entry that was applied. The others are those that
+/// have applied least, since they are the likeliest to lack it as well.
+pub(crate) fn try_disks_again(cluster: &Cluster, coverage: &Coverage, suspect: ServerId) {
+    let mut candidates: Vec<ServerId> = cluster.servers().collect();
+    let entry = cluster.checker().ask(|history| {
+        let applied = &history.applied;
+        let index = applied.highest();
+        let (by, when) = applied.first(index)?;
+        candidates
+            .sort_by_key(|server| (*server != suspect, *server == by, applied.progress(*server)));
+        let id = EntryId { term: applied.term_at(index)?, index };
+        Some(AppliedEntry { id, command: applied.at(index)?.clone(), by, when })
+    });
+    if let Some(entry) = entry {
+        try_majority(cluster, coverage, &entry, &candidates, entry.id.index.0);
+    }
+}
+
+struct AppliedEntry {
+    id: EntryId,
+    command: Bytes,
+    /// The first server that applied it.
+    by: ServerId,
+    when: Duration,
+}
+
+/// Restarts the first majority of the candidates in a separate run with this seed, and looks for the entry.
+fn try_majority(
+    cluster: &Cluster,
+    coverage: &Coverage,
+    entry: &AppliedEntry,
+    candidates: &[ServerId],
+    seed: u64,
+) {
+    let AppliedEntry { id, ref command, by: server, when } = *entry;
     // The other server of two is no majority.
-    if !sim::active() || cluster.len() < 3 || coverage.count(Situation::DiskTrials) >= TRIALS {
+    let Some(majority) = candidates.get(..=cluster.len() / 2) else { return };
+    if !sim::active() || coverage.count(Situation::DiskTrials) >= TRIALS {
         return;
     }
     coverage.met(Situation::DiskTrials);
-    let mut dice = dice.at(u64::MAX / 2 - id.index.0);
-    let seed = dice.random();
-    let mut majority = cluster.all_but(&[server]);
-    majority.shuffle(&mut dice);
-    majority.truncate(cluster.len() / 2 + 1);
+    let mut majority = majority.to_vec();
     majority.sort();
 
     let disk = |server: &ServerId| (*server, disk::copy(&cluster.persister(*server)));
@@ -74,15 +114,16 @@ pub(crate) fn try_disks(
              it has saved still has it (Raft 5.3, 5.4.1, Figure 2)",
         )
         .observed(format!(
-            "{server} applied {} as {id}, {}; {}, restarted from copies of their disks at this instant, elected \
+            "{server} applied {} as {id}, {}; {}, restarted from copies of their disks {}, elected \
              a leader, which {instead}",
             show(command),
-            at(sim::elapsed()),
-            list(&majority)
+            at(when),
+            list(&majority),
+            at(sim::elapsed())
         ))
         .hint(
-            "what is saved before an entry is acknowledged, which acknowledgements the leader counts, and \
-             to whom a vote is granted",
+            "what is saved before an entry is acknowledged, what deletes entries afterwards, which \
+             acknowledgements the leader counts, and to whom a vote is granted",
         )
         .always()
         .raise()

@@ -44,6 +44,8 @@ pub(crate) struct Environment {
     /// Probability that the leader is in the smaller part of a partition, or alone.
     pub(crate) isolate_leader: f64,
     pub(crate) slow_applies: bool,
+    /// How long a service occasionally takes over a single message.
+    pub(crate) longest_apply: Duration,
     /// The rate of each server's clock; 1.0 is accurate.
     pub(crate) clocks: Vec<f64>,
     /// After how many entries each server takes a snapshot, if at all.

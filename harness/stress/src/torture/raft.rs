@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use labrpc::Conditions;
-use labrt::rand::{Rng, seed, stream};
+use labrt::rand::{Rng, seed};
 use labrt::sim;
 use labrt::time::{self, Duration};
 use labtester::cluster::{Cluster, UNRELIABLE};
@@ -15,7 +15,7 @@ use labtester::topic;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use super::durability::try_disks;
+use super::durability::try_disks_again;
 use super::environment::{Environment, RAFT};
 use super::injector::{FaultInjector, leaders};
 use super::task_leaks;
@@ -112,16 +112,7 @@ fn all_servers_make_progress(cluster: &Cluster, environment: &Environment) {
         cluster.expect_idle(SILENCE);
     }
     expect_short_logs(cluster, environment);
-    let last = cluster.checker().ask(|history| {
-        let index = history.applied.highest();
-        let first = history.applied.first(index)?;
-        let id = raftapi::EntryId { term: history.applied.term_at(index)?, index };
-        Some((first.0, id, history.applied.at(index)?.clone()))
-    });
-    if let Some((server, id, command)) = last {
-        let dice = stream("torture/disks at the end");
-        try_disks(cluster, &Coverage::of(&[]), server, id, &command, dice);
-    }
+    try_disks_again(cluster, &Coverage::of(&[]), ServerId(0));
 }
 
 /// Checks that each server keeps only the entries after its last snapshot, and perhaps a few before it.

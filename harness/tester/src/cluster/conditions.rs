@@ -113,6 +113,22 @@ impl Cluster {
         self.disturb((Verb::Deafen, Fault::Deafen), &what, links.collect(), lost)
     }
 
+    /// Loses every message that is sent on these links, each given by its sender and its receiver. Unlike in a partition,
+    /// messages that are already under way still arrive.
+    pub fn lose_messages_on(&self, links: Vec<(ServerId, ServerId)>) -> LinkConditions {
+        // Callers learn of a loss after this delay, so those that retry immediately stay cheap.
+        let delay = DelayRange::millis(20, 100);
+        let lost =
+            Conditions { delay, request_loss: 1.0, reply_loss: 1.0, ..Conditions::reliable() };
+        let names: Vec<String> = links.iter().map(|(from, to)| format!("{from}>{to}")).collect();
+        self.disturb(
+            (Verb::Deafen, Fault::Deafen),
+            &format!("the links {}", names.join(" ")),
+            links,
+            lost,
+        )
+    }
+
     /// Loses every message to this server. What it sends arrives.
     pub fn deafen(&self, server: ServerId) -> LinkConditions {
         let deaf = Conditions { request_loss: 1.0, reply_loss: 1.0, ..Conditions::reliable() };

@@ -155,7 +155,7 @@ fn work_on_own_key(client: &mut Client, key: &str, stop: &AtomicBool, dice: &mut
         } else {
             client.expect(key, &last);
         }
-        pause(dice, 0.1);
+        pause(dice, 0.25);
     }
     last
 }
@@ -178,13 +178,13 @@ fn work_on_shared_keys(
         if dice.random_bool(0.01) {
             client.take_new_clerk();
         }
-        pause(dice, 0.2);
+        pause(dice, if keys > 2 { 0.6 } else { 0.35 });
     }
     String::new()
 }
 
-/// Sleeps for a moment with this probability, so that operations come in bursts: fifty or a hundred in a
-/// second on a healthy cluster.
+/// Sleeps for a moment with this probability, so that operations come in bursts: a few hundred a second
+/// from many clients on a healthy cluster.
 fn pause(dice: &mut Rng, probability: f64) {
     if dice.random_bool(probability) {
         time::sleep(Duration::from_millis(dice.random_range(0..200)));

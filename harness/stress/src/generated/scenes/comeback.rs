@@ -29,8 +29,7 @@ pub(in crate::generated) fn comeback(
     dice: &mut Rng,
 ) {
     let (all, others) = (stage.all(), stage.cluster.all_but(&[server]));
-    stage.bring_up(&all);
-    stage.cluster.heal();
+    stage.heal();
     stage.load.release();
     stage.write(&all, dice.random_range(0..4), dice);
     // What it remembers as a leader may be out of date when it leads again.
@@ -52,7 +51,7 @@ pub(in crate::generated) fn comeback(
     let is_slow = matches!(absence, Absence::Slow | Absence::SlowAndIsolated);
     let held = is_slow.then(|| stage.injector.hold_service(server));
     if is_slow {
-        stage.write(&all, dice.random_range(1..4), dice);
+        stage.write(&all, pick(dice, &[(1, 0), (3, 1), (2, 3)]), dice);
     }
     if absence != Absence::Slow {
         stage.split_off(&[server]);
@@ -65,17 +64,15 @@ pub(in crate::generated) fn comeback(
     go_on_without_it(stage, &others, extra, dice);
     // It may be away again before it has digested the first return.
     if dice.random_bool(if is_slow { 0.5 } else { 0.15 }) {
-        stage.bring_up(&all);
-        stage.cluster.heal();
+        stage.heal();
         stage.cluster.sleep(pick(dice, &[(1, 2 * stage.round_trip()), (2, TIMEOUT / 2)]));
         stage.split_off(&[server]);
         stage.write(&others, dice.random_range(1..12), dice);
     }
 
-    stage.bring_up(&all);
-    stage.cluster.heal();
+    stage.heal();
     if held.is_some() {
-        stage.cluster.sleep(Duration::from_millis(dice.random_range(0..600)));
+        stage.cluster.sleep(Duration::from_millis(dice.random_range(0..1500)));
     }
     // Sometimes it leads before its service has caught up.
     let held = held.filter(|_| dice.random_bool(0.3));

@@ -62,8 +62,7 @@ fn storm(stage: &mut Stage, dice: &mut Rng) {
 
 fn idle(stage: &mut Stage, length: Duration, dice: &mut Rng) {
     let all = stage.all();
-    stage.bring_up(&all);
-    stage.cluster.heal();
+    stage.heal();
     stage.load.release();
     stage.write(&all, 2, dice);
     for leader in stage.leaders() {

@@ -1,5 +1,7 @@
 //! One short-lived leader. A few of these in a row leave logs like those of Figures 7 and 8.
 
+use std::sync::atomic::Ordering;
+
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use raftapi::ServerId;
@@ -15,21 +17,38 @@ pub(super) fn reign(stage: &mut Stage, dice: &mut Rng) {
     let size = pick(dice, &[(4, stage.majority()), (1, servers.len())]);
     let voters = &servers[..size];
     stage.bring_up(voters);
+    if let Some(old) = leaders.first().filter(|old| !voters.contains(old) && dice.random_bool(0.3))
+    {
+        usurp(stage, *old, voters, dice);
+    }
     stage.split_off(voters);
     let Some(leader) = stage.wait_for_leader(voters, 2 * TIMEOUT) else { return };
 
     if dice.random_bool(0.3) {
         stage.load.release();
     }
+    stage.injector.shared.is_tight.store(true, Ordering::Relaxed);
     for _ in 0..dice.random_range(1..4) {
         step(stage, leader, voters, dice);
     }
+    stage.injector.shared.is_tight.store(false, Ordering::Relaxed);
     for server in stage.all() {
         stage.maybe_restart(server, 0.15, dice);
     }
     if stage.setting.part.has_crashes() && dice.random_bool(0.15) {
         stage.cluster.crash(leader);
     }
+}
+
+/// Lets a server campaign while the old leader still reaches the other voters. The leader may or may not hear of it.
+fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], dice: &mut Rng) {
+    let (rival, is_heard) = (voters[0], dice.random_bool(0.5));
+    let takes_part = |server| server == old || voters.contains(&server);
+    stage.cut_links(|from, to| {
+        let is_between = (from, to) == (old, rival) || (!is_heard && (from, to) == (rival, old));
+        is_between || !takes_part(from) || !takes_part(to)
+    });
+    stage.wait_for_leader(voters, TIMEOUT);
 }
 
 /// Lets the leader reach some servers for a moment, perhaps with new commands.
@@ -43,10 +62,16 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng
         6..8 => &others[..quorum],
         _ => &others[..dice.random_range(0..=others.len())],
     };
-    stage.link_only(&[reached, &[leader]].concat());
+    let group = [reached, &[leader]].concat();
+    if dice.random_bool(0.25) {
+        // The others get everything as well, but the leader does not learn of it.
+        stage.cut_links(|from, _| !group.contains(&from));
+    } else {
+        stage.link_only(&group);
+    }
 
     let round_trip = stage.round_trip();
-    for _ in 0..pick(dice, &[(3, 0), (4, 1), (2, 2), (1, 4)]) {
+    for _ in 0..pick(dice, &[(3, 0), (3, 1), (3, 2), (2, 4)]) {
         stage.load.give(leader, pick(dice, &[(6, 1), (2, 2), (1, 6)]), dice);
         stage.cluster.sleep(round_trip.mul_f64(dice.random_range(0.0..1.5)));
     }

@@ -17,8 +17,7 @@ use crate::generated::stage::{Stage, TIMEOUT};
 
 pub(super) fn rivals(stage: &mut Stage, dice: &mut Rng) {
     let all = stage.all();
-    stage.bring_up(&all);
-    stage.cluster.heal();
+    stage.heal();
     let Some(leader) = stage.wait_for_leader(&all, 2 * TIMEOUT) else { return };
     stage.cluster.sleep(Duration::from_millis(150)); // until all know its term
     let mut voters = stage.shuffled(dice);
@@ -47,9 +46,11 @@ pub(super) fn rivals(stage: &mut Stage, dice: &mut Rng) {
 
     let mut won: Option<Term> = None;
     for (candidate, pause) in pauses {
-        // Earlier candidates may be asked as well.
-        if dice.random_bool(0.4) {
-            voters.shuffle(dice);
+        // Earlier candidates may be asked as well, the last one first.
+        match dice.random_range(0..10) {
+            0..3 => voters.rotate_right(1),
+            3..5 => voters.shuffle(dice),
+            _ => {}
         }
         let asked = &voters[..stage.majority() - 1];
         stage.link_only(&[asked, &[candidate]].concat());
@@ -68,6 +69,11 @@ pub(super) fn rivals(stage: &mut Stage, dice: &mut Rng) {
         // The voters may hear from the winner, and may crash.
         if dice.random_bool(0.7) {
             stage.cluster.sleep(Duration::from_millis(15) + stage.round_trip());
+        }
+        // A winner that then reaches nobody may step down within its term.
+        if won.is_some() && dice.random_bool(0.3) {
+            stage.link_only(&[]);
+            stage.cluster.sleep(TIMEOUT.mul_f64(dice.random_range(0.3..1.0)));
         }
         voters.push(candidate);
         let probability = pick(dice, &[(3, 1.0), (1, 0.5), (1, 0.0)]);

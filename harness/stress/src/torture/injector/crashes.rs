@@ -25,6 +25,10 @@ use crate::torture::environment::SLOW_SAVE;
 pub(super) enum Order {
     Restart(ServerId),
     CutOff(ServerId, Duration),
+    /// Gives the leader a command, to compete with a task that is stopped.
+    Propose,
+    /// Checks that a majority with this server still has everything that was applied.
+    TryDisks(ServerId),
 }
 
 impl Shared {
@@ -76,6 +80,28 @@ impl FaultInjector {
                 {
                     shared.crash_here(server, Situation::CrashesInSave);
                 }
+            }
+        });
+    }
+
+    /// Has the disks tried when a server's saved state has shrunk: it must not have dropped what it had acknowledged.
+    pub(super) fn try_disks_that_shrink(&self, server: ServerId) {
+        if self.shared.environment.tried_on_disks == 0.0 {
+            return;
+        }
+        let (shared, fate) =
+            (Arc::clone(&self.shared), stream(&format!("torture/shrinking of {server}")));
+        let last = parking_lot::Mutex::new((0, 0));
+        self.cluster.persister(server).on_save(move |disk| {
+            let (size, snapshots) = (disk.raft_state_size(), disk.snapshots());
+            let (size_before, snapshots_before) =
+                std::mem::replace(&mut *last.lock(), (size, snapshots));
+            // A vote takes a byte or two, and snapshots shrink the state all the time.
+            let is_suspect = size + 2 < size_before
+                && (snapshots == snapshots_before || fate.at(disk.saves()).random_bool(0.03));
+            if is_suspect {
+                let orders = shared.orders.clone();
+                event::after(Duration::ZERO, move || _ = orders.send(Order::TryDisks(server)));
             }
         });
     }

@@ -1,5 +1,5 @@
-//! Stops a task between two critical sections, until something has happened to its server. What the task has read
-//! under the lock may then be out of date.
+//! Stops a task before a critical section, until something has happened to its server. What the task has read in its
+//! last one, or what has woken it, may then be out of date.
 
 use std::sync::Arc;
 
@@ -65,7 +65,7 @@ impl FaultInjector {
                 let _ = bell.send(());
             }
         });
-        sim::at_gaps("raft/src", move |gap| stops.reach(gap)); // also matches kvraft/src
+        sim::at_gaps_and_wakeups("raft/src", move |gap| stops.reach(gap)); // also matches kvraft/src
     }
 }
 
@@ -76,7 +76,12 @@ impl Stops {
         }
         let Some(mut dice) = self.draws_a_stop(gap) else { return };
         let Some(server) = server(&Node::current().name()) else { return };
-        let about = || format!("a task of {server}, between {} and {}", gap.after, gap.before);
+        let about = || match gap {
+            Gap { after, before } if after == before => {
+                format!("a task of {server}, before {before}")
+            }
+            Gap { after, before } => format!("a task of {server}, between {after} and {before}"),
+        };
         if Fault::StopAtGaps.is_dead() || !self.choices.fault(Verb::Pause, about) {
             return;
         }
@@ -89,6 +94,9 @@ impl Stops {
             time::sleep(length);
         }
         for _ in 0..dice.random_range(1..4) {
+            if self.shared.environment.commands > 0 && dice.random_bool(0.4) {
+                let _ = self.shared.orders.send(Order::Propose);
+            }
             self.wait_for_a_message(server);
         }
         time::sleep(Duration::from_micros(200)); // until it has been handled

@@ -55,6 +55,7 @@ impl Hooks for ApplyFaults {
         while self.shared.is_held(server) {
             time::sleep(HELD);
         }
+        self.maybe_dawdle(server, message);
         match message {
             ApplyMsg::Command { index, .. } => {
                 self.maybe_crash(server, *index, Situation::CrashesAtApply);
@@ -73,7 +74,13 @@ impl Hooks for ApplyFaults {
         let Some(cluster) = self.cluster.upgrade() else { return };
         if self.highest.fetch_max(id.index.0, Ordering::Relaxed) < id.index.0 {
             let dice = stream("torture/disks");
-            if dice.at(id.index.0).random_bool(self.shared.environment.tried_on_disks) {
+            let share = self.shared.environment.tried_on_disks;
+            let is_tight = self.shared.is_tight.load(Ordering::Relaxed);
+            if dice.at(id.index.0).random_bool(if is_tight {
+                (10.0 * share).min(1.0)
+            } else {
+                share
+            }) {
                 try_disks(&cluster, &self.shared.coverage, server, id, command, dice);
             }
             self.maybe_isolate(server, id.index);
@@ -115,11 +122,35 @@ impl ApplyFaults {
         }
     }
 
+    /// Sometimes lets a service take long over a message, so that others queue up behind it.
+    fn maybe_dawdle(&self, server: ServerId, message: &ApplyMsg) {
+        let longest = self.shared.environment.longest_apply;
+        if longest.is_zero() || self.shared.is_over() || Fault::HoldService.is_dead() {
+            return;
+        }
+        let (index, probability) = match message {
+            ApplyMsg::Command { index, .. } => (index, 0.15),
+            ApplyMsg::Snapshot { index, .. } => (index, 0.7),
+        };
+        let mut dice =
+            stream("torture/slow services").at(index.0.wrapping_mul(8) + server.0 as u64);
+        if dice.random_bool(probability)
+            && let Some(cluster) = self.cluster.upgrade()
+            && cluster
+                .choices()
+                .fault(Verb::Stall, || format!("the service of {server}, at {index}"))
+        {
+            drop(cluster);
+            time::sleep(longest.mul_f64(dice.random()));
+        }
+    }
+
     /// Decides whether this fault occurs while this server applies this index. If so, returns the random numbers
     /// for its parameters.
     fn draws(&self, server: ServerId, index: LogIndex, what: Situation) -> Option<Rng> {
         let choices = stream("torture/what else follows an apply");
-        let mut dice = choices.at((index.0 * 8 + server.0 as u64) * 64 + what as u64);
+        let mut dice =
+            choices.at(index.0.wrapping_mul(512).wrapping_add(server.0 as u64 * 64 + what as u64));
         dice.random_bool(self.shared.environment.chance(what)).then_some(dice)
     }
 
@@ -174,7 +205,8 @@ impl ApplyFaults {
             return;
         }
         let crashes = stream("torture/crash at applies");
-        let mut fate = crashes.at(index.0 * 64 + server.0 as u64 * 4 + (met as u64 % 4));
+        let mut fate =
+            crashes.at(index.0.wrapping_mul(64) + server.0 as u64 * 4 + (met as u64 % 4));
         let Some(cluster) = self.cluster.upgrade() else { return };
         if fate.random_bool(self.shared.environment.chance(met))
             // Otherwise it would crash at the same command after every restart.

@@ -25,6 +25,7 @@ use rand::RngExt as _;
 
 use self::crashes::Order;
 use self::hooks::ApplyFaults;
+use super::durability::try_disks_again;
 use super::effects::Effects;
 use super::environment::{Environment, Every};
 
@@ -84,6 +85,8 @@ pub(crate) struct Shared {
     effects: Arc<Effects>,
     /// `true` if a server has shown its log. Otherwise the entries that logs lose cannot be counted.
     pub(crate) logs_are_shown: AtomicBool,
+    /// `true` while the story lets a leader reach few servers, so that a commit rests on every acknowledgement.
+    pub(crate) is_tight: AtomicBool,
     phase: Phase,
     /// Held while a server is crashed, started or paused: one at a time.
     hands: Mutex<()>,
@@ -142,6 +145,7 @@ impl FaultInjector {
             effects: Effects::new(Arc::clone(&coverage)),
             coverage,
             logs_are_shown: AtomicBool::new(false),
+            is_tight: AtomicBool::new(false),
             phase: Phase::default(),
             hands: Mutex::new(()),
             orders,
@@ -155,6 +159,10 @@ impl FaultInjector {
                 match order {
                     Order::Restart(server) => restarting.bring_back(server),
                     Order::CutOff(server, length) => restarting.cut_off(server, length),
+                    Order::Propose => restarting.propose(),
+                    Order::TryDisks(server) => {
+                        try_disks_again(&restarting.cluster, &restarting.shared.coverage, server);
+                    }
                 }
             }
         });
@@ -174,6 +182,7 @@ impl FaultInjector {
             self.drift(server);
             self.slow_the_disk(server);
             self.crash_at_saves(server);
+            self.try_disks_that_shrink(server);
         }
         self.crash_at_messages();
         self.stop_at_gaps();
@@ -233,6 +242,21 @@ impl FaultInjector {
     /// Waits until a leader has been elected since the last call, and returns `None` if none has in time.
     pub(crate) fn wait_for_an_election(&self, patience: Duration) -> Option<()> {
         self.shared.elections.1.recv_timeout(patience).ok()
+    }
+
+    /// Gives every leader of Lab 3 a command, in a task of its own, since that task may be stopped as well.
+    fn propose(&self) {
+        let is_raft = matches!(self.cluster.setup().service, ServiceKind::Tester { .. });
+        if is_raft && !self.shared.is_over() {
+            self.start("a competing command", |injector, _| {
+                let cluster = &injector.cluster;
+                for server in cluster.servers() {
+                    if cluster.look(server).is_some_and(|(_, leads)| leads) {
+                        cluster.propose(server);
+                    }
+                }
+            });
+        }
     }
 
     /// Returns the leader with probability `leader`, and otherwise a random server.
