@@ -2,6 +2,7 @@
 
 use labrpc::{NetEvent, NetEventKind};
 use labrt::sim;
+use labrt::time::Duration;
 use raftapi::ServerId;
 use raftapi::harness::Disk as _;
 
@@ -49,7 +50,11 @@ pub(crate) struct FirstCall {
     method: &'static str,
     sender: ServerId,
     sender_has_snapshot: bool,
+    when: Duration,
 }
+
+/// If a server takes longer than this to tell its state, it may have led when it made the call, and stepped down since.
+const FRESH: Duration = Duration::from_millis(1);
 
 impl Purposes {
     pub(crate) fn of(&self, method: &str) -> Option<Purpose> {
@@ -71,9 +76,10 @@ impl Purposes {
         }
     }
 
-    /// Records and returns the purpose of a method, unless it is known already.
-    fn decide(&mut self, call: FirstCall) -> Option<Purpose> {
-        if self.of(call.method).is_some() {
+    /// Records and returns the purpose of a method, unless it is known already, or a later call has to tell.
+    fn decide(&mut self, call: FirstCall, now: Duration) -> Option<Purpose> {
+        let is_unsure = !self.leaders.contains(&call.sender) && now > call.when + FRESH;
+        if is_unsure || self.of(call.method).is_some() {
             return None;
         }
         let purpose = if self.leaders.is_empty() {
@@ -115,8 +121,8 @@ impl Cluster {
             return;
         };
         let snapshots = sim::observe(|| self.persister(sender).snapshots());
-        let call =
-            FirstCall { method: event.method, sender, sender_has_snapshot: snapshots != Some(0) };
+        let sender_has_snapshot = snapshots != Some(0);
+        let call = FirstCall { method: event.method, sender, sender_has_snapshot, when: event.at };
         if self.observe_state(sender).is_some_and(|(_, leads)| leads) {
             self.purposes().saw_leader(sender);
         } else if !self.purposes().known.is_empty() {
@@ -128,7 +134,7 @@ impl Cluster {
     }
 
     pub(crate) fn decide_purpose(&self, call: FirstCall) {
-        let decided = self.purposes().decide(call);
+        let decided = self.purposes().decide(call, sim::elapsed());
         if let Some(purpose) = decided {
             self.recorder().purpose(call.method, purpose);
         }
@@ -143,10 +149,14 @@ mod tests {
     fn a_purpose_follows_from_the_first_caller() {
         let mut purposes = Purposes::default();
         let first = |purposes: &mut Purposes, method, sender, sender_has_snapshot| {
-            purposes.decide(FirstCall { method, sender: ServerId(sender), sender_has_snapshot })
+            let (sender, when) = (ServerId(sender), Duration::ZERO);
+            purposes.decide(FirstCall { method, sender, sender_has_snapshot, when }, when)
         };
         assert_eq!(first(&mut purposes, "pre-vote", 0, false), Some(Purpose::Vote));
         assert_eq!(first(&mut purposes, "Raft.AppendEntries", 0, false), Some(Purpose::Vote));
+        let (sender, when) = (ServerId(0), Duration::ZERO);
+        let late = FirstCall { method: "beat", sender, sender_has_snapshot: false, when };
+        assert_eq!(purposes.decide(late, 2 * FRESH), None);
         purposes.saw_leader(ServerId(0));
         assert_eq!(first(&mut purposes, "forward", 1, false), Some(Purpose::Other));
         assert_eq!(first(&mut purposes, "beat", 0, false), Some(Purpose::Append));

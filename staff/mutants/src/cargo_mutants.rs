@@ -148,6 +148,24 @@ mod tests {
     }
 
     #[test]
+    fn every_survivor_names_a_function_that_exists() {
+        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let survivors = fs::read_to_string(root.join(HOME).join("SURVIVORS.md")).unwrap();
+        let is_stale = |edit: &&str| {
+            let (file, change) = edit.split_once(": ").unwrap();
+            // `replace < with == in Log::contains #2`, or `replace Raft::view -> Option<RaftView> with None`.
+            let path = change.rsplit_once(" in ").map_or(change, |(_, path)| path);
+            let path = path.split(" -> ").next().unwrap().split(" with ").next().unwrap();
+            let function = path.split(" #").next().unwrap().rsplit([':', ' ']).next().unwrap();
+            let source = fs::read_to_string(root.join(file)).unwrap_or_default();
+            !["(", "<"].iter().any(|next| source.contains(&format!("fn {function}{next}")))
+        };
+        let edits = explained(&survivors);
+        assert!(!edits.is_empty());
+        assert_eq!(edits.into_iter().filter(is_stale).collect::<Vec<_>>(), [""; 0]);
+    }
+
+    #[test]
     fn survivors_are_read_from_the_tables() {
         let text = "| change | why |\n| --- | --- |\n| `raft/src/a.rs: replace f` | no reason |\n";
         assert_eq!(explained(text), BTreeSet::from(["raft/src/a.rs: replace f"]));
