@@ -58,6 +58,12 @@ pub(crate) fn unwrapped(report: &str) -> String {
     report.replace(&format!(" \\\n{:13}", ""), " ").replace(&format!("\n{:13}", ""), " ")
 }
 
+/// Returns all that a process printed, on one line, so that it does not matter where its lines were wrapped.
+pub(crate) fn unwrapped(output: Output) -> String {
+    let printed = [output.stdout, output.stderr].concat();
+    String::from_utf8_lossy(&printed).split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 /// Set in the processes that [`fails`] and [`again`] start.
 pub(crate) const INSIDE: &str = "SELFTEST_INSIDE";
 

@@ -13,8 +13,8 @@
 //!
 //! Lines may be in any order, and `#` begins a comment. Of each kind (`fault`, `command`, `message`), only
 //! what is listed happens; `all` stands for all of them. The names are those of [`labtester::choices`]. A
-//! `choice` is forced in a run of [`crate::search`] or [`crate::hunt`]. `fails` is the title of the failure when the file was
-//! written. A replay depends neither on it nor on comments, but says so if its run differs from them.
+//! `choice` is forced in a run of [`crate::search`] or [`crate::hunt`]. `fails` is the title of the failure when the file
+//! was written. A replay depends neither on it nor on comments, but warns if its run differs from them.
 
 mod fit;
 mod renamed;

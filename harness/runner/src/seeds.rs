@@ -190,7 +190,7 @@ impl Test {
         passes.add(record);
         log::print(&passes.line());
         for remark in remarks {
-            log::print(&format!("  warning    {remark}\n"));
+            log::print(&(labrecord::labelled_line("warning", &remark) + "\n"));
         }
         spec::print_unchecked(&passes);
     }

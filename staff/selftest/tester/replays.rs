@@ -118,7 +118,7 @@ fn replayed(name: &str, contents: &[u8]) -> String {
         .env("LAB_REPLAY", file)
         .output()
         .unwrap();
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let printed = crate::child::unwrapped(output);
     assert!(printed.contains("1 passed"), "{printed}");
     printed
 }

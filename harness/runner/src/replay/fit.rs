@@ -1,4 +1,4 @@
-//! Tells whether a repeated run is the one that its file describes.
+//! Reports whether a repeated run is the one that its file describes.
 //!
 //! `crash 17` is a place in a story. After a change of the story, or of the servers, it may be another crash, or none.
 //! The run then passes or fails for other reasons, and says nothing about the failure in the file. The comments of the
@@ -29,7 +29,8 @@ impl Replay {
     }
 
     /// Returns `true` if a correct server may fail like this in the run of this file. Shrinking leaves out commands for
-    /// a rule that holds in every run. Once that bug is fixed, the story goes on, and expects effects of commands that were never given.
+    /// a rule that holds in every run. Once that bug is fixed, the story goes on, and expects effects of commands
+    /// that were never given.
     fn causes(&self, failure: &Failure) -> bool {
         let is_shrunk = self.kept.commands.is_some() && !self.fails.is_empty();
         let is_expectation =
