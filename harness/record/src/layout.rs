@@ -29,6 +29,8 @@ pub fn wrap(line: &str, indent: usize) -> String {
 pub fn labelled_line(label: &str, text: &str) -> String {
     let lines = text.trim_end().split('\n').enumerate().map(|(number, line)| {
         let label = if number == 0 { label } else { "" };
+        // Some texts are aligned already, because they are also printed without a label.
+        let line = line.strip_prefix(&" ".repeat(TEXT)).unwrap_or(line);
         let indent = line.len() - line.trim_start().len();
         wrap(&format!("  {label:<10} {line}"), TEXT + indent)
     });

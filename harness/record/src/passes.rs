@@ -42,7 +42,7 @@ impl Passes {
             [sums.virtual_seconds, rpcs, bytes, commands].map(|sum| sum / count);
         let title = format!("Test ({}): {}", sums.part, sums.title);
         format!(
-            "{title:<66} ... Passed -- {seconds:5.1} {:2} {rpcs:6.0} {bytes:9.0} {commands:5.0}   {}\n",
+            "{title:<62} ... Passed -- {seconds:5.1} {:2} {rpcs:6.0} {bytes:9.0} {commands:5.0}   {}\n",
             sums.servers,
             if self.count == 1 { format!("seed {}", sums.seed) } else { format!("{count} seeds") },
         )

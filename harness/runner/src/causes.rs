@@ -6,9 +6,8 @@ use std::cmp::Reverse;
 use std::ffi::c_int;
 use std::fmt::Write as _;
 
-use labrecord::{Record, Report, command_line, labelled_line, wrap};
+use labrecord::{Record, Report, Verdict, command_line, labelled_line, wrap};
 use parking_lot::Mutex;
-use timeline::Explanation;
 
 use crate::log;
 
@@ -24,6 +23,8 @@ pub(crate) struct Cause {
     /// The first test that has failed for this reason, and its report.
     test: String,
     report: Report,
+    /// `true` if these tests have only exceeded budgets.
+    is_cost: bool,
     /// The earliest part with such a failure.
     part: String,
     tests: usize,
@@ -31,9 +32,12 @@ pub(crate) struct Cause {
 
 impl Cause {
     /// Returns the cause of a run's failure; `None` if it has passed.
-    pub(crate) fn of(record: &Record, explanation: Option<&Explanation>) -> Option<Cause> {
+    pub(crate) fn of(record: &Record, rule: Option<&'static str>) -> Option<Cause> {
+        let is_cost = record.verdict == Verdict::Budget;
         Some(Cause {
-            rule: explanation.and_then(Explanation::cause),
+            // Each test of costs has its own advice, whatever pattern the messages have.
+            rule: rule.filter(|_| !is_cost || record.earlier.is_some()),
+            is_cost,
             signature: record.signature.clone()?,
             test: record.test.clone(),
             report: record.report.clone()?,
@@ -60,12 +64,25 @@ pub(crate) fn add(cause: Cause) -> Option<String> {
     add_to(&mut causes, cause)
 }
 
+/// Like [`add`], but a failure with a new cause is not counted.
+pub(crate) fn add_if_known(cause: Cause) -> Option<String> {
+    let mut causes = CAUSES.lock();
+    let is_known = causes.iter().any(|known| known.covers(&cause));
+    is_known.then(|| add_to(&mut causes, cause))?
+}
+
+/// Returns `true` if a test of this process has failed.
+pub(crate) fn exist() -> bool {
+    !CAUSES.lock().is_empty()
+}
+
 fn add_to(causes: &mut Vec<Cause>, cause: Cause) -> Option<String> {
     let Some(known) = causes.iter_mut().find(|known| known.covers(&cause)) else {
         causes.push(cause);
         return None;
     };
     known.tests += 1;
+    known.is_cost &= cause.is_cost;
     if cause.part < known.part {
         known.part = cause.part;
     }
@@ -85,22 +102,21 @@ extern "C" fn print_summary() {
 /// Lists the causes, beginning with the one to start with. A single failure needs no summary.
 fn summary(causes: &mut [Cause]) -> String {
     let tests: usize = causes.iter().map(|cause| cause.tests).sum();
-    // Later parts build on earlier ones.
-    causes.sort_by_key(|cause| (cause.part.clone(), Reverse(cause.tests)));
+    // Being correct comes before being cheap, and later parts build on earlier ones.
+    causes.sort_by_key(|cause| (cause.is_cost, cause.part.clone(), Reverse(cause.tests)));
     let Some((first, others)) = causes.split_first().filter(|_| tests > 1) else {
         return String::new();
     };
     let ways = match others.len() {
-        0 => "the same way".to_owned(),
-        more => format!("{} ways", more + 1),
+        0 => "the same way. The first has a report above".to_owned(),
+        more => format!("{} ways. Each way has one report above", more + 1),
     };
     let entry = |Cause { tests, test, report, .. }: &Cause| {
         let more = if *tests > 1 { format!(" and {} more", tests - 1) } else { String::new() };
         format!("{test}{more}: {}", report.title)
     };
 
-    let mut text =
-        wrap(&format!("{tests} tests failed, in {ways}. Each way has one report above."), 0);
+    let mut text = wrap(&format!("{tests} tests failed, in {ways}."), 0);
     let hint = first.report.hint.lines().next().unwrap_or_default();
     let _ = write!(text, "\n{}", labelled_line("start with", &entry(first)));
     let _ = write!(text, "\n{}", labelled_line("hint", hint));
@@ -124,7 +140,15 @@ mod tests {
             rerun: format!("cargo test {test}"),
         };
         let (signature, test, part) = (title.to_owned(), test.to_owned(), part.to_owned());
-        Cause { rule, signature, test, report, part, tests: 1 }
+        Cause {
+            rule,
+            signature,
+            test,
+            report,
+            is_cost: title.starts_with("too many"),
+            part,
+            tests: 1,
+        }
     }
 
     #[test]
@@ -135,12 +159,14 @@ mod tests {
         assert_eq!(add("3C", "b", "a lost entry", Some("the log")).as_deref(), Some("a"));
         assert_eq!(add("3C", "c", "no agreement", None).as_deref(), Some("a"));
         assert_eq!(add("3B", "d", "no agreement", Some("nextIndex")), None);
+        assert_eq!(add("3A", "e", "too many bytes", None), None);
         let expected = "\
-4 tests failed, in 2 ways. Each way has one report above.
+5 tests failed, in 3 ways. Each way has one report above.
   start with d: no agreement
   hint       check nextIndex
   rerun      cargo test d
   then       a and 2 more: no agreement
+  then       e: too many bytes
 ";
         assert_eq!(summary(&mut causes), expected);
     }

@@ -3,7 +3,7 @@
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::Ordering;
 
-use labrecord::{About, EarlierViolation, Record, Seed, fail_line};
+use labrecord::{About, EarlierViolation, Record, Seed, Verdict, fail_line};
 use labrt::sim::Engine;
 use labrt::time::Duration;
 use labtester::effort;
@@ -16,7 +16,7 @@ use crate::causes::{self, Cause};
 use crate::lab::Method;
 use crate::recorder::Failed;
 use crate::run::{How, Run, Test};
-use crate::settings::Timelines;
+use crate::settings::{Settings, Timelines};
 use crate::shrink::shrink;
 use crate::{artefacts, log, search, spec, when};
 
@@ -42,6 +42,9 @@ impl Test {
         let rerun = self.rerun(which, &record, settings);
         record.report = run.failure.as_ref().map(|failure| failure.report(rerun));
 
+        if let Some(like) = guarded(|| self.known_cause(seed, how, run, &record)).flatten() {
+            return Description { record, like: Some(like) };
+        }
         let analysis = guarded(|| self.analyse(seed, how, run, &record));
         if analysis.is_none() {
             record
@@ -59,12 +62,16 @@ impl Test {
         }
 
         // A supervisor groups failures itself.
-        let cause = Cause::of(&record, explanation).filter(|_| !settings.supervised);
+        let cause = Cause::of(&record, explanation.and_then(Explanation::cause))
+            .filter(|_| !settings.supervised);
         let like = cause.and_then(causes::add);
         if like.is_some() && settings.timelines != Timelines::Always {
             return Description { record, like };
         }
 
+        if how.quiet && record.verdict == Verdict::Panic {
+            self.run(seed, &How { quiet: false, ..how.clone() }); // prints the backtrace
+        }
         // Explorations and hunts shrink their runs themselves, and a replay has been shrunk.
         let is_whole = self.lab.method == Method::Seeds && settings.replay.is_none();
         if let Some(signature) = &run.signature
@@ -130,6 +137,21 @@ impl Test {
         Some((micros(run.cpu?), micros(estimate)))
     }
 
+    /// Returns the test that has failed for the same reason, if the beginning of an expensive run shows that. Recording a
+    /// run costs several times as much as the run, and only a file of records needs a report for each.
+    fn known_cause(&self, seed: Seed, how: &How, run: &Run, record: &Record) -> Option<String> {
+        const EXPENSIVE: Duration = Duration::from_millis(200);
+        let Settings { timelines, records, engine, .. } = &how.settings;
+        let is_wanted =
+            *timelines == Timelines::Failures && records.is_none() && *engine == Engine::Simulated;
+        if !is_wanted || !causes::exist() || !run.is_worth_analysing() || run.cpu? < EXPENSIVE {
+            return None;
+        }
+        let how = How { time_limit: Some(run.report.virtual_time / 3), ..how.clone() };
+        let rule = Explanation::early_cause(&self.recording(seed, &how, 0, failed(run, record)))?;
+        causes::add_if_known(Cause::of(record, Some(rule))?)
+    }
+
     /// Repeats the run with a recorder, if the settings ask for that.
     fn analyse(&self, seed: Seed, how: &How, run: &Run, record: &Record) -> Option<Analysis> {
         // Repeating such a run would take seconds again, or end differently.
@@ -143,14 +165,7 @@ impl Test {
             return None;
         }
 
-        let failed = run.failure.as_ref().zip(record.report.clone());
-        let failed = failed.map(|(failure, report)| Failed {
-            verdict: failure.verdict,
-            report,
-            at: run.ended.unwrap_or(run.report.virtual_time),
-            subject: (*failure.subject).clone(),
-        });
-        let recording = self.recording(seed, how, run.report.trace_hash, failed);
+        let recording = self.recording(seed, how, run.report.trace_hash, failed(run, record));
         let story = Story::of(&recording);
         // What another run shows says nothing about this one.
         let is_same = recording.trace == record.trace;
@@ -179,6 +194,16 @@ impl Test {
         let ending = if how.settings.replay.is_some() { "replay.html" } else { "html" };
         Attachment { what: "timeline", ending, text: timeline::page(&recording, &story) }
     }
+}
+
+fn failed(run: &Run, record: &Record) -> Option<Failed> {
+    let failure = run.failure.as_ref()?;
+    Some(Failed {
+        verdict: failure.verdict,
+        report: record.report.clone()?,
+        at: run.ended.unwrap_or(run.report.virtual_time),
+        subject: (*failure.subject).clone(),
+    })
 }
 
 /// Returns `None` if a step of the analysis panics. Servers can send any number at all, and their failure must be reported

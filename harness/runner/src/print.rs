@@ -41,8 +41,11 @@ impl Test {
         let ended_early =
             matches!(record.verdict, Verdict::Panic | Verdict::Deadlock | Verdict::Stuck);
         let effort = effort_line(record.cpu).filter(|_| !ended_early);
-        for warning in record.warnings.iter().chain(&record.environment).chain(&effort) {
+        for warning in record.warnings.iter().chain(&effort) {
             line("warning", warning);
+        }
+        if let Some(environment) = &record.environment {
+            line("setup", environment);
         }
         if let Some(shrunk) = &record.shrunk {
             line("shrunk", &shrunk.to_string());

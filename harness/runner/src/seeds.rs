@@ -3,8 +3,9 @@
 use std::fmt::Display;
 use std::panic;
 use std::path::Path;
+use std::sync::Once;
 
-use labrecord::{About, Message, Passes, Seed};
+use labrecord::{About, Message, Passes, Seed, labelled_line};
 use labrt::sim::Engine;
 use labtester::cluster::ServiceKind;
 use labtester::report::Verdict;
@@ -19,7 +20,7 @@ use crate::run::{How, Run, Test};
 use crate::search::{self, Found};
 use crate::settings::{Seeds, Settings};
 use crate::supervisor::Supervisor;
-use crate::{Record, artefacts, failures, hunt, log, notes, spec};
+use crate::{Record, artefacts, causes, failures, hunt, log, notes, spec};
 
 impl Test {
     /// Runs the test as the environment requests, and panics if it fails.
@@ -100,7 +101,9 @@ impl Test {
         log::print(&passes.line());
         spec::print_unchecked(&passes);
         if let Some(line) = passes.effort() {
-            log::print(&format!("  {line}\n"));
+            // A server that needs much CPU time does so in most tests.
+            static REMARK: Once = Once::new();
+            REMARK.call_once(|| log::print(&format!("  {line}\n")));
         }
     }
 
@@ -126,7 +129,10 @@ impl Test {
             }
             Method::Seeds => {}
         }
-        let how = How::usual(settings);
+        // A panic is printed later, if its cause is new.
+        let quiet =
+            causes::exist() && settings.engine == Engine::Simulated && settings.log.is_none();
+        let how = How { quiet, ..How::usual(settings) };
         let (seed, run) = self.run_batch(seed, &how);
         self.set_up_for(seed).describe(seed, &how, &run, &format!("LAB_SEED={seed}"))
     }
@@ -190,7 +196,7 @@ impl Test {
         passes.add(record);
         log::print(&passes.line());
         for remark in remarks {
-            log::print(&(labrecord::labelled_line("warning", &remark) + "\n"));
+            log::print(&(labelled_line("warning", &remark) + "\n"));
         }
         spec::print_unchecked(&passes);
     }

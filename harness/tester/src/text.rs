@@ -31,7 +31,7 @@ pub fn span(length: Duration) -> String {
 /// Formats a command of the tester, shortened if it is long.
 pub fn command(bytes: &Bytes) -> String {
     const SHOWN: usize = 16;
-    let text = String::from_utf8_lossy(&bytes[..bytes.len().min(SHOWN)]);
+    let text = bytes[..bytes.len().min(SHOWN)].escape_ascii();
     let more = if bytes.len() > SHOWN { "..." } else { "" };
     format!("\"{text}{more}\"")
 }

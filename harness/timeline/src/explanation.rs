@@ -8,7 +8,7 @@ use labrecord::Verdict;
 
 use crate::diagnosis::waiting_since;
 use crate::model::{EventKind, FailureReport, Micros, Resource, Run};
-use crate::rules::{Act, Finding, Rule};
+use crate::rules::{Act, Finding, Rule, findings};
 use crate::{Diagnosis, hints, titles};
 
 /// A violation within this time before the failure is the step that the tester has seen.
@@ -53,10 +53,27 @@ impl Explanation {
         let mut hints: Vec<_> = lock.iter().map(|_| hints::LOCKS).chain(found).collect();
         hints.dedup();
         // The report shows this step already.
-        let is_failure =
-            |found: &&Finding| found.rule == Rule::InOrder && found.at + SAME_STEP > verdict.at;
+        let is_failure = |found: &&Finding| {
+            (found.rule, found.act) == (Rule::InOrder, Act::Apply)
+                && found.at + SAME_STEP > verdict.at
+        };
         let earlier = cause.filter(|found| !is_failure(found)).cloned();
         Explanation { violation: cause.cloned(), earlier, diagnosis, lock, unrelated, hints }
+    }
+
+    /// Returns the [`cause`](Self::cause) of a failure from a recording that ends before it, if that shows it already.
+    pub fn early_cause(beginning: &Run) -> Option<&'static str> {
+        let failure =
+            Failure { run: beginning, verdict: beginning.verdict.as_ref()?, diagnosis: None };
+        // Whether the others matter depends on how the run ends.
+        let is_lasting = |found: &Finding| {
+            !is_about_timing(found) && found.rule != Rule::Clients && found.at < beginning.end
+        };
+        let mut findings = findings(beginning).into_iter();
+        let first = findings.find(|found| {
+            !found.hint.is_empty() && is_lasting(found) && failure.can_follow(found)
+        })?;
+        Some(first.hint)
     }
 
     /// Returns the rule that is most likely broken. Failures for which it is the same have one cause.
@@ -82,9 +99,15 @@ impl Explanation {
             Verdict::Panic => hints.insert(0, own),
             Verdict::Budget if self.earlier.is_none() => hints.insert(0, own),
             Verdict::Liveness if titles::is_stall(&report.title) => {}
+            Verdict::Liveness
+                if self.earlier.is_none()
+                    && self.lock.is_none()
+                    && !titles::replaces_leader(&report.title) =>
+            {
+                hints.insert(0, own);
+            }
             // The rule that has failed is only a consequence.
-            Verdict::Safety
-                if self.earlier.as_ref().is_some_and(|found| found.rule != Rule::Clients) => {}
+            Verdict::Safety if self.earlier.is_some() => {}
             _ => hints.push(own),
         }
         hints.retain(|hint| !hint.is_empty());
@@ -159,8 +182,6 @@ impl Failure<'_> {
     /// Returns `true` if this violation can have made the run slow or expensive.
     fn can_delay(&self, found: &Finding) -> bool {
         let verdict = self.verdict;
-        let is_about_size =
-            matches!(verdict.subject.resource, Some(Resource::Bytes | Resource::Snapshots));
         // Costs add up over the whole run.
         let is_recent = verdict.kind == Verdict::Budget
             || verdict.title == titles::TOO_LONG
@@ -176,25 +197,66 @@ impl Failure<'_> {
                 let fits = self.diagnosis.is_none_or(|diagnosis| {
                     diagnosis.hint.text == found.hint || diagnosis.is_about_timing()
                 });
-                is_recent && !is_about_size && (fits || verdict.kind == Verdict::Budget)
+                is_recent
+                    && self.is_late_in_this_way(found)
+                    && (fits || verdict.kind == Verdict::Budget)
             }
             Rule::Locks | Rule::Progress | Rule::NewerTerm | Rule::OldLeader => is_recent,
             // Requests wait because Raft makes no progress.
-            Rule::Clients => self.diagnosis.is_none() || found.hint == hints::NEXT_SERVER,
+            Rule::Clients if self.diagnosis.is_some() => found.hint == hints::NEXT_SERVER,
+            Rule::Clients => {
+                let is_about_requests =
+                    matches!(verdict.subject.resource, Some(Resource::Requests | Resource::Bytes));
+                match found.hint {
+                    hints::CLERK_PAUSES | hints::REMEMBERS_LEADER => {
+                        verdict.kind == Verdict::Budget
+                    }
+                    hints::WAKES if verdict.kind == Verdict::Budget => !is_about_requests,
+                    hints::WAKES => titles::is_stall(&verdict.title),
+                    _ => true,
+                }
+            }
             _ => true,
+        }
+    }
+
+    /// Returns `true` if this mistake of timing affects what the test has measured.
+    fn is_late_in_this_way(&self, found: &Finding) -> bool {
+        let FailureReport { kind, title, subject, .. } = self.verdict;
+        let is_silence = [hints::HEARTBEATS, hints::HANGING_CALL].contains(&found.hint);
+        match subject.resource {
+            Some(Resource::Bytes | Resource::Snapshots) => false,
+            Some(Resource::Requests) => {
+                found.hint == hints::TOO_OFTEN || found.rule == Rule::Elections
+            }
+            Some(Resource::Time) => found.hint == hints::SENDS_IMMEDIATELY || is_silence,
+            Some(Resource::Terms) => true,
+            None => {
+                *kind == Verdict::Liveness
+                    && (!is_silence || titles::replaces_leader(title) || titles::is_stall(title))
+            }
         }
     }
 
     /// Returns the first of these violations; or a later one of the same kind, if that has the failure's subject.
     fn closest<'f>(&self, causes: &[&'f Finding]) -> Option<&'f Finding> {
-        let first = *causes.first()?;
+        let mut first = *causes.first()?;
+        // An entry that is missing without a restart was never stored, which also explains why it was not saved.
+        if first.hint == hints::LOG_SAVED && !self.run.shows(first.server) {
+            let is_not_stored =
+                |found: &&&Finding| found.rule == Rule::Consistency && found.hint == hints::STORES;
+            first = causes.iter().find(is_not_stored).unwrap_or(&first);
+        }
         let subject = &self.verdict.subject;
-        let has_subject = |found: &&Finding| match subject.index {
-            Some(_) => found.index == subject.index,
-            None => Some(found.term) == subject.term,
-        };
         let mut same_kind = causes.iter().copied().filter(|found| found.hint == first.hint);
-        Some(same_kind.find(has_subject).unwrap_or(first))
+        let closest = match subject.index {
+            // A step that commits or loses entries has the index of the last one.
+            Some(_) => same_kind
+                .filter(|found| found.index >= subject.index)
+                .min_by_key(|found| found.index),
+            None => same_kind.find(|found| Some(found.term) == subject.term),
+        };
+        Some(closest.unwrap_or(first))
     }
 
     /// Returns the lock that has blocked a task, if the failure and this cause of it can follow from that.

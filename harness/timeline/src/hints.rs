@@ -61,12 +61,15 @@ pub(crate) fn usual(rule: Rule, act: Act, role: Role) -> &'static str {
 pub(crate) const COUNTED_VOTES: &str = "\
     which votes a candidate counts (5.2): those of a majority of all servers, each once, and only if \
     they were granted for the term in which it is still a candidate";
+pub(crate) const STILL_LEADS: &str = "\
+    what a leader does when it learns of a newer term (5.1): it becomes a follower; and a task that \
+    builds a request checks under the same lock that the server still leads the term that it sends";
 pub(crate) const ONE_VOTE: &str = "\
     when a vote is granted, and when votedFor is cleared (5.2): only when the term increases, not when a \
     candidate or leader steps down within its term";
 pub(crate) const OWN_VOTE: &str = "\
-    how an election begins (5.2): the server increments currentTerm and votes for itself, in one step \
-    under its lock";
+    how an election begins (5.2): the server increments currentTerm, votes for itself and builds its \
+    requests, in one step under its lock";
 pub(crate) const NEW_TERM_NEW_VOTE: &str = "\
     what a server does when it enters a newer term (5.2): it clears votedFor";
 pub(crate) const UP_TO_DATE: &str = "\

@@ -106,7 +106,7 @@ pub struct Elected {
 /// left alone, until its request for votes shows the end of its log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restart {
-    /// When the server restarted.
+    /// When the server restarted; or the time of the failure, for the disk that it had then.
     pub at: Micros,
     /// The server.
     pub server: usize,

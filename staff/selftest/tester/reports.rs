@@ -30,7 +30,7 @@ fn a_pass_is_one_line_with_means() {
     passes.add(first);
     passes.add(second);
     let line = passes.line();
-    let expected = "Test (3A): initial election                                        \
+    let expected = "Test (3A): initial election                                    \
                     ... Passed --  10.5  3    102      2000     7   2 seeds\n";
     assert_eq!(line, expected);
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 use std::sync::Arc;
 
+use labrecord::Verdict;
 use labrt::sim::{self, Config};
 use labtester::disk;
 use labtester::system::System;
@@ -76,14 +77,24 @@ impl Saves {
     }
 
     pub(super) fn started(&mut self, server: ServerId, at: Micros) {
-        let last = self.kept.iter().rev().find(|save| save.server == server);
-        if let Some(last) = last.filter(|_| self.restarts.len() < RESTARTS) {
-            self.restarts.push((at, last.clone()));
+        if self.restarts.len() < RESTARTS {
+            self.keep_for_restart(server, at);
         }
+    }
+
+    fn keep_for_restart(&mut self, server: ServerId, at: Micros) {
+        let last = self.kept.iter().rev().find(|save| save.server == server);
+        self.restarts.extend(last.map(|last| (at, last.clone())));
     }
 
     /// Adds what servers have restarted with, for a run in which no view shows it.
     pub(super) fn repeat_restarts(&mut self, system: System, run: &mut Run) {
+        // The tester also judges copies of disks, without a crash.
+        if let Some(verdict) =
+            run.verdict.as_ref().filter(|verdict| verdict.kind == Verdict::Safety)
+        {
+            (0..run.servers).for_each(|server| self.keep_for_restart(ServerId(server), verdict.at));
+        }
         for (at, Save { server, state, snapshot, .. }) in mem::take(&mut self.restarts) {
             let saved = (state, snapshot.to_vec());
             run.restarts.extend(restarts::repeat(system, server, run.servers, at, saved));

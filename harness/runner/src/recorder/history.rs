@@ -97,12 +97,36 @@ fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTre
     else {
         return;
     };
-    let executed = executed.iter().map(|id| (*id, &history[*id].op));
+    // The entry of an empty put is not known, but what had returned before it is gone.
+    let is_reset =
+        |op: &KvOp| matches!(op, KvOp::Put(own, value) if own == key && value.as_str().is_empty());
+    let before = history
+        .operations()
+        .filter(|(_, op)| is_reset(&op.op) && op.called.time <= history[culprit].called.time);
+    let reset = before.map(|(_, op)| op.called.time).max();
+    let executed = executed.iter().filter(|id| Some(history[**id].called.time) >= reset);
+    let executed = executed.map(|id| (*id, &history[*id].op));
     match anomaly(key, value.as_str(), executed) {
         Some(Anomaly::Missing(id)) => marks.insert(id, Mark::Missing),
         Some(Anomaly::Twice(id)) => marks.insert(id, Mark::Twice),
-        None => None,
+        None => last_write(history, culprit, value.as_str())
+            .and_then(|id| marks.insert(id, Mark::Missing)),
     };
+}
+
+/// Returns the last write to the key of a get that had returned before it, if the answer lacks that write.
+fn last_write(history: &History, get: OpId, answer: &str) -> Option<OpId> {
+    let get = &history[get];
+    let writes = history.operations().filter_map(|(id, op)| match (&op.op, &op.outcome) {
+        (KvOp::Put(key, value) | KvOp::Append(key, value), Completion::Returned { at, .. })
+            if key == get.op.key() && at.time <= get.called.time =>
+        {
+            Some((at.time, id, value.as_str()))
+        }
+        _ => None,
+    });
+    let (_, id, value) = writes.max()?;
+    (!answer.contains(value)).then_some(id)
 }
 
 /// Returns the entries of each operation: those that contain what it writes, if no other operation writes the same.

@@ -218,7 +218,7 @@ impl Tape {
         }
     }
 
-    /// Records that a server without a view leads a new term, if it says so.
+    /// Records that a server without a view leads a new term, by its `get_state`.
     fn look_for_leader(&self, ServerId(server): ServerId, raft: &dyn RaftServer) {
         let Some((term, true)) = sim::observe(|| raft.get_state()) else { return };
         let elected = &mut self.run.lock().elected;

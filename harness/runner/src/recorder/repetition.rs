@@ -95,11 +95,11 @@ pub(crate) fn record(
             .to_owned(),
     );
     run.verdict = subject.failed.as_ref().map(verdict_of);
-    if !hidden {
-        tape.saves.lock().read_into(subject.system, &mut run);
-    }
     if hidden || hides_log {
         tape.saves.lock().repeat_restarts(subject.system, &mut run);
+    }
+    if !hidden {
+        tape.saves.lock().read_into(subject.system, &mut run);
     }
     let clients = tape.history.lock().take();
     if let Some(clients) = clients {

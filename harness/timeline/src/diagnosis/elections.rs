@@ -135,6 +135,10 @@ pub(super) fn terms(seen: &Seen) -> Option<Diagnosis> {
         let answers = seen.calls.iter().filter(|call| call.to == server && call.sent >= seen.from);
         let raft = answers.filter(|call| call.method != Method::Other && call.reply.term.is_some());
         let mut raft: Vec<&Exchange> = raft.collect();
+        // A server that has been in a term, and replies with 0, has not filled in the field.
+        if seen.calls.iter().any(|call| call.to == server && call.reply.term > Some(0)) {
+            raft.retain(|call| call.reply.term > Some(0));
+        }
         raft.sort_by_key(|call| call.replied);
         // A server may fill in its reply before it enters the newer term, so only its next reply shows whether it has.
         let ignored = raft.windows(2).filter(|two| {

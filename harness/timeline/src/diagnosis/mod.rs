@@ -120,6 +120,11 @@ pub mod titles {
     /// An operation of a client missed its deadline.
     pub const SLOW_OPERATION: &str = "an operation takes too long";
 
+    /// Returns `true` if a title says that a leader was replaced without need.
+    pub(crate) fn replaces_leader(title: &str) -> bool {
+        [NEEDLESS_ELECTION, TERM_KEEPS_CHANGING].contains(&title)
+    }
+
     /// Returns `true` if a title only says that something did not happen in time.
     pub(crate) fn is_stall(title: &str) -> bool {
         const OTHERS: [&str; 9] = [

@@ -256,7 +256,7 @@ impl<'a> Pair<'a> {
         let bytes = again.iter().map(|(bytes, ..)| bytes).sum();
         let &(_, largest, next) = again.iter().max_by_key(|(bytes, ..)| bytes)?;
         let text = format!(
-            "S{leader} in T{term} sent S{follower} {bytes} bytes in requests that repeat earlier ones; the largest, at {}, was `{}`",
+            "S{leader} in T{term} sent S{follower} {bytes} bytes in requests that repeat earlier ones, over the whole term; the largest, at {}, was `{}`",
             at(largest.sent),
             largest.request
         );

@@ -1,5 +1,6 @@
 //! A snapshot that is saved separately from the log that it shortens (Raft 7).
 
+use crate::hints;
 use crate::model::{Event, EventKind, Role};
 use crate::rules::Act;
 use crate::rules::talk::Method;
@@ -7,12 +8,7 @@ use crate::rules::talk::Method;
 use super::seen::Seen;
 use super::{Diagnosis, Hint, at};
 
-const ONE_SAVE: Hint = Hint::new(
-    Role::Follower,
-    Act::Save,
-    "how a snapshot is saved (7): in one save with the shortened log, because a server \
-     can crash between two saves",
-);
+const ONE_SAVE: Hint = Hint::new(Role::Follower, Act::Save, hints::SNAPSHOT_SAVED);
 const DISCARDS: Hint = Hint::new(
     Role::Follower,
     Act::Snapshot,
@@ -21,7 +17,30 @@ const DISCARDS: Hint = Hint::new(
 
 /// Finds a server that crashed after it had saved the shorter log, and before it saved the new snapshot.
 pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
-    (0..seen.run.servers).find_map(|server| torn(seen, server)).or_else(|| never_shortened(seen))
+    (0..seen.run.servers)
+        .find_map(|server| torn(seen, server))
+        .or_else(|| never_saved(seen))
+        .or_else(|| never_shortened(seen))
+}
+
+/// Finds a server that continues after a leader's snapshot when it restarts, although it has never saved that snapshot.
+fn never_saved(seen: &Seen) -> Option<Diagnosis> {
+    let server = *seen.run.verdict.as_ref()?.subject.servers.first()?;
+    let (started, index) = (seen.started(server), seen.applied(server).checked_sub(1)?);
+    let offers =
+        seen.calls.iter().filter(|call| call.to == server && call.method == Method::Install);
+    let arrived =
+        offers.filter(|call| call.end() == index).filter_map(|call| call.arrived).min()?;
+    let is_saved = seen.last_snapshot_save(server) >= Some(arrived);
+    (arrived < started && !is_saved).then(|| {
+        let seen = format!(
+            "S{server} received a snapshot up to i{index} at {} and did not save it, but continues after it since \
+             its restart at {}",
+            at(arrived),
+            at(started)
+        );
+        Diagnosis { seen, hint: ONE_SAVE }
+    })
 }
 
 /// Finds a server that saves snapshots, but whose Raft state does not get shorter with any of them.

@@ -102,12 +102,18 @@ impl<'a> Seen<'a> {
         })
     }
 
+    /// Returns when this server last saved a new snapshot.
+    pub(super) fn last_snapshot_save(&self, server: usize) -> Option<Micros> {
+        let is_new = |event: &&Event| {
+            matches!(event.what, EventKind::Saved { snapshot: 1.., same: false, .. })
+        };
+        self.events_of(server).rfind(is_new).map(|event| event.at)
+    }
+
     /// Returns when this server last saved a new snapshot, and the last index that it had applied by then.
     pub(super) fn last_snapshot(&self, server: usize) -> Option<(Micros, u64)> {
-        let mut own = self.events_of(server).rev().skip_while(|event| {
-            !matches!(event.what, EventKind::Saved { snapshot: 1.., same: false, .. })
-        });
-        let saved = own.next()?.at;
+        let saved = self.last_snapshot_save(server)?;
+        let mut own = self.events_of(server).rev().filter(|event| event.at <= saved);
         own.find_map(|event| match event.what {
             EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
                 Some((saved, index))

@@ -25,6 +25,8 @@ struct Held {
     shown: Micros,
     /// When it first let another server rely on the entry.
     acknowledged: Option<Micros>,
+    /// `true` if it did so as the leader, by counting its own copy.
+    is_counted: bool,
 }
 
 struct Step {
@@ -53,14 +55,16 @@ impl Holdings {
         for (index, term) in request.named() {
             let old = self.entries.get(&index).filter(|old| old.term == term);
             let acknowledged = old.and_then(|old| old.acknowledged).or(acknowledges.then_some(now));
-            self.entries.insert(index, Held { term, shown: now, acknowledged });
+            let is_counted = old.is_some_and(|old| old.is_counted);
+            self.entries.insert(index, Held { term, shown: now, acknowledged, is_counted });
         }
     }
 
     /// Notes that a leader has counted its own copy of this entry.
     pub(super) fn count(&mut self, now: Micros, index: u64) {
-        if let Some(held) = self.entries.get_mut(&index) {
-            held.acknowledged.get_or_insert(now);
+        if let Some(held) = self.entries.get_mut(&index).filter(|held| held.acknowledged.is_none())
+        {
+            (held.acknowledged, held.is_counted) = (Some(now), true);
         }
     }
 
@@ -88,30 +92,43 @@ impl Holdings {
     }
 
     /// Checks the last entry with which the server has just restarted.
-    pub(super) fn restored(&mut self, context: &mut Context, (index, term): Entry) {
+    pub(super) fn restored(&mut self, context: &mut Context, last: Entry) {
+        if self.is_lost(context, last, Act::Restart, "restarts") {
+            self.entries.clear();
+        } else {
+            self.complete = context.at + 1;
+        }
+    }
+
+    /// Checks the last entry with which the server would restart now.
+    pub(super) fn would_restore(&mut self, context: &mut Context, last: Entry) {
+        self.entries.retain(|_, held| held.acknowledged.is_some());
+        self.is_lost(context, last, Act::Save, "would restart");
+    }
+
+    /// Reports an acknowledged entry that a log with this last entry lacks. Returns `true` if there is one.
+    fn is_lost(&self, context: &mut Context, (index, term): Entry, act: Act, does: &str) -> bool {
         let (last, own) = self.last();
         if (term, index) >= (own, last) {
-            self.complete = context.at + 1;
-            return;
+            return false;
         }
         let held = self.entries[&last];
-        // If only its snapshot is left, that may have replaced too much, or the rest may not have been restored.
-        let compacted = self.steps_since(held.shown).any(|step| step.act != Act::Restart);
         let log = match index {
             0 => "an empty log".to_owned(),
             _ => format!("a log that ends with T{term}:i{index}"),
         };
         let text = format!(
-            "S{} restarts with {log}, although it {} T{own}:i{last} at {}",
+            "S{} {does} with {log}, although it {} T{own}:i{last} at {}",
             context.server,
             held.verb(),
             at(held.acknowledged.unwrap_or(held.shown))
         );
-        let found = context.report(Rule::Persistence, Act::Restart, Some(last), text);
-        if compacted {
+        let found = context.report(Rule::Persistence, act, Some(last), text);
+        // A snapshot may have replaced too much, or what follows it may not have been restored.
+        if self.steps_since(held.shown).any(|step| step.act != Act::Restart) {
             found.hint = hints::COMPACTED_LOG_SAVED;
         }
-        self.entries.clear();
+        true
     }
 
     /// Returns the steps that may have damaged what the log contained at this time.
@@ -128,6 +145,7 @@ impl Holdings {
     pub(super) fn acknowledged_before_restart(&self, index: u64) -> Option<Micros> {
         let held = self.entries[&index];
         held.acknowledged
+            .filter(|_| !held.is_counted)
             .filter(|_| self.steps_since(held.shown).any(|step| step.act == Act::Restart))
     }
 
@@ -150,7 +168,11 @@ impl Holdings {
 
 impl Held {
     fn verb(&self) -> &'static str {
-        if self.acknowledged.is_some() { "acknowledged" } else { "still had" }
+        match self.acknowledged {
+            Some(_) if self.is_counted => "committed",
+            Some(_) => "acknowledged",
+            None => "still had",
+        }
     }
 }
 

@@ -343,6 +343,11 @@ impl RuleChecker<'_> {
         let mut context = Context { run, past, found, at: run.end, event, server: 0 };
         self.snapshots.unsaved(&mut context, SOON);
         snapshots::panics(&mut context);
+        let Some(verdict) = run.verdict.as_ref().filter(|_| self.is_understood) else { return };
+        for server in (0..run.servers).filter(|server| !run.shows(*server)) {
+            (context.at, context.server) = (verdict.at, server);
+            self.spoken.end(&mut context);
+        }
     }
 }
 

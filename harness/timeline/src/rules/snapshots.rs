@@ -52,6 +52,9 @@ impl Snapshots {
 
     /// Checks the index and term with which a leader sends its snapshot.
     pub(super) fn message(&self, context: &mut Context, message: &Message) {
+        if message.way == Way::ReplyLeaves && !context.run.shows(context.server) {
+            acknowledges(context, message);
+        }
         let Some((index, term)) = message.request.snapshot.filter(|_| context.is_unsafe()) else {
             return;
         };
@@ -195,6 +198,34 @@ impl Snapshots {
             index > base && peer.up && !overdue
         });
     }
+}
+
+/// Reports a server that acknowledges a snapshot and delivers it to its service, but does not save it.
+fn acknowledges(context: &mut Context, message: &Message) -> Option<()> {
+    let (run, server, (index, _)) = (context.run, context.server, message.request.snapshot?);
+    // An earlier copy of the request may have been the one that it saved.
+    let before = run.events.partition_point(|event| event.at < message.came);
+    if context.past.first_offers.get(&(server, index)) != Some(&message.came) {
+        return None;
+    }
+    let own = || run.events[before..].iter().filter(|event| event.server == Some(server));
+    let mut life = own().take_while(|event| event.what != EventKind::Crashed);
+    let delivered = life.find(
+        |event| matches!(event.what, EventKind::Installed { index: own, .. } if own == index),
+    )?;
+    let until = delivered.at.max(context.at) + SAVE_LIMIT;
+    let mut soon = own().take_while(|event| event.at <= until);
+    let is_saved = soon.any(|event| matches!(event.what, EventKind::Saved { same: false, .. }));
+    // Empty snapshots cannot be told apart.
+    let is_visible =
+        run.events.iter().any(|event| matches!(event.what, EventKind::Saved { snapshot: 1.., .. }));
+    if !is_saved && is_visible && until <= run.end {
+        let text = format!(
+            "S{server} acknowledges a snapshot up to i{index} and delivers it to its service, but does not save it"
+        );
+        context.report(Rule::Compaction, Act::Save, Some(index), text);
+    }
+    Some(())
 }
 
 /// Returns `true` if a server's log may have grown at this instant. Commands that a service starts for clients are

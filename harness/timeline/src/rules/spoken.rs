@@ -45,8 +45,8 @@ struct Told {
     applied: u64,
     /// The size of its saved Raft state.
     bytes: usize,
-    /// The end of a request that it is handling, if that ends before entries that it has acknowledged in the same term.
-    short_request: Option<u64>,
+    /// When the last request arrived and where it ends, if that is before entries acknowledged in the same term.
+    short_request: Option<(Micros, u64)>,
     /// A reply in an older term than that of the request, until it is known whether the server has entered the newer one.
     old_reply: Option<OldReply>,
     log: Holdings,
@@ -135,6 +135,14 @@ impl Spoken {
                 told.log.step(context, Act::Snapshot, format!("takes a snapshot up to i{index}"));
             }
             _ => {}
+        }
+    }
+
+    /// Checks what a server would restart with at the end of a failed run, if that is known.
+    pub(super) fn end(&mut self, context: &mut Context) {
+        let Some(restored) = self.restored.get(&(context.at, context.server)) else { return };
+        if let Some(last) = restored.last {
+            self.servers.or_default(context.server).log.would_restore(context, last);
         }
     }
 
@@ -227,8 +235,9 @@ impl Spoken {
                 told.log.doubt(request);
                 let reach = request.reach();
                 let (end, newest) = told.log.last();
+                let is_current = context.past.newest.get(&message.server) <= Some(&term);
                 let is_short = method == Method::Append && newest == term && reach < end;
-                told.short_request = is_short.then_some(reach);
+                told.short_request = (is_short && is_current).then_some((message.at, reach));
                 let last = request.named().last().filter(|_| reach < u64::MAX);
                 told.newest = told.newest.max((last.map_or(term, |(_, of)| of), reach));
                 told.commit = told.commit.max(request.commit.unwrap_or(self.stored.min(reach)));
@@ -311,7 +320,11 @@ fn restarts(told: &mut Told, context: &mut Context, restored: &Restored) {
 
 /// Checks a save that makes the Raft state shorter, without a new snapshot.
 fn truncates(told: &mut Told, context: &mut Context, bytes: usize) {
-    let Some(end) = told.short_request.take() else { return };
+    let Some((came, end)) = told.short_request.take() else { return };
+    // A vote that is cleared saves a byte; an entry takes at least two.
+    if came + SOON < context.at || bytes + 2 > told.bytes {
+        return;
+    }
     let (index, term) = told.log.last();
     let text = format!(
         "S{} receives an AppendEntries of T{term} that ends at i{end}, and saves a shorter Raft state ({bytes} bytes instead of {}), although it has acknowledged T{term}:i{index} and nothing conflicts",
@@ -325,7 +338,9 @@ fn truncates(told: &mut Told, context: &mut Context, bytes: usize) {
 fn stays_behind(told: &mut Told, context: &mut Context, message: &Message) {
     let Some(old) = &told.old_reply else { return };
     let term = match (message.way, message.method) {
-        (Way::ReplyLeaves, _) if message.came > old.place.0 => message.reply.term,
+        (Way::ReplyLeaves, _) if message.came > old.place.0 => {
+            message.reply.term.filter(|term| *term > 0 || told.term.0 == 0)
+        }
         // A request may have been prepared before.
         (Way::RequestLeaves, _) if message.at < old.place.0 + SOON => None,
         (Way::RequestLeaves, method) if method.leads() => message.request.term,
@@ -412,6 +427,16 @@ fn replies(told: &mut Told, context: &mut Context, message: &Message) {
     let (request, reply) = (&message.request, &message.reply);
     let (Some(asked), Some(term)) = (request.term, reply.term) else { return };
     let (newest, when, start) = told.term;
+    // It has not filled in the term. That matters only to a sender that should learn of a newer one.
+    if term == 0 && newest > 0 {
+        if asked < newest && when < message.came && start == told.starts {
+            let text = format!(
+                "S{server} is in T{newest}, but tells S{other}, which is in T{asked}, that it is in T0"
+            );
+            context.report(Rule::NewerTerm, Act::Term, None, text).hint(hints::REPLY_TERM);
+        }
+        return;
+    }
     let does = if message.method == Method::Vote { Act::Vote } else { Act::Append };
     let agrees = reply.granted == Some(true) || accepts(request, reply) == Some(true);
     announces(told, context, term, "replies to", other);
@@ -429,7 +454,7 @@ fn replies(told: &mut Told, context: &mut Context, message: &Message) {
             newest;
         told.term = (term, message.at, told.starts);
     } else if term < newest && when < message.came {
-        let text = format!("S{server} goes back from T{newest} to T{term}");
+        let text = format!("S{server} replies with T{term}, although it was in T{newest} before");
         context.report(Rule::OnlyForward, Act::Term, None, text).term = newest;
     }
     if agrees && asked < newest && when < message.came {
@@ -518,7 +543,15 @@ fn leads(
             context.report(Rule::ElectionSafety, Act::Elected, None, text).term = term;
         }
         let votes = told.voters.get(&term).map_or(0, BTreeSet::len) + 1;
-        if votes < majority {
+        if !context.past.asked.contains(&(term, server)) && votes < majority {
+            let text = format!(
+                "S{server} sends requests as the leader of T{term}, in which it has not asked for votes"
+            );
+            context
+                .report(Rule::Majority, Act::Elected, None, text)
+                .hint(hints::STILL_LEADS)
+                .term = term;
+        } else if votes < majority {
             let text = format!(
                 "S{server} leads T{term} with {votes} of the {majority} votes that it needs"
             );

@@ -242,6 +242,8 @@ pub(crate) struct History {
     /// The newest term that each server was told of, and the highest index of any snapshot that it was sent.
     pub(crate) newest: Table<usize, u64>,
     pub(crate) offered: Table<usize, u64>,
+    /// When each server first received a snapshot with each last index.
+    pub(crate) first_offers: Table<(usize, u64), Micros>,
     /// For each leader and its term, the last success that arrived for a request of an earlier term.
     pub(crate) outdated: Table<(usize, u64), Rc<Words>>,
     /// The servers that have saved a state that has not been observed yet, because their lock is held, and since when.
@@ -300,6 +302,9 @@ impl History {
         };
         if way == Way::RequestArrives {
             raise(&mut self.newest, request.term);
+            if let Some((index, _)) = request.snapshot {
+                self.first_offers.or_insert((server, index), at);
+            }
             raise(&mut self.offered, (method == Method::Install).then(|| request.reach()));
         } else if way == Way::ReplyArrives {
             raise(&mut self.newest, reply.term);

@@ -221,9 +221,13 @@ impl Timers {
             let patience = if context.is_stalled() { SILENCE } else { AT_ONCE };
             let is_silent = |(since, _): &mut (Micros, usize)| slow && *since + patience < now;
             if let Some((since, event)) = own.silent.take_if(is_silent).filter(|_| is_current) {
+                let later =
+                    &run.calls[run.calls.partition_point(|call| call.request.sent < since)..];
+                let next = later.iter().find(|call| call.from == server);
+                let silent = next.map_or(run.end, |call| call.request.sent) - since;
                 let text = format!(
-                    "S{server} begins to lead T{term} and sends nothing for {} ms",
-                    patience / 1000
+                    "S{server} begins to lead T{term} and sends nothing for {:.0} ms",
+                    ms(silent)
                 );
                 let place = (since, event, server);
                 context
@@ -417,20 +421,16 @@ fn silence(context: &mut Context, follower: usize, last: Spoken) {
     let Context { run, server, at, .. } = *context;
     let Some(reachable) = reachable_since(run, [server, follower], at) else { return };
     let since = last.at.max(reachable);
-    let campaigns = context
-        .past
-        .asked
-        .iter()
-        .any(|&(term, candidate)| candidate == follower && term > context.memory().term);
-    let matters = !context.is_stalled() || campaigns || at - since > LONGEST / 2;
-    if at - since <= SILENCE || !matters {
+    // Only a long silence explains a stall.
+    let patience = if context.is_stalled() { LONGEST / 2 } else { SILENCE };
+    if at - since <= patience {
         return;
     }
     let reply = run.calls[last.call].reply.as_ref().and_then(|reply| reply.arrived);
     let (why, hint) = if reply.is_some_and(|arrived| arrived < last.at + SILENCE) {
         ("", hints::HEARTBEATS)
     } else {
-        ("; its last call to that server has no reply", hints::HANGING_CALL)
+        ("; its last call to that server was not answered in time", hints::HANGING_CALL)
     };
     let text = format!(
         "S{server} leads T{} and sends nothing to S{follower} for {:.0} ms, although it can reach it{why}",

@@ -36,6 +36,14 @@ fn a_violation_that_cannot_be_the_cause_is_only_noted() {
 }
 
 #[test]
+fn the_beginning_of_a_run_shows_a_lasting_cause() {
+    let mut run = run("stored; 4000 S1 restores 1 term:2,last:T0i0; 900000 fails safety index:2");
+    let whole = Explanation::of(&run, &findings(&run)).cause();
+    run.end = 5_000;
+    assert!(whole.is_some() && Explanation::early_cause(&run) == whole);
+}
+
+#[test]
 fn a_server_that_is_alone_is_told_what_it_lacks() {
     let cause = |script: &Script| {
         let verdict =

@@ -65,11 +65,13 @@ impl Script {
                 let (server, term) = (peer(server), term.parse().unwrap());
                 self.0.elected.push(Elected { at, server, term });
             }
-            [server, "restores", term, request] => {
+            [server, verb @ ("restores" | "holds"), term, request] => {
                 let (server, term) = (peer(server), term.parse().unwrap());
                 let (method, request) = (self.0.methods[VOTE].clone(), object(request));
                 self.0.restarts.push(Restart { at, server, term, method, request });
-                self.event(at, server, EventKind::Started);
+                if verb == "restores" {
+                    self.event(at, server, EventKind::Started);
+                }
             }
             [server, what] => {
                 let change = parse(what).filter(|change| *change != Change::default());

@@ -78,6 +78,12 @@ impl<'a> Clients<'a> {
         let value = get.answer.as_deref().unwrap_or_default();
         let writes =
             self.run.operations.iter().filter(|op| op.key == get.key && op.from < answer.left);
+        // The entry of an empty put is not known.
+        let is_reset = |op: &&Operation| {
+            op.replaces && op.value.as_deref() == Some("\"\"") && op.from <= get.from
+        };
+        let reset = writes.clone().filter(is_reset).map(|op| op.from).max();
+        let writes = writes.filter(|op| Some(op.from) >= reset);
         let mut writes: Vec<_> =
             writes.filter(|op| !op.reads && !self.committed(op).is_empty()).collect();
         writes.sort_by_cached_key(|op| self.committed(op)[0]);
@@ -272,6 +278,32 @@ impl<'a> Clients<'a> {
         self.add(left, server, Act::Answer, None, text);
     }
 
+    /// Returns `true` if a put may have come between a write, which has this entry, and a get.
+    fn may_be_replaced(&self, write: &Operation, entry: (u64, u64), get: &Operation) -> bool {
+        let puts = self
+            .run
+            .operations
+            .iter()
+            .filter(|op| op.replaces && op.key == get.key && *op != write);
+        let mut between = puts.filter(|put| {
+            put.to.is_none_or(|to| to >= write.from) && get.to.is_none_or(|to| put.from <= to)
+        });
+        // The entry of an empty put is not known.
+        between.any(|put| self.committed(put).first().is_none_or(|own| *own > entry))
+    }
+
+    /// Returns `true` if the answer to a get may be the value from just before this entry.
+    fn may_be_stale(&self, entry: (u64, u64), get: &Operation, answer: Answer<'_>) -> bool {
+        let is_whole = get.answer.as_ref().is_some_and(|value| value.ends_with('"'));
+        let writes = self.run.operations.iter().filter(|op| !op.reads && op.key == get.key);
+        let mut later = writes.filter(|op| {
+            op.entries.first().is_some_and(|own| {
+                *own > entry && self.applied_by(answer.server, *own, answer.left).is_some()
+            })
+        });
+        !later.any(|op| !is_whole || shows(get, op))
+    }
+
     /// Looks for the reason why the answer to a get lacks a write.
     fn missing(&mut self, operation: &Operation, get: &Operation, answer: Answer<'_>) {
         if self.is_answered_early(operation) {
@@ -279,6 +311,9 @@ impl<'a> Clients<'a> {
         }
         let Operation { client, call, .. } = operation;
         let Some(&entry) = self.committed(operation).first() else { return };
+        if self.may_be_replaced(operation, entry, get) {
+            return;
+        }
         let Answer { server, left, .. } = answer;
         let name = name(entry);
         if let Some((at, act, base)) = self.covered(server, entry.0, left) {
@@ -324,6 +359,10 @@ impl<'a> Clients<'a> {
             };
             if self.run.operations.iter().any(|op| is_seen_here(&op)) {
                 let text = format!("{lacks}; a later answer of S{server} has it");
+                self.add(at, server, Act::Answer, Some(entry.0), text).hint(hints::READS);
+            } else if at + SOON > answer.came && self.may_be_stale(entry, get, answer) {
+                let text =
+                    format!("{lacks}; it received that entry and the get at about the same time");
                 self.add(at, server, Act::Answer, Some(entry.0), text).hint(hints::READS);
             } else {
                 self.add(at, server, Act::Execute, Some(entry.0), lacks);
