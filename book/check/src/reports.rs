@@ -20,13 +20,20 @@ pub(crate) fn check(root: &Path) -> Vec<String> {
     let mut problems = Vec::new();
     for page in pages_and_documents(root) {
         for block in blocks(&page.text).into_iter().filter(|block| block.has("report")) {
-            let texts = block.text.lines().filter_map(fixed);
+            let text = unwrapped(&block.text);
+            let texts = text.lines().filter_map(fixed);
             for text in texts.filter(|text| !is_printed(text)) {
                 problems.push(format!("{}:{}: no test prints: {text}", page.path, block.line));
             }
         }
     }
     problems
+}
+
+/// Joins the lines of each part of a report. A further hint becomes a part of its own.
+fn unwrapped(report: &str) -> String {
+    let indent = format!("\n{:13}", "");
+    report.replace(&format!("{indent}check "), "\n  hint       check ").replace(&indent, " ")
 }
 
 /// Returns the part of a line that comes from a literal, if there is one.
@@ -84,6 +91,8 @@ mod tests {
         assert_eq!(fixed("  expected   a leader"), Some("a leader"));
         assert_eq!(fixed("  hint       check timeouts"), Some("timeouts"));
         assert_eq!(fixed("  observed   S0 leads T4"), None);
+        let wrapped = "  hint       check a\n             b\n             check c";
+        assert_eq!(unwrapped(wrapped), "  hint       check a b\n  hint       check c");
         assert_eq!(joined("a(\"b \\\n    c\")\nd"), "a(\"b c\")\nd\n");
     }
 }
