@@ -59,7 +59,7 @@ pub(crate) fn unwrapped(report: &str) -> String {
 }
 
 /// Returns all that a process printed, on one line, so that it does not matter where its lines were wrapped.
-pub(crate) fn unwrapped(output: Output) -> String {
+pub(crate) fn on_one_line(output: Output) -> String {
     let printed = [output.stdout, output.stderr].concat();
     String::from_utf8_lossy(&printed).split_whitespace().collect::<Vec<_>>().join(" ")
 }

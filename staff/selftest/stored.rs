@@ -160,7 +160,7 @@ fn replay_files_keep_every_line_and_are_run() {
             .env("LAB_REPLAY", &file)
             .output()
             .unwrap();
-        let printed = crate::child::unwrapped(output);
+        let printed = crate::child::on_one_line(output);
         assert!(printed.contains("1 passed"), "{}:\n{printed}", file.display());
         assert!(
             printed.contains("no longer fits") || printed.contains("did not recur"),

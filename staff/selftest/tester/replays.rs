@@ -118,7 +118,7 @@ fn replayed(name: &str, contents: &[u8]) -> String {
         .env("LAB_REPLAY", file)
         .output()
         .unwrap();
-    let printed = crate::child::unwrapped(output);
+    let printed = crate::child::on_one_line(output);
     assert!(printed.contains("1 passed"), "{printed}");
     printed
 }
