@@ -62,7 +62,7 @@ fn points_follow_the_last_test() {
     ]);
     let printed = String::from_utf8(tests.output().unwrap().stderr).unwrap();
     assert!(
-        printed.ends_with("\nPoints: 5 of 5 in 3A, 1 of 1 in 3B, 6 of 6 in total\n"),
+        printed.ends_with("\nPoints: 4 of 4 in 3A, 1 of 1 in 3B, 5 of 5 in total\n"),
         "{printed}"
     );
 }
