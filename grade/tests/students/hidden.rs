@@ -54,7 +54,8 @@ fn graders_get_hidden_tests_and_students_do_not() {
 
     let tree = staff.join("grader");
     let grader = handout::write(&handout::staff(&staff).unwrap(), Reader::Grader, &tree).unwrap();
-    let own = ["grade.toml", "tests/hidden/raft_3B.rs", "tests/lab/main.rs"];
+    // Graders also get the readers of more formats, which would slow down the students' build.
+    let own = ["grade.toml", "grade/Cargo.toml", "tests/hidden/raft_3B.rs", "tests/lab/main.rs"];
     assert_eq!(containing(&grader, &TELLING), own);
     // Everything else is the same, so there is no solution in it.
     let other = grader.iter().filter(|(path, text)| students.get(*path) != Some(*text));

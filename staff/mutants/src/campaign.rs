@@ -49,9 +49,10 @@ pub(crate) fn run<'a>(
 
     let bar = phase("building and testing servers", Some(open.len()));
     let try_out = |mutant: &Mutant, tests: Result<Tests>| {
-        // `view` changes no verdict (`make fairness`), and costs time.
+        // Unless it is strict, `view` changes no verdict (`make fairness`), and costs time.
+        let view = if mutant.only_view.is_some() { "strict" } else { "no" };
         let outcome = tests
-            .map(|tests| tests.with("LAB_VIEW", "no"))
+            .map(|tests| tests.with("LAB_VIEW", view))
             .and_then(|tests| match matrix {
                 Some(matrix) => tests.confirm(mutant, matrix, options),
                 None => tests.try_out(mutant, options),

@@ -26,7 +26,8 @@
 //! reference or the design itself.
 //!
 //! `source:` names the public report of a bug. `ungraded: alone::` names the tests without points that must fail a server
-//! that is correct by the hand-out. All of these labels are model-labelled.
+//! that is correct by the hand-out. `only-view:` says why a mistake does no harm that a test could see from outside.
+//! All of these labels are model-labelled.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -55,6 +56,8 @@ pub(crate) struct Mutant {
     pub(crate) by: String,
     /// The prefix of the ungraded tests that must fail it, if the hand-out does not demand what it lacks.
     pub(crate) ungraded: Option<String>,
+    /// Why no test can fail it from outside, if so. It must then fail with `LAB_VIEW=strict`.
+    pub(crate) only_view: Option<String>,
     pub(crate) text: String,
 }
 
@@ -129,6 +132,7 @@ impl Mutant {
             [field("type")?, field("go")?, field("step")?, field("by")?]
         };
         let [name, what, paper] = [field("name")?, field("what")?, field("paper")?];
+        let only_view = field("only-view").ok();
         let (design, ungraded) = (field("design").ok(), field("ungraded").ok());
         Ok(Mutant {
             number,

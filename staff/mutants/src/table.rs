@@ -64,6 +64,19 @@ pub(crate) fn markdown(rows: &[(&Mutant, &PatchResult)], runs: u64) -> String {
         summary::kills(rows),
         sums(rows)
     );
+    text.push_str(
+        "\n## Buggy servers that lose no points\n\n| number | fails | why |\n| --- | --- | --- |\n",
+    );
+    for (Mutant { number, ungraded, only_view, .. }, _) in rows {
+        let _ = match (ungraded, only_view) {
+            (Some(tests), _) => writeln!(
+                text,
+                "| {number} | `cargo test {tests}` | The hand-out does not demand it. |"
+            ),
+            (_, Some(why)) => writeln!(text, "| {number} | with `LAB_VIEW=strict` | {why} |"),
+            _ => continue,
+        };
+    }
     for (lab, title) in [(Lab::Raft, "Rafts"), (Lab::Service, "services")] {
         let rows: Vec<_> = rows.iter().filter(|(mutant, _)| mutant.lab == lab).copied().collect();
         let _ = write!(text, "\n## Buggy {title}\n\n{}", buggy(&rows));

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use labrpc::{Conditions, DelayRange};
+use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::Cluster;
 use labtester::elections::SURELY_SAVED;
@@ -12,23 +12,8 @@ use super::{crash_leaders, expect_recovery, restart};
 /// its restart: otherwise both might become leaders (Raft 5.2, Figure 2: votedFor).
 #[test]
 fn a_vote_survives_a_crash() {
-    lab("3C", "crashes right after a vote").points(1).run(|cluster| {
-        cluster.expect_agreement_of(3);
-        // Requests are slow, so that candidates do not hear of each other in time.
-        let slow = DelayRange::millis(0, 80);
-        cluster.set_conditions(Conditions { extra_request_delay: slow, ..Conditions::reliable() });
-        let nemesis = cluster.crash_after_replies("Raft.RequestVote", 1.0);
-        for _ in 0..20 {
-            for server in cluster.servers() {
-                restart(cluster, server);
-            }
-            // There need not be a leader: crashes may come faster than elections.
-            cluster.sleep(ELECTION_TIMEOUT * 6 / 5);
-        }
-        drop(nemesis);
-        cluster.set_conditions(Conditions::reliable());
-        cluster.expect_agreement_of(3);
-    });
+    let lab = lab("3C", "crashes right after a vote").points(1);
+    generated::setup(lab, Part::Votes, 8).run(|cluster| generated::raft(cluster, Part::Votes));
 }
 
 /// A server that learned of a newer term from a candidate, but did not vote for it, still knows the term after a

@@ -39,6 +39,7 @@ pub fn setup(lab: Lab, part: Part, runs: u64) -> Lab {
         Part::Elections => lab.setup_by_seed(|setup, seed| Part::Elections.setup(setup, seed)),
         Part::Log => lab.setup_by_seed(|setup, seed| Part::Log.setup(setup, seed)),
         Part::Persistence => lab.setup_by_seed(|setup, seed| Part::Persistence.setup(setup, seed)),
+        Part::Votes => lab.setup_by_seed(|setup, seed| Part::Votes.setup(setup, seed)),
         Part::Snapshots => lab.setup_by_seed(|setup, seed| Part::Snapshots.setup(setup, seed)),
         Part::Service => lab.kv(None).setup_by_seed(|setup, seed| Part::Service.setup(setup, seed)),
         Part::CompactService => {

@@ -22,6 +22,9 @@ pub enum Part {
     Log,
     /// 3C: crashes.
     Persistence,
+    /// 3C as well, but only candidates that compete, on a reliable network. A forgotten vote matters only if much else
+    /// goes right.
+    Votes,
     /// 3D: snapshots.
     Snapshots,
     /// 4A: the service, without snapshots.
@@ -93,6 +96,9 @@ pub(super) fn pick<T: Copy>(dice: &mut impl rand::Rng, weighted: &[(u32, T)]) ->
 
 impl Setting {
     pub(super) fn draw(seed: u64, part: Part) -> Setting {
+        if part == Part::Votes {
+            return Setting::of_rivals(seed);
+        }
         let dice = &mut Stream::new(seed, "generated/setting").fixed_rng();
         let payload = if part.has_commands() { payload(part, dice) } else { Payload::Plain };
         // A large log costs time at every save, and minutes cost heartbeats, so such runs are otherwise small.
@@ -132,6 +138,26 @@ impl Setting {
             has_long_delays: !is_heavy && dice.random_bool(0.2),
             has_soft_cuts: dice.random_bool(0.5),
             has_empty_snapshots: part == Part::Snapshots && !is_heavy && dice.random_bool(0.05),
+        }
+    }
+
+    fn of_rivals(seed: u64) -> Setting {
+        let dice = &mut Stream::new(seed, "generated/setting").fixed_rng();
+        let servers = pick(dice, &[(1, 3), (4, 5)]);
+        let clocks = vec![1.0; servers];
+        Setting {
+            part: Part::Votes,
+            environment: Environment {
+                servers,
+                clocks,
+                has_pauses: true,
+                ..Environment::default()
+            },
+            scenes: vec![Scene::Rivals; 8],
+            payload: Payload::Plain,
+            has_long_delays: false,
+            has_soft_cuts: false,
+            has_empty_snapshots: false,
         }
     }
 }
