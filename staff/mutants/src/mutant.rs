@@ -147,6 +147,7 @@ impl Mutant {
             step,
             by,
             ungraded,
+            only_view,
             text,
         })
     }

@@ -51,7 +51,7 @@ fn a_wrong_value_is_named() {
         ("LAB_DEVIATIONS", "few", "it takes the maximum number of forced choices"),
         ("LAB_SHRINK", "0", "it takes `yes`, `no`, or a number of seconds"),
         ("LAB_TRACE", "sometimes", "it takes `failures`, `always` or `never`"),
-        ("LAB_VIEW", "off", "it takes `yes`, `no-log` or `no`"),
+        ("LAB_VIEW", "off", "it takes `yes`, `no-log`, `no` or `strict`"),
     ];
     for (variable, value, accepted) in wrong {
         let error = settings(&[(variable, value)]).unwrap_err();
