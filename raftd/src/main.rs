@@ -144,7 +144,7 @@ fn run(command: Command) -> Result<ExitCode> {
             cluster(Options { port, proxies, checked: false, ..size.options(data)? }, page)?;
         }
         Command::Serve { file } => {
-            labhost::serve(labsystem::SYSTEM, Config::read_with_names(&file)?)?
+            labhost::serve(labsystem::SYSTEM, Config::read_with_names(&file)?)?;
         }
         Command::Get { key, server } => server.call(&["GET", &key])?,
         Command::Put(Write { key, value, server }) => server.call(&["SET", &key, &value])?,

@@ -46,14 +46,14 @@ impl Part {
         matches!(self, Part::Service | Part::CompactService)
     }
 
-    pub(super) fn setup(self, setup: Setup, seed: u64) -> Setup {
+    pub(super) fn setup(self, setup: &Setup, seed: u64) -> Setup {
         let Environment { servers, max_raft_state, .. } = Setting::draw(seed, self).environment;
         let service = if self.is_service() {
             ServiceKind::Kv { max_raft_state }
         } else {
             ServiceKind::Tester { snapshots: self == Part::Snapshots }
         };
-        Setup { servers, service, ..setup }
+        Setup { servers, service, ..*setup }
     }
 }
 

@@ -57,7 +57,7 @@ impl KvCluster {
     pub fn expect_a_clerk_to_leave_an_isolated_leader(&self) {
         /// Enough for a clerk that picks servers at random, or asks each a few times.
         const CALLS: u64 = 10;
-        const WITHIN: Duration = Duration::from_secs(60);
+        const WITHIN: Duration = Duration::from_mins(1);
         let mut client = self.client();
         client.put("isolated", "with the leader");
         let leader = self.expect_settled_leader();

@@ -322,7 +322,7 @@ impl<'a> Votes<'a> {
             let is_last = !self.campaigns.keys().any(|&(later, other)| other == candidate && later > term);
             let first = calls.iter().find(|call| call.answered.is_some())?;
             let again = calls.iter().filter(|call| call.to == first.to && call.sent > first.sent + SHORTEST);
-            let (count, last) = (again.clone().count(), again.last()?);
+            let (count, last) = (again.clone().count(), again.clone().next_back()?);
             let is_current = last.sent + LONGEST > seen.until && last.sent > first.sent + LONGEST / 2;
             (is_last && is_current && count >= 2).then(|| {
                 let seen = format!(

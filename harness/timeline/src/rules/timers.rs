@@ -470,7 +470,7 @@ pub(super) fn excuse(run: &Run, found: &mut Vec<Finding>) {
                     !(is_timed
                         && text.starts_with(&format!("stop a task of S{},", found.server))
                         && found.at.abs_diff(event.at) < 2 * LONGEST)
-                })
+                });
             }
             _ => {}
         }
