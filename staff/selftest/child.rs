@@ -61,7 +61,12 @@ pub(crate) fn unwrapped(report: &str) -> String {
 /// Returns all that a process printed, on one line, so that it does not matter where its lines were wrapped.
 pub(crate) fn on_one_line(output: Output) -> String {
     let printed = [output.stdout, output.stderr].concat();
-    String::from_utf8_lossy(&printed).split_whitespace().collect::<Vec<_>>().join(" ")
+    words(&String::from_utf8_lossy(&printed))
+}
+
+/// Returns the words of a text, with one space between them.
+pub(crate) fn words(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Set in the processes that [`fails`] and [`again`] start.

@@ -27,7 +27,7 @@ fn expect_report<S: Fn(&KvCluster) + Send + Sync + 'static>(
     let report = report(&output);
     assert_eq!(report.lines().next(), Some(title), "{report}");
     for phrase in phrases {
-        assert!(report.contains(phrase), "no {phrase:?} in {report}");
+        assert!(crate::child::words(&report).contains(phrase), "no {phrase:?} in {report}");
     }
     String::from_utf8_lossy(&output.stdout).into_owned()
 }

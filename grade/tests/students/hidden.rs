@@ -54,13 +54,15 @@ fn graders_get_hidden_tests_and_students_do_not() {
 
     let tree = staff.join("grader");
     let grader = handout::write(&handout::staff(&staff).unwrap(), Reader::Grader, &tree).unwrap();
-    // Graders also get the readers of more formats, which would slow down the students' build.
-    let own = ["grade.toml", "grade/Cargo.toml", "tests/hidden/raft_3B.rs", "tests/lab/main.rs"];
+    let own = ["grade.toml", "tests/hidden/raft_3B.rs", "tests/lab/main.rs"];
     assert_eq!(containing(&grader, &TELLING), own);
     // Everything else is the same, so there is no solution in it.
     let other = grader.iter().filter(|(path, text)| students.get(*path) != Some(*text));
     let other = other.map(|(path, _)| path.as_str()).filter(|path| *path != PRISTINE);
-    assert_eq!(other.collect::<Vec<_>>(), own);
+    // Graders also get the readers of more formats, which would slow down the students' build.
+    let mut expected = own.to_vec();
+    expected.insert(1, "grade/Cargo.toml");
+    assert_eq!(other.collect::<Vec<_>>(), expected);
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn expect_report<S: Fn() + Copy + Send + Sync + 'static>(
         let report = report(&output);
         assert!(report.starts_with(&format!("{title}\n")), "{report}");
         for phrase in phrases {
-            assert!(report.contains(phrase), "no {phrase:?} in {report}");
+            assert!(crate::child::words(&report).contains(phrase), "no {phrase:?} in {report}");
         }
         assert!(report.lines().count() <= 12, "{report}");
     }
@@ -164,8 +164,10 @@ fn everybody_waits_for_a_full_channel() {
         drop(state.lock());
     });
     let report = report(&output);
-    assert!(report.contains("holds the lock taken at staff/selftest"), "{report}");
-    assert!(report.contains("others wait"), "{report}");
+    let words = crate::child::words(&report);
+    assert!(words.contains("the lock taken at staff/selftest"), "{report}");
+    assert!(words.contains("is held during a wait for room in a channel"), "{report}");
+    assert!(words.contains("has blocked another task"), "{report}");
     assert!(report.lines().count() <= 12, "{report}");
 }
 
