@@ -403,7 +403,11 @@ fn terms<'a>(samples: &'a [Sample], numbers: &[&'a str]) -> Option<(&'a str, Opt
         samples.iter().filter(agrees).count()
     };
     let replies = paths(samples.iter().map(|sample| &sample.reply), is_number);
-    let pairs = numbers.iter().flat_map(|own| replies.iter().map(move |other| (*own, *other)));
+    // A server's number agrees with every reply of servers that are stuck in the term of that number.
+    let is_sender = |path: &&str| !is_named(path) && sender(samples, &[path]).is_some();
+    let has_one_sender = numbers.iter().copied().filter(is_sender).count() == 1;
+    let own = numbers.iter().copied().filter(|path| !(has_one_sender && is_sender(path)));
+    let pairs = own.flat_map(|own| replies.iter().map(move |other| (own, *other)));
     let best = pairs.max_by_key(|&(own, other)| {
         let shortness = usize::MAX - own.len() - other.len();
         (
@@ -486,4 +490,21 @@ fn entry_term(samples: &[Sample], list: &str) -> Option<String> {
     let numbers = paths([&first].into_iter(), is_number);
     let named = numbers.iter().find(|path| mentions(path, TERM));
     named.or(numbers.first().filter(|_| numbers.len() == 1)).map(|path| (*path).to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_number_of_a_sender_is_not_taken_for_its_term() {
+        let sample = |reply: &str| Sample {
+            from: 2,
+            request: Fields::of(r#"{"a":1,"b":2}"#),
+            reply: Fields::of(&format!(r#"{{"c":{reply}}}"#)),
+        };
+        // S2 leads T1, and ignores that the others are in T2.
+        let samples = ["1", "2", "2"].map(sample);
+        assert_eq!(terms(&samples, &[".a", ".b"]), Some((".a", Some(".c"))));
+    }
 }
