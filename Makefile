@@ -103,7 +103,7 @@ third-party: ## run the tests on third-party Rafts: make third-party NAMES=tikv 
 	done; exit $$status
 
 released-solution: ## run the graded tests on the solution of the release fc4ec35
-	.ci/released-solution
+	.ci/other-solutions
 
 packages: ## pack the crates; install grade and raftd from the packages and from git, and use them (some minutes)
 	.ci/packages --install
