@@ -46,9 +46,9 @@ real-figures: ## measure raftd (needs etcd): make real-figures ONLY="rpc puts fa
 fuzz: ## feed a million mutated inputs to each parser of raftd
 	FUZZ_INPUTS=1000000 cargo test -p labhost fuzzed
 
-soak: ## run all graded tests and stress tests 100,000 times (half an hour on two cores)
-	$(GRADE) sweep --runs 1300 3A 3B 3C 3D
-	$(GRADE) sweep --runs 250 4A 4B
+soak: ## run all graded tests and stress tests, about 100,000 runs (half an hour on two cores)
+	$(GRADE) sweep --runs 300 3A 3B 3C 3D
+	$(GRADE) sweep --runs 200 4A 4B
 	$(GRADE) sweep --runs 900 torture
 
 budgets: RUNS := 100

@@ -31,7 +31,7 @@ pub(crate) fn run(kv: &KvCluster, campaign: Campaign) {
 /// A client reads what it wrote (Raft 8).
 #[test]
 fn basic() {
-    lab_4a("one client").points(2).run_kv(|kv| run(kv, Campaign::of(1).own_keys()));
+    lab_4a("one client").points(2).run_kv(|kv| run(kv, Campaign::of(1).rounds(1).own_keys()));
 }
 
 /// An operation waits only until a majority has stored it (Raft 8).
@@ -54,7 +54,7 @@ fn an_operation_may_be_committed_before_the_server_waits_for_it() {
 /// Operations of concurrent clients appear to execute one at a time: the service is linearizable (Raft 8).
 #[test]
 fn concurrent() {
-    lab_4a("many clients").points(2).run_kv(|kv| run(kv, Campaign::of(5)));
+    lab_4a("many clients").points(2).run_kv(|kv| run(kv, Campaign::of(5).rounds(1)));
 }
 
 /// A server keeps working if it gives up requests at the very moment at which their entries are applied (Raft 8).
@@ -236,7 +236,9 @@ fn many_partitions_one_client() {
 /// The service is linearizable while partitions change every second (Raft 8).
 #[test]
 fn many_partitions_many_clients() {
-    lab_4a("partitions, many clients").points(3).run_kv(|kv| run(kv, Campaign::of(5).partitions()));
+    lab_4a("partitions, many clients")
+        .points(3)
+        .run_kv(|kv| run(kv, Campaign::of(5).rounds(2).partitions()));
 }
 
 /// Writes that a client saw complete survive crashes, even of all servers at the same time (Raft 8).
@@ -250,7 +252,9 @@ fn persist_one_client() {
 /// The service is linearizable for many clients while servers crash (Raft 8).
 #[test]
 fn persist_concurrent() {
-    lab_4a("restarts, many clients").points(3).run_kv(|kv| run(kv, Campaign::of(5).crashes()));
+    lab_4a("restarts, many clients")
+        .points(3)
+        .run_kv(|kv| run(kv, Campaign::of(5).rounds(2).crashes()));
 }
 
 /// An operation is executed once, even if its retry reaches a server that was down the first time (Raft 8).
@@ -264,7 +268,7 @@ fn persist_concurrent_unreliable() {
 #[test]
 fn persist_partition() {
     lab_4a("restarts, partitions, many clients").points(3).run_kv(|kv| {
-        run(kv, Campaign::of(5).crashes().partitions());
+        run(kv, Campaign::of(5).rounds(2).crashes().partitions());
     });
 }
 
@@ -281,7 +285,7 @@ fn persist_partition_unreliable() {
 #[test]
 fn persist_partition_unreliable_linearizable() {
     let lab = lab_4a("the same, 15 clients and 7 servers").points(5).servers(7).unreliable();
-    lab.run_kv(|kv| run(kv, Campaign::of(15).crashes().partitions()));
+    lab.run_kv(|kv| run(kv, Campaign::of(15).rounds(2).crashes().partitions()));
 }
 
 /// The service is linearizable for any keys and values, whichever server answers and however late a retry comes

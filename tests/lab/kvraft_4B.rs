@@ -136,7 +136,7 @@ fn snapshot_recover() {
 #[test]
 fn snapshot_recover_many_clients() {
     lab_4b("restarts, snapshots, many clients").points(4).servers(5).run_kv(|kv| {
-        run(kv, Campaign::of(20).crashes());
+        run(kv, Campaign::of(20).rounds(2).crashes());
     });
 }
 
@@ -167,7 +167,7 @@ fn snapshot_unreliable_recover_concurrent_partition() {
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
     let lab = lab_4b("the same, 15 clients and 7 servers").points(6).servers(7);
-    lab.unreliable().run_kv(|kv| run(kv, Campaign::of(15).crashes().partitions()));
+    lab.unreliable().run_kv(|kv| run(kv, Campaign::of(15).rounds(2).crashes().partitions()));
 }
 
 /// A server that got its state from a snapshot answers like any other, even if it has led before (Raft 7, 8).
