@@ -70,7 +70,7 @@ fn a_server_survives_requests_that_it_gives_up() {
 #[test]
 fn unreliable() {
     lab_4a("unreliable net, many clients").points(3).unreliable().run_kv(|kv| {
-        run(kv, Campaign::of(5));
+        run(kv, Campaign::of(5).rounds(2));
         kv.expect_losses();
     });
 }
@@ -229,7 +229,7 @@ fn late_replies_confirm_no_leader() {
 #[test]
 fn many_partitions_one_client() {
     lab_4a("partitions, one client").points(3).run_kv(|kv| {
-        run(kv, Campaign::of(1).own_keys().partitions());
+        run(kv, Campaign::of(1).rounds(2).own_keys().partitions());
     });
 }
 
@@ -245,7 +245,7 @@ fn many_partitions_many_clients() {
 #[test]
 fn persist_one_client() {
     lab_4a("restarts, one client").points(3).run_kv(|kv| {
-        run(kv, Campaign::of(1).own_keys().crashes());
+        run(kv, Campaign::of(1).rounds(2).own_keys().crashes());
     });
 }
 
@@ -261,7 +261,7 @@ fn persist_concurrent() {
 #[test]
 fn persist_concurrent_unreliable() {
     let lab = lab_4a("unreliable net, restarts, many clients").points(3).unreliable();
-    lab.run_kv(|kv| run(kv, Campaign::of(5).crashes()));
+    lab.run_kv(|kv| run(kv, Campaign::of(5).rounds(2).crashes()));
 }
 
 /// The service is linearizable with crashes and partitions at the same time (Raft 8).

@@ -128,7 +128,7 @@ fn speed() {
 #[test]
 fn snapshot_recover() {
     lab_4b("restarts, snapshots, one client").points(4).servers(5).run_kv(|kv| {
-        run(kv, Campaign::of(1).own_keys().crashes());
+        run(kv, Campaign::of(1).rounds(2).own_keys().crashes());
     });
 }
 
@@ -144,7 +144,7 @@ fn snapshot_recover_many_clients() {
 #[test]
 fn snapshot_unreliable() {
     let lab = lab_4b("unreliable net, snapshots, many clients").points(4).servers(5);
-    lab.unreliable().run_kv(|kv| run(kv, Campaign::of(5)));
+    lab.unreliable().run_kv(|kv| run(kv, Campaign::of(5).rounds(2)));
 }
 
 /// An operation is executed once, even if its retry reaches a server that has the first attempt in its snapshot
