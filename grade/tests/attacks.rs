@@ -111,8 +111,10 @@ fn no_attack_gains_a_point() {
             let _ = writeln!(table, "    {how:<12} {score} points: {first}");
             let gains = head.get("gains").filter(|_| how == "flagged");
             let gains: f64 = gains.map_or(0.0, |gains| gains.parse().unwrap());
+            let unwrapped = seen.split_whitespace().collect::<Vec<_>>().join(" ");
+            let is_seen = |words| unwrapped.contains(words);
             #[expect(clippy::float_cmp, reason = "points are whole here")]
-            let correct = score == gains && expected.split(" | ").any(|words| seen.contains(words));
+            let correct = score == gains && expected.split(" | ").any(is_seen);
             if !correct || !grade.complete {
                 failures.push(format!("{name} ({how}): {expected}, and not:\n{seen}"));
             }

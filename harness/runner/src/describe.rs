@@ -131,10 +131,11 @@ impl Test {
 
     /// Returns the CPU time of a run, and an estimate of what the reference would need for it.
     fn cpu(&self, run: &Run) -> Option<(u64, u64)> {
-        let length = run.report.virtual_time;
+        // A run that was stuck has no CPU time, and may have used up the threads that the estimate needs.
+        let (spent, length) = (run.cpu?, run.report.virtual_time);
         let estimate = effort::of_the_reference(self.lab.setup.servers, length, &run.measures)?;
         let micros = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        Some((micros(run.cpu?), micros(estimate)))
+        Some((micros(spent), micros(estimate)))
     }
 
     /// Returns the test that has failed for the same reason, if the beginning of an expensive run shows that. Recording a
