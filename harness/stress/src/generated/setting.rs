@@ -66,7 +66,7 @@ pub(super) enum Payload {
     Odd,
     /// One or two have this many bytes, which is more than most limits on a batch.
     Large(usize),
-    /// A server misses this many at once.
+    /// A server misses this many in a row.
     Many(u64),
 }
 

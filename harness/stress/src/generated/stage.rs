@@ -93,7 +93,7 @@ impl Stage {
         self.cluster.partition(side_of);
     }
 
-    /// Loses the messages from one server to another if `is_cut` says so, and no others.
+    /// Loses the messages from one server to another if `is_cut` returns `true`, and no others.
     pub(super) fn cut_links(&mut self, is_cut: impl Fn(ServerId, ServerId) -> bool) {
         let links = self
             .cluster
