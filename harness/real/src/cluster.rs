@@ -47,7 +47,7 @@ pub struct Cluster {
     pub(crate) options: Options,
     pub(crate) state: Shared,
     processes: Vec<Mutex<Option<Process>>>,
-    _lock: File,
+    lock: File,
 }
 
 struct Process {
@@ -96,7 +96,7 @@ impl Cluster {
         fs::write(folder.join("size"), options.servers.to_string())?;
         let state = Shared::new(State::new(options.servers));
         let processes = (0..options.servers).map(|_| Mutex::default()).collect();
-        let cluster = Cluster { options, state, processes, _lock: lock };
+        let cluster = Cluster { options, state, processes, lock };
         for me in cluster.servers() {
             fs::write(cluster.path(me, ".toml"), cluster.config(name.trim(), me)?)?;
         }
@@ -290,5 +290,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         self.kill_all();
+        // Closing is not enough: a child that another thread is starting holds a copy of the file until its `exec`.
+        let _ = self.lock.unlock();
     }
 }
