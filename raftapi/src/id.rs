@@ -16,12 +16,6 @@ pub struct Term(pub u64);
 )]
 pub struct LogIndex(pub u64);
 
-/// The index of a server among the peers, which all servers list in the same order.
-#[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
-)]
-pub struct ServerId(pub usize);
-
 /// The term and index of a log entry. If two logs contain entries with the same id, the logs are identical
 /// up to that entry (Raft §5.3, Log Matching).
 ///
@@ -76,14 +70,20 @@ impl fmt::Display for LogIndex {
     }
 }
 
-impl fmt::Display for ServerId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "S{}", self.0)
-    }
-}
-
 impl fmt::Display for EntryId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.term, self.index)
+    }
+}
+
+impl From<Term> for u64 {
+    fn from(term: Term) -> u64 {
+        term.0
+    }
+}
+
+impl From<LogIndex> for u64 {
+    fn from(index: LogIndex) -> u64 {
+        index.0
     }
 }

@@ -40,10 +40,10 @@
 mod apply;
 pub mod harness;
 mod id;
-mod persister;
 mod view;
 
 pub use apply::{ApplyMsg, NotLeader};
-pub use id::{EntryId, LogIndex, ServerId, Term};
-pub use persister::{Persister, SnapshotWrite};
+pub use id::{EntryId, LogIndex, Term};
+#[doc(inline)]
+pub use labdisk::{Persister, ServerId, SnapshotWrite};
 pub use view::{FollowerView, RaftView, RoleView};

@@ -10,7 +10,7 @@ use crate::submission::has_extension;
 use crate::workspace::{self, Files, LAB_CRATES};
 
 /// Files and folders that are handed out. A new file must be added here if students need it.
-const HANDED_OUT: [&str; 39] = [
+const HANDED_OUT: [&str; 41] = [
     ".config/",
     ".gitattributes",
     ".gitignore",
@@ -37,7 +37,9 @@ const HANDED_OUT: [&str; 39] = [
     "raftd/src/",
     "rustfmt.toml",
     "tests/Cargo.toml",
+    "harness/disk/",
     "harness/host/",
+    "harness/log/",
     "harness/real/",
     "harness/record/",
     "harness/runner/",

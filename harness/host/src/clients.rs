@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use labrpc::ClientEnd;
-use labtester::system::{Clerk, RaftServer, System};
 use parking_lot::{Mutex, RwLock};
 use raftapi::Persister;
 use raftapi::harness::Disk as _;
+use raftapi::harness::system::{Clerk, RaftServer, System};
 
 use crate::net::Connection;
 use crate::resp::{self, Reply};

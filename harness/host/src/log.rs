@@ -5,9 +5,8 @@ use std::io::Write as _;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::{Result, anyhow};
-use labrunner::Topics;
-use labrunner::lines::{Line, Lines, Listener};
-use labrunner::log::Columns;
+use lablog::lines::{Line, Lines, Listener};
+use lablog::{Columns, Topics};
 use parking_lot::Mutex;
 use tracing::{Event, Metadata};
 

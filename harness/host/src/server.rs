@@ -10,8 +10,8 @@ use labrpc::harness::{Transport, client_end, dispatch};
 use labrpc::{ClientEnd, NoReply, Service};
 use labrt::node::Node;
 use labrt::sim::{self, Engine};
-use labtester::system::{RaftServer, System};
 use raftapi::ApplyMsg;
+use raftapi::harness::system::{RaftServer, System};
 use signal_hook::consts::{SIGINT, SIGTERM};
 
 use crate::clients::Clients;

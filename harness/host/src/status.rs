@@ -3,8 +3,8 @@
 use std::io::Write as _;
 use std::net::SocketAddr;
 
-use labtester::system::RaftServer;
 use raftapi::RoleView;
+use raftapi::harness::system::RaftServer;
 use serde::{Deserialize, Serialize};
 
 /// A line of JSON on the standard output of a supervised server.

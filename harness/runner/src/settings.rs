@@ -7,13 +7,13 @@ use std::num::{NonZeroU32, NonZeroU64};
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use lablog::Topics;
 use labrecord::Seed;
 use labrt::sim::{Backend, Engine, Schedule};
 use labrt::time::Duration;
 use labtester::views::ViewUse;
 
 use crate::hunt::Guide;
-use crate::topics::Topics;
 
 /// How tests are run, as requested by the environment.
 #[derive(Debug, Clone, PartialEq, Eq)]

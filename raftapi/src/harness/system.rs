@@ -1,4 +1,4 @@
-//! The servers under test, as the tester sees them: a trait for each type that a student writes.
+//! The servers under test, as the tester and a real server see them: a trait for each type that a student writes.
 //!
 //! The tester does not depend on the student's crates, so editing one of them does not recompile it.
 //! `labsystem` implements these traits for the crates `raft` and `kvraft`, and passes the tester a [`System`].
@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use labrpc::{ClientEnd, Service};
 use labrt::channel::Sender;
-use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, Persister, RaftView, Term};
+
+use crate::{ApplyMsg, EntryId, LogIndex, NotLeader, Persister, RaftView, Term};
 
 /// How servers and clerks are created. Each function is called on the node of the server or clerk that it creates.
 #[derive(Debug, Clone, Copy)]
@@ -18,6 +19,17 @@ pub struct System {
     pub kv: NewKvServer,
     /// Creates a clerk from client ends to the servers, in any order: `Clerk::new`.
     pub clerk: fn(Vec<ClientEnd>) -> Box<dyn Clerk>,
+}
+
+impl System {
+    /// Returns a system of a Raft alone, for a lab that does not use the key/value service.
+    pub const fn of_raft(raft: NewRaft) -> System {
+        System {
+            raft,
+            kv: |_, _, _, _| panic!("this system has no key/value server"),
+            clerk: |_| panic!("this system has no clerk"),
+        }
+    }
 }
 
 /// Creates a Raft server. The arguments are client ends to all servers, the index of this one among them,

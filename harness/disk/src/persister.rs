@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 /// no effect.
 ///
 /// ```
-/// use raftapi::{Persister, SnapshotWrite};
+/// use labdisk::{Persister, SnapshotWrite};
 ///
 /// let disk = Persister::new();
 /// disk.save(b"log 1..=9".to_vec(), SnapshotWrite::Keep);

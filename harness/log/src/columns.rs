@@ -1,0 +1,65 @@
+//! The layout of log lines.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+/// Lays out lines: each begins in the column of its server, and may extend over the following ones.
+#[derive(Debug, Clone, Copy)]
+pub struct Columns {
+    /// The number of servers.
+    pub servers: usize,
+    /// The width of the terminal, in characters.
+    pub width: usize,
+}
+
+impl Columns {
+    /// Characters before the first column: the time and the topic.
+    const MARGIN: usize = 20;
+
+    /// Characters for the text of the last server.
+    const TEXT: usize = 68;
+
+    /// Formats a message of this node. If the node is not a server, the message begins with `==`.
+    pub fn lay_out(self, at: Duration, topic: &str, node: &str, text: &str) -> String {
+        let seconds = format!("{}.{:06}", at.as_secs(), at.subsec_micros());
+        let mut margin = format!("{seconds:>11} {topic:<8}");
+        let column = self.column(node);
+        let columns = self.width.saturating_sub(Columns::MARGIN + Columns::TEXT);
+        let step = (columns / self.servers.saturating_sub(1).max(1)).clamp(2, 24);
+        let indent = format!("{:<step$}", "|").repeat(column.unwrap_or(0));
+        let sign = if column.is_some() { "" } else { "== " };
+        let is_named = column.is_none() && !node.starts_with('C') || text.starts_with(node);
+        let text = if is_named { text.to_owned() } else { format!("{node} {text}") };
+        let room = self.width.saturating_sub(margin.len() + indent.len() + sign.len());
+        let mut lines = String::new();
+        for piece in wrap(&text, room.max(Columns::TEXT / 2)) {
+            let _ = writeln!(lines, "{margin}{indent}{sign}{piece}");
+            margin = " ".repeat(Columns::MARGIN);
+        }
+        lines
+    }
+
+    fn column(self, node: &str) -> Option<usize> {
+        let number: usize = node.strip_prefix('S')?.parse().ok()?;
+        (number < self.servers).then_some(number)
+    }
+}
+
+/// Cuts text into pieces of at most `width` characters, between words where that is possible.
+fn wrap(text: &str, width: usize) -> Vec<String> {
+    let mut pieces: Vec<String> = Vec::new();
+    for word in text.split_whitespace() {
+        let letters: Vec<char> = word.chars().collect();
+        match pieces.last_mut() {
+            Some(piece) if piece.chars().count() + 1 + letters.len() <= width => {
+                piece.push(' ');
+                piece.push_str(word);
+            }
+            _ => pieces.extend(letters.chunks(width).map(String::from_iter)),
+        }
+    }
+    if pieces.is_empty() {
+        pieces.push(String::new());
+    }
+    pieces
+}
