@@ -100,7 +100,7 @@ impl ClientEnd {
         transport.call(method, request).ok().map(Answer::Reply)
     }
 
-    fn send(
+    pub(crate) fn send(
         &self,
         network: Arc<Shared>,
         method: &'static str,

@@ -1,10 +1,10 @@
-//! Calls that bypass the simulated network, for the harness only. Submissions cannot use this module.
+//! Calls that bypass the simulated network or its types, for the harness only. Submissions cannot use this module.
 
 use std::sync::{Arc, Weak};
 
 use labrt::node::Node;
 
-use crate::{ClientEnd, Network, NoReply, Service};
+use crate::{ClientEnd, Network, NoReply, Service, calls::Answer, delivery::Body};
 
 /// A way to reach one server, such as TCP.
 pub trait Transport: Send + Sync {
@@ -29,4 +29,19 @@ pub fn client_end(server: &str, transport: Arc<dyn Transport>) -> ClientEnd {
 /// Returns a message if the service has no such method, or cannot decode the request.
 pub fn dispatch(service: &Service, method: &str, request: &[u8]) -> Result<Vec<u8>, String> {
     (service.method(method)?.handle)(request, false).map(|reply| reply.bytes)
+}
+
+/// Sends a request that an [interceptor](Network::intercept) has seen once more, and blocks until its
+/// encoded reply arrives. With this, a test delivers an old request at a moment of its choice.
+///
+/// # Errors
+///
+/// [`NoReply`] as for [`ClientEnd::call`], and if the server cannot handle the request.
+pub fn resend(end: &ClientEnd, method: &'static str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
+    let network = end.network.upgrade().ok_or(NoReply)?;
+    let body = Body { bytes: request.to_vec(), content: None };
+    match end.send(network, method, body).wait() {
+        Some(Answer::Reply(reply)) => Ok(reply),
+        Some(Answer::NoReply | Answer::Refused(_)) | None => Err(NoReply),
+    }
 }

@@ -38,6 +38,7 @@
 //! ```
 //!
 //! - [`Rpc`] associates a request type with its reply type. A server calls another one with a [`ClientEnd`].
+//! - [`Dialer`] creates client ends by name, for clients that learn of servers while they run.
 //! - [`Service`] contains the handlers of a server, one for each method.
 //! - [`Network`] connects the servers by name, and decides what happens to every message.
 //! - [`Conditions`] are the delays and faults of links, with presets for the labs.
@@ -67,6 +68,7 @@ mod calls;
 mod conditions;
 mod content;
 mod delivery;
+mod dialer;
 mod end;
 mod fate;
 pub mod harness;
@@ -78,6 +80,7 @@ mod state;
 mod watch;
 
 pub use conditions::{Conditions, DelayRange};
+pub use dialer::Dialer;
 pub use end::{ClientEnd, NoReply, Rpc};
 pub use message::{Decision, MessageId, MessageKind, Outgoing};
 pub use network::{Network, Stats};

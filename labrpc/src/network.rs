@@ -3,7 +3,7 @@ use std::{fmt, sync::Arc};
 use labrt::node::Node;
 
 use crate::{
-    ClientEnd, Conditions, Decision, MessageId, NetEvent, Outgoing, Service,
+    ClientEnd, Conditions, Decision, Dialer, MessageId, NetEvent, Outgoing, Service,
     delivery::{Shared, report_aborted},
     state::Server,
 };
@@ -43,9 +43,12 @@ impl Network {
     ///
     /// Panics if called outside [`labrt::sim::run`].
     pub fn client_end(&self, from: &Node, to: &str) -> ClientEnd {
-        let route = self.shared.state.lock().route(&from.name(), to);
-        let network = Arc::downgrade(&self.shared);
-        ClientEnd { network, owner: from.clone(), route, transport: None }
+        self.dialer(from).end(to)
+    }
+
+    /// Creates a handle with which the node `from` calls any server by name.
+    pub fn dialer(&self, from: &Node) -> Dialer {
+        Dialer { network: Arc::downgrade(&self.shared), owner: from.clone() }
     }
 
     /// Registers `service` under the name of `node`. Its handlers run in tasks of `node`.

@@ -1,0 +1,46 @@
+use std::{fmt, sync::Weak};
+
+use labrt::node::Node;
+
+use crate::{ClientEnd, delivery::Shared, state::State};
+
+/// A handle with which a client calls servers by name, when it learns their names only while it runs.
+///
+/// It is cheap to clone. Like a [`ClientEnd`], it belongs to one incarnation of the calling node.
+///
+/// ```
+/// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
+/// # let network = labrpc::Network::new();
+/// let dialer = network.dialer(&labrt::node::Node::new("C0"));
+/// let ends = ["G1.S0", "G1.S1", "G1.S2"].map(|server| dialer.end(server));
+/// assert_eq!(format!("{:?}", ends[2]), "ClientEnd(C0 -> G1.S2)");
+/// # }).result.unwrap();
+/// ```
+#[derive(Clone)]
+pub struct Dialer {
+    /// Weak, because the handlers of a network may own dialers of the same network.
+    pub(crate) network: Weak<Shared>,
+    pub(crate) owner: Node,
+}
+
+impl Dialer {
+    /// Returns a client end for the server with this name. Sends nothing, and does not block.
+    ///
+    /// The server need not exist: calls return [`NoReply`](crate::NoReply) until it does.
+    pub fn end(&self, server: &str) -> ClientEnd {
+        let caller = self.owner.name();
+        let route = match self.network.upgrade() {
+            Some(network) => network.state.lock().route(&caller, server),
+            // The test has dropped its network, so the route only supplies the names.
+            None => State::default().route(&caller, server),
+        };
+        let network = self.network.clone();
+        ClientEnd { network, owner: self.owner.clone(), route, transport: None }
+    }
+}
+
+impl fmt::Debug for Dialer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Dialer({})", self.owner.name())
+    }
+}
