@@ -40,6 +40,7 @@ const HANDED_OUT: [&str; 41] = [
     "harness/disk/",
     "harness/host/",
     "harness/log/",
+    "harness/page/",
     "harness/real/",
     "harness/record/",
     "harness/runner/",
@@ -50,7 +51,6 @@ const HANDED_OUT: [&str; 41] = [
     "tests/filters.rs",
     "tests/lab/",
     "harness/timeline/Cargo.toml",
-    "harness/timeline/page/",
     "harness/timeline/src/",
 ];
 

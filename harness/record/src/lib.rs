@@ -11,16 +11,19 @@
 //!   and what it cost. `LAB_RECORDS` appends records to a file.
 //! - [`Seed`] is the number that determines a run.
 //! - [`Order`] and [`Message`] are the protocol between a supervisor and a test process.
+//! - [`model`] is the format of a recorded run: every event and message, for the timeline.
 //! - [`read_text`] reads a file about a run that somebody may have edited.
 //! - Out of scope: how a verdict is reached (labtester), and what it is worth (grade).
 //!
 //! No lab crate is used here, so that grading does not depend on whether a student's Raft compiles.
 
 mod layout;
+pub mod model;
 mod order;
 mod passes;
 mod record;
 mod report;
+mod risk;
 mod shrunk;
 mod text;
 

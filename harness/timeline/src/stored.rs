@@ -4,12 +4,10 @@
 //! with some facts only in its texts. They are recovered here, so that the rules find what they find in a new run.
 
 use serde::Deserialize;
-use serde::de::Error as _;
 use serde_json::Value;
 
 use crate::derive::add_derived_states;
 use crate::model::{Event, EventKind, FailureReport, Operation, Run};
-use crate::page::data_of_page;
 
 /// Returns the run in a file, which is a page or the JSON of a run.
 ///
@@ -18,11 +16,7 @@ use crate::page::data_of_page;
 /// If it is neither, or has a version that this program does not know.
 #[inline] // so that only its callers compile the deserializer, and tests of labs do not
 pub fn run_of_file(text: &str) -> serde_json::Result<Run> {
-    if text.trim_start().starts_with('<') {
-        run_of_page(text)
-    } else {
-        run_of_json(&serde_json::from_str(text)?)
-    }
+    run_of_json(&labpage::json_of_file(text)?)
 }
 
 /// Returns the run that a page shows.
@@ -32,19 +26,11 @@ pub fn run_of_file(text: &str) -> serde_json::Result<Run> {
 /// If this is not a page of a run, or has a version that this program does not know.
 #[inline] // as above
 pub fn run_of_page(page: &str) -> serde_json::Result<Run> {
-    let data: Value = serde_json::from_slice(&data_of_page(page)?)?;
-    run_of_json(&data["run"])
+    run_of_file(page)
 }
 
 #[inline] // as above
 fn run_of_json(json: &Value) -> serde_json::Result<Run> {
-    let version = &json["version"];
-    if *version != Run::VERSION {
-        return Err(serde_json::Error::custom(match version {
-            Value::Null => "it has no version".to_owned(),
-            _ => format!("it has version {version}, but this program reads {}", Run::VERSION),
-        }));
-    }
     let mut run = Run::deserialize(json)?;
     run.operations.iter_mut().for_each(recover_effect);
 

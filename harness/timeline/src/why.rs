@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use labrecord::Verdict;
 use serde::Serialize;
 
-use crate::model::{Event, EventKind, Leg, Mark, Micros, Role, Run, Subject};
+use crate::model::{Event, EventKind, Leg, Mark, Micros, Run, Subject};
 use crate::replay::Replay;
 use crate::rules::{Act, Finding, findings};
 
@@ -228,7 +228,7 @@ impl Walk<'_> {
     fn event(&mut self, number: usize) {
         let Event { at, server, ref what, .. } = self.run.events[number];
         let Some(server) = server.filter(|_| self.events.insert(number)) else { return };
-        if let Some(text) = describe(server, what) {
+        if let Some(text) = what.describe(server) {
             let event = Some(number);
             self.steps.insert(Step { at, server, event, call: None, text, wrong: false });
         }
@@ -256,7 +256,7 @@ impl Walk<'_> {
             event.server == Some(sender)
                 && event.at <= sent
                 && !matches!(event.what, EventKind::Applied { .. })
-                && describe(sender, &event.what).is_some()
+                && event.what.describe(sender).is_some()
         });
         if let Some(number) = before.filter(|_| is_new) {
             self.trace(number, depth - 1);
@@ -276,43 +276,4 @@ impl Walk<'_> {
         });
         messages.max()
     }
-}
-
-/// Describes an event that can be a step, in words.
-pub(crate) fn describe(server: usize, what: &EventKind) -> Option<String> {
-    Some(match what {
-        EventKind::Started => format!("S{server} starts from its disk"),
-        EventKind::Crashed => format!("S{server} crashes"),
-        EventKind::Applied { index, term, command } => {
-            format!("S{server} applies T{term}:i{index} {command}")
-        }
-        EventKind::Command { index, term, command } => {
-            format!("S{server} accepts {command} as T{term}:i{index}")
-        }
-        EventKind::State(change) => {
-            let role = change.role.map(|role| match role {
-                Role::Leader => "leads".to_owned(),
-                Role::Candidate => "asks for votes".to_owned(),
-                Role::Follower => "follows".to_owned(),
-            });
-            let log = change.log.as_ref().map(|(kept, terms)| match terms.last() {
-                Some(term) => format!("holds T{term}:i{}", kept + terms.len() as u64),
-                None => format!("cuts its log after i{kept}"),
-            });
-            let vote = change.vote.filter(|vote| *vote >= 0);
-            let parts = [
-                change.term.map(|term| format!("is in T{term}")),
-                role,
-                vote.map(|vote| format!("votes for S{vote}")),
-                log,
-                change.commit.map(|commit| format!("commits up to i{commit}")),
-            ];
-            let parts: Vec<String> = parts.into_iter().flatten().collect();
-            if parts.is_empty() {
-                return None;
-            }
-            format!("S{server} {}", parts.join(", "))
-        }
-        _ => return None,
-    })
 }

@@ -27,10 +27,11 @@ const SKIPPED: [&str; 7] = ["target", ".git", ".ci", "browser", "wrong", "right"
 
 /// Sources that do not affect whether a test fails. (The pages of `make explain` do depend on the timeline, but can
 /// be read again with another version of it.)
-const ASIDE: [&str; 11] = [
+const ASIDE: [&str; 12] = [
     "book/",
     "grade/",
     "harness/host/",
+    "harness/page/",
     "harness/real/",
     "raftd/",
     "harness/spec/",

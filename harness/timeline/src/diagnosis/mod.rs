@@ -13,11 +13,10 @@ mod saves;
 mod seen;
 mod slow;
 
-use std::time::Duration;
-
 use labrecord::Verdict;
 
 use crate::hints;
+pub(crate) use crate::model::seconds as at;
 use crate::model::{Micros, Role, Run};
 use crate::rules::Act;
 use seen::Seen;
@@ -114,7 +113,7 @@ pub mod titles {
     /// Commands take longer than necessary.
     pub const SLOW_AGREEMENT: &str = "agreement is slow";
     /// The test reached its limit of virtual time.
-    pub const TOO_LONG: &str = "the test took too long";
+    pub const TOO_LONG: &str = labpage::TOO_LONG;
     /// A server skipped an index, or applied one twice.
     pub const APPLY_OUT_OF_ORDER: &str = "apply out of order";
     /// An operation of a client missed its deadline.
@@ -140,11 +139,6 @@ pub mod titles {
         ];
         [TOO_LONG, SLOW_OPERATION].contains(&title) || OTHERS.contains(&title)
     }
-}
-
-/// Formats a time as `3.210 s`.
-pub(crate) fn at(time: Micros) -> String {
-    format!("{:.3} s", Duration::from_micros(time).as_secs_f64())
 }
 
 /// Formats a duration as `9.9 s` or `120 ms`.

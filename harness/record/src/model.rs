@@ -7,12 +7,19 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::risk::{FromFindings, Jump, Risk, Sample};
+
 /// Microseconds since the run began.
 pub type Micros = u64;
 
 /// Converts a time to microseconds.
 pub fn micros(at: Duration) -> Micros {
     u64::try_from(at.as_micros()).unwrap_or(u64::MAX)
+}
+
+/// Formats a time as `3.210 s`.
+pub fn seconds(time: Micros) -> String {
+    format!("{:.3} s", Duration::from_micros(time).as_secs_f64())
 }
 
 /// One run of one test.
@@ -69,7 +76,7 @@ pub struct Run {
     pub restarts: Vec<Restart>,
     /// How the probability of the failure changed during the run, if that was measured.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub risk: Option<crate::risk::Risk>,
+    pub risk: Option<Risk>,
 }
 
 impl Run {
@@ -151,7 +158,7 @@ pub enum Awaited {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureReport {
     /// The kind of failure.
-    pub kind: labrecord::Verdict,
+    pub kind: crate::Verdict,
     /// The failure in a few words.
     pub title: String,
     /// The rule that was broken.
@@ -302,6 +309,47 @@ pub enum EventKind {
         /// The line.
         text: String,
     },
+}
+
+impl EventKind {
+    /// Describes an event of this server in words, if it can be a step on the way to a failure.
+    pub fn describe(&self, server: usize) -> Option<String> {
+        Some(match self {
+            EventKind::Started => format!("S{server} starts from its disk"),
+            EventKind::Crashed => format!("S{server} crashes"),
+            EventKind::Applied { index, term, command } => {
+                format!("S{server} applies T{term}:i{index} {command}")
+            }
+            EventKind::Command { index, term, command } => {
+                format!("S{server} accepts {command} as T{term}:i{index}")
+            }
+            EventKind::State(change) => {
+                let role = change.role.map(|role| match role {
+                    Role::Leader => "leads".to_owned(),
+                    Role::Candidate => "asks for votes".to_owned(),
+                    Role::Follower => "follows".to_owned(),
+                });
+                let log = change.log.as_ref().map(|(kept, terms)| match terms.last() {
+                    Some(term) => format!("holds T{term}:i{}", kept + terms.len() as u64),
+                    None => format!("cuts its log after i{kept}"),
+                });
+                let vote = change.vote.filter(|vote| *vote >= 0);
+                let parts = [
+                    change.term.map(|term| format!("is in T{term}")),
+                    role,
+                    vote.map(|vote| format!("votes for S{vote}")),
+                    log,
+                    change.commit.map(|commit| format!("commits up to i{commit}")),
+                ];
+                let parts: Vec<String> = parts.into_iter().flatten().collect();
+                if parts.is_empty() {
+                    return None;
+                }
+                format!("S{server} {}", parts.join(", "))
+            }
+            _ => return None,
+        })
+    }
 }
 
 /// What changed in a server's state. Fields that are `None` stayed as they were.

@@ -1,0 +1,129 @@
+//! When a run was lost: the probability of its failure, over its time.
+//!
+//! A [`Sample`] repeats the run up to an instant, and continues it several times with other random choices. Where the
+//! share of failures jumps, the run made a choice that the failure depends on. That may be well before its effect: a
+//! timeout is chosen when the timer is set, and the fate of a message when it is sent.
+
+use std::cmp::Reverse;
+use std::ops::Range;
+
+use labrecord::model::{Call, EventKind, Fate, Leg, Micros, Run};
+pub use labrecord::model::{Jump, Risk, Sample};
+
+/// Samples are taken at multiples of this time.
+const RESOLUTION: Micros = 1000;
+
+/// Samples divide a run into at least this many intervals.
+const INTERVALS: u64 = 15;
+
+/// Samples a run that failed at `end`: jumps first, by bisection, then the rest. `measure` returns `None` when time is up.
+pub fn sample(end: Micros, mut measure: impl FnMut(Micros) -> Option<Sample>) -> Vec<Sample> {
+    let Some(first) = measure(0) else { return Vec::new() };
+    let mut samples = vec![first, Sample { at: end, runs: 1, failures: 1 }];
+    // If every run fails, no choice matters.
+    while first.failures < first.runs
+        && let Some(next) = next_instant(&samples, end).and_then(&mut measure)
+    {
+        samples.insert(samples.partition_point(|sample| sample.at < next.at), next);
+    }
+    samples
+}
+
+fn next_instant(samples: &[Sample], end: Micros) -> Option<Micros> {
+    let intervals = samples.array_windows().filter_map(|&[from, to]| {
+        let (jump, width) = (from.jump_to(to), to.at - from.at);
+        let middle = from.at.midpoint(to.at).next_multiple_of(RESOLUTION);
+        let is_open = width > RESOLUTION && (jump.is_some() || width > end / INTERVALS);
+        is_open.then_some((jump, width, middle))
+    });
+    intervals.max().map(|(_, _, middle)| middle)
+}
+
+/// Finds the jumps in the samples of a run. Returns `None` if there are no samples.
+pub fn of(run: &Run, samples: Vec<Sample>) -> Option<Risk> {
+    let mut pairs: Vec<[Sample; 2]> = samples.array_windows().copied().collect();
+    pairs.retain(|&[from, to]| from.jump_to(to).is_some());
+    pairs.sort_by_key(|&[from, to]| Reverse((from.jump_to(to), to.at)));
+    let jump = |[from, to]: [Sample; 2]| Jump {
+        from: from.at,
+        to: to.at,
+        before: from.percent(),
+        after: to.percent(),
+        what: most_notable(run, &(from.at..to.at + 1)),
+    };
+    let jumps = pairs.into_iter().take(3).map(jump).collect();
+    (!samples.is_empty()).then_some(Risk { samples, jumps })
+}
+
+/// Returns `false` if too much happens in an interval to pick one event.
+pub fn is_narrow(within: &Range<Micros>) -> bool {
+    within.end - within.start <= 50_000
+}
+
+/// Describes the event in an interval that is most likely to matter.
+fn most_notable(run: &Run, within: &Range<Micros>) -> String {
+    if !is_narrow(within) {
+        return "there was no time to narrow this down (LAB_WHEN=60 allows a minute)".to_owned();
+    }
+    let events = || run.events.iter().filter(|event| within.contains(&event.at));
+    let messages = || run.calls.iter().flat_map(|call| messages(run, call, within));
+    let fault = events().find_map(|event| match &event.what {
+        EventKind::Fault(text) => Some(format!("a fault of the test ({text})")),
+        _ => None,
+    });
+    let unlucky = || messages().find_map(|(message, fault)| Some(format!("{message} {}", fault?)));
+    unlucky()
+        .or(fault)
+        .or_else(|| events().find_map(|event| event.what.describe(event.server?)))
+        .or_else(|| messages().next().map(|(message, _)| format!("{message} is sent")))
+        .unwrap_or_else(|| "a server or the test chooses how long to wait".to_owned())
+}
+
+/// Returns the messages of a call that were sent in an interval, each with its fault, if it has one.
+fn messages(run: &Run, call: &Call, within: &Range<Micros>) -> Vec<(String, Option<&'static str>)> {
+    let (from, to) = (&run.peers[call.from], &run.peers[call.to]);
+    let method = run.methods[call.method].rsplit('.').next().unwrap_or_default();
+    let fault = |leg: &Leg| match leg.fate {
+        Fate::Lost => Some("is lost"),
+        Fate::Late => Some("is held back"),
+        _ => None,
+    };
+    let twice = (!call.copies.is_empty()).then_some("will arrive twice");
+    let mut messages = Vec::new();
+    if within.contains(&call.request.sent) {
+        messages.push((format!("{method} from {from} to {to}"), fault(&call.request).or(twice)));
+    }
+    if let Some(reply) = call.reply.as_ref().filter(|reply| within.contains(&reply.sent)) {
+        messages.push((format!("the reply of {to} to {method} from {from}"), fault(reply)));
+    }
+    messages
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use labrecord::model::Event;
+
+    fn measured(failures: impl Fn(Micros) -> u32) -> Risk {
+        let crash = Event { at: 3_412_500, server: Some(2), task: None, what: EventKind::Crashed };
+        let run = Run { events: vec![crash], ..Run::default() };
+        let samples = sample(9_000_123, |at| Some(Sample { at, runs: 30, failures: failures(at) }));
+        of(&run, samples).unwrap()
+    }
+
+    #[test]
+    fn a_jump_is_narrowed_down_to_a_millisecond() {
+        let risk = measured(|at| if at < 3_412_500 { 3 } else { 30 });
+        assert_eq!(risk.to_string(), "between 3.412 s (10 %) and 3.413 s (100 %): S2 crashes");
+        assert!((20..30).contains(&risk.samples.len()), "{risk:?}");
+    }
+
+    #[test]
+    fn no_moment_is_named_without_a_jump() {
+        let certain = measured(|_| 30);
+        assert!(certain.to_string().starts_with("from the start"));
+        assert_eq!(certain.samples.len(), 2);
+        let slope = measured(|at| u32::try_from(at / 300_000).unwrap());
+        assert!(slope.to_string().starts_with("gradually"));
+    }
+}

@@ -1,0 +1,88 @@
+//! The probability of a failure over the time of a run, as data. `labpage::risk` measures it.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::{Micros, Run, seconds};
+
+/// The least rise between two samples that is a jump, in percentage points. With 30 runs, less may be noise.
+const JUMP: u32 = 25;
+
+/// The probability of a failure, over the time of a run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Risk {
+    /// The measurements, by time. The last one is the failure itself.
+    pub samples: Vec<Sample>,
+    /// At most three jumps, the largest first.
+    pub jumps: Vec<Jump>,
+}
+
+/// The result of continuing a run from one instant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sample {
+    /// The instant.
+    pub at: Micros,
+    /// The number of continuations.
+    pub runs: u32,
+    /// How many of them ended with the same failure.
+    pub failures: u32,
+}
+
+impl Sample {
+    /// Returns the share of failures.
+    pub fn percent(self) -> u32 {
+        100 * self.failures / self.runs.max(1)
+    }
+
+    /// Returns by how many percentage points failures are more likely in a later sample, if that is a jump.
+    pub fn jump_to(self, later: Sample) -> Option<u32> {
+        later.percent().checked_sub(self.percent()).filter(|rise| *rise >= JUMP)
+    }
+}
+
+/// An interval in which the failure became much more likely.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Jump {
+    /// When it begins.
+    pub from: Micros,
+    /// When it ends.
+    pub to: Micros,
+    /// The probability at its beginning, in percent.
+    pub before: u32,
+    /// The probability at its end, in percent.
+    pub after: u32,
+    /// The most notable event in it.
+    pub what: String,
+}
+
+/// Describes the jumps of a risk by the findings of an analysis. The crate that defines `Finding` implements it.
+pub trait FromFindings<Finding> {
+    /// See [`Risk::of`].
+    fn from_findings(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>;
+}
+
+impl Risk {
+    /// Finds the jumps in the samples of a run. Returns `None` if there are no samples.
+    pub fn of<Finding>(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>
+    where
+        Risk: FromFindings<Finding>,
+    {
+        Risk::from_findings(run, findings, samples)
+    }
+}
+
+/// Formats the line `lost` of a report.
+impl fmt::Display for Risk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(Jump { from, to, before, after, what }) = self.jumps.first() {
+            let (from, to) = (seconds(*from), seconds(*to));
+            return write!(f, "between {from} ({before} %) and {to} ({after} %): {what}");
+        }
+        let Some(first @ Sample { runs, failures, .. }) = self.samples.first() else {
+            return Ok(());
+        };
+        let when = if first.percent() + JUMP > 100 { "from the start" } else { "gradually" };
+        write!(f, "{when}: with other random choices, {failures} of {runs} runs fail like this")
+    }
+}
