@@ -30,11 +30,14 @@ pub fn json_of_file(text: &str) -> serde_json::Result<Value> {
         serde_json::from_str(text)?
     };
     let version = &json["version"];
-    if *version != Run::VERSION {
-        return Err(serde_json::Error::custom(match version {
-            Value::Null => "it has no version".to_owned(),
-            _ => format!("it has version {version}, but this program reads {}", Run::VERSION),
-        }));
+    if version.is_null() {
+        return Err(serde_json::Error::custom("it has no version"));
+    }
+    if !(1..=Run::VERSION).any(|known| *version == known) {
+        return Err(serde_json::Error::custom(format!(
+            "it has version {version}, but this program reads 1 to {}",
+            Run::VERSION
+        )));
     }
     Ok(json)
 }

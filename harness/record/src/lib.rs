@@ -26,6 +26,7 @@ mod report;
 mod risk;
 mod shrunk;
 mod text;
+mod track;
 
 pub use layout::{WIDTH, command_line, labelled_line, wrap};
 pub use order::{About, Message, Order};

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 pub use crate::risk::{FromFindings, Jump, Risk, Sample};
+pub use crate::track::{Marker, Span, Track};
 
 /// Microseconds since the run began.
 pub type Micros = u64;
@@ -77,6 +78,16 @@ pub struct Run {
     /// How the probability of the failure changed during the run, if that was measured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub risk: Option<Risk>,
+    /// The groups of servers, if there are several. Then this run has no servers of its own, only what concerns all
+    /// groups: the test's lines, faults and checks, and the operations of clients.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<Group>,
+    /// Rows that the lab has added: see [`Run::track`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tracks: Vec<Track>,
+    /// What the servers may do beyond the Raft of Figure 2. Rules that this would break are not checked.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub extensions: Vec<Extension>,
 }
 
 impl Run {
@@ -85,8 +96,33 @@ impl Run {
         !self.derived.contains(&server)
     }
 
-    /// Version of the format. It changes whenever names or meanings do.
-    pub const VERSION: u32 = 1;
+    /// Version of the format. It changes whenever names or meanings do. Version 1 is the same without groups, tracks
+    /// and extensions, and its servers always run Raft.
+    pub const VERSION: u32 = 2;
+}
+
+/// One of several groups of servers in a run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Group {
+    /// Its name, such as `G2`.
+    pub name: String,
+    /// Its servers, numbered from 0, with their events and the calls to them.
+    pub run: Run,
+}
+
+/// An extension of Raft.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Extension {
+    /// Servers ask whether they could win before they campaign, and ignore candidates while they have a leader.
+    PreVote,
+    /// A leader may tell another server to campaign immediately.
+    Transfer,
+    /// The log has entries that are not commands, such as a new leader's no-op.
+    OtherEntries,
+    /// The set of voters changes, so a majority is not one of all servers.
+    Membership,
 }
 
 /// A lock that has blocked a task.

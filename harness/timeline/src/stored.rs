@@ -32,6 +32,9 @@ pub fn run_of_page(page: &str) -> serde_json::Result<Run> {
 #[inline] // as above
 fn run_of_json(json: &Value) -> serde_json::Result<Run> {
     let mut run = Run::deserialize(json)?;
+    if run.version > 1 {
+        return Ok(run);
+    }
     run.operations.iter_mut().for_each(recover_effect);
 
     // Only a failed run shows that a later release wrote it. The steps below find nothing to add to its other runs.

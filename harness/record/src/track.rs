@@ -1,0 +1,104 @@
+//! Rows that a lab adds to the timeline of a run.
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::{Micros, Run};
+
+/// A labelled row of spans and markers, such as "which group serves this shard" or "does this server hold a lease".
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Track {
+    /// The label of the row; about 12 characters fit.
+    pub name: String,
+    /// The server below whose lane it is drawn; `None` if it concerns no particular one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server: Option<usize>,
+    /// Periods, in the order in which they begin.
+    pub spans: Vec<Span>,
+    /// Instants.
+    pub markers: Vec<Marker>,
+}
+
+/// A period on a track.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Span {
+    /// When it begins.
+    pub from: Micros,
+    /// When it ends; `None` if it lasts until the run ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<Micros>,
+    /// A word or two. Labels with the same first word have the same colour, which is also that of a group of this name.
+    pub label: String,
+}
+
+/// An instant on a track.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Marker {
+    /// When it happened.
+    pub at: Micros,
+    /// What happened.
+    pub text: String,
+}
+
+impl Track {
+    /// Begins a span, and ends the open one. If that has the same label, it continues instead.
+    pub fn begin(&mut self, at: Micros, label: impl Into<String>) {
+        let label = label.into();
+        if self.spans.last().is_some_and(|last| last.to.is_none() && last.label == label) {
+            return;
+        }
+        self.end(at);
+        self.spans.push(Span { from: at, to: None, label });
+    }
+
+    /// Ends the open span, if there is one.
+    pub fn end(&mut self, at: Micros) {
+        if let Some(last) = self.spans.last_mut() {
+            last.to.get_or_insert(at);
+        }
+    }
+
+    /// Adds a marker.
+    pub fn mark(&mut self, at: Micros, text: impl Into<String>) {
+        self.markers.push(Marker { at, text: text.into() });
+    }
+}
+
+impl Run {
+    /// Returns the track with this name, and adds it if it is new. Tracks are drawn in that order.
+    pub fn track(&mut self, name: &str) -> &mut Track {
+        self.find_or_add_track(None, name)
+    }
+
+    /// Like [`Run::track`], for a track below the lane of a server.
+    pub fn server_track(&mut self, server: usize, name: &str) -> &mut Track {
+        self.find_or_add_track(Some(server), name)
+    }
+
+    fn find_or_add_track(&mut self, server: Option<usize>, name: &str) -> &mut Track {
+        let found = self.tracks.iter().position(|it| it.server == server && it.name == name);
+        let position = found.unwrap_or_else(|| {
+            self.tracks.push(Track { name: name.to_owned(), server, ..Track::default() });
+            self.tracks.len() - 1
+        });
+        &mut self.tracks[position]
+    }
+}
+
+#[test]
+fn a_span_lasts_until_another_label_begins_or_it_is_ended() {
+    let mut run = Run::default();
+    for (at, label) in [(1, "G1"), (2, "G1"), (3, "G2")] {
+        run.track("shard 0").begin(at, label);
+    }
+    run.track("shard 0").end(4);
+    run.track("shard 0").begin(6, "G2");
+    run.server_track(0, "shard 0").mark(5, "on another track");
+
+    let spans = run.tracks[0].spans.iter().map(|span| (span.from, span.to, span.label.as_str()));
+    assert_eq!(Vec::from_iter(spans), [(1, Some(3), "G1"), (3, Some(4), "G2"), (6, None, "G2")]);
+    assert_eq!(run.tracks.len(), 2);
+}
