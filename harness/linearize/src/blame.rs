@@ -12,12 +12,14 @@
 use std::sync::Arc;
 
 use crate::blocks::{MAX_CONFLICT, decide};
-use crate::check::{Budget, CheckResult, Orders, Violation};
+use crate::budget::Budget;
 use crate::cutter::Cuts;
 use crate::history::OpId;
-use crate::search::{Found, Furthest, Item, Search};
+use crate::item::{Found, Item};
+use crate::search::{Furthest, Search};
 use crate::sort::{by_number, sort};
 use crate::survey::survey;
+use crate::verdict::{CheckResult, Orders, Violation};
 
 /// Steps that an explanation may always take, even if the violation was found without a search, and
 /// further steps for each operation. They take tens of milliseconds, and are enough to make most

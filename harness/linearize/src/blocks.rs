@@ -14,8 +14,8 @@
 
 use crate::cutter::{Cuts, NONE};
 use crate::history::OpId;
+use crate::item::{Found, Item};
 use crate::kv::{KvOp, KvOutput};
-use crate::search::{Found, Item};
 use crate::sort::{by_number, sort};
 
 /// Maximum number of operations in a conflict that [`decide`] returns.

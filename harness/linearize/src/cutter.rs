@@ -3,8 +3,8 @@
 
 use std::ops::Range;
 
+use crate::item::Item;
 use crate::kv::{KvOp, KvOutput};
-use crate::search::Item;
 use crate::sort::{SortKey, by_text, sort};
 use crate::survey::WORK;
 

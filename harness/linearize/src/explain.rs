@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use crate::check::Violation;
 use crate::history::{Completion, History, OpId, Operation};
 use crate::kv::{KvOp, KvOutput};
+use crate::verdict::Violation;
 
 /// Length of the longest answer or value that is shown in full.
 const SHOWN: usize = 72;

@@ -1,8 +1,8 @@
 //! Recognizes states that contradict the remaining operations, and states that are equivalent for them, so
 //! that histories with many appends to one key remain easy.
 
+use crate::item::Item;
 use crate::kv::{KvOp, KvOutput, State};
-use crate::search::Item;
 use crate::text::{Chain, Text};
 
 /// Maximum number of gets that [`prune`] compares a state with.

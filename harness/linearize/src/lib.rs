@@ -73,6 +73,7 @@
 mod anomaly;
 mod blame;
 mod blocks;
+mod budget;
 mod cache;
 mod check;
 mod cutter;
@@ -80,15 +81,19 @@ mod explain;
 mod forecast;
 pub mod format;
 mod history;
+mod item;
 mod kv;
 mod list;
 mod search;
 mod sort;
 mod survey;
 mod text;
+mod verdict;
 
 pub use anomaly::{Anomaly, anomaly};
-pub use check::{Budget, CheckResult, Orders, Proof, Undecided, Violation, check};
+pub use budget::Budget;
+pub use check::check;
 pub use history::{Completion, History, Moment, OpId, Operation, Recorder};
 pub use kv::{KvOp, KvOutput};
 pub use text::Text;
+pub use verdict::{CheckResult, Orders, Proof, Undecided, Violation};

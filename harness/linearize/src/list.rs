@@ -1,6 +1,6 @@
 //! The calls and returns of the operations that have not taken effect, in the order in which they happened.
 
-use crate::search::Item;
+use crate::item::Item;
 use crate::sort::{by_number, sort};
 
 /// A doubly linked list of events. Removed events keep their links, so that they can be restored.

@@ -6,75 +6,15 @@
 //! of them fits, the operation that returns first cannot take effect in time, and the search
 //! backtracks.
 
+use crate::budget::Budget;
 use crate::cache::{Cache, mix};
-use crate::check::Budget;
 use crate::forecast::prune;
 use crate::history::OpId;
-use crate::kv::{KvOp, KvOutput, State, step};
+use crate::item::{Found, Item};
+use crate::kv::{KvOp, State, step};
 use crate::list::List;
 use crate::sort::sort;
 use crate::text::{Chain, Piece};
-
-/// An operation as the search sees it.
-#[derive(Clone, Copy)]
-pub(crate) struct Item<'a> {
-    pub id: OpId,
-    pub op: &'a KvOp,
-    /// Place of its call in the history. It takes effect after this.
-    pub call: u64,
-    /// Place of its return, before which it took effect. `None` if it may do so at any time after its call, or never.
-    pub returned: Option<u64>,
-    /// Its answer; `None` if any answer is correct.
-    pub output: Option<&'a KvOutput>,
-    /// Of operations called with no return between them, those of lower rank are tried first.
-    pub rank: u64,
-}
-
-impl<'a> Item<'a> {
-    /// Returns the same operation as if it had never returned.
-    pub(crate) fn open(self) -> Self {
-        Self { returned: None, output: None, ..self }
-    }
-
-    pub(crate) fn is_open(&self) -> bool {
-        self.returned.is_none()
-    }
-
-    pub(crate) fn is_get(&self) -> bool {
-        matches!(self.op, KvOp::Get(_))
-    }
-
-    /// Returns the text that the operation writes or reads; "" if there is none.
-    pub(crate) fn text(&self) -> &'a str {
-        match (self.op, self.output) {
-            (KvOp::Put(_, text) | KvOp::Append(_, text), _) | (_, Some(KvOutput::Value(text))) => {
-                text.as_str()
-            }
-            _ => "",
-        }
-    }
-
-    /// Returns the pass in which the operation is tried.
-    fn pass(&self) -> Pass {
-        match self.op {
-            _ if self.is_open() => Pass::Open,
-            KvOp::Get(_) => Pass::Gets,
-            KvOp::Put(..) | KvOp::Append(..) => Pass::Writes,
-        }
-    }
-}
-
-/// The result of a search.
-pub(crate) enum Found {
-    /// The operations in an order that explains everything; all that returned are among them.
-    Order(Vec<OpId>),
-    /// There is no such order.
-    Nothing,
-    /// There is no such order, even if only the items with these indexes had returned.
-    Conflict(Vec<usize>),
-    /// The limit was reached before either was known.
-    Undecided,
-}
 
 /// The longest prefix of the history that the search has explained.
 #[derive(Default)]
@@ -126,6 +66,19 @@ enum Pass {
     Writes,
     /// Puts and appends that never returned.
     Open,
+}
+
+impl Pass {
+    /// Returns the pass in which an operation is tried.
+    fn of(item: &Item<'_>) -> Pass {
+        if item.is_open() {
+            Pass::Open
+        } else if item.is_get() {
+            Pass::Gets
+        } else {
+            Pass::Writes
+        }
+    }
 }
 
 impl<'a> Search<'a> {
@@ -187,7 +140,7 @@ impl<'a> Search<'a> {
                 }
                 continue;
             }
-            if self.items[event.item].pass() == self.pass && !self.waits(event.item) {
+            if Pass::of(&self.items[event.item]) == self.pass && !self.waits(event.item) {
                 if self.used().exhausted(limit).is_some() {
                     return Found::Undecided;
                 }
@@ -259,7 +212,7 @@ impl<'a> Search<'a> {
             self.list.restore(item);
             self.flip(item);
             self.missing += usize::from(!self.items[item].is_open());
-            self.pass = self.items[item].pass();
+            self.pass = Pass::of(&self.items[item]);
             if self.pass != Pass::Gets {
                 self.cursor = self.list.after(self.list.call_of[item]);
                 return true;

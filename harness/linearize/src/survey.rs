@@ -1,8 +1,8 @@
 //! Refutes answers by their lengths, which works even if they do not identify the writes.
 
+use crate::item::Item;
 use crate::kv::{KvOp, KvOutput};
 use crate::list::{Event, events};
-use crate::search::Item;
 use crate::sort::{by_number, sort};
 
 /// Number of comparisons that are always allowed for cutting answers, and for adding up lengths.
