@@ -17,7 +17,6 @@ use crate::cutter::Cuts;
 use crate::history::OpId;
 use crate::item::{Found, Item};
 use crate::search::{Furthest, Search};
-use crate::sort::{by_number, sort};
 use crate::survey::survey;
 use crate::verdict::{CheckResult, Orders, Violation};
 
@@ -60,11 +59,11 @@ pub(crate) fn find(
     let steps = spent.steps.max(fewest).min(MAX_STEPS);
     let work = spent.work.max(steps * WORK_EACH).min(budget.work);
     let mut blamer = Blamer { left: Budget { steps, work, ..budget }, cuts, conflict };
-    let (last, prefix, is_longest) = blamer.first_illegal_return(&items, from);
-    cut(&mut items, last);
+    let illegal = blamer.first_illegal_return(&items, from);
+    cut(&mut items, illegal.place);
     let culprit = items
         .iter()
-        .position(|item| item.returned == Some(last))
+        .position(|item| item.returned == Some(illegal.place))
         .expect("the last return of an illegal history is that of one of its operations");
     let contradicts = blamer.needed(&mut items, culprit);
     confirm(&items);
@@ -72,8 +71,8 @@ pub(crate) fn find(
         key,
         operation: items[culprit].id,
         contradicts,
-        prefix,
-        is_longest,
+        prefix: illegal.prefix,
+        is_longest: illegal.is_first,
         others,
         steps: spent.steps,
         blame_steps: steps - blamer.left.steps,
@@ -96,6 +95,15 @@ fn confirm(items: &[Item<'_>]) {
     assert!(!matches!(found, Found::Order(_)), "a bug in `linearize`: its two methods disagree");
 }
 
+/// A return that makes the history illegal.
+struct IllegalReturn {
+    place: u64,
+    /// An order that explains everything before it.
+    prefix: Vec<OpId>,
+    /// `false` if the budget did not suffice to rule out an earlier one.
+    is_first: bool,
+}
+
 /// Checks variants of one history, until the budget is used up.
 struct Blamer {
     /// The remaining budget. Its memory is available to each search separately.
@@ -107,13 +115,14 @@ struct Blamer {
 
 impl Blamer {
     /// Checks `items`. If that takes a search, it gets the remaining budget divided by `parts`.
-    fn ask(&mut self, items: &[Item<'_>], parts: u64) -> Found {
+    fn check(&mut self, items: &[Item<'_>], parts: u64) -> Found {
         if self.is_exhausted() {
             return Found::Undecided;
         }
         let limit =
             Budget { steps: self.left.steps / parts, work: self.left.work / parts, ..self.left };
-        let (mut found, mut work) = (decide(items, self.cuts.as_ref()), 0);
+        let mut found = decide(items, self.cuts.as_ref());
+        let mut work = 0;
         let mut size = items.len().min(LONG);
         if matches!(found, Found::Undecided) {
             found = survey(items, &mut work).map_or(found, Found::Conflict);
@@ -129,13 +138,8 @@ impl Blamer {
         found
     }
 
-    /// Returns the place of the first return at which the history becomes illegal, an order that explains
-    /// everything before it, and whether this return is certainly the first.
-    fn first_illegal_return(
-        &mut self,
-        items: &[Item<'_>],
-        from: Furthest,
-    ) -> (u64, Vec<OpId>, bool) {
+    /// Finds the first return at which the history becomes illegal.
+    fn first_illegal_return(&mut self, items: &[Item<'_>], from: Furthest) -> IllegalReturn {
         let end = |conflict: &[usize]| {
             let returns = conflict.iter().filter_map(|&i| items[i].returned);
             returns.max().expect("a history without returns is legal")
@@ -146,38 +150,44 @@ impl Blamer {
             let last = end(&self.conflict);
             cut(&mut shorter, last - 1);
             match decide(&shorter, self.cuts.as_ref()) {
-                Found::Order(order) => return (last, order, true),
+                Found::Order(order) => {
+                    return IllegalReturn { place: last, prefix: order, is_first: true };
+                }
                 Found::Conflict(conflict) => self.conflict = conflict,
                 _ => break,
             }
         }
-        let mut returns: Vec<_> =
-            items.iter().filter_map(|item| Some(by_number(item.returned?, 0))).collect();
-        sort(&mut returns);
-        let number = |place| returns.partition_point(|&(other, ..)| other < place);
+        let mut returns: Vec<u64> = items.iter().filter_map(|item| item.returned).collect();
+        returns.sort_unstable();
+        let number = |place| returns.partition_point(|&other| other < place);
         // `from` explains the returns before number `low`; the history up to return number `high` is illegal.
-        let (mut low, mut high) = (number(from.place), number(end(&self.conflict)));
+        let mut low = number(from.place);
+        let mut high = number(end(&self.conflict));
         let mut prefix = from.order;
         let mut known_legal = low;
         while low < high {
             let middle = low.midpoint(high);
             items.clone_into(&mut shorter);
-            cut(&mut shorter, returns[middle].0);
-            match self.ask(&shorter, 4) {
+            cut(&mut shorter, returns[middle]);
+            match self.check(&shorter, 4) {
                 Found::Order(order) => {
                     prefix = order;
                     low = middle + 1;
                     known_legal = low;
                 }
-                Found::Nothing => (high, self.conflict) = (middle, Vec::new()),
+                Found::Nothing => {
+                    high = middle;
+                    self.conflict.clear();
+                }
                 Found::Conflict(conflict) => {
-                    (high, self.conflict) = (number(end(&conflict)), conflict);
+                    high = number(end(&conflict));
+                    self.conflict = conflict;
                 }
                 // Only a certain result may be reported, so look for a later return.
                 Found::Undecided => low = middle + 1,
             }
         }
-        (returns[high].0, prefix, known_legal == high)
+        IllegalReturn { place: returns[high], prefix, is_first: known_legal == high }
     }
 
     /// Weakens all `items` that have returned, except `culprit` and those that are needed to keep the history
@@ -219,14 +229,15 @@ impl Blamer {
         };
         // The history is illegal with the demands from `low` on; with those from `high` on, it is legal or
         // undecided.
-        let (mut low, mut high) = (from, others.len() + 1);
+        let mut low = from;
+        let mut high = others.len() + 1;
         // Usually few are needed, and a search with few demands is cheap.
         let mut near = 1;
         while high - low > 1 {
             let middle = low.midpoint(high).max(high.saturating_sub(near));
             near = near.saturating_mul(2);
             demand(items, middle);
-            if matches!(self.ask(items, 16), Found::Nothing | Found::Conflict(_)) {
+            if matches!(self.check(items, 16), Found::Nothing | Found::Conflict(_)) {
                 low = middle;
             } else {
                 high = middle;

@@ -12,11 +12,12 @@
 //! precede the other; so no order is valid. This extends the zones of Gibbons and Korach ("Testing shared memories",
 //! 1997) to appends.
 
+use std::ops::Range;
+
 use crate::cutter::{Cuts, NONE};
 use crate::history::OpId;
 use crate::item::{Found, Item};
 use crate::kv::{KvOp, KvOutput};
-use crate::sort::{by_number, sort};
 
 /// Maximum number of operations in a conflict that [`decide`] returns.
 pub(crate) const MAX_CONFLICT: usize = 6;
@@ -31,6 +32,18 @@ enum Reading {
     End,
     /// Only the put that it certainly begins with counts, and appends are ignored. Again, only a conflict is real.
     Base,
+}
+
+impl Reading {
+    /// Returns `true` if answers that are read in this way say nothing about `op`.
+    fn ignores(self, op: &KvOp) -> bool {
+        let KvOp::Append(_, piece) = op else { return false };
+        match self {
+            Reading::Guess => false,
+            Reading::End => piece.as_str().is_empty(),
+            Reading::Base => true,
+        }
+    }
 }
 
 /// Returns an order or a conflict. May be undecided unless [`Cuts::is_unique`].
@@ -81,19 +94,22 @@ fn link(items: &[Item<'_>], cuts: &Cuts, reading: Reading) -> Result<Vec<Link>, 
         {
             let writes = &cuts.writes[value.writes.clone()];
             if writes.len() > 1 && reading != Reading::Guess {
-                (after, at) = (NONE, value.before);
+                after = NONE;
+                at = value.before;
                 continue;
             }
-            let called = &writes[..writes.partition_point(|(call, _)| *call < returned)];
-            let Some(&(_, write)) = called.last() else { return Err(vec![get]) };
-            let write = if write == NONE { items.len() } else { write };
+            let called = &writes[..writes.partition_point(|write| write.call < returned)];
+            let Some(write) = called.last() else { return Err(vec![get]) };
+            let write = if write.item == NONE { items.len() } else { write.item };
             let known = links[write];
             if after == get {
-                (links[get].get, links[write].get) = (known.get, get);
+                links[get].get = known.get;
+                links[write].get = get;
             } else if after == NONE {
                 // One of several equal writes follows, so the block ends here.
             } else if known.append == NONE {
-                (links[write].append, links[after].follows) = (after, true);
+                links[write].append = after;
+                links[after].follows = true;
             } else {
                 return Err(vec![get, links[known.append].seen_by]); // continued in two ways
             }
@@ -102,49 +118,72 @@ fn link(items: &[Item<'_>], cuts: &Cuts, reading: Reading) -> Result<Vec<Link>, 
             } else if known.value != NONE {
                 return Err(vec![get, known.seen_by]); // executed twice
             }
-            (links[write].value, links[write].seen_by) = (at, get);
-            (after, at) = (write, value.before);
+            links[write].value = at;
+            links[write].seen_by = get;
+            after = write;
+            at = value.before;
         }
     }
     Ok(links)
 }
 
-/// Returns the order of the sorted blocks, or a conflict if it contradicts the order of calls and returns.
-fn arrange(items: &[Item<'_>], links: &[Link], reading: Reading) -> Result<Vec<OpId>, Vec<usize>> {
-    let returned = |i: usize| items[i].returned.unwrap_or(u64::MAX);
-    // Block `n` is `members[starts[n]..starts[n + 1]]`. Block 0 is that of the initial value.
+/// Operations that take effect one directly after another.
+struct Block {
+    /// Its first return or its last call, whichever is earlier.
+    place: u64,
+    /// Where its operations are in the list of all members.
+    members: Range<usize>,
+}
+
+/// Returns the blocks in order, and their members. The first is that of the initial value.
+fn blocks(items: &[Item<'_>], links: &[Link], reading: Reading) -> (Vec<Block>, Vec<usize>) {
     let mut members = Vec::with_capacity(items.len());
     add_followers(links, items.len(), &mut members);
-    let (mut starts, mut sorted) = (vec![0, members.len()], vec![by_number(0, 0)]);
+    let mut blocks = vec![Block { place: 0, members: 0..members.len() }];
     for (first, (item, link)) in items.iter().zip(links).enumerate() {
-        let is_ignored = reading != Reading::Guess
-            && matches!(item.op, KvOp::Append(_, piece) if reading == Reading::Base || piece.as_str().is_empty());
-        if item.is_get() || link.follows || is_ignored || (item.is_open() && link.seen_by == NONE) {
+        // These are in the block of another write.
+        if item.is_get() || link.follows {
             continue;
         }
+        // A write that never returned, and that no get saw, need not take effect.
+        if item.is_open() && link.seen_by == NONE {
+            continue;
+        }
+        if reading.ignores(item.op) {
+            continue;
+        }
+
         let start = members.len();
         members.push(first);
         add_followers(links, first, &mut members);
-        let (mut first_return, mut last_call) = (u64::MAX, 0);
+        let mut first_return = u64::MAX;
+        let mut last_call = 0;
         for &i in &members[start..] {
-            first_return = first_return.min(returned(i));
+            first_return = first_return.min(items[i].returned.unwrap_or(u64::MAX));
             last_call = last_call.max(items[i].call);
         }
-        sorted.push(by_number(first_return.min(last_call), sorted.len()));
-        starts.push(members.len());
+        blocks.push(Block { place: first_return.min(last_call), members: start..members.len() });
     }
-    sort(&mut sorted);
+    blocks[1..].sort_unstable_by_key(|block| (block.place, block.members.start));
+    (blocks, members)
+}
 
-    let block = |n: usize| &members[starts[n]..starts[n + 1]];
+/// Returns the order of the sorted blocks, or a conflict if it contradicts the order of calls and returns.
+fn arrange(items: &[Item<'_>], links: &[Link], reading: Reading) -> Result<Vec<OpId>, Vec<usize>> {
+    let (blocks, members) = blocks(items, links, reading);
+    let block = |n: usize| &members[blocks[n].members.clone()];
+    let returned = |i: usize| items[i].returned.unwrap_or(u64::MAX);
     let called_after =
         |n, other| block(n).iter().copied().find(|&i| items[i].call > returned(other));
     // The operation that has to return for `i` to be in its block.
     let witness = |i: usize| if links[i].seen_by == NONE { i } else { links[i].seen_by };
-    let (mut order, mut last_call) = (Vec::with_capacity(members.len()), 0);
-    for &(_, _, b) in &sorted {
+
+    let mut order = Vec::with_capacity(members.len());
+    let mut last_call = 0;
+    for b in 0..blocks.len() {
         for &early in block(b) {
             if returned(early) < last_call {
-                let late = sorted.iter().find_map(|&(_, _, a)| Some((a, called_after(a, early)?)));
+                let late = (0..=b).find_map(|a| Some((a, called_after(a, early)?)));
                 let (a, late) = late.expect("`last_call` is the call of a member");
                 let mut conflict = vec![early, witness(early), witness(late)];
                 if a != b && a != 0 {
@@ -166,7 +205,8 @@ fn arrange(items: &[Item<'_>], links: &[Link], reading: Reading) -> Result<Vec<O
 /// Adds the operations that follow `write` in its block, in order.
 fn add_followers(links: &[Link], mut write: usize, members: &mut Vec<usize>) {
     loop {
-        let (start, mut get) = (members.len(), links[write].get);
+        let start = members.len();
+        let mut get = links[write].get;
         while get != NONE {
             members.push(get);
             get = links[get].get;

@@ -5,7 +5,6 @@ use std::ops::Range;
 
 use crate::item::Item;
 use crate::kv::{KvOp, KvOutput};
-use crate::sort::{SortKey, by_text, sort};
 use crate::survey::WORK;
 
 /// Stands for a missing index in large tables, where an `Option` would double the size.
@@ -32,9 +31,8 @@ pub(crate) struct Value {
 /// The answers of one key, cut into writes. This remains true if operations are weakened, or the last ones removed.
 #[derive(Default)]
 pub(crate) struct Cuts {
-    /// The place of the call and the index of each write; the index of the initial value is [`NONE`]. Equal writes
-    /// are adjacent, in the order of their calls.
-    pub writes: Vec<(u64, usize)>,
+    /// Equal writes are adjacent, in the order of their calls.
+    pub writes: Vec<Write>,
     pub values: Vec<Value>,
     /// For each item, the value that it returned; [`NONE`] if it has none, or one that cannot be cut.
     pub answers: Vec<usize>,
@@ -42,12 +40,42 @@ pub(crate) struct Cuts {
     pub is_unique: bool,
 }
 
-/// The distinct texts that were put, or those that were appended.
-struct Words<'a> {
-    /// In order, each with the index of the longest other word that it begins with, or [`NONE`].
-    keys: Vec<SortKey<'a>>,
-    /// The writes of word `n` are `starts[n]..starts[n + 1]` in [`Cuts::writes`].
-    starts: Vec<usize>,
+/// A put, an append, or the initial value.
+pub(crate) struct Write {
+    /// The place of its call.
+    pub call: u64,
+    /// Its index among the items; [`NONE`] for the initial value.
+    pub item: usize,
+}
+
+/// A text, ordered by its bytes. `head` holds the first eight, which decide most comparisons.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Sortable<'a> {
+    head: u64,
+    bytes: &'a [u8],
+}
+
+impl<'a> Sortable<'a> {
+    fn new(bytes: &'a [u8]) -> Self {
+        let head = std::array::from_fn(|i| bytes.get(i).copied().unwrap_or(0));
+        Self { head: u64::from_be_bytes(head), bytes }
+    }
+}
+
+/// The text that an item wrote or read.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct TextOf<'a> {
+    text: Sortable<'a>,
+    item: usize,
+}
+
+/// One of the distinct texts that were put, or of those that were appended.
+struct Word<'a> {
+    text: Sortable<'a>,
+    /// The index of the longest other word that it begins with, or [`NONE`].
+    shorter: usize,
+    /// Its writes, in [`Cuts::writes`].
+    writes: Range<usize>,
 }
 
 impl Cuts {
@@ -55,7 +83,9 @@ impl Cuts {
     pub(crate) fn new(items: &[Item<'_>]) -> Option<Self> {
         let mut cuts =
             Self { answers: vec![NONE; items.len()], is_unique: true, ..Self::default() };
-        let (mut puts, mut appends, mut gets) = (vec![by_text(b"", NONE)], Vec::new(), Vec::new());
+        let mut puts = vec![TextOf { text: Sortable::new(b""), item: NONE }];
+        let mut appends = Vec::new();
+        let mut gets = Vec::new();
         let mut left = WORK;
         for (i, item) in items.iter().enumerate() {
             let (kind, text) = match (item.op, item.output) {
@@ -68,23 +98,29 @@ impl Cuts {
                 }
             };
             left += 16 * text.as_str().len();
-            kind.push(by_text(text.as_str().as_bytes(), i));
+            kind.push(TextOf { text: Sortable::new(text.as_str().as_bytes()), item: i });
         }
-        sort(&mut puts[1..]);
-        sort(&mut appends);
-        sort(&mut gets);
-        let longest = appends.iter().map(|(_, text, _)| text.len()).max().unwrap_or(0);
-        let (bases, pieces) = (cuts.words(puts, items), cuts.words(appends, items));
+
+        puts[1..].sort_unstable();
+        appends.sort_unstable();
+        gets.sort_unstable();
+        let longest = appends.iter().map(|append| append.text.bytes.len()).max().unwrap_or(0);
+        let bases = cuts.add_writes(puts, items);
+        let pieces = cuts.add_writes(appends, items);
+
         // `spots[n]` is the value that consists of the first `n` bytes of `previous`.
-        let (mut previous, mut spots): (&[u8], _) = (b"", Vec::new());
-        for (_, text, get) in gets {
+        let mut spots = Vec::new();
+        let mut previous: &[u8] = b"";
+        for get in gets {
+            let text = get.text.bytes;
             let known = spots.len().min(common(previous, text) + 1);
             if known <= text.len() {
                 spots.truncate(known);
                 spots.resize(text.len() + 1, NONE);
                 left = left.checked_sub(cuts.extend(NONE, &bases, text, &mut spots, known))?;
                 for at in known.saturating_sub(longest)..text.len() {
-                    let (before, least) = (spots[at], known.saturating_sub(at));
+                    let before = spots[at];
+                    let least = known.saturating_sub(at);
                     if before != NONE {
                         let work =
                             cuts.extend(before, &pieces, &text[at..], &mut spots[at..], least);
@@ -92,7 +128,7 @@ impl Cuts {
                     }
                 }
             }
-            cuts.answers[get] = spots[text.len()];
+            cuts.answers[get.item] = spots[text.len()];
             previous = text;
         }
         cuts.is_unique &= cuts.values.iter().all(|value| value.is_only && value.writes.len() == 1);
@@ -100,23 +136,27 @@ impl Cuts {
     }
 
     /// Adds sorted writes, and returns their distinct texts.
-    fn words<'a>(&mut self, sorted: Vec<SortKey<'a>>, items: &[Item<'_>]) -> Words<'a> {
-        let (mut keys, mut starts) = (Vec::<SortKey<'_>>::new(), Vec::new());
-        for (head, text, item) in sorted {
-            if keys.last().is_none_or(|last| last.1 != text) {
-                let mut shorter = keys.len().checked_sub(1).unwrap_or(NONE);
-                while let Some(&(_, word, next)) = keys.get(shorter)
-                    && !text.starts_with(word)
-                {
-                    shorter = next;
-                }
-                keys.push((head, text, shorter));
-                starts.push(self.writes.len());
+    fn add_writes<'a>(&mut self, sorted: Vec<TextOf<'a>>, items: &[Item<'_>]) -> Vec<Word<'a>> {
+        let mut words: Vec<Word<'a>> = Vec::new();
+        for TextOf { text, item } in sorted {
+            let at = self.writes.len();
+            self.writes.push(Write { call: items.get(item).map_or(0, |item| item.call), item });
+            if let Some(word) = words.last_mut()
+                && word.text == text
+            {
+                word.writes.end += 1;
+                continue;
             }
-            self.writes.push((items.get(item).map_or(0, |item| item.call), item));
+
+            let mut shorter = words.len().checked_sub(1).unwrap_or(NONE);
+            while let Some(word) = words.get(shorter)
+                && !text.bytes.starts_with(word.text.bytes)
+            {
+                shorter = word.shorter;
+            }
+            words.push(Word { text, shorter, writes: at..at + 1 });
         }
-        starts.push(self.writes.len());
-        Words { keys, starts }
+        words
     }
 
     /// Continues the value `before` with each word of at least `least` bytes that `rest` begins with, and enters the
@@ -124,20 +164,22 @@ impl Cuts {
     fn extend(
         &mut self,
         before: usize,
-        Words { keys, starts }: &Words<'_>,
+        words: &[Word<'_>],
         rest: &[u8],
         spots: &mut [usize],
         least: usize,
     ) -> usize {
         // Every word that `rest` begins with is a prefix of the last word that is not greater than `rest`.
-        let key = by_text(rest, NONE);
-        let mut next = keys.partition_point(|word| *word <= key).checked_sub(1).unwrap_or(NONE);
+        let key = Sortable::new(rest);
+        let mut next =
+            words.partition_point(|word| word.text <= key).checked_sub(1).unwrap_or(NONE);
         let mut work = 0;
-        while let Some(&(_, text, shorter)) = keys.get(next)
-            && text.len() >= least
+        while let Some(word) = words.get(next)
+            && word.text.bytes.len() >= least
         {
-            let writes = starts[next]..starts[next + 1];
-            next = shorter;
+            let text = word.text.bytes;
+            let writes = word.writes.clone();
+            next = word.shorter;
             work += 1 + text.len().min(rest.len()) / 64;
             if !rest.starts_with(text) {
                 continue;
@@ -146,7 +188,7 @@ impl Cuts {
             let (base, since) = self.values.get(before).map_or((new, 0), |v| (v.base, v.since));
             let repeats = if writes.len() > 1 { self.count(&writes, before) } else { 0 };
             let write = self.writes[writes.clone()].get(repeats as usize);
-            let since = write.map_or(u64::MAX, |(call, _)| since.max(*call));
+            let since = write.map_or(u64::MAX, |write| since.max(write.call));
             if let Some(other) = self.values.get_mut(spots[text.len()]) {
                 other.base = if other.base == base { base } else { NONE };
                 other.since = other.since.min(since);
@@ -170,9 +212,9 @@ impl Cuts {
     pub(crate) fn rank(&self, items: &mut [Item<'_>]) {
         for (rank, value) in (1..).zip(&self.values) {
             let writes = &self.writes[value.writes.clone()];
-            if value.before != NONE && items[writes[0].1].rank == 0 {
-                for &(_, append) in writes {
-                    items[append].rank = rank;
+            if value.before != NONE && items[writes[0].item].rank == 0 {
+                for append in writes {
+                    items[append.item].rank = rank;
                 }
             }
         }

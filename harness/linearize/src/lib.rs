@@ -85,7 +85,6 @@ mod item;
 mod kv;
 mod list;
 mod search;
-mod sort;
 mod survey;
 mod text;
 mod verdict;

@@ -1,7 +1,6 @@
 //! The calls and returns of the operations that have not taken effect, in the order in which they happened.
 
 use crate::item::Item;
-use crate::sort::{by_number, sort};
 
 /// A doubly linked list of events. Removed events keep their links, so that they can be restored.
 pub(crate) struct List {
@@ -27,29 +26,35 @@ pub(crate) struct Event {
 
 /// Returns the calls and returns of all operations, in the order in which they happened.
 pub(crate) fn events(items: &[Item<'_>]) -> Vec<Event> {
-    let mut keys = Vec::with_capacity(items.len() * 2);
-    for (index, item) in items.iter().enumerate() {
-        keys.push(by_number(item.call, index));
-        keys.extend(item.returned.map(|place| by_number(place, index)));
+    in_order(items.iter().map(|item| (item.call, item.returned)))
+}
+
+/// Returns the events of operations, given the places of the call and the return of each.
+pub(crate) fn in_order(places: impl Iterator<Item = (u64, Option<u64>)>) -> Vec<Event> {
+    let mut events = Vec::new();
+    for (item, (called, returned)) in places.enumerate() {
+        events.push(Event { place: called, item, is_return: false });
+        events.extend(returned.map(|place| Event { place, item, is_return: true }));
     }
-    sort(&mut keys);
-    let event = |place, item: usize| Event { place, item, is_return: place != items[item].call };
-    keys.iter().map(|&(place, _, item)| event(place, item)).collect()
+    events.sort_unstable_by_key(|event| event.place);
+    events
 }
 
 impl List {
-    pub(crate) fn new(items: &[Item<'_>]) -> Self {
-        let mut ranked = Vec::with_capacity(items.len() * 2);
+    /// Creates the list of `items`, with those of lower rank first where the history allows it.
+    pub(crate) fn ranked(items: &[Item<'_>]) -> Self {
+        let mut events = events(items);
         // The order of calls with no return between them makes no difference.
-        for calls in events(items).chunk_by(|a, b| !a.is_return && !b.is_return) {
-            let key = |i: usize| by_number(items[calls[i].item].rank, i);
-            let mut keys: Vec<_> = (0..calls.len()).map(key).collect();
-            sort(&mut keys);
-            ranked.extend(keys.iter().map(|&(.., i)| calls[i]));
+        for calls in events.chunk_by_mut(|a, b| !a.is_return && !b.is_return) {
+            calls.sort_unstable_by_key(|call| (items[call.item].rank, call.place));
         }
-        let events = ranked;
-        let mut call_of = vec![0; items.len()];
-        let mut return_of = vec![None; items.len()];
+        Self::new(events, items.len())
+    }
+
+    /// Creates the list of the `events` of `count` operations.
+    pub(crate) fn new(events: Vec<Event>, count: usize) -> Self {
+        let mut call_of = vec![0; count];
+        let mut return_of = vec![None; count];
         for (index, event) in events.iter().enumerate() {
             if event.is_return {
                 return_of[event.item] = Some(index);
@@ -73,7 +78,8 @@ impl List {
     /// Removes the call and the return of `item`.
     pub(crate) fn remove(&mut self, item: usize) {
         for event in [Some(self.call_of[item]), self.return_of[item]].into_iter().flatten() {
-            let (before, after) = (self.prev[event + 1], self.next[event + 1]);
+            let before = self.prev[event + 1];
+            let after = self.next[event + 1];
             self.next[before] = after;
             self.prev[after + 1] = before;
         }
@@ -82,7 +88,8 @@ impl List {
     /// Undoes the last [`List::remove`] that has not been undone.
     pub(crate) fn restore(&mut self, item: usize) {
         for event in [self.return_of[item], Some(self.call_of[item])].into_iter().flatten() {
-            let (before, after) = (self.prev[event + 1], self.next[event + 1]);
+            let before = self.prev[event + 1];
+            let after = self.next[event + 1];
             self.next[before] = event;
             self.prev[after + 1] = event + 1;
         }

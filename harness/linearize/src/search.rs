@@ -13,7 +13,6 @@ use crate::history::OpId;
 use crate::item::{Found, Item};
 use crate::kv::{KvOp, State, step};
 use crate::list::List;
-use crate::sort::sort;
 use crate::text::{Chain, Piece};
 
 /// The longest prefix of the history that the search has explained.
@@ -95,7 +94,7 @@ impl<'a> Search<'a> {
                 *counter - 1
             })
             .collect();
-        let list = List::new(&items);
+        let list = List::ranked(&items);
         let state = Some(Chain::default());
         let mut search = Self {
             cursor: list.first(),
@@ -271,17 +270,15 @@ impl<'a> Search<'a> {
 /// two can be exchanged; so the search need not try such orders.
 fn twins(items: &[Item<'_>]) -> Vec<Option<usize>> {
     let mut twins = vec![None; items.len()];
-    let mut writes = Vec::new();
-    // A get is placed as soon as it fits.
-    for (index, item) in items.iter().enumerate().filter(|(_, item)| !item.is_get()) {
-        let kind = 2 * u64::from(matches!(item.op, KvOp::Put(..))) + u64::from(item.is_open());
-        writes.push((kind, item.text().as_bytes(), index));
-    }
-    sort(&mut writes);
-    for &[(kind, text, earlier), (next_kind, next_text, later)] in writes.array_windows() {
-        if (kind, text) == (next_kind, next_text)
-            && items[earlier].returned <= items[later].returned
-        {
+    let effect = |index: usize| {
+        let item = &items[index];
+        (matches!(item.op, KvOp::Put(..)), item.is_open(), item.text())
+    };
+    // A get needs no twin: it is placed as soon as it fits.
+    let mut writes: Vec<usize> = (0..items.len()).filter(|&i| !items[i].is_get()).collect();
+    writes.sort_unstable_by_key(|&index| (effect(index), index));
+    for &[earlier, later] in writes.array_windows() {
+        if effect(earlier) == effect(later) && items[earlier].returned <= items[later].returned {
             twins[later] = Some(earlier);
         }
     }

@@ -3,7 +3,6 @@
 use crate::item::Item;
 use crate::kv::{KvOp, KvOutput};
 use crate::list::{Event, events};
-use crate::sort::{by_number, sort};
 
 /// Number of comparisons that are always allowed for cutting answers, and for adding up lengths.
 pub(crate) const WORK: usize = 1 << 24;
@@ -17,22 +16,42 @@ pub(crate) fn survey(items: &[Item<'_>], work: &mut u64) -> Option<Vec<usize>> {
     Some(returns.map(|event| event.item).collect())
 }
 
+/// The length of what a put wrote, and the place of its call.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Base {
+    len: usize,
+    call: u64,
+}
+
 /// Looks for an answer whose length does not match any base and set of pieces whose writes were called
 /// before it was returned. Returns the place of its return.
 fn impossible_length(items: &[Item<'_>], events: &[Event], work: &mut u64) -> Option<u64> {
-    let (mut puts, mut appends, mut gets, mut longest) = (Vec::new(), 0, 0, 0);
-    for (i, item) in items.iter().enumerate() {
+    let mut puts = Vec::new();
+    let mut appends = 0;
+    let mut gets = 0;
+    let mut longest = 0;
+    for item in items {
         match item.op {
-            KvOp::Put(..) => puts.push(by_number(item.text().len() as u64, i)),
+            KvOp::Put(..) => puts.push(Base { len: item.text().len(), call: item.call }),
             KvOp::Append(..) => appends += 1,
-            KvOp::Get(_) => (gets, longest) = (gets + 1, longest.max(item.text().len())),
+            KvOp::Get(_) => {
+                gets += 1;
+                longest = longest.max(item.text().len());
+            }
         }
     }
-    // For each length, the put that was called first.
-    sort(&mut puts);
-    puts.dedup_by_key(|(len, ..)| *len);
+    // For each length, keep the put that was called first.
+    puts.sort_unstable();
+    puts.dedup_by_key(|put| put.len);
+
     let words = longest / 64 + 1;
-    *work += Some(appends * words + gets * puts.len()).filter(|work| *work <= WORK)? as u64;
+    let cost = appends * words + gets * puts.len();
+    if cost > WORK {
+        return None;
+    }
+    *work += cost as u64;
+
+    // Bit `n` is set if some of the appends called so far have `n` bytes together.
     let mut sums = vec![0; words];
     sums[0] = 1;
     for &Event { place, item, is_return } in events {
@@ -43,9 +62,8 @@ fn impossible_length(items: &[Item<'_>], events: &[Event], work: &mut u64) -> Op
             (KvOp::Get(_), Some(KvOutput::Value(value))) if is_return => {
                 let is_sum = |len: usize| sums[len / 64] >> (len % 64) & 1 == 1;
                 let len = value.as_str().len();
-                let called = puts.iter().filter(|(.., put)| items[*put].call < place);
-                let mut rests =
-                    called.filter_map(|(.., put)| len.checked_sub(items[*put].text().len()));
+                let called = puts.iter().filter(|put| put.call < place);
+                let mut rests = called.filter_map(|put| len.checked_sub(put.len));
                 if !is_sum(len) && !rests.any(is_sum) {
                     return Some(place);
                 }
