@@ -7,7 +7,7 @@
 use std::hash::{BuildHasherDefault, DefaultHasher};
 
 /// Spreads the bits of `x` over the whole word (the finalizer of splitmix64).
-pub(crate) fn mix(x: u64) -> u64 {
+fn mix(x: u64) -> u64 {
     let x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     x ^ (x >> 31)
@@ -16,8 +16,74 @@ pub(crate) fn mix(x: u64) -> u64 {
 #[expect(clippy::disallowed_types, reason = "it is never iterated, so its order does not matter")]
 type Map<V> = std::collections::HashMap<u64, V, BuildHasherDefault<DefaultHasher>>;
 
+/// The set of the operations that have taken effect.
+pub(crate) struct Placed {
+    /// The bit of each operation.
+    bits: Vec<Bit>,
+    returned: Vec<u64>,
+    open: Vec<u64>,
+    /// A hash of `returned`, updated by one XOR for each change.
+    hash: u64,
+    /// Number of operations that returned, and are not in the set.
+    missing: usize,
+}
+
+#[derive(Clone, Copy)]
+struct Bit {
+    /// `true` if the bit is in [`Placed::open`], and `false` if it is in [`Placed::returned`].
+    is_open: bool,
+    number: usize,
+}
+
+impl Placed {
+    /// Creates the empty set, given for each operation whether it never returned.
+    pub(crate) fn new(are_open: impl Iterator<Item = bool>) -> Self {
+        let mut returned = 0;
+        let mut open = 0;
+        let mut bits = Vec::new();
+        for is_open in are_open {
+            let count = if is_open { &mut open } else { &mut returned };
+            bits.push(Bit { is_open, number: *count });
+            *count += 1;
+        }
+        Self {
+            bits,
+            returned: vec![0; returned.div_ceil(64)],
+            open: vec![0; open.div_ceil(64)],
+            hash: 0,
+            missing: returned,
+        }
+    }
+
+    pub(crate) fn contains(&self, item: usize) -> bool {
+        let Bit { is_open, number } = self.bits[item];
+        let words = if is_open { &self.open } else { &self.returned };
+        words[number / 64] >> (number % 64) & 1 == 1
+    }
+
+    /// Adds the operation to the set, or removes it.
+    pub(crate) fn flip(&mut self, item: usize) {
+        let Bit { is_open, number } = self.bits[item];
+        if is_open {
+            self.open[number / 64] ^= 1 << (number % 64);
+            return;
+        }
+        self.returned[number / 64] ^= 1 << (number % 64);
+        self.hash ^= mix(number as u64 + 1);
+        if self.contains(item) {
+            self.missing -= 1;
+        } else {
+            self.missing += 1;
+        }
+    }
+
+    /// Returns the number of operations that returned, and are not in the set.
+    pub(crate) fn missing(&self) -> usize {
+        self.missing
+    }
+}
+
 /// Positions visited so far. `S` is the type of the states.
-#[derive(Default)]
 pub(crate) struct Cache<S> {
     /// The positions by their hashes. If a hash is taken by another position, the next number is used.
     entries: Map<Entry<S>>,
@@ -39,19 +105,24 @@ struct Entry<S> {
     open: Vec<u64>,
 }
 
+impl<S> Default for Cache<S> {
+    fn default() -> Self {
+        Self { entries: Map::default(), compared: 0, bytes: 0 }
+    }
+}
+
 impl<S: Eq + Clone> Cache<S> {
     /// Adds a position, and returns whether it is new.
+    pub(crate) fn visit(&mut self, placed: &Placed, state: &S, state_hash: u64) -> bool {
+        self.insert(mix(placed.hash ^ state_hash), &placed.returned, &placed.open, state)
+    }
+
+    /// Does the work of [`Cache::visit`].
     ///
     /// `returned` and `open` are the operations that have taken effect: those that returned, in the order of their
     /// calls, and those that never did. Each is a set of bits, and `open` must have the same length in all calls.
     /// `hash` is a hash of `returned` and `state`; if hashes are equal, both are compared.
-    pub(crate) fn insert(
-        &mut self,
-        mut hash: u64,
-        returned: &[u64],
-        open: &[u64],
-        state: &S,
-    ) -> bool {
+    fn insert(&mut self, mut hash: u64, returned: &[u64], open: &[u64], state: &S) -> bool {
         let (full, returned) = trim(returned);
         while let Some(entry) = self.entries.get_mut(&hash) {
             self.compared += 1 + returned.len() as u64;

@@ -22,6 +22,15 @@ pub struct Moment {
     pub time: Duration,
 }
 
+impl Moment {
+    /// Returns the moment of a new event, and adds it to the count of `events`.
+    pub(crate) fn next(events: &mut u64, time: Duration) -> Moment {
+        let place = *events;
+        *events += 1;
+        Moment { place, time }
+    }
+}
+
 /// One operation of one client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation {
@@ -72,7 +81,7 @@ pub struct History {
 impl History {
     /// Records that `client` calls `op`. The operation is [`Completion::Open`] until it returns.
     pub fn call(&mut self, client: impl Into<Arc<str>>, time: Duration, op: KvOp) -> OpId {
-        let called = self.moment(time);
+        let called = Moment::next(&mut self.events, time);
         let client = client.into();
         self.operations.push(Operation { client, op, called, outcome: Completion::Open });
         OpId(self.operations.len() - 1)
@@ -85,16 +94,10 @@ impl History {
     /// If the operation has already returned.
     #[track_caller]
     pub fn returned(&mut self, id: OpId, time: Duration, output: KvOutput) {
-        let at = self.moment(time);
+        let at = Moment::next(&mut self.events, time);
         let outcome = &mut self.operations[id.0].outcome;
         assert_eq!(*outcome, Completion::Open, "operation {} returned twice", id.0);
         *outcome = Completion::Returned { at, output };
-    }
-
-    fn moment(&mut self, time: Duration) -> Moment {
-        let place = self.events;
-        self.events += 1;
-        Moment { place, time }
     }
 
     /// Returns all operations with their ids, in the order of their calls.

@@ -49,7 +49,8 @@
 //! - [`anomaly`] names a write that an incorrect answer lacks, or contains twice.
 //! - [`format`](mod@format) reads and writes histories as text, and documents the format.
 //!   `cargo run --release -p linearize --example check FILE` checks such a history.
-//! - Out of scope: objects other than key/value stores, clocks, and networks.
+//! - [`check_model`] checks a history of any other object, against a [`model`] of your own.
+//! - Out of scope: clocks and networks.
 //!
 //! # How it checks
 //!
@@ -84,6 +85,8 @@ mod history;
 mod item;
 mod kv;
 mod list;
+pub mod model;
+mod model_search;
 mod search;
 mod survey;
 mod text;
@@ -94,5 +97,6 @@ pub use budget::Budget;
 pub use check::check;
 pub use history::{Completion, History, Moment, OpId, Operation, Recorder};
 pub use kv::{KvOp, KvOutput};
+pub use model_search::check_model;
 pub use text::Text;
 pub use verdict::{CheckResult, Orders, Proof, Undecided, Violation};

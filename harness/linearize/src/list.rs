@@ -75,6 +75,25 @@ impl List {
         self.next[event + 1]
     }
 
+    /// Returns the events that have not been removed, in order.
+    pub(crate) fn remaining(&self) -> impl Iterator<Item = Event> {
+        let mut at = self.first();
+        std::iter::from_fn(move || {
+            let event = *self.events.get(at)?;
+            at = self.after(at);
+            Some(event)
+        })
+    }
+
+    /// Returns the operations that may take effect next: those called before the first return.
+    pub(crate) fn callable(&self) -> impl Iterator<Item = usize> {
+        self.remaining().take_while(|event| !event.is_return).map(|event| event.item)
+    }
+
+    pub(crate) fn first_return(&self) -> Option<Event> {
+        self.remaining().find(|event| event.is_return)
+    }
+
     /// Removes the call and the return of `item`.
     pub(crate) fn remove(&mut self, item: usize) {
         for event in [Some(self.call_of[item]), self.return_of[item]].into_iter().flatten() {

@@ -7,7 +7,7 @@
 //! backtracks.
 
 use crate::budget::Budget;
-use crate::cache::{Cache, mix};
+use crate::cache::{Cache, Placed};
 use crate::forecast::prune;
 use crate::history::OpId;
 use crate::item::{Found, Item};
@@ -30,16 +30,10 @@ pub(crate) struct Search<'a> {
     /// What each item writes.
     pieces: Vec<Piece>,
     list: List,
-    /// Bit of each item in `returned` or in `open`.
-    bits: Vec<usize>,
     /// For each item, an equal one that has to be placed before it.
     twins: Vec<Option<usize>>,
-    returned: Vec<u64>,
-    open: Vec<u64>,
-    /// A hash of the bits that are set in `returned`, updated by one XOR for each change.
-    set_hash: u64,
-    /// Number of operations that returned and have not taken effect yet.
-    missing: usize,
+    /// The items that took effect.
+    placed: Placed,
     state: State,
     /// The items that took effect, in order, each with the state before it.
     stack: Vec<(usize, State)>,
@@ -85,31 +79,18 @@ impl<'a> Search<'a> {
     pub(crate) fn new(mut items: Vec<Item<'a>>) -> Self {
         // A get that never returned can be left out: it would fit anywhere.
         items.retain(|item| !(item.is_open() && item.is_get()));
-        let (mut returned, mut open) = (0, 0);
-        let bits = items
-            .iter()
-            .map(|item| {
-                let counter = if item.is_open() { &mut open } else { &mut returned };
-                *counter += 1;
-                *counter - 1
-            })
-            .collect();
         let list = List::ranked(&items);
         let state = Some(Chain::default());
         let mut search = Self {
             cursor: list.first(),
             list,
-            bits,
+            placed: Placed::new(items.iter().map(Item::is_open)),
             pieces: items
                 .iter()
                 .map(|item| Piece::new(if item.is_get() { "" } else { item.text() }))
                 .collect(),
             twins: twins(&items),
             items,
-            returned: vec![0; returned.div_ceil(64)],
-            open: vec![0; open.div_ceil(64)],
-            set_hash: 0,
-            missing: returned,
             state: state.clone(),
             stack: Vec::new(),
             pass: Pass::Gets,
@@ -117,14 +98,14 @@ impl<'a> Search<'a> {
             furthest: Furthest::default(),
             used: Budget::NOTHING,
         };
-        search.is_new(&state);
+        search.visit(&state);
         search
     }
 
     /// Continues the search until it has a result, or until it has used `limit` in total. A step tries one
     /// operation in one state.
     pub(crate) fn run(&mut self, limit: Budget) -> Found {
-        while self.missing > 0 {
+        while self.placed.missing() > 0 {
             let event = self.list.events[self.cursor];
             if event.is_return {
                 match self.pass {
@@ -170,11 +151,7 @@ impl<'a> Search<'a> {
 
     /// Returns `true` if an equal item has to be placed first.
     fn waits(&self, item: usize) -> bool {
-        self.twins[item].is_some_and(|twin| {
-            let bit = self.bits[twin];
-            let words = if self.items[twin].is_open() { &self.open } else { &self.returned };
-            words[bit / 64] >> (bit % 64) & 1 == 0
-        })
+        self.twins[item].is_some_and(|twin| !self.placed.contains(twin))
     }
 
     /// Lets the item take effect, if it can and if that leads to a new position. Returns whether it did.
@@ -182,19 +159,18 @@ impl<'a> Search<'a> {
         let Item { op, output, .. } = self.items[item];
         let Some(next) = step(&self.state, op, &self.pieces[item], output) else { return false };
         self.list.remove(item);
-        self.flip(item);
+        self.placed.flip(item);
         let mut work = 0;
         let next = prune(next, self.coming(), &mut work);
         self.used.work += work.saturating_sub(AHEAD_FREE);
         if let Some(next) = next
-            && self.is_new(&next)
+            && self.visit(&next)
         {
             self.stack.push((item, std::mem::replace(&mut self.state, next)));
-            self.missing -= usize::from(!self.items[item].is_open());
             true
         } else {
             self.list.restore(item);
-            self.flip(item);
+            self.placed.flip(item);
             false
         }
     }
@@ -209,8 +185,7 @@ impl<'a> Search<'a> {
         while let Some((item, before)) = self.stack.pop() {
             self.state = before;
             self.list.restore(item);
-            self.flip(item);
-            self.missing += usize::from(!self.items[item].is_open());
+            self.placed.flip(item);
             self.pass = Pass::of(&self.items[item]);
             if self.pass != Pass::Gets {
                 self.cursor = self.list.after(self.list.call_of[item]);
@@ -220,21 +195,10 @@ impl<'a> Search<'a> {
         false
     }
 
-    /// Adds the item to the set of those that took effect, or removes it.
-    fn flip(&mut self, item: usize) {
-        let bit = self.bits[item];
-        if self.items[item].is_open() {
-            self.open[bit / 64] ^= 1 << (bit % 64);
-        } else {
-            self.returned[bit / 64] ^= 1 << (bit % 64);
-            self.set_hash ^= mix(bit as u64 + 1);
-        }
-    }
-
     /// Adds the current set with `state` to the cache. Returns `false` if that position was visited before.
-    fn is_new(&mut self, state: &State) -> bool {
-        let hash = mix(self.set_hash ^ state.as_ref().map_or(u64::MAX, Chain::hash));
-        let is_new = self.cache.insert(hash, &self.returned, &self.open, state);
+    fn visit(&mut self, state: &State) -> bool {
+        let hash = state.as_ref().map_or(u64::MAX, Chain::hash);
+        let is_new = self.cache.visit(&self.placed, state, hash);
         if is_new && state.is_some() {
             self.used.bytes += Chain::PIECE_BYTES;
         }
@@ -244,12 +208,7 @@ impl<'a> Search<'a> {
     /// Returns the calls and returns of the operations that have not taken effect. The flag is `true` for a
     /// return.
     fn coming(&self) -> impl Iterator<Item = (&Item<'a>, bool)> {
-        let mut at = self.list.first();
-        std::iter::from_fn(move || {
-            let event = self.list.events.get(at)?;
-            at = self.list.after(at);
-            Some((&self.items[event.item], event.is_return))
-        })
+        self.list.remaining().map(|event| (&self.items[event.item], event.is_return))
     }
 
     /// Updates `furthest`: the current order does not explain the return of `item`.

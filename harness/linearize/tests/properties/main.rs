@@ -4,6 +4,7 @@
 
 mod brute_force;
 mod histories;
+mod models;
 
 use std::cell::Cell;
 

@@ -1,0 +1,208 @@
+//! The search for an order that a [`Model`] accepts: that of `search`, without its knowledge of
+//! what the operations mean.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+
+use crate::budget::Budget;
+use crate::cache::{Cache, Placed};
+use crate::history::OpId;
+use crate::list::{List, in_order};
+use crate::model::{Counterexample, History, Model, Operation, Verdict};
+
+/// Looks for an order of the operations in which each takes effect between its call and its
+/// return, and gives the answer that `model` allows. See [`model`](crate::model) for an example.
+///
+/// Each key has the whole `budget`, so a violation in one is found even if another is too hard. The
+/// budget's bytes do not include what a state owns on the heap. Of several violations, the one
+/// whose operation returned first is reported.
+pub fn check_model<M: Model>(
+    model: &M,
+    history: &History<M::Op, M::Output>,
+    budget: Budget,
+) -> Verdict<M::State> {
+    let mut keys: BTreeMap<&str, Vec<OpId>> = BTreeMap::new();
+    for (index, operation) in history.operations().iter().enumerate() {
+        keys.entry(model.key(&operation.op)).or_default().push(OpId(index));
+    }
+
+    let mut orders = BTreeMap::new();
+    let mut violations = Vec::new();
+    let mut unknown = None;
+    for (key, ids) in keys {
+        let key: Arc<str> = key.into();
+        match Search::new(model, history, ids).run(budget) {
+            Outcome::Order(order) => drop(orders.insert(key, order)),
+            Outcome::Stuck(dead_end) => violations.push((key, dead_end)),
+            Outcome::Exhausted(used_up) => {
+                unknown.get_or_insert(Verdict::Unknown { key, used_up });
+            }
+        }
+    }
+
+    match violations.into_iter().min_by_key(|(_, dead_end)| dead_end.place) {
+        Some((key, DeadEnd { operation, prefix, state, .. })) => {
+            Verdict::NotLinearizable(Counterexample { key, operation, prefix, state })
+        }
+        None => unknown.unwrap_or(Verdict::Linearizable(orders)),
+    }
+}
+
+/// The result of the search of one key.
+enum Outcome<State> {
+    Order(Vec<OpId>),
+    Stuck(DeadEnd<State>),
+    Exhausted(&'static str),
+}
+
+/// A position from which the search found no way to place `operation` before its return.
+struct DeadEnd<State> {
+    operation: OpId,
+    /// The place of that return in the history.
+    place: u64,
+    prefix: Vec<OpId>,
+    state: State,
+}
+
+/// An operation that can take effect next, and the state after it.
+struct Move<State> {
+    item: usize,
+    state: State,
+}
+
+/// A move on the path of the search, and the moves that are still to be tried in its place.
+struct Choice<State> {
+    taken: Move<State>,
+    untried: Vec<Move<State>>,
+}
+
+/// A depth-first search among the operations on one key. An *item* is an index into `ids`.
+struct Search<'a, M: Model> {
+    model: &'a M,
+    history: &'a History<M::Op, M::Output>,
+    ids: Vec<OpId>,
+    initial: M::State,
+    /// The calls and returns of the items that are not on the path.
+    list: List,
+    /// The items that are on the path.
+    placed: Placed,
+    path: Vec<Choice<M::State>>,
+    cache: Cache<M::State>,
+    /// The dead end with the latest return so far.
+    furthest: Option<DeadEnd<M::State>>,
+    steps: u64,
+}
+
+impl<'a, M: Model> Search<'a, M> {
+    fn new(model: &'a M, history: &'a History<M::Op, M::Output>, ids: Vec<OpId>) -> Self {
+        let operations = || ids.iter().map(|&id| &history[id]);
+        let places = operations().map(|operation| {
+            let returned = operation.returned.as_ref().map(|returned| returned.at.place);
+            (operation.called.place, returned)
+        });
+        Self {
+            list: List::new(in_order(places), ids.len()),
+            placed: Placed::new(operations().map(|operation| operation.returned.is_none())),
+            initial: model.initial(),
+            model,
+            history,
+            ids,
+            path: Vec::new(),
+            cache: Cache::default(),
+            furthest: None,
+            steps: 0,
+        }
+    }
+
+    fn run(mut self, budget: Budget) -> Outcome<M::State> {
+        while self.placed.missing() > 0 {
+            let used =
+                Budget { steps: self.steps, work: self.cache.compared, bytes: self.cache.bytes };
+            if let Some(used_up) = used.exhausted(budget) {
+                return Outcome::Exhausted(used_up);
+            }
+
+            let mut moves = self.moves();
+            while !self.take_one_of(moves) {
+                self.note_dead_end();
+                let Some(Choice { taken, untried }) = self.path.pop() else {
+                    return Outcome::Stuck(self.furthest.expect("a dead end was just noted"));
+                };
+                self.list.restore(taken.item);
+                self.placed.flip(taken.item);
+                moves = untried;
+            }
+        }
+        Outcome::Order(self.order())
+    }
+
+    /// Returns the moves from the current position, with the most promising one last.
+    fn moves(&mut self) -> Vec<Move<M::State>> {
+        let before = self.state().clone();
+        let mut moves = Vec::new();
+        for item in self.list.callable() {
+            self.steps += 1;
+            let operation = self.operation(item);
+            let Some(state) = self.model.step(&before, &operation.op, operation.output()) else {
+                continue;
+            };
+            match operation.output() {
+                // Postponing it cannot help, since it has no effect wherever it is placed.
+                Some(output) if self.model.is_read_only(&before, &operation.op, output) => {
+                    return vec![Move { item, state }];
+                }
+                // It need not take effect at all, so an effect that changes nothing is useless.
+                None if state == before => {}
+                _ => moves.push(Move { item, state }),
+            }
+        }
+        // Most histories are explained by the order of returns, without the open operations.
+        moves.sort_by_key(|next| std::cmp::Reverse(self.return_place(next.item)));
+        moves
+    }
+
+    /// Takes the last of `moves` that leads to a new position. Returns `false` if none does.
+    fn take_one_of(&mut self, mut moves: Vec<Move<M::State>>) -> bool {
+        while let Some(next) = moves.pop() {
+            self.placed.flip(next.item);
+            let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&next.state);
+            if self.cache.visit(&self.placed, &next.state, hash) {
+                self.list.remove(next.item);
+                self.path.push(Choice { taken: next, untried: moves });
+                return true;
+            }
+            self.placed.flip(next.item);
+        }
+        false
+    }
+
+    /// Remembers the current position if it explains more returns than any dead end before it.
+    fn note_dead_end(&mut self) {
+        let event = self.list.first_return().expect("an operation that returned is missing");
+        if self.furthest.as_ref().is_none_or(|furthest| furthest.place < event.place) {
+            self.furthest = Some(DeadEnd {
+                operation: self.ids[event.item],
+                place: event.place,
+                prefix: self.order(),
+                state: self.state().clone(),
+            });
+        }
+    }
+
+    fn state(&self) -> &M::State {
+        self.path.last().map_or(&self.initial, |choice| &choice.taken.state)
+    }
+
+    fn operation(&self, item: usize) -> &'a Operation<M::Op, M::Output> {
+        &self.history[self.ids[item]]
+    }
+
+    fn return_place(&self, item: usize) -> u64 {
+        self.operation(item).returned.as_ref().map_or(u64::MAX, |returned| returned.at.place)
+    }
+
+    fn order(&self) -> Vec<OpId> {
+        self.path.iter().map(|choice| self.ids[choice.taken.item]).collect()
+    }
+}

@@ -1,0 +1,163 @@
+//! `check_model` agrees with brute force.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use linearize::model::{Counterexample, History, Model, Verdict};
+use linearize::{Budget, KvOp, KvOutput, OpId, check_model};
+use proptest::prelude::*;
+use proptest::test_runner::{TestCaseError, TestCaseResult};
+
+use crate::brute_force::{Demand, Store, apply, demands, has_order, of_key, verify_order};
+use crate::histories::{histories, of_all_kinds, two_keys};
+use crate::{bump, for_each};
+
+/// Get, put and append, with or without the shortcut for reads.
+struct Strings {
+    knows_reads: bool,
+}
+
+impl Model for Strings {
+    type Op = KvOp;
+    type Output = KvOutput;
+    type State = String;
+
+    fn initial(&self) -> String {
+        String::new()
+    }
+
+    fn step(&self, value: &String, op: &KvOp, output: Option<&KvOutput>) -> Option<String> {
+        let mut store = Store::from([(op.key().to_string(), value.clone())]);
+        let answer = apply(&mut store, op);
+        output.is_none_or(|output| *output == answer).then(|| store.remove(&**op.key()).unwrap())
+    }
+
+    fn key<'a>(&self, op: &'a KvOp) -> &'a str {
+        op.key()
+    }
+
+    fn is_read_only(&self, _: &String, op: &KvOp, _: &KvOutput) -> bool {
+        self.knows_reads && matches!(op, KvOp::Get(_))
+    }
+}
+
+/// Returns the same history, with the same ids and places.
+fn convert(history: &linearize::History) -> History<KvOp, KvOutput> {
+    let mut events = Vec::new();
+    for (id, operation) in history.operations() {
+        events.push((operation.called, id, None));
+        events.extend(operation.returned().map(|(at, output)| (at, id, Some(output))));
+    }
+    events.sort_by_key(|(at, ..)| *at);
+    let mut converted = History::default();
+    for (at, id, output) in events {
+        match output {
+            None => assert_eq!(converted.call("C", at.time, history[id].op.clone()), id),
+            Some(output) => converted.returned(id, at.time, output.clone()),
+        }
+    }
+    converted
+}
+
+#[test]
+fn verdicts_agree_with_brute_force() {
+    let [yes, no] = [const { Cell::new(0) }; 2];
+    for_each(4000, of_all_kinds(14, 6), |history| {
+        let all = demands(&history);
+        for knows_reads in [false, true] {
+            let model = Strings { knows_reads };
+            match check_model(&model, &convert(&history), Budget::default()) {
+                Verdict::Linearizable(orders) => {
+                    bump(&yes);
+                    for (_, operation) in &all {
+                        prop_assert!(orders.contains_key(operation.op.key()));
+                    }
+                    for (key, order) in &orders {
+                        verify_order(&of_key(&all, key), order).map_err(TestCaseError::fail)?;
+                    }
+                }
+                Verdict::NotLinearizable(found) => {
+                    bump(&no);
+                    prop_assert!(!has_order(&all));
+                    counterexample_is_true(&of_key(&all, &found.key), &found)?;
+                }
+                Verdict::Unknown { .. } => panic!("so small a history was not decided"),
+            }
+        }
+        Ok(())
+    });
+    assert!(yes.get() > 800 && no.get() > 800, "{yes:?} {no:?}");
+}
+
+/// Checks that the prefix explains every earlier return and leads to the state, and that no order
+/// explains the operation as well.
+fn counterexample_is_true(all: &[Demand], found: &Counterexample<String>) -> TestCaseResult {
+    let operation = |id: OpId| &all.iter().find(|(other, _)| *other == id).unwrap().1;
+    let end = operation(found.operation).returned().unwrap().0;
+    let returned_by = |demand: &Demand| demand.1.returned().is_some_and(|(at, _)| at <= end);
+
+    let is_explained = |demand: &Demand| {
+        demand.0 != found.operation && (returned_by(demand) || found.prefix.contains(&demand.0))
+    };
+    let explained: Vec<Demand> =
+        all.iter().filter(|demand| is_explained(demand)).cloned().collect();
+    verify_order(&explained, &found.prefix).map_err(TestCaseError::fail)?;
+
+    let mut store = Store::default();
+    for &id in &found.prefix {
+        apply(&mut store, &operation(id).op);
+    }
+    prop_assert_eq!(store.get(&*found.key).map_or("", String::as_str), &found.state);
+    let culprit = operation(found.operation);
+    prop_assert_ne!(&apply(&mut store, &culprit.op), culprit.returned().unwrap().1);
+
+    // Try every subset of the operations that overlap the return.
+    let (required, others): (Vec<Demand>, Vec<Demand>) = all.iter().cloned().partition(returned_by);
+    let overlapping: Vec<&Demand> = others.iter().filter(|demand| demand.1.called < end).collect();
+    for subset in 0..1_u32 << overlapping.len() {
+        let chosen = overlapping.iter().enumerate().filter(|(bit, _)| subset >> bit & 1 == 1);
+        let mut demands = required.clone();
+        demands.extend(chosen.map(|(_, &demand)| demand.clone()));
+        prop_assert!(!has_order(&demands));
+    }
+    Ok(())
+}
+
+#[test]
+fn long_correct_histories_are_never_refuted() {
+    let passed = Cell::new(0);
+    for_each(30, histories(200, 0, two_keys()), |history| {
+        let model = Strings { knows_reads: true };
+        let verdict = check_model(&model, &convert(&history), Budget::of_steps(20_000));
+        prop_assert!(!matches!(verdict, Verdict::NotLinearizable(_)), "{verdict:?}");
+        if verdict.is_linearizable() {
+            bump(&passed);
+        }
+        Ok(())
+    });
+    assert!(passed.get() >= 10, "{passed:?}");
+}
+
+/// Twelve overlapping appends have too many orders to rule out.
+#[test]
+fn a_hard_key_is_no_pass_and_hides_no_violation() {
+    let mut history = History::default();
+    let append = |n: u32| KvOp::append("hard", n.to_string());
+    let appends: Vec<OpId> =
+        (0..12).map(|n| history.call("C", Duration::ZERO, append(n))).collect();
+    for id in appends {
+        history.returned(id, Duration::ZERO, KvOutput::Done);
+    }
+    let mut check_after_reading = |key: &str| {
+        let get = history.call("C", Duration::ZERO, KvOp::get(key));
+        history.returned(get, Duration::ZERO, KvOutput::value("never written"));
+        check_model(&Strings { knows_reads: true }, &history, Budget::of_steps(1000))
+    };
+
+    assert_eq!(
+        check_after_reading("hard"),
+        Verdict::Unknown { key: "hard".into(), used_up: "steps" }
+    );
+    let verdict = check_after_reading("other");
+    assert!(matches!(verdict, Verdict::NotLinearizable(found) if &*found.key == "other"));
+}
