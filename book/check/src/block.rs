@@ -63,7 +63,7 @@ pub(crate) fn pages_and_documents(root: &Path) -> impl Iterator<Item = Page> {
         let text = fs::read_to_string(root.join(path)).ok()?;
         Some(Page { name: path.to_owned(), path: path.to_owned(), text })
     };
-    let documents = ["README.md", "docs/reference.md", "staff/handout/README.md"]
+    let documents = ["README.md", "docs/reports.md", "docs/running.md", "staff/handout/README.md"]
         .into_iter()
         .filter_map(document);
     LANGUAGES.into_iter().flat_map(|language| pages(root, language)).chain(documents)

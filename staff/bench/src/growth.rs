@@ -9,6 +9,9 @@ use crate::{File, costs};
 /// Number of times that each size is measured.
 const ROUNDS: u32 = 40;
 
+const HEADER: &str =
+    "| curve | smallest size | ms | largest size | ms |\n| --- | ---: | ---: | ---: | ---: |\n";
+
 pub(crate) fn run() -> Vec<File> {
     let logs = [500, 1000, 2000, 4000, 8000, 16_000]
         .map(|length| (length, costs::saved_log(length.into())));
@@ -19,7 +22,8 @@ pub(crate) fn run() -> Vec<File> {
         ("clients", measure(&clients, |&clients| costs::puts(clients, 100))),
         ("log", measure(&logs, |saved| costs::commands(3, saved, 100))),
     ];
-    let (mut table, mut lines) = (String::new(), Vec::new());
+    let mut table = HEADER.to_owned();
+    let mut lines = Vec::new();
     for (name, points) in curves {
         let [first, .., last] = points;
         let _ = writeln!(

@@ -2,7 +2,7 @@
 //! (`make experiments`).
 //!
 //! ```text
-//!  figures.rs ─── graded tests, RPCs, task switches ─▶ a table for ARCHITECTURE.md
+//!  figures.rs ─── graded tests, RPCs, task switches ─▶ a table for docs/figures.md
 //!  failover.rs ── 1,000 crashes per curve ─▶ figure16-*.svg, figure16.md
 //!  batches.rs ─── commands at a time ──────▶ batches.svg, batches.md
 //!  growth.rs ──── servers, clients, log ───▶ growth.svg, growth.md

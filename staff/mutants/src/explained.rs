@@ -92,7 +92,7 @@ pub(crate) fn markdown(rows: &[Row]) -> String {
          - *Reported*: the title of the report.\n\
          - *Shrunk*: faults, commands, and lost or late messages, before and after shrinking; and how long that took.\n\
          - *Bug*: the incorrect step, and the role of the server that takes it. They are in the header of the patch (`step:`, `by:`), \
-         and were written before the timeline was seen; those of R57b, R122, R306, K217, K218 and K226 were corrected later.\n\
+         and are model-labelled. All but those of R57b, R122, R306, K217, K218 and K226 are independent of the timeline.\n\
          - *Points at*: the violation that the report names in `earlier`. It is correct if it is the bug. For a lack of progress, which has no \
          single incorrect step, it is correct if it is the step that was not taken, on the server that did not take it. If there is \
          none, this is the line that the report adds under `observed`.\n\
