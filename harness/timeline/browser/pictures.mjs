@@ -14,7 +14,6 @@ const SHOTS = [
   { name: "two-leaders", page: "vote-lost-in-a-crash", keys: ["v"] },
   { name: "vote-lost", page: "vote-lost-in-a-crash", keys: ["w", "v"], step: "S2 replies to S0 before it has saved its vote for S0 in T9" },
   { name: "figure-8", page: "figure-8", keys: ["v", "w"] },
-  { name: "figure-8-dark", page: "figure-8", keys: ["v", "w"], scheme: "dark" },
   { name: "stale-read", page: "stale-read", keys: ["v", "w"], step: "S2 answers" },
 ];
 
@@ -22,8 +21,8 @@ const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
   args: ["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"],
 });
-for (const { name, page, keys, step, scheme = "light", height = 880 } of SHOTS) {
-  const tab = await browser.newPage({ viewport: { width: 1120, height }, colorScheme: scheme });
+for (const { name, page, keys, step, height = 880 } of SHOTS) {
+  const tab = await browser.newPage({ viewport: { width: 1120, height }, colorScheme: "light" });
   await tab.goto(pathToFileURL(join(pages, `${page}.html`)).href);
   await tab.waitForFunction(() => document.documentElement.dataset.ready === "yes", null, { timeout: 60_000 });
   for (const key of keys) {
