@@ -20,7 +20,7 @@ use serde::{
 /// assert_eq!(format!("{command:?}"), r#"b"put x 1""#);
 /// ```
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Bytes(Arc<[u8]>);
+pub struct Bytes(Arc<Vec<u8>>);
 
 impl Bytes {
     /// Copies the bytes into a new `Vec`.
@@ -51,27 +51,40 @@ impl Borrow<[u8]> for Bytes {
     }
 }
 
+/// Takes the bytes over without copying them.
 impl From<Vec<u8>> for Bytes {
     fn from(bytes: Vec<u8>) -> Bytes {
-        Bytes(bytes.into())
+        Bytes(Arc::new(bytes))
+    }
+}
+
+impl From<Arc<Vec<u8>>> for Bytes {
+    fn from(bytes: Arc<Vec<u8>>) -> Bytes {
+        Bytes(bytes)
+    }
+}
+
+impl From<Bytes> for Arc<Vec<u8>> {
+    fn from(bytes: Bytes) -> Arc<Vec<u8>> {
+        bytes.0
     }
 }
 
 impl From<&[u8]> for Bytes {
     fn from(bytes: &[u8]) -> Bytes {
-        Bytes(bytes.into())
+        Bytes::from(bytes.to_vec())
     }
 }
 
 impl<const N: usize> From<&[u8; N]> for Bytes {
     fn from(bytes: &[u8; N]) -> Bytes {
-        Bytes(bytes.as_slice().into())
+        Bytes::from(bytes.to_vec())
     }
 }
 
 impl PartialEq<[u8]> for Bytes {
     fn eq(&self, other: &[u8]) -> bool {
-        *self.0 == *other
+        **self == *other
     }
 }
 

@@ -6,6 +6,30 @@ use parking_lot::Mutex;
 
 use crate::Persister;
 
+/// What a real disk has to write for a call of a [`Persister`].
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub enum Write<'a> {
+    /// A save of the whole Raft state.
+    Whole {
+        /// The new Raft state.
+        raft_state: &'a Arc<Vec<u8>>,
+        /// The new snapshot, if it has changed.
+        snapshot: Option<&'a Arc<Vec<u8>>>,
+    },
+    /// A call of [`Persister::save_appended`].
+    Appended {
+        /// How many bytes at the beginning are replaced.
+        replaced: usize,
+        /// What replaces them.
+        head: &'a [u8],
+        /// What is added at the end.
+        tail: &'a [u8],
+    },
+    /// A snapshot that a later save will probably contain, as the same `Arc`.
+    Prepared(&'a Arc<Vec<u8>>),
+}
+
 /// Operations on a [`Persister`] that only the harness may use.
 pub trait Disk {
     /// Returns the disk for the next incarnation of this server, and seals this one.
@@ -36,6 +60,15 @@ pub trait Disk {
     /// earlier. Copies inherit it. It may read the persister, but must not block, nor call into the Raft
     /// that saves, which holds its lock.
     fn on_save(&self, callback: impl Fn(&Persister) + Send + Sync + 'static);
+
+    /// Sets the callback that stands for the device, which returns when the write is durable.
+    ///
+    /// It runs in the task that saves, after the callbacks of [`before_save`](Self::before_save) and before the
+    /// contents change. Copies inherit it. It may block.
+    fn on_write(&self, callback: impl Fn(Write<'_>) + Send + Sync + 'static);
+
+    /// Makes [`Persister::raft_state_size`] leave out this many bytes.
+    fn set_allowance(&self, bytes: usize);
 }
 
 impl Disk for Persister {
@@ -66,5 +99,13 @@ impl Disk for Persister {
 
     fn on_save(&self, callback: impl Fn(&Persister) + Send + Sync + 'static) {
         self.saved.lock().on_save.push(Arc::new(callback));
+    }
+
+    fn on_write(&self, callback: impl Fn(Write<'_>) + Send + Sync + 'static) {
+        self.saved.lock().on_write = Some(Arc::new(callback));
+    }
+
+    fn set_allowance(&self, bytes: usize) {
+        self.saved.lock().allowance = bytes;
     }
 }

@@ -5,7 +5,10 @@
 
 use std::{fmt, sync::Arc};
 
+use labgob::Bytes;
 use parking_lot::Mutex;
+
+use crate::harness::Write;
 
 /// A simulated disk, which keeps a server's Raft state and snapshot across crashes.
 ///
@@ -26,6 +29,10 @@ use parking_lot::Mutex;
 /// assert_eq!(disk.read_raft_state(), b"log 10..=11");
 /// assert_eq!(disk.read_snapshot(), b"state at 9");
 /// ```
+///
+/// [`save`](Self::save) and the methods that read are all that the labs need. With many megabytes on a real disk,
+/// [`save_appended`](Self::save_appended), [`save_shared`](Self::save_shared) and
+/// [`prepare_snapshot`](Self::prepare_snapshot) keep saves short.
 #[derive(Default)]
 pub struct Persister {
     pub(crate) saved: Mutex<Saved>,
@@ -41,6 +48,7 @@ pub enum SnapshotWrite {
 }
 
 type OnSave = dyn Fn(&Persister) + Send + Sync;
+type OnWrite = dyn Fn(Write<'_>) + Send + Sync;
 
 #[derive(Clone, Default)]
 pub(crate) struct Saved {
@@ -54,6 +62,9 @@ pub(crate) struct Saved {
     pub(crate) sealed: bool,
     pub(crate) before_save: Vec<Arc<OnSave>>,
     pub(crate) on_save: Vec<Arc<OnSave>>,
+    pub(crate) on_write: Option<Arc<OnWrite>>,
+    /// How many bytes of the Raft state do not count towards its size.
+    pub(crate) allowance: usize,
 }
 
 impl Persister {
@@ -67,6 +78,63 @@ impl Persister {
     /// This never fails. It may block for a few milliseconds, like a real disk; once it returns, the data is
     /// saved. On a sealed persister it does nothing.
     pub fn save(&self, raft_state: Vec<u8>, snapshot: SnapshotWrite) {
+        let snapshot = match snapshot {
+            SnapshotWrite::Keep => None,
+            SnapshotWrite::Replace(bytes) => Some(Arc::new(bytes)),
+        };
+        self.save_whole(raft_state, snapshot);
+    }
+
+    /// Like [`save`](Self::save), but shares the snapshot with the caller. Saving the same one again costs nothing.
+    pub fn save_shared(&self, raft_state: Vec<u8>, snapshot: &Bytes) {
+        self.save_whole(raft_state, Some(snapshot.clone().into()));
+    }
+
+    /// Replaces the first `replaced` bytes of the Raft state with `head`, and appends `tail`, atomically. Unlike
+    /// [`save`](Self::save), this takes no longer if the log between the two is long.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the Raft state has fewer than `replaced` bytes.
+    pub fn save_appended(&self, replaced: usize, head: &[u8], tail: &[u8]) {
+        self.begin_save();
+        self.write(Write::Appended { replaced, head, tail });
+        self.finish_save(|saved| {
+            let state = Arc::make_mut(&mut saved.raft_state);
+            let size = state.len();
+            assert!(replaced <= size, "cannot replace {replaced} bytes of a Raft state of {size}");
+            if replaced == head.len() {
+                state[..replaced].copy_from_slice(head);
+            } else {
+                state.splice(..replaced, head.iter().copied());
+            }
+            state.extend_from_slice(tail);
+        });
+    }
+
+    /// Writes a snapshot in advance, so that [`save_shared`](Self::save_shared) takes little time for it. This changes
+    /// nothing that can be read, also after a crash. It may block for long, so call it without holding a lock.
+    pub fn prepare_snapshot(&self, snapshot: &Bytes) {
+        self.write(Write::Prepared(&snapshot.clone().into()));
+    }
+
+    fn save_whole(&self, raft_state: Vec<u8>, snapshot: Option<Arc<Vec<u8>>>) {
+        self.begin_save();
+        let raft_state = Arc::new(raft_state);
+        // Equal pointers spare the comparison of the bytes.
+        let is_new = |new: &Arc<Vec<u8>>| *new != self.saved.lock().snapshot;
+        let snapshot = snapshot.filter(is_new);
+        self.write(Write::Whole { raft_state: &raft_state, snapshot: snapshot.as_ref() });
+        self.finish_save(|saved| {
+            saved.raft_state = raft_state;
+            if let Some(snapshot) = snapshot {
+                saved.snapshot = snapshot;
+                saved.snapshots += 1;
+            }
+        });
+    }
+
+    fn begin_save(&self) {
         let before_save = {
             let saved = self.saved.lock();
             if saved.sealed { Vec::new() } else { saved.before_save.clone() }
@@ -74,18 +142,25 @@ impl Persister {
         for before_save in before_save {
             before_save(self);
         }
+    }
+
+    fn write(&self, write: Write<'_>) {
+        let on_write = {
+            let saved = self.saved.lock();
+            if saved.sealed { None } else { saved.on_write.clone() }
+        };
+        if let Some(on_write) = on_write {
+            on_write(write);
+        }
+    }
+
+    fn finish_save(&self, change: impl FnOnce(&mut Saved)) {
         let on_save = {
             let mut saved = self.saved.lock();
             if saved.sealed {
                 return;
             }
-            saved.raft_state = Arc::new(raft_state);
-            if let SnapshotWrite::Replace(bytes) = snapshot
-                && bytes != *saved.snapshot
-            {
-                saved.snapshot = Arc::new(bytes);
-                saved.snapshots += 1;
-            }
+            change(&mut saved);
             saved.saves += 1;
             saved.on_save.clone()
         };
@@ -105,9 +180,20 @@ impl Persister {
         self.saved.lock().snapshot.to_vec()
     }
 
+    /// Returns the last saved snapshot without copying it.
+    pub fn shared_snapshot(&self) -> Bytes {
+        Bytes::from(Arc::clone(&self.saved.lock().snapshot))
+    }
+
     /// Returns the size of the Raft state in bytes, without the snapshot.
+    ///
+    /// The tests count every byte. `raftd` counts fewer when the snapshot is large, so that a service with a fixed
+    /// limit then takes snapshots less often.
     pub fn raft_state_size(&self) -> usize {
-        self.saved.lock().raft_state.len()
+        let saved = self.saved.lock();
+        let size = saved.raft_state.len();
+        // A state that is not empty must not look empty.
+        size.saturating_sub(saved.allowance).max(size.min(1))
     }
 
     /// Returns the size of the snapshot in bytes.
@@ -160,6 +246,29 @@ mod tests {
         successor.save(b"b".to_vec(), SnapshotWrite::Keep);
         assert_eq!(contents(&disk), (b"a".to_vec(), b"snap".to_vec()));
         assert_eq!((disk.saves(), successor.saves()), (1, 2));
+    }
+
+    #[test]
+    fn an_appending_save_replaces_the_head_and_leaves_earlier_copies_alone() {
+        let disk = Persister::new();
+        disk.save(b"T9|a".to_vec(), SnapshotWrite::Replace(b"snap".to_vec()));
+        let successor = disk.copy();
+        successor.save_appended(2, b"T10", b"bc");
+        disk.save_appended(2, b"T8", b"late");
+        assert_eq!(contents(&successor), (b"T10|abc".to_vec(), b"snap".to_vec()));
+        assert_eq!(disk.read_raft_state(), b"T9|a");
+    }
+
+    #[test]
+    fn a_prepared_snapshot_counts_only_once_it_is_saved() {
+        let disk = Persister::new();
+        let snapshot = Bytes::from(b"snap");
+        disk.prepare_snapshot(&snapshot);
+        assert_eq!((disk.saves(), disk.snapshot_size()), (0, 0));
+        disk.save_shared(b"a".to_vec(), &snapshot);
+        disk.save_shared(b"b".to_vec(), &snapshot);
+        assert_eq!((disk.saves(), disk.snapshots()), (2, 1));
+        assert_eq!(disk.shared_snapshot().as_ptr(), snapshot.as_ptr());
     }
 
     /// Until a slow save is complete, the disk has its old contents.
