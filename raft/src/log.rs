@@ -65,6 +65,19 @@ impl Log {
         self.entries.get(offset..).unwrap_or(&[])
     }
 
+    /// The entries from `first` on whose commands fit into `max_bytes`, but at least one if there is any.
+    pub(crate) fn batch_from(&self, first: LogIndex, max_bytes: usize) -> &[Entry] {
+        let entries = self.entries_from(first);
+        let mut bytes = 0;
+        for (count, entry) in entries.iter().enumerate() {
+            bytes += entry.command.len();
+            if bytes > max_bytes && count > 0 {
+                return &entries[..count];
+            }
+        }
+        entries
+    }
+
     /// The last entry with an index of at most `limit.index` and a term of at most `limit.term`, or
     /// `last_included` if there is none after the snapshot; `None` if `limit` is before `last_included`. Terms never
     /// decrease, so no entry after the returned one is in a log that ends with `limit`.

@@ -2,7 +2,7 @@
 //!
 //! - New entries are sent immediately, but at most one request with entries or a snapshot is in flight
 //!   to each follower. Commands that arrive meanwhile are sent together once it is acknowledged.
-//! - Entries that are not acknowledged are sent again with the next heartbeat.
+//! - Entries that are not acknowledged are sent again with the next heartbeat, or later if they are large.
 
 use std::time::Duration;
 
@@ -22,6 +22,15 @@ pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(20);
 pub(crate) const SNAPSHOT_RESEND_AFTER: Duration = Duration::from_millis(500);
 /// A follower that has not replied for this time is sent only heartbeats.
 pub(crate) const UNREACHABLE_AFTER: Duration = Duration::from_secs(1);
+/// The most bytes of commands in one request, unless a single command is larger. A follower saves them before it
+/// looks at the next heartbeat.
+pub(crate) const MAX_BATCH_BYTES: usize = 1 << 20;
+
+/// How long a request of this size may take to arrive: 50 ms for every full 100 kB. To send it again within that
+/// time would only add to the load of a slow link.
+fn transfer_time(bytes: usize) -> Duration {
+    Duration::from_millis(50 * (bytes / 100_000) as u64)
+}
 
 /// What a leader knows about one follower (Figure 2, "Volatile state on leaders"), and has sent to it.
 #[derive(Debug, Default)]
@@ -113,33 +122,51 @@ impl State {
     /// The next request for a follower: the entries or the snapshot that it lacks, or a heartbeat.
     fn next_request(&mut self, to: ServerId, now: Time) -> Request {
         let included = self.log.last_included();
+        let follower = self.follower(to).expect("only leaders send");
+        follower.next_send = now + HEARTBEAT_INTERVAL;
+        if follower.can_send(now) && follower.next_index <= included.index {
+            Request::Install(self.snapshot_request(to, now))
+        } else {
+            Request::Append(self.append_request(to, now))
+        }
+    }
+
+    fn snapshot_request(&mut self, to: ServerId, now: Time) -> InstallSnapshotArgs {
+        let last_included = self.log.last_included();
+        let data = self.snapshot.clone();
+        debug!(target: "snap", "sends {last_included} to {to}");
+        let resend_at = now + SNAPSHOT_RESEND_AFTER + transfer_time(data.len());
+        let sent = InFlight { first: last_included.index, last: last_included.index, resend_at };
+        self.follower(to).expect("only leaders send").in_flight = Some(sent);
+        InstallSnapshotArgs { term: self.current_term, leader_id: self.me, last_included, data }
+    }
+
+    fn append_request(&mut self, to: ServerId, now: Time) -> AppendEntriesArgs {
         let Role::Leader { followers } = &mut self.role else { unreachable!("only leaders send") };
         let follower = followers.get_mut(&to).expect("every peer is a follower");
-        follower.next_send = now + HEARTBEAT_INTERVAL;
-        let (term, leader_id) = (self.current_term, self.me);
-        let can_send = follower.can_send(now);
-        if can_send && follower.next_index <= included.index {
-            let (first, last) = (included.index, included.index);
-            let resend_at = now + SNAPSHOT_RESEND_AFTER;
-            follower.in_flight = Some(InFlight { first, last, resend_at });
-            debug!(target: "snap", "sends {included} to {to}");
-            let (last_included, data) = (included, self.snapshot.clone());
-            return Request::Install(InstallSnapshotArgs { term, leader_id, last_included, data });
-        }
         // If a snapshot is needed but cannot be sent now, a heartbeat has its last included entry as `prev_log`.
+        let included = self.log.last_included();
         let prev_log = self.log.id_at(follower.next_index.prev()).unwrap_or(included);
         let first = prev_log.index.next();
-        let entries = if can_send { self.log.entries_from(first).to_vec() } else { Vec::new() };
-        let leader_commit = self.commit_index;
-        let args = AppendEntriesArgs { term, leader_id, prev_log, entries, leader_commit };
+        let can_send = follower.can_send(now);
+        let entries = if can_send { self.log.batch_from(first, MAX_BATCH_BYTES) } else { &[] };
+        let args = AppendEntriesArgs {
+            term: self.current_term,
+            leader_id: self.me,
+            prev_log,
+            entries: entries.to_vec(),
+            leader_commit: self.commit_index,
+        };
         let last = args.last_index();
         if last >= first {
             debug!(target: "log", "sends {first}..={last} to {to}");
-            let resend_at = now + HEARTBEAT_INTERVAL;
+            let bytes = entries.iter().map(|entry| entry.command.len()).sum();
+            let next_heartbeat = now + HEARTBEAT_INTERVAL;
+            let resend_at = next_heartbeat + transfer_time(bytes);
             follower.in_flight = Some(InFlight { first, last, resend_at });
         }
-        follower.commit_sent = follower.commit_sent.max(leader_commit.min(last));
-        Request::Append(args)
+        follower.commit_sent = follower.commit_sent.max(args.leader_commit.min(last));
+        args
     }
 
     /// Handles the loss of a request or its reply. A lost RequestVote is repeated by the next election.

@@ -13,7 +13,7 @@ use labrt::{thread, time::Instant};
 use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, Persister, RaftView, ServerId, Term};
 use rand::RngExt;
 
-use crate::message::{Call, Request};
+use crate::message::{Call, InstallSnapshotArgs, Request};
 use crate::state::{State, Time};
 
 /// One server of a Raft cluster. This is a handle: clones are cheap and refer to the same server. None of
@@ -42,9 +42,10 @@ impl Raft {
     ) -> Raft {
         assert!(me < peers.len(), "server {me} is not among the {} peers", peers.len());
         let seed = labrt::rand::rng().random();
-        let state = State::new(ServerId(me), peers.len(), persister, seed);
+        let state = State::new(ServerId(me), peers.len(), Arc::clone(&persister), seed);
         let shared = Arc::new(Shared {
             peers,
+            persister,
             apply,
             started_at: Instant::now(),
             killed: AtomicBool::new(false),
@@ -59,11 +60,16 @@ impl Raft {
 
     /// Returns the handlers of this server's RPCs. Each request runs in its own task.
     pub fn service(&self) -> Service {
-        let [votes, appends, installs] = [(); 3].map(|()| Arc::clone(&self.shared));
+        let votes = Arc::clone(&self.shared);
+        let appends = Arc::clone(&self.shared);
+        let installs = Arc::clone(&self.shared);
         Service::new()
             .on(move |args| votes.event(|state, now| state.on_request_vote(&args, now)))
             .on(move |args| appends.event(|state, now| state.on_append_entries(args, now)))
-            .on(move |args| installs.event(|state, now| state.on_install_snapshot(&args, now)))
+            .on(move |args: InstallSnapshotArgs| {
+                installs.persister.prepare_snapshot(&args.data);
+                installs.event(|state, now| state.on_install_snapshot(&args, now))
+            })
     }
 
     /// Appends a command to the log and returns immediately, before it is committed. A command can be any bytes.
@@ -92,6 +98,8 @@ impl Raft {
     ///
     /// Panics if the command at `index` has not been delivered yet.
     pub fn snapshot(&self, index: LogIndex, snapshot: Vec<u8>) {
+        let snapshot = Bytes::from(snapshot);
+        self.shared.persister.prepare_snapshot(&snapshot);
         self.shared.state.lock().take_snapshot(index, snapshot);
     }
 
@@ -120,6 +128,8 @@ impl fmt::Debug for Raft {
 
 struct Shared {
     peers: Vec<ClientEnd>,
+    /// For writing a snapshot before the lock is taken: a large one would hold up heartbeats.
+    persister: Arc<Persister>,
     apply: Sender<ApplyMsg>,
     /// The instant at which [`Time`] is zero.
     started_at: Instant,
@@ -170,8 +180,10 @@ impl Shared {
             }
             let mut state = self.state.lock();
             state.timer_deadline = state.deadline();
+            if self.is_killed() {
+                return;
+            }
             match self.started_at.checked_add(state.timer_deadline) {
-                _ if self.is_killed() => {}
                 Some(deadline) => drop(self.timer.wait_until(&mut state, deadline)),
                 None => self.timer.wait(&mut state),
             }

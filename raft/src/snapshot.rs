@@ -1,7 +1,7 @@
 //! Snapshots: log compaction, and InstallSnapshot (§7, Figure 13).
 
 use labgob::Bytes;
-use raftapi::{EntryId, LogIndex, ServerId, SnapshotWrite};
+use raftapi::{EntryId, LogIndex, ServerId};
 use tracing::debug;
 
 use crate::message::{InstallSnapshotArgs, InstallSnapshotReply};
@@ -12,7 +12,7 @@ impl State {
     ///
     /// Does nothing if there is already a snapshot up to `index` or beyond. It may have come from the
     /// leader and not have reached the service yet.
-    pub(crate) fn take_snapshot(&mut self, index: LogIndex, data: Vec<u8>) {
+    pub(crate) fn take_snapshot(&mut self, index: LogIndex, data: Bytes) {
         if index <= self.log.last_included().index {
             return;
         }
@@ -38,7 +38,7 @@ impl State {
             debug!(target: "snap", "installs {}", args.last_included);
             self.commit_index = args.last_included.index;
             self.pending_snapshot = true; // 8
-            self.adopt_snapshot(args.last_included, args.data.to_vec()); // 5, 6, 7
+            self.adopt_snapshot(args.last_included, args.data.clone()); // 5, 6, 7
         }
         self.persist(); // the term may be new even if the snapshot was ignored
         InstallSnapshotReply { term: self.current_term }
@@ -60,10 +60,10 @@ impl State {
     }
 
     /// Replaces the entries up to `id` with a snapshot, and saves the log and the snapshot together.
-    fn adopt_snapshot(&mut self, id: EntryId, data: Vec<u8>) {
+    fn adopt_snapshot(&mut self, id: EntryId, data: Bytes) {
         self.log.compact_to(id);
-        self.snapshot = Bytes::from(data.as_slice());
-        self.save(SnapshotWrite::Replace(data));
+        self.snapshot = data;
+        self.save();
     }
 }
 

@@ -68,7 +68,7 @@ impl State {
             current_term: Term(0),
             voted_for: None,
             log: Log::default(),
-            snapshot: Bytes::from(persister.read_snapshot()),
+            snapshot: persister.shared_snapshot(),
             persister,
             saved: Saved::default(),
             role: Role::Follower { leader: None },

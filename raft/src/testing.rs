@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 
 use labgob::Bytes;
 use raftapi::harness::Disk as _;
-use raftapi::{EntryId, LogIndex, Persister, ServerId, SnapshotWrite, Term};
+use raftapi::{EntryId, LogIndex, Persister, ServerId, Term};
 
 use crate::{
     log::{Entry, Log},
@@ -52,9 +52,10 @@ pub(crate) fn follower(servers: usize, term: u64, terms: &[u64]) -> State {
 pub(crate) fn follower_with(servers: usize, term: u64, log: &Log) -> State {
     let mut state = State::new(S0, servers, Arc::new(Persister::new()), 0);
     (state.current_term, state.log) = (Term(term), log.clone());
-    let snapshot = format!("snapshot at {}", log.last_included()).into_bytes();
-    let has_snapshot = log.last_included().index > LogIndex(0);
-    state.save(if has_snapshot { SnapshotWrite::Replace(snapshot) } else { SnapshotWrite::Keep });
+    if log.last_included().index > LogIndex(0) {
+        state.snapshot = Bytes::from(format!("snapshot at {}", log.last_included()).into_bytes());
+    }
+    state.save();
     State::new(S0, servers, state.persister, 0)
 }
 

@@ -23,8 +23,13 @@ use raft::{Persister, Raft};
 
 /// Runs a story on 50 seeds, or as many as `LAB_RUNS` says.
 pub(crate) fn on_many_seeds(story: fn()) {
+    on_seeds(50, story);
+}
+
+/// Runs a story on `count` seeds, or as many as `LAB_RUNS` says.
+pub(crate) fn on_seeds(count: u64, story: fn()) {
     let runs = std::env::var("LAB_RUNS").ok().filter(|runs| !runs.is_empty());
-    let seeds = runs.map_or(50, |runs| {
+    let seeds = runs.map_or(count, |runs| {
         runs.parse::<NonZeroU64>().expect("LAB_RUNS is a number of seeds, 1 or more").get()
     });
     for seed in 0..seeds {

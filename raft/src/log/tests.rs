@@ -35,3 +35,11 @@ fn last_at_or_before_skips_whole_terms() {
     assert_eq!(log.last_at_or_before(id(1, 2)), Some(id(1, 2)));
     assert_eq!(log.last_at_or_before(id(1, 1)), None);
 }
+
+#[test]
+fn a_batch_is_bounded_but_never_empty() {
+    let log = log(id(0, 0), &[1, 1, 1]); // each command has 5 bytes
+    let lengths = [0, 9, 10, 99].map(|max_bytes| log.batch_from(LogIndex(1), max_bytes).len());
+    assert_eq!(lengths, [1, 1, 2, 3]);
+    assert!(log.batch_from(LogIndex(4), 99).is_empty());
+}

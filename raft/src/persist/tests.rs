@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
-use raftapi::Persister;
 use raftapi::harness::Disk as _;
+use raftapi::{Persister, SnapshotWrite};
 
 use super::*;
 use crate::testing::{S0, S1, follower, id, log};
@@ -12,6 +12,8 @@ fn a_restarted_server_has_the_state_that_was_last_saved() {
     let history = [
         log(id(0, 0), &[1, 1, 1]),
         log(id(0, 0), &[1, 1, 1, 2, 2]), // appended
+        log(id(0, 0), &[1; 300]),        // a conflict, and a longer header
+        log(id(0, 0), &[1; 301]),        // appended
         log(id(0, 0), &[1, 1, 3]),       // a conflict, and a shorter log
         log(id(1, 2), &[3, 3, 3]),       // compacted and appended
         log(id(3, 5), &[]),              // compacted to the end

@@ -57,7 +57,7 @@ fn leader_of_a_laggard(log: &Log) -> (State, InstallSnapshotArgs) {
 fn a_snapshot_replaces_the_entries_up_to_it() {
     let mut state = applied(3, &[1, 1, 2, 3]);
     let saves = state.persister.saves();
-    state.take_snapshot(LogIndex(3), b"at 3".to_vec());
+    state.take_snapshot(LogIndex(3), b"at 3".into());
     assert_eq!(state.persister.saves(), saves + 1, "both are saved together");
     assert_eq!(state.log, log(id(2, 3), &[3]));
     assert_eq!((state.commit_index, state.log.last_entry()), (LogIndex(4), id(3, 4)));
@@ -74,10 +74,10 @@ fn a_snapshot_replaces_the_entries_up_to_it() {
 #[test]
 fn a_snapshot_that_is_not_newer_is_ignored() {
     let mut state = applied(3, &[1, 1, 2, 3]);
-    state.take_snapshot(LogIndex(3), b"at 3".to_vec());
+    state.take_snapshot(LogIndex(3), b"at 3".into());
     let saves = state.persister.saves();
     for index in [0, 2, 3] {
-        state.take_snapshot(LogIndex(index), b"again".to_vec());
+        state.take_snapshot(LogIndex(index), b"again".into());
     }
     assert_eq!((state.log.last_included(), &*state.snapshot), (id(2, 3), b"at 3".as_slice()));
     assert_eq!(state.persister.saves(), saves);
@@ -86,7 +86,7 @@ fn a_snapshot_that_is_not_newer_is_ignored() {
 #[test]
 #[should_panic(expected = "snapshot up to i4, but only i3 was delivered")]
 fn a_snapshot_of_undelivered_entries_panics() {
-    applied(3, &[1, 1, 2]).take_snapshot(LogIndex(4), vec![]);
+    applied(3, &[1, 1, 2]).take_snapshot(LogIndex(4), Bytes::default());
 }
 
 // InstallSnapshot, at the follower.
@@ -135,7 +135,7 @@ fn an_older_snapshot_is_ignored() {
 fn the_services_own_snapshot_does_not_replace_a_newer_installed_one() {
     let mut state = applied(3, &[1, 1, 2, 3]);
     state.on_install_snapshot(&install(3, id(3, 9)), NOW);
-    state.take_snapshot(LogIndex(4), b"at 4".to_vec()); // the service has not received the newer one yet
+    state.take_snapshot(LogIndex(4), b"at 4".into()); // the service has not received the newer one yet
     assert_eq!(state.log.last_included(), id(3, 9));
     assert_eq!(delivered(&mut state), [9]);
 }

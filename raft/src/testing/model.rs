@@ -215,7 +215,7 @@ impl Model {
         let base = server.state.log.last_included().index;
         if server.applied > base {
             let index = LogIndex(self.rng.random_range(base.0 + 1..=server.applied.0));
-            server.state.take_snapshot(index, index.to_string().into_bytes());
+            server.state.take_snapshot(index, index.to_string().into_bytes().into());
         }
     }
 
