@@ -1,5 +1,5 @@
 use timeline::Run;
-use timeline::model::{Call, Change, Event, EventKind, Fate, Leg};
+use timeline::model::{Call, Change, Event, EventKind, Extension, Fate, Leg};
 
 use crate::Conjunct::*;
 use crate::{Conjunct, Outcome, check};
@@ -180,6 +180,7 @@ fn what_is_not_understood_is_not_refused() {
     );
     for (run, why) in [
         (Run { derived: vec![0], ..run(&buggy) }, "returns None"),
+        (Run { extensions: vec![Extension::Membership], ..run(&buggy) }, "does not apply"),
         (run(&buggy.replace("\"vote\"", "\"hidden\"")), "no votes"),
         (run(&buggy.replace("both \"term\":1", "both \"term\":2")), "first election"),
         (run(&buggy.replace("last_index", "trial")), "`trial`"),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use timeline::Run;
-use timeline::model::{Change, EventKind, Micros, Role};
+use timeline::model::{Change, EventKind, Extension, Micros, Role};
 use timeline::replay::{Replay, State};
 use timeline::words::Words;
 
@@ -14,11 +14,24 @@ use crate::{Outcome, Refusal};
 /// Checks a run up to the first step that the specification does not permit.
 pub fn check(run: &Run) -> Outcome {
     let words: Vec<Words> = run.contents.iter().map(|text| Words::of(text)).collect();
-    let messages = messages::read(run, &words);
+    let messages = applies_to(run).and_then(|()| messages::read(run, &words));
     match messages.and_then(|messages| trust_views(run, &messages).map(|()| messages)) {
         Ok(messages) => Walk::new(run, &messages).finish(),
         Err(why) => Outcome { unchecked: vec![format!("any step: {why}")], ..Outcome::default() },
     }
+}
+
+/// Returns an error if the run is not one of a single Raft as the specification has it.
+fn applies_to(run: &Run) -> Result<(), String> {
+    let what = match run.extensions.first() {
+        None if run.groups.is_empty() => return Ok(()),
+        None => "several groups at once",
+        Some(Extension::PreVote) => "servers that ignore candidates while they have a leader",
+        Some(Extension::Transfer) => "a transfer of leadership",
+        Some(Extension::Membership) => "a changing set of voters",
+        Some(_) => "entries that are not commands",
+    };
+    Err(format!("it does not apply to {what}"))
 }
 
 /// Returns an error if the views do not show the variables of the specification.

@@ -186,7 +186,9 @@ impl Dialect {
             });
             let texts: Vec<(usize, &str, &str)> = texts.collect();
 
-            let named = Method::named(name);
+            // The messages of an extension may have the shape of any other.
+            let unknown = (!run.extensions.is_empty()).then_some(Method::Other);
+            let named = Method::named(name).or(unknown);
             if let Some(named) = named.filter(|named| is_usual(*named, &texts)) {
                 dialect.usual.insert(method, named);
                 continue;

@@ -39,8 +39,7 @@ pub(super) fn rejects_before_snapshot(seen: &Seen, calls: &[&Exchange]) -> Optio
     let (leader, follower) = calls.first().map(|call| (call.from, call.to))?;
     // Where the snapshots of a student's service end is not known exactly.
     let (saved, applied) = seen.last_snapshot(follower).unwrap_or_default();
-    let exact =
-        seen.snapshot_of(follower).filter(|end| *end >= applied || seen.run.operations.is_empty());
+    let exact = seen.snapshot_of(follower).filter(|end| *end >= applied || !seen.has_service);
     let end = exact.unwrap_or(applied);
 
     let all = rejected(seen, calls);

@@ -17,7 +17,7 @@ use labrecord::Verdict;
 
 use crate::hints;
 pub(crate) use crate::model::seconds as at;
-use crate::model::{Micros, Role, Run};
+use crate::model::{Extension, Micros, Role, Run};
 use crate::rules::Act;
 use seen::Seen;
 pub(crate) use seen::waiting_since;
@@ -79,6 +79,14 @@ impl Diagnosis {
     pub fn of(run: &Run) -> Option<Diagnosis> {
         let verdict = run.verdict.as_ref()?;
         let seen = Seen::of(run, verdict.at);
+        if !run.extensions.is_empty() {
+            // Every extension changes when elections are held. Only these two leave replication as it is.
+            let keeps_replication =
+                |it: &Extension| matches!(it, Extension::PreVote | Extension::Transfer);
+            let applies =
+                verdict.kind == Verdict::Liveness && run.extensions.iter().all(keeps_replication);
+            return if applies { replication::diagnose(&seen) } else { None };
+        }
         match (verdict.kind, verdict.title.as_str()) {
             (Verdict::Liveness, titles::NEEDLESS_ELECTION | titles::TERM_KEEPS_CHANGING) => {
                 elections::terms(&seen).or_else(|| elections::needless(&seen))

@@ -27,6 +27,7 @@ pub(super) struct Seen<'a> {
     /// When the run failed.
     pub(super) until: Micros,
     pub(super) up: Vec<bool>,
+    pub(super) has_service: bool,
 }
 
 impl<'a> Seen<'a> {
@@ -37,7 +38,7 @@ impl<'a> Seen<'a> {
         let from = waiting_since(run, until);
         let replay = Replay::after(run.servers, events);
         let up = replay.servers.iter().map(|server| server.up).collect();
-        Seen { run, events, calls, from, until, up }
+        Seen { run, events, calls, from, until, up, has_service: crate::rules::has_service(run) }
     }
 
     pub(super) fn events_of(&self, server: usize) -> impl DoubleEndedIterator<Item = &'a Event> {
@@ -124,7 +125,7 @@ impl<'a> Seen<'a> {
 
     /// Returns `false` if nothing shows what servers apply, as in a recording of real processes.
     pub(super) fn knows_applied(&self) -> bool {
-        self.run.operations.is_empty()
+        !self.has_service
             || self.events.iter().any(|event| matches!(event.what, EventKind::Applied { .. }))
     }
 
@@ -136,7 +137,7 @@ impl<'a> Seen<'a> {
                 Some(self.snapshot_of(server).or_else(of_service).unwrap_or(0))
             }
             // In Lab 4, the student's service takes the snapshots, and they are not recorded.
-            EventKind::State(ref change) if !self.run.operations.is_empty() => change.applied,
+            EventKind::State(ref change) if self.has_service => change.applied,
             EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => Some(index),
             _ => None,
         });

@@ -1,7 +1,7 @@
 //! Rules for servers that commit and apply entries.
 
 use crate::hints;
-use crate::model::{Micros, Role};
+use crate::model::{Extension, Micros, Role};
 use crate::replay::{Server, State};
 use crate::table::Table;
 
@@ -229,7 +229,10 @@ fn counts(context: &mut Context) {
             servers.len()
         );
         miscounts(context, index, text);
-    } else if copies == context.majority() && saves(&servers[server]) == Some(false) {
+    } else if copies == context.majority()
+        && !context.run.extensions.contains(&Extension::Membership)
+        && saves(&servers[server]) == Some(false)
+    {
         let text = format!(
             "S{server} commits T{term}:i{index} and counts its own copy, which it has not saved"
         );

@@ -202,6 +202,8 @@ fn refusal(context: &mut Context, message: &Message) {
         && memory.role == Role::Follower
         && (theirs, last) >= (own, index)
         && !hears_a_leader(context)
+        // A learner refuses, and so does a server that may have promised a lease before it restarted.
+        && context.run.extensions.is_empty()
     {
         let text = format!(
             "S{server} refuses S{other} its vote in T{term}, although it has not voted, and S{other}'s log, up to T{theirs}:i{last}, is at least as up-to-date as its own, up to T{own}:i{index}"

@@ -214,8 +214,13 @@ fn alone(context: &mut Context, old: &State) {
         return;
     }
     if new.role == Role::Leader {
-        let of_raft = context.run.test.starts_with("raft_");
-        if new.is_elected_since(old) && of_raft && !context.is_commanded() {
+        // Only in Lab 3 is it certain that the test makes all calls of `start`.
+        let is_lab_3 = context.run.test.starts_with("raft_");
+        if new.is_elected_since(old)
+            && is_lab_3
+            && !context.may_append_unrecorded()
+            && !context.is_commanded()
+        {
             let text = format!(
                 "S{server} begins to lead T{} and adds T{term}:i{index}, a command that no client has sent",
                 new.term

@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use crate::hints;
-use crate::model::{Change, Event, EventKind, Micros, Role, Run};
+use crate::model::{Change, Event, EventKind, Extension, Micros, Role, Run};
 use crate::replay::State;
 use crate::table::Table;
 use talk::{History, Message};
@@ -157,14 +157,39 @@ pub enum Rule {
     Clients,
 }
 
+/// Returns the rules that a correct server may break with the extensions of this run.
+pub(crate) fn unchecked(run: &Run) -> Vec<Rule> {
+    use Rule::{Elections, Followers, InOrder, Majority, NewerTerm, Progress, Speech, Stored};
+    let broken_by = |extension: &Extension| match extension {
+        // A pre-vote carries a term that nobody enters, and postpones elections without limit.
+        Extension::PreVote => vec![Elections, NewerTerm],
+        // The target campaigns right after a heartbeat, and the leader steps down of its own accord.
+        Extension::Transfer => vec![Elections],
+        // Only commands are recorded as applied.
+        Extension::OtherEntries => vec![InOrder],
+        // Only members count, campaign, are sent anything, or are listened to.
+        _ => vec![Majority, Stored, Progress, Followers, Elections, Speech, NewerTerm],
+    };
+    run.extensions.iter().flat_map(broken_by).collect()
+}
+
+/// Returns `true` if the servers have a service of their own, whose calls of `start` and `snapshot` are not recorded.
+pub(crate) fn has_service(run: &Run) -> bool {
+    !run.operations.is_empty() || run.calls.iter().any(|call| call.from >= run.servers)
+}
+
 /// Returns the violations in a run, in order, without repetitions, and with a limit for each server and rule.
 pub fn findings(run: &Run) -> Vec<Finding> {
+    // A run without servers has groups, each with a run of its own.
+    if run.servers == 0 {
+        return Vec::new();
+    }
     let messages = talk::messages(run);
-    let is_understood = talk::are_understood(run, &messages);
+    let is_understood = run.extensions.is_empty() && talk::are_understood(run, &messages);
     let mut checker = RuleChecker {
         run,
         is_understood,
-        past: History::new(run.servers),
+        past: History::new(run),
         found: Vec::new(),
         starting: BTreeSet::new(),
         promises: promises::Promises::default(),
@@ -188,6 +213,8 @@ pub fn findings(run: &Run) -> Vec<Finding> {
     checker.end(last);
     let mut found = checker.found;
     timers::excuse(run, &mut found);
+    let unchecked = unchecked(run);
+    found.retain(|finding| !unchecked.contains(&finding.rule));
     let (mut known, mut counts) = (BTreeSet::new(), Table::default());
     found.retain(|&Finding { server, rule, act, term, index, .. }| {
         let count = counts.or_insert((server, rule), 0);
@@ -415,6 +442,11 @@ impl<'a> Context<'a> {
         let fed = self.past.fed.get(&self.server);
         fed.is_some_and(|at| at + SOON > self.at)
             || self.past.open.values().any(|server| *server == self.server)
+    }
+
+    /// Returns `true` if a leader may append entries for which no call of `start` is recorded.
+    fn may_append_unrecorded(&self) -> bool {
+        self.past.has_service || self.run.extensions.contains(&Extension::OtherEntries)
     }
 
     /// Returns `true` if this server accepts a command of the test at this instant.

@@ -231,10 +231,8 @@ fn acknowledges(context: &mut Context, message: &Message) -> Option<()> {
 /// Returns `true` if a server's log may have grown at this instant. Commands that a service starts for clients are
 /// not recorded, so a leader with clients may always have accepted one.
 fn may_grow(context: &Context) -> bool {
-    let has_clients = !context.run.operations.is_empty();
-    context.is_fed()
-        || (has_clients && context.memory().role == Role::Leader)
-        || (!has_clients && context.is_commanded())
+    let leads = context.memory().role == Role::Leader;
+    context.is_fed() || context.is_commanded() || (leads && context.may_append_unrecorded())
 }
 
 /// Checks the first observed state of a server that has restarted.

@@ -114,7 +114,7 @@ impl Spoken {
                     truncates(told, context, bytes);
                 }
                 // In Lab 4, only a save shows that the service has taken a snapshot.
-                let has_service = !context.run.operations.is_empty();
+                let has_service = context.past.has_service;
                 if has_service && !same && snapshot > 0 && told.applied > told.snapshot {
                     told.snapshot = told.applied;
                     told.log.step(context, Act::Snapshot, "saves a snapshot".to_owned());
@@ -188,7 +188,7 @@ impl Spoken {
         });
         let started = self.commands.get(&(index, term));
         // In Lab 4, it is not known what `start` returns.
-        let has_service = !context.run.operations.is_empty();
+        let has_service = context.past.has_service;
         if !is_subject || has_service || started.is_some_and(|(own, _)| own == command) {
             return;
         }

@@ -233,6 +233,7 @@ pub(crate) fn messages(run: &Run) -> Vec<Message> {
 #[derive(Default)]
 pub(crate) struct History {
     pub(crate) replay: Replay,
+    pub(crate) has_service: bool,
     /// The first server that was observed to lead each term.
     pub(crate) leaders: Table<u64, usize>,
     /// For each committed index: the entry's term, the server that committed it, and in which term.
@@ -264,8 +265,12 @@ pub(crate) struct History {
 }
 
 impl History {
-    pub(crate) fn new(servers: usize) -> History {
-        History { replay: Replay::new(servers), ..History::default() }
+    pub(crate) fn new(run: &Run) -> History {
+        History {
+            replay: Replay::new(run.servers),
+            has_service: super::has_service(run),
+            ..History::default()
+        }
     }
 
     /// Records what the new state of a server shows. `old` is its previous state.

@@ -143,7 +143,7 @@ impl Timers {
         let verdict = run.verdict.clone().unwrap_or_default();
         // The tests of Lab 4 pause servers without recording it.
         let slow = matches!(verdict.kind, Verdict::Liveness | Verdict::Budget)
-            && run.operations.is_empty();
+            && !crate::rules::has_service(run);
         Timers {
             slow,
             exceeded: verdict.subject.resource,

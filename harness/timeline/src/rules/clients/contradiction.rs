@@ -125,6 +125,9 @@ impl<'a> Clients<'a> {
         if self.of(operation).len() != 1 && !operation.reads {
             return; // the retry of a write that was done before
         }
+        if !self.run.extensions.is_empty() {
+            return; // it may hold a lease, or need a majority of fewer servers
+        }
         let Answer { server, came, left, .. } = answer;
         // A retry may be answered from the entry of an earlier attempt.
         let attempts = self.of(operation).into_iter().filter(|call| call.to == server);
