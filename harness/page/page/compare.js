@@ -34,7 +34,7 @@ class Comparison {
 
   get sentence() {
     if (!this.here && !this.there) return "Both runs are the same.";
-    const show = (token, of) => (token ? `${of} ${token.server !== undefined ? "S" + token.server + " " : ""}${token.text} (${seconds(token.at)})` : `${of} nothing more`);
+    const show = (token, of) => (token ? `${of} ${token.server !== undefined ? this.other.name(token.server) + " " : ""}${token.text} (${seconds(token.at)})` : `${of} nothing more`);
     const note = this.sameSeed ? "" : " The seeds differ, so times are not compared, and the first difference may not matter.";
     return `After ${number(this.equal)} equal events: ${show(this.here, "this run:")}; ${show(this.there, "the other:")}.${note}`;
   }

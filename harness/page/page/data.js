@@ -1,10 +1,66 @@
 // --- the run, indexed for fast access --------------------------------------------------------------
 
+/// Returns a run and its story with the servers of all groups numbered in one sequence, followed by the clients.
+/// Numbers within a server's state, such as its vote, remain those of its group.
+function joinGroups(whole, story = { findings: [], steps: [], subject: { servers: [] } }) {
+  const isRaft = (run) => !!run.derived?.length || run.events.some(({ what }) => what.state);
+  const outline = (name, run, first) => ({
+    name, first, members: [...Array(run.servers).keys()].map((s) => first + s), isRaft: isRaft(run),
+    hasMajority: isRaft(run) && !run.extensions?.includes("membership"),
+  });
+  if (!whole.groups?.length) return { run: whole, story, groups: [outline("", whole, 0)] };
+
+  const peers = [], groups = [];
+  for (const { name, run } of whole.groups) {
+    groups.push(outline(name, run, peers.length));
+    peers.push(...groups.at(-1).members.map((_, s) => (name ? `${name}.S${s}` : `S${s}`)));
+  }
+  const lists = { events: [], calls: [], methods: [], contents: [], gaps: [], derived: [], waiting: [], tracks: [] };
+  const run = { ...whole, ...lists, servers: peers.length, peers };
+  const joined = { ...story, findings: [], steps: [] };
+  const parts = [{ part: whole, told: story }, ...whole.groups.map((group, n) => ({ part: group.run, told: story.groups?.[n], group: groups[n] }))];
+  for (const { part, told, group } of parts) {
+    const numbers = [...group?.members ?? []];
+    for (const name of part.peers.slice(numbers.length)) numbers.push(peers.includes(name) ? peers.indexOf(name) : peers.push(name) - 1);
+    const moved = (item) => ({ ...item, server: numbers[item.server] });
+    const events = part.events.map(moved);
+    for (const event of events) if (event.what.link?.to !== undefined) event.what = { link: { ...event.what.link, to: numbers[event.what.link.to] } };
+    // Until the events are sorted, a step holds its event itself.
+    const step = (item) => ({
+      ...moved(item), text: group?.name ? `${group.name}: ${item.text}` : item.text,
+      event: events[item.event], call: (item.call ?? null) === null ? null : run.calls.length + item.call,
+    });
+    joined.findings.push(...(told?.findings ?? []).map(step));
+    joined.steps.push(...(told?.steps ?? []).map(step));
+    if (told?.unchecked?.length) joined.unchecked = told.unchecked;
+    if (group && told?.subject.servers.length) joined.subject = { ...told.subject, servers: told.subject.servers.map((s) => numbers[s]) };
+
+    const leg = (m) => m && { ...m, content: m.content === undefined ? undefined : run.contents.length + m.content };
+    run.calls = run.calls.concat(part.calls.map((call) => ({
+      ...call, from: numbers[call.from], to: numbers[call.to], method: run.methods.length + call.method, request: leg(call.request), reply: leg(call.reply),
+    })));
+    run.events = run.events.concat(events);
+    for (const list of ["methods", "contents"]) run[list] = run[list].concat(part[list]);
+    for (const list of ["waiting", "tracks"]) run[list].push(...(part[list] ?? []).map(moved));
+    run.derived.push(...(part.derived ?? []).map((s) => numbers[s]));
+    run.gaps.push(...part.gaps.filter((gap) => !run.gaps.includes(gap)));
+  }
+  const byTime = (a, b) => a.at - b.at;
+  const places = new Map(run.events.sort(byTime).map((event, i) => [event, i]));
+  for (const list of [joined.findings, joined.steps]) for (const item of list.sort(byTime)) item.event = places.get(item.event) ?? null;
+  return { run, story: joined, groups };
+}
+
 /// A recorded run, with everything that the page derives from it.
 class Recording {
-  constructor(run) {
+  constructor({ run, groups }) {
     this.run = run;
     this.servers = run.servers;
+    this.groups = groups;
+    this.groupOf = groups.flatMap((group) => group.members.map(() => group));
+    this.hasGroups = !!run.groups?.length;
+    this.isRaft = groups.some((group) => group.isRaft);
+    this.tracks = run.tracks ?? [];
     this.end = Math.max(run.end, 1);
     this.messages = this.flatten();
     this.byArrival = this.messages.filter((m) => m.arrived !== undefined).sort((a, b) => a.arrived - b.arrived);
@@ -47,7 +103,9 @@ class Recording {
     const messages = [], kinds = run.methods.map(kindOf);
     run.calls.forEach((call, i) => {
       const text = this.content(call.request);
-      const appends = kinds[call.method] === "append";
+      // The name of a method only has a meaning in Raft.
+      const kind = this.groupOf[call.to]?.isRaft ? kinds[call.method] : call.from < this.servers ? "append" : "client";
+      const appends = kind === "append" && this.groupOf[call.to]?.isRaft && this.groupOf[call.from] === this.groupOf[call.to];
       const empty = text === undefined ? call.request.bytes === least.get(call.method) : !/\[[^\]]/.test(text);
       const beat = appends && empty;
       const add = (leg, from, to, reply) => {
@@ -55,7 +113,7 @@ class Recording {
         const lastArrival = copies.length ? Math.max(leg.arrived ?? 0, ...copies) : leg.arrived;
         messages.push({
           call: i, from, to, reply, beat, sent: leg.sent, arrived: leg.arrived, fate: leg.fate ?? "usual",
-          copies, lastArrival, kind: kinds[call.method],
+          copies, lastArrival, kind,
         });
       };
       add(call.request, call.from, call.to, false);
@@ -70,10 +128,10 @@ class Recording {
     // (Strings have a method named `link`.)
     const changes = this.run.events.filter(({ what }) => typeof what !== "string" && what.link);
     changes.forEach(({ at, server, what: { link } }, i) => {
-      if (link.up) down.delete(server * 64 + link.to);
-      else if (server !== link.to) down.set(server * 64 + link.to, [server, link.to]);
+      if (link.up) down.delete(`${server} ${link.to}`);
+      else if (server !== link.to) down.set(`${server} ${link.to}`, [server, link.to]);
       const to = changes[i + 1]?.at ?? this.end;
-      if (down.size && to > Math.max(at, 1000)) outages.push(new Outage(at, to, [...down.values()], this.servers));
+      if (down.size && to > Math.max(at, 1000)) outages.push(new Outage(at, to, [...down.values()], this));
     });
     return outages;
   }
@@ -106,14 +164,29 @@ class Recording {
       if (m.beat || m.reply && m.arrived === undefined) continue;
       moments.push(new Moment(this, m.reply ? m.arrived : m.sent, m.reply ? m.to : m.from, "message", undefined, m));
     }
+    for (const { name, server, spans, markers } of this.tracks) {
+      for (const { at, text } of [...spans.map(({ from, label }) => ({ at: from, text: label })), ...markers]) {
+        moments.push(Object.assign(new Moment(this, at, server, "track"), { said: `${name}: ${text}` }));
+      }
+    }
     moments.sort((a, b) => a.at - b.at || (a.event ?? 1e9) - (b.event ?? 1e9));
     moments.forEach((moment, i) => (moment.i = i));
     return moments;
   }
 
+  /// Returns the span of a track at a time, if there is one.
+  spanAt({ spans }, t) {
+    return spans.findLast(({ from, to }) => from <= t && t <= (to ?? this.end));
+  }
+
+  /// Returns the name of a message's method, without that of its service.
+  methodOf(m) {
+    return this.method(this.run.calls[m.call]).replace(/^\w+\./, "");
+  }
+
   describeMoment({ server, kind, event, message: m }) {
     if (!m) return describe(this.run.events[event]) + (kind === "state" && this.states.isDerived(server) ? " (derived)" : "");
-    const name = this.method(this.run.calls[m.call]).replace(/^\w+\./, "");
+    const name = this.methodOf(m);
     if (m.reply) return `receives the reply to ${name} from ${this.name(m.from)}: ${this.brief(m)}`;
     const fate = { lost: ", which is lost", no_path: ", which finds no path", late: ", which comes too late" }[m.fate] ?? "";
     return `sends ${name} to ${this.name(m.to)}${fate}: ${this.brief(m)}`;
@@ -131,26 +204,29 @@ class Recording {
 
 /// A period in which the same links were down. A link is a pair of servers: sender and receiver.
 class Outage {
-  constructor(from, to, links, servers) {
+  constructor(from, to, links, recording) {
     this.from = from;
     this.to = to;
     this.links = links;
-    this.servers = servers;
+    this.recording = recording;
   }
 
-  /// Returns whether a server cannot exchange messages with a majority.
+  /// Returns whether a server cannot exchange messages with a majority of its group.
   cutsOff(server) {
+    const { members, hasMajority } = this.recording.groupOf[server];
     const unreachable = new Set();
     for (const link of this.links) if (link.includes(server)) unreachable.add(link[0] === server ? link[1] : link[0]);
-    return 2 * unreachable.size >= this.servers;
+    return hasMajority && 2 * members.filter((s) => unreachable.has(s)).length >= members.length;
   }
 
   get text() {
+    const { groupOf, servers } = this.recording;
+    const name = (peer) => this.recording.name(peer);
     const isDown = (from, to) => this.links.some(([a, b]) => a === from && b === to);
-    const isIsolated = (s) => this.links.filter((link) => link.includes(s)).length === 2 * (this.servers - 1);
-    const isolated = [...Array(this.servers).keys()].filter(isIsolated);
+    const isIsolated = (s) => groupOf[s].members.length > 1 && groupOf[s].members.every((other) => other === s || isDown(s, other) && isDown(other, s));
+    const isolated = [...Array(servers).keys()].filter(isIsolated);
     const rest = this.links.filter(([a, b]) => !isolated.includes(a) && !isolated.includes(b) && (a < b || !isDown(b, a)));
-    return [...isolated.map((s) => `S${s}↔all`), ...rest.map(([a, b]) => `S${a}${isDown(b, a) ? "↔" : "→"}S${b}`).sort()].join(" ");
+    return [...isolated.map((s) => `${name(s)}↔all`), ...rest.map(([a, b]) => `${name(a)}${isDown(b, a) ? "↔" : "→"}${name(b)}`).sort()].join(" ");
   }
 }
 
@@ -199,7 +275,7 @@ function describe(event) {
   if (what.command) return `accepts ${what.command.command} as T${what.command.term}:i${what.command.index}`;
   if (what.fault) return what.fault;
   if (what.test) return what.test;
-  if (what.log) return `[${what.log.topic}] ${what.log.text}`;
+  if (what.log) return (what.log.topic && `[${what.log.topic}] `) + what.log.text;
   if (what.saved) {
     const disk = what.saved.disk && Object.keys(what.saved.disk).length && describeChange(what.saved.disk);
     return `saves ${number(what.saved.bytes)} bytes` + (disk ? `: ${disk}` : "");

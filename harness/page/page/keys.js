@@ -4,13 +4,15 @@ const HELP = [
   ["v", "go to the verdict"], ["w", "why: the steps that led to it; the rest is dimmed"],
   ["j, k", "next, previous step of why"], ["n, p", "next, previous event"],
   ["], [", "next, previous event of the selected server"], ["f, F", "next, previous fault or crash"],
-  ["x, X", "next, previous violation"], ["1 … 9", "select S0 … S8"],
+  ["1 … 9", "select S0 … S8"],
   ["l", "where the run was lost: the next jump in the chance of this failure"],
   ["/", "search; Enter goes to the next match"], ["d", "first difference, when two runs are compared"],
   ["+, -, 0", "zoom in, out, all"], ["←, →", "move"],
-  ["h", "show heartbeats as arrows"], ["z", "fold or unfold idle periods"],
+  ["z", "fold or unfold idle periods"],
   ["space", "play"], ["r", "the ring"], ["Esc", "clear the selection and the search"], ["?", "this list"],
 ];
+const RAFT_HELP = [["x, X", "next, previous violation"], ["h", "show heartbeats as arrows"]];
+const GROUP_HELP = [["g, G", "unfold the next, previous group"], ["u", "fold or unfold the selected group"]];
 
 function actions(app) {
   const { view } = app;
@@ -25,6 +27,7 @@ function actions(app) {
     "-": () => (view.zoom(1 / 1.7, app.zoomAt()), redraw()), 0: () => (view.set(0, view.axis.length), redraw()),
     ArrowLeft: () => (view.pan(-0.15), redraw()), ArrowRight: () => (view.pan(0.15), redraw()),
     h: () => app.toggle("beats"), z: () => app.toggleFolds(), " ": () => app.togglePlay(), r: () => app.openTab("ring"),
+    g: () => app.walkGroups(1), G: () => app.walkGroups(-1), u: () => app.toggleGroup(app.group),
     "/": () => $("search").focus(), "?": () => app.toggleHelp(),
     Escape: () => { app.call = null; app.why = false; app.query = ""; $("search").value = ""; redraw(); },
   };
@@ -45,7 +48,7 @@ function listen(app) {
     }
     // Space and Enter press the button that has the focus, as usual.
     if (/^(BUTTON|SUMMARY)$/.test(event.target.tagName) && (event.key === " " || event.key === "Enter")) return;
-    if (/^[1-9]$/.test(event.key) && Number(event.key) <= app.recording.servers) app.choose(Number(event.key) - 1);
+    if (/^[1-9]$/.test(event.key) && Number(event.key) <= app.group.members.length) app.choose(app.group.members[event.key - 1]);
     else if (act[event.key]) act[event.key]();
     else return;
     event.preventDefault();

@@ -10,7 +10,7 @@ class Labels {
   }
 
   /// Adds a label. If `text` is wider than `max`, `short` is used instead; without `short`, its end is cut off.
-  /// `back` is the colour of a box behind the text.
+  /// `back` is the colour of a box behind the text. A `pinned` label does not move to make room.
   add(text, x, y, options) {
     const defaults = { size: 11, colour: colours.text, align: "left", max: Infinity, rank: RANK.usual };
     this.waiting.push({ text, x, y, alpha: this.c.globalAlpha, ...defaults, ...options });
@@ -38,7 +38,7 @@ class Labels {
     if (obstacle) {
       // The label of a bar can move along that bar.
       const by = obstacle.right - box.left + 1;
-      if (label.align === "left" && label.max < Infinity) this.place({ ...label, x: x + by, max: label.max - by });
+      if (label.align === "left" && label.max < Infinity && !label.pinned) this.place({ ...label, x: x + by, max: label.max - by });
       return;
     }
     this.taken.push(box);

@@ -5,9 +5,11 @@ const LEFT = 112;
 const BAND = { leader: 20, candidate: 14, follower: 6 };
 /// The height of a server's lane. Below `full`, its contents shrink.
 const LANE = { least: 27, full: 54, most: 84 };
+/// The heights of a track, and of a group's own row.
+const ROW = { track: 14, group: 18 };
 
 /// Returns the rows from top to bottom. Together they are at most `room` pixels high, unless lanes would be unreadable.
-function layOut(recording, keyOnly, room) {
+function layOut(recording, keyOnly, unfolded, room) {
   const rows = [];
   let y = 0;
   const add = (kind, h, name, more = {}) => {
@@ -17,23 +19,38 @@ function layOut(recording, keyOnly, room) {
   add("axis", 22, "time");
   if (recording.samples.length) add("risk", 44, "chance of\nthis failure");
   if (recording.run.checks.length) add("checks", 20, "test");
-  add("rules", 16, "rules");
+  if (recording.isRaft) add("rules", 16, "rules");
   if (recording.faults.length) add("faults", 18, "faults");
   if (recording.outages.length) add("links", 16, "links down");
+  const tracksOf = (server) => recording.tracks.filter((track) => track.server === server);
+  const addTracks = (server) => tracksOf(server).forEach((track) => add("track", ROW.track, track.name, { track }));
+  addTracks(undefined);
   const shown = recording.run.operations.filter((op) => keyOnly === null || op.key === keyOnly);
-  const clients = [...new Set(shown.map((op) => op.client))].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  // A client without operations still needs a row for its messages.
+  const callers = keyOnly === null ? recording.run.peers.slice(recording.servers).filter((name) => !rows.some((row) => row.name === name)) : [];
+  const clients = [...new Set([...shown.map((op) => op.client), ...callers])].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  const folding = recording.groups.filter((group) => recording.hasGroups && group.members.length > 1);
+  const isOpen = (group) => !folding.includes(group) || unfolded.has(group.name);
+  const servers = recording.groups.filter(isOpen).flatMap((group) => group.members);
   const legend = 20;
-  const each = clamp((room - y - legend - recording.servers * 40) / clients.length, Math.min(5, 60 / clients.length), 17);
+  const fixed = legend + folding.length * ROW.group + servers.flatMap(tracksOf).length * ROW.track;
+  const each = clamp((room - y - fixed - servers.length * 40) / clients.length, Math.min(5, 60 / clients.length), recording.isRaft ? 17 : 30);
   const marked = new Set(shown.filter((op) => op.mark).map((op) => op.client));
   for (const client of clients) {
-    const height = client === recording.culprit?.client ? 17 : marked.has(client) ? clamp(68 / marked.size, each, 17) : each;
+    const height = Math.max(each, client === recording.culprit?.client ? 17 : marked.has(client) ? Math.min(68 / marked.size, 17) : 0);
     const operations = shown.filter((op) => op.client === client);
     add("client", height, client, { operations });
   }
-  const lane = clamp(Math.floor((room - y - legend) / recording.servers), LANE.least, LANE.most);
+  const lane = clamp(Math.floor((room - y - fixed) / servers.length), LANE.least, LANE.most);
   const scale = Math.min(1, lane / LANE.full);
-  for (let server = 0; server < recording.servers; server++) add("server", lane, recording.name(server), { server, scale });
-  add("legend", legend, "terms");
+  for (const group of recording.groups) {
+    if (folding.includes(group)) add("group", ROW.group, group.name, { group, isOpen: isOpen(group), scale: 0 });
+    for (const server of isOpen(group) ? group.members : []) {
+      add("server", lane, recording.name(server), { server, scale });
+      addTracks(server);
+    }
+  }
+  add("legend", legend, recording.isRaft ? "terms" : "signs");
   return rows;
 }
 
@@ -41,14 +58,17 @@ class Lanes {
   constructor(app, recording, canvas) {
     Object.assign(this, { app, recording, canvas, view: app.view });
     this.key = null;
+    const names = recording.hasGroups ? recording.groups.map((group) => group.name) : [];
+    this.palette = new LabelScale([...names, ...recording.tracks.flatMap(({ spans }) => spans.map((span) => span.label))]);
   }
 
   arrange(room) {
     this.view.width = this.canvas.clientWidth - 12;
-    this.rows = layOut(this.recording, this.key, room);
+    this.rows = layOut(this.recording, this.key, this.app.unfolded, room);
     this.bottom = this.rows.at(-1).y;
     this.height = Math.ceil(this.bottom + this.rows.at(-1).h);
-    this.rowOf = this.recording.run.peers.map((name) => this.rows.find((row) => row.name === name));
+    const groupRow = (peer) => this.rows.find((row) => row.group?.members.includes(peer));
+    this.rowOf = this.recording.run.peers.map((name, peer) => this.rows.findLast((row) => row.name === name) ?? groupRow(peer));
     this.middle = this.rowOf.map((row) => row && row.y + row.h / 2);
   }
 
@@ -234,6 +254,48 @@ class Lanes {
     c.globalAlpha = 1;
   }
 
+  draw_track(row) {
+    const { c, view, recording } = this;
+    const y = row.y + row.h / 2;
+    c.globalAlpha = this.steps ? 0.55 : 1;
+    for (const { from, to, label } of row.track.spans) {
+      const [a, b] = this.extent(from, to ?? recording.end, 2);
+      if (b <= a) continue;
+      c.fillStyle = this.palette.colour(label);
+      c.fillRect(a, row.y + 1, Math.max(1, b - a - 1), row.h - 2);
+      this.text(label, a + 6, y + 0.5, { size: 10, colour: "#000", max: b - a - 8, short: label.split(" ")[0] });
+    }
+    this.onScreen(row.track.markers.toSorted((a, b) => a.at - b.at)).forEach(({ at, text }, i, markers) => {
+      const x = view.x(at), next = markers[i + 1] ? view.x(markers[i + 1].at) : view.width;
+      const span = recording.spanAt(row.track, at);
+      c.fillStyle = colours.text;
+      c.fillRect(x - 0.5, row.y, 1.5, row.h);
+      this.dot(x, y, 2.5);
+      const room = Math.min(next, span ? view.x(span.to ?? recording.end) : next) - x - 8;
+      this.text(text, x + 6, y + 0.5, { size: 10, colour: span ? "#000" : colours.text, max: room, rank: RANK.detail });
+    });
+    c.globalAlpha = 1;
+  }
+
+  /// Draws a folded group as one lane: its leaders, and the crashes and restarts of all its servers.
+  draw_group(row) {
+    const { c, view, recording } = this;
+    const { first, members, isRaft } = row.group;
+    const y = row.y + row.h / 2;
+    c.strokeStyle = colours.line;
+    this.line(LEFT, y, view.width, y);
+    if (row.isOpen) return;
+    const leaders = members.flatMap((s) => recording.states.bands[s].filter((band) => band.role === "leader").map((band) => ({ ...band, s })));
+    for (const { from, to, term, s } of isRaft ? leaders.sort((a, b) => a.term - b.term) : []) {
+      const [a, b] = this.extent(from, to, 2);
+      if (b <= a) continue;
+      c.fillStyle = recording.terms.colour(term);
+      c.fillRect(a, row.y + 3, Math.max(1, b - a - 1), row.h - 6);
+      this.text(`S${s - first} leads T${term}`, a + 4, y + 0.5, { size: 10, colour: recording.terms.ink(term), max: b - a - 8, short: `S${s - first}` });
+    }
+    for (const s of members) this.drawLives(s, y);
+  }
+
   draw_server(row) {
     const { c, view, recording } = this;
     const y = row.y + row.h / 2, s = row.server;
@@ -245,13 +307,30 @@ class Lanes {
     c.globalAlpha = this.steps ? 0.55 : 1;
     this.drawTicks(row, y);
     c.globalAlpha = 1;
+    this.drawLives(s, y - (row.scale > 0.8 ? 16 : 0));
+    if (!recording.groupOf[s].isRaft) this.drawLines(row, y);
+    drawHeldLocks(this, s, y);
+  }
+
+  drawLives(server, y) {
     // A crash is a little left of its time and a restart right of it, because one often follows the other immediately.
-    const lives = this.onScreen(recording.states.tracks[s].life).filter((life) => !life.up || life.at >= 1000);
+    const lives = this.onScreen(this.recording.states.tracks[server].life).filter((life) => !life.up || life.at >= 1000);
     for (const { at, up } of lives.length < 60 ? lives : []) {
       const style = { align: up ? "left" : "right", size: 14, bold: true, colour: up ? colours.good : colours.bad, rank: RANK.event };
-      this.text(up ? "↑" : "✝", view.x(at) + (up ? 1.5 : -1.5), y - (row.scale > 0.8 ? 16 : 0), style);
+      this.text(up ? "↑" : "✝", this.view.x(at) + (up ? 1.5 : -1.5), y, style);
     }
-    drawHeldLocks(this, s, y);
+  }
+
+  /// Draws a server's log lines as dots above its band, with as much of their text as fits.
+  drawLines(row, y) {
+    const { c, view } = this;
+    const isSpaced = spacing(3);
+    c.fillStyle = colours.text;
+    this.onScreen(this.recording.states.tracks[row.server].lines).forEach(({ at, text }, i, lines) => {
+      const x = view.x(at), next = lines[i + 1] ? view.x(lines[i + 1].at) : view.width;
+      if (isSpaced("line", x)) this.dot(x, y - 9, 1.5);
+      if (next - x > 60) this.text(text, x + 5, y - 10, { size: 10, max: next - x - 9, rank: RANK.detail });
+    });
   }
 
   drawBand(row, y, { from, to, term, role }) {
@@ -301,20 +380,23 @@ class Lanes {
 
   draw_legend(row) {
     const { c } = this;
-    const { terms, states, outages } = this.recording;
-    const y = row.y + row.h / 2, colour = colours.dim, swatches = Math.min(terms.last, 12), each = 72 / swatches;
+    const { terms, states, outages, groups, isRaft } = this.recording;
+    const y = row.y + row.h / 2, colour = colours.dim, swatches = isRaft ? Math.min(terms.last, 12) : 0, each = 72 / swatches;
     for (let n = 0; n < swatches; n++) {
       c.fillStyle = terms.colour(1 + Math.round((n * (terms.last - 1)) / Math.max(1, swatches - 1)));
       c.fillRect(LEFT + 24 + n * each, y - 5, each - 1, 10);
     }
-    this.text("T1", LEFT + 4, y, { colour });
+    if (isRaft) this.text("T1", LEFT + 4, y, { colour });
     if (terms.last > 1) this.text(`T${terms.last}`, LEFT + 100, y, { colour });
     const notes = [
       states.derived.size && "≈ derived from messages",
-      this.isOverview ? `bars: messages sent${this.app.beats ? "" : " (without heartbeats)"}, grey if undelivered; zoom in for arrows` : "solid: request, dashed: reply",
-      outages.length && "amber: cannot reach a majority", "▲ commit", "✝ crash", "↑ restart",
+      this.isOverview ? `bars: messages sent${this.app.beats || !isRaft ? "" : " (without heartbeats)"}, grey if undelivered; zoom in for arrows` : "solid: request, dashed: reply",
+      outages.length && groups.some((group) => group.hasMajority) && "amber: cannot reach a majority",
+      isRaft ? "▲ commit" : "dot above: log line  ·  tick below: save", "✝ crash", "↑ restart",
+      this.rows.some((other) => other.group) && "▸ click a group to unfold it",
     ];
-    this.text(notes.filter(Boolean).join("  ·  "), LEFT + 150, y, { colour, max: this.view.width - LEFT - 150 });
+    const x = LEFT + (isRaft ? 150 : 4);
+    this.text(notes.filter(Boolean).join("  ·  "), x, y, { colour, max: this.view.width - x });
   }
 
   hatch(x, y, w, h) {
@@ -358,12 +440,25 @@ class Lanes {
     c.fillRect(0, 0, LEFT, this.height);
     for (const row of this.rows) {
       if (row.kind === "server") this.drawServerName(row);
+      else if (row.kind === "group") this.drawGroupName(row);
+      else if (row.track?.server !== undefined) this.name(row.name, 20, row.y + row.h / 2, { size: 10 });
       else if (row.h >= 11) {
         row.name.split("\n").forEach((line, n, { length }) => this.name(line, 8, row.y + row.h / 2 + 13 * (n - (length - 1) / 2)));
       }
     }
     c.strokeStyle = colours.line;
     this.line(LEFT - 0.5, 0, LEFT - 0.5, this.height);
+  }
+
+  drawGroupName(row) {
+    const { app, c } = this;
+    const { name, members } = row.group;
+    const y = row.y + row.h / 2, event = app.cursorEvent(this.recording);
+    c.fillStyle = colours.text;
+    if (!row.isOpen && members.includes(app.server)) c.fillRect(0, row.y + 1, 4, row.h - 2);
+    this.name(`${row.isOpen ? "▾" : "▸"} ${name || "servers"}`, 10, y, { size: 12, bold: true, colour: "#000", back: this.palette.colour(name) });
+    const up = members.filter((s) => this.recording.states.isUp(s, event)).length;
+    this.name(`${up}/${members.length} up`, LEFT - 4, y, { align: "right", max: LEFT, colour: up < members.length ? colours.bad : colours.dim });
   }
 
   drawServerName(row) {
@@ -373,11 +468,15 @@ class Lanes {
     const event = app.cursorEvent(this.recording);
     c.fillStyle = colours.text;
     if (s === app.server) c.fillRect(0, row.y + 1, 4, row.h - 2);
-    this.name(row.name, 8, y - 6, { size: 13, bold: true, colour: colours.text });
-    if (!states.isUp(s, event)) return this.name("down", 34, y - 6, { colour: colours.bad });
+    // Below the row of its group, a server's name need not repeat the group's.
+    const { first, members } = this.recording.groupOf[s];
+    const name = members.length > 1 ? `S${s - first}` : row.name;
+    this.name(name, 8, y - 6, { size: 13, bold: true, colour: colours.text });
+    const x = 18 + 8 * name.length;
+    if (!states.isUp(s, event)) return this.name("down", x, y - 6, { colour: colours.bad });
     if (!states.isDerived(s) && !states.isKnown(s)) return;
     const state = states.at(s, event);
-    this.name({ leader: "● leads", candidate: "◐ asks", follower: "○ follows" }[state.role], 34, y - 6, { colour: colours.text });
+    this.name({ leader: "● leads", candidate: "◐ asks", follower: "○ follows" }[state.role], x, y - 6, { colour: colours.text });
     const facts = states.isDerived(s) ? "(derived)" : `i${lastOf(state).index} c${state.commit}`;
     this.name(`T${state.term} ${facts}`, 8, y + 7);
   }

@@ -13,7 +13,7 @@ function waitingTasks(run) {
 function drawLocks({ recording }) {
   const table = make("table", "facts", make("tr", "", ...["task", "holds", "waits for", "at"].map((name) => make("th", "", name))));
   for (const { server, task, count, holds, what, at } of waitingTasks(recording.run)) {
-    const cells = [`S${server} ${task}${count > 1 ? ` ×${count}` : ""}`, holds.map((line) => `the lock taken at ${line}`).join(", "), what, at];
+    const cells = [`${recording.name(server)} ${task}${count > 1 ? ` ×${count}` : ""}`, holds.map((line) => `the lock taken at ${line}`).join(", "), what, at];
     table.append(make("tr", holds.length ? "holder" : "", ...cells.map((text) => make("td", "", text))));
   }
   $("locks").replaceChildren(table, make("p", "hint", "Tasks that were waiting when the run ended. An idle task normally waits for a condition variable or a message."));

@@ -24,8 +24,8 @@ function drawLogs(app) {
   if (section.hidden) return;
   const scroll = section.scrollLeft, hadFocus = section.querySelector("button:focus");
   section.replaceChildren();
-  const known = [...Array(recording.servers).keys()].filter((s) => recording.states.isKnown(s));
-  section.append(make("h2", "", "logs at the cursor ", make("small", "", seconds(app.t))));
+  const known = app.group.members.filter((s) => recording.states.isKnown(s));
+  section.append(make("h2", "", `logs${app.group.name && ` of ${app.group.name}`} at the cursor `, make("small", "", seconds(app.t))));
   const states = known.map((s) => ({
     s, up: recording.states.isUp(s, event), memory: recording.states.at(s, event),
     disk: recording.states.hasDisk(s, event) ? recording.states.at(s, event, "disk") : null,
@@ -43,7 +43,7 @@ function drawLogs(app) {
   if (leader?.memory.followers.length) head.append(make("th", "", "match/next"));
   for (const entry of states) {
     const row = memoryRow(app, entry, columns, states);
-    const [, next, match] = leader?.memory.followers.find(([s]) => s === entry.s) ?? [];
+    const [, next, match] = leader?.memory.followers.find(([s]) => s === entry.s - app.group.first) ?? [];
     if (next !== undefined) row.append(make("td", "", `${match}/${next}`));
     body.append(row);
     if (entry.disk && !sameLog(entry.disk, entry.memory)) body.append(diskRow(recording, entry, columns));
@@ -77,7 +77,7 @@ function sameLog(a, b) {
 
 function memoryRow(app, { s, up, memory }, columns, states) {
   const row = make("tr");
-  const button = make("button", "", `S${s}`);
+  const button = make("button", "", `S${s - app.group.first}`);
   button.setAttribute("aria-pressed", String(s === app.server));
   button.addEventListener("click", () => app.choose(s));
   const role = up ? { leader: "●", candidate: "◐", follower: "○" }[memory.role] : "✝";
@@ -97,7 +97,7 @@ function memoryRow(app, { s, up, memory }, columns, states) {
       if (other) {
         const rival = states.find((e) => e.s !== s && i <= e.memory.commit && termAt(e.memory, i) !== undefined && termAt(e.memory, i) !== term);
         td.classList.add(rival && i <= memory.commit ? "broken" : "clash");
-        td.title = `S${(rival ?? other).s} has T${termAt((rival ?? other).memory, i)} here`;
+        td.title = `${app.recording.name((rival ?? other).s)} has T${termAt((rival ?? other).memory, i)} here`;
       }
       if (i === app.story.subject.index) td.classList.add("named");
       if (i <= memory.applied) td.append(make("span", "applied"));

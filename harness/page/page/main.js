@@ -1,10 +1,11 @@
 // --- the page's state, and what changes it -----------------------------------------------------------------
 
 class App {
-  constructor({ run, story, other }) {
-    this.recording = new Recording(run);
+  constructor({ run: whole, story: told, other }) {
+    const { run, story, groups } = joinGroups(whole, told);
+    this.recording = new Recording({ run, groups });
     this.story = story;
-    this.otherRecording = other ? new Recording(other) : null;
+    this.otherRecording = other ? new Recording(joinGroups(other)) : null;
     const busy = new Float64Array(this.recording.busyTimes().concat(this.otherRecording?.busyTimes() ?? [])).sort();
     const axis = new Axis(busy, Math.max(...this.allRecordings().map((r) => r.end)));
     this.view = new View(axis, LEFT);
@@ -14,8 +15,11 @@ class App {
     this.t = run.verdict?.at ?? 0;
     this.moment = 0;
     this.exact = null;
-    const wrong = story.findings.find((finding) => finding.server < run.servers); // not a client
-    this.server = this.recording.blocked[0]?.server ?? wrong?.server ?? story.subject.servers.at(-1) ?? 0;
+    const { groupOf } = this.recording, blamed = groupOf[story.subject.servers[0]];
+    const wrong = story.findings.find(({ server }) => groupOf[server] && (!blamed || groupOf[server] === blamed)); // not a client
+    const suspect = this.recording.blocked[0]?.server ?? wrong?.server ?? story.subject.servers.at(-1);
+    this.server = suspect ?? 0;
+    this.unfolded = new Set(suspect === undefined || !this.recording.hasGroups ? [] : [this.group.name]);
     this.call = null;
     this.why = false;
     this.step = -1;
@@ -25,6 +29,11 @@ class App {
     this.tab = "events";
     this.playing = null;
     if (other) this.addOther();
+  }
+
+  /// Returns the group of the selected server.
+  get group() {
+    return this.recording.groupOf[this.server] ?? this.recording.groups[0];
   }
 
   allRecordings() {
@@ -115,11 +124,12 @@ class App {
     this.view.frame(from, to + (to - from) / 10);
   }
 
-  /// Moves the cursor to the moment at which the first leader is elected; to the end if there is none.
+  /// Moves the cursor to the moment at which the first leader is elected; to the end if there is none, or
+  /// if there are several groups.
   goFirstElection() {
     const { moments, run, end } = this.recording;
     const elected = moments.find((m) => run.events[m.event]?.what.state?.role === "leader");
-    if (elected) this.stop(elected);
+    if (elected && !this.recording.hasGroups) this.stop(elected);
     else this.goTime(end);
   }
 
@@ -185,15 +195,25 @@ class App {
 
   choose(server) {
     this.server = server;
+    if (this.recording.hasGroups) this.unfolded.add(this.group.name);
     this.show();
   }
 
+  toggleGroup(group) {
+    if (this.unfolded.delete(group.name)) this.show();
+    else this.choose(group.members.includes(this.server) ? this.server : group.first);
+  }
+
+  /// Folds all groups, and unfolds the next or the previous one.
+  walkGroups(by) {
+    const { groups } = this.recording;
+    this.unfolded.clear();
+    this.choose(groups.at((groups.indexOf(this.group) + by) % groups.length).first);
+  }
+
   click(lanes, x, y) {
-    if (x < LEFT) {
-      const row = lanes.rows.find((r) => r.kind === "server" && y >= r.y && y < r.y + r.h);
-      return row && this.choose(row.server);
-    }
     const row = lanes.rows.find((r) => y >= r.y && y < r.y + r.h);
+    if (x < LEFT) return row?.group ? this.toggleGroup(row.group) : row?.kind === "server" && this.choose(row.server);
     if (lanes.recording === this.recording) {
       const message = messageAt(lanes, x, y);
       if (message) {
@@ -229,6 +249,13 @@ class App {
     } else if (row?.kind === "faults") {
       const near = lanes.recording.faults.filter((fault) => Math.abs(this.view.x(fault.at) - x) < 4);
       text = near.slice(0, 12).map((fault) => lanes.recording.sentence(fault)).join("; ");
+    } else if (row?.kind === "track") {
+      const near = row.track.markers.filter((marker) => Math.abs(this.view.x(marker.at) - x) < 5).slice(0, 12);
+      const said = [lanes.recording.spanAt(row.track, this.view.t(x))?.label, ...near.map((marker) => marker.text)].filter(Boolean);
+      text = [row.name, said.join("; ")].filter(Boolean).join(": ");
+    } else if (row?.kind === "server" && !lanes.recording.groupOf[row.server].isRaft) {
+      const near = lanes.recording.states.tracks[row.server].lines.filter((line) => Math.abs(this.view.x(line.at) - x) < 4);
+      text = near.slice(0, 12).map((line) => line.text).join("; ");
     } else if (row?.kind === "risk") {
       text = describeSample(lanes, x);
     } else if (row?.kind === "client") {
@@ -264,8 +291,10 @@ class App {
     const dialog = $("keys");
     if (dialog.open) return dialog.close();
     const list = make("dl");
-    HELP.forEach(([key, text]) => list.append(make("dt", "", key), make("dd", "", text)));
-    dialog.replaceChildren(make("h2", "", "Keys"), list, make("h2", "", "Signs"), make("p", "", LEGEND));
+    const { isRaft, hasGroups, tracks } = this.recording;
+    const signs = (isRaft ? LEGEND : PLAIN_LEGEND) + COMMON_LEGEND + (tracks.length ? TRACK_LEGEND : "");
+    [...HELP, ...isRaft ? RAFT_HELP : [], ...hasGroups ? GROUP_HELP : []].forEach(([key, text]) => list.append(make("dt", "", key), make("dd", "", text)));
+    dialog.replaceChildren(make("h2", "", "Keys"), list, make("h2", "", "Signs"), make("p", "", signs));
     dialog.showModal();
     dialog.addEventListener("click", () => dialog.close(), { once: true });
   }
@@ -314,7 +343,7 @@ class App {
 
   /// Returns the height that is left for the lanes of each run, if the panels get what they need.
   get room() {
-    const panels = $("logs").hidden ? 210 : Math.max(245, 70 + 20 * this.recording.servers);
+    const panels = $("logs").hidden ? 210 : Math.max(245, 70 + 20 * Math.max(...this.recording.groups.map((group) => group.members.length)));
     const caption = $("stage").querySelector(".hint")?.offsetHeight ?? 0;
     return (innerHeight - $("stage").offsetTop - caption - $("now").offsetHeight - panels) / this.all.length;
   }
@@ -345,6 +374,7 @@ class App {
     if (this.exact !== null) parts.push(`event=${this.exact}`);
     if (this.call !== null) parts.push(`call=${this.call}`);
     if (this.why) parts.push("why");
+    if (this.unfolded.size) parts.push(`open=${[...this.unfolded].map(encodeURIComponent)}`);
     this.fragment = "#" + parts.join("&");
     history.replaceState(null, "", this.fragment);
   }
@@ -357,6 +387,8 @@ class App {
     const [from, to] = (parts.get("view") ?? "").split("-").map(Number);
     if (to > from) this.view.set(this.view.axis.toU(from), this.view.axis.toU(to));
     this.server = Math.min(whole("s") ?? 0, this.recording.servers - 1);
+    const open = parts.get("open")?.split(",") ?? [];
+    this.unfolded = new Set(this.recording.groups.map((group) => group.name).filter((name) => open.includes(encodeURIComponent(name))));
     this.why = parts.has("why");
     if (this.why) this.openTab("steps");
     const call = whole("call");
@@ -370,8 +402,12 @@ class App {
 
 const LEGEND = "Lanes: colour and number are the term, and later terms are darker; a thick band is a leader, a hatched one a candidate, a thin one a follower. "
   + "✝ crash, ↑ restart. Ticks below: saves. Above: ▲ commit, • apply, ◆ snapshot. Dots below: heartbeats. "
-  + "Arrows: solid requests, dashed replies; ✕ lost, ⊘ no path, … held back, ○ discarded because the caller had given up, ×2 a second copy. "
-  + "Violet votes, blue appends, teal snapshots, green clients. Grey parts are folded idle periods. "
+  + "Violet votes, blue appends, teal snapshots, green clients. ";
+const PLAIN_LEGEND = "Lanes: a grey band is a server that is up. ✝ crash, ↑ restart. Ticks below: saves. Dots above: log lines. "
+  + "Blue messages are between servers, green ones are of clients. ";
+const TRACK_LEGEND = " Coloured rows are added by the lab; point at a bar or a mark to read it.";
+const COMMON_LEGEND = "Arrows: solid requests, dashed replies; ✕ lost, ⊘ no path, … held back, ○ discarded because the caller had given up, ×2 a second copy. "
+  + "Grey parts are folded idle periods. "
   + "Chance of this failure: how many runs fail in the same way if they equal this one up to that time and then continue at random.";
 
 /// Draws the overview of the whole run: terms, faults, findings, and the part that is on screen.
@@ -428,7 +464,7 @@ async function start() {
   listen(app);
   sizeLogs(app.recording);
   app.lanes.arrange(app.room);
-  app.openTab(app.recording.blocked.length ? "locks" : app.recording.run.verdict ? "steps" : "events");
+  app.openTab(app.recording.blocked.length ? "locks" : app.recording.run.verdict && (app.recording.isRaft || app.story.steps.length) ? "steps" : "events");
   if (!app.readFragment()) {
     if (app.comparison) app.goDifference();
     else if (app.recording.run.verdict) app.goVerdict();

@@ -13,7 +13,8 @@ function visibleMessages(lanes) {
   const list = recording.messages.slice(
     partition(recording.messages, (m) => m.sent >= from - reach), partition(recording.messages, (m) => m.sent > to));
   return list.filter((m) => (app.beats || !m.beat) && (m.lastArrival ?? m.sent + 1000) >= from
-    && lanes.middle[m.from] !== undefined && lanes.middle[m.to] !== undefined);
+    && lanes.middle[m.from] !== undefined && lanes.middle[m.to] !== undefined
+    && !(lanes.rowOf[m.from].group && lanes.rowOf[m.from] === lanes.rowOf[m.to]));
 }
 
 function drawMessages(lanes) {
@@ -23,11 +24,26 @@ function drawMessages(lanes) {
     if (!app.beats) drawBeats(lanes);
     c.globalAlpha = lanes.steps ? 0.13 : lanes.messages.length > 100 ? 0.45 : 0.85;
     for (const m of lanes.messages) arrow(lanes, m);
+    c.globalAlpha = lanes.dim;
+    if (!lanes.recording.isRaft && lanes.messages.length <= 60) lanes.messages.forEach((m) => labelMessage(lanes, m));
     c.globalAlpha = 1;
   }
   if (app.call !== null) {
     for (const m of lanes.recording.messages) if (m.call === app.call && lanes.recording === app.recording) arrow(lanes, m, { bold: true });
   }
+}
+
+/// Writes a request's method and contents, or a reply's contents, beside the middle of its arrow.
+function labelMessage(lanes, m) {
+  const { view, recording } = lanes;
+  if (m.arrived === undefined) return;
+  const text = (m.reply ? "" : `${recording.methodOf(m)} `) + recording.brief(m);
+  // The last stretch of an arrow between a client and a server is below the rows of other clients.
+  const [low, high] = [m.from, m.to].sort((a, b) => lanes.middle[b] - lanes.middle[a]);
+  const y = lanes.middle[low] - Math.min((lanes.middle[low] - lanes.middle[high]) / 2, m.reply ? 23 : 35);
+  const part = (y - lanes.middle[m.from]) / (lanes.middle[m.to] - lanes.middle[m.from]) || 0;
+  const x = view.x(m.sent) + part * (view.x(m.arrived) - view.x(m.sent));
+  lanes.text(text, x + 5, y, { size: 10, colour: colours[m.kind], back: colours.back, max: 190, pinned: true, rank: RANK.detail });
 }
 
 /// Draws heartbeats as dots, on the lane of the server that receives each.
@@ -40,7 +56,7 @@ function drawBeats(lanes) {
   c.globalAlpha = lanes.steps ? 0.2 : 0.75;
   for (let i = partition(list, (m) => m.arrived >= from); i < list.length && list[i].arrived <= to; i++) {
     const m = list[i];
-    if (!m.beat || m.reply || lanes.middle[m.to] === undefined) continue;
+    if (!m.beat || m.reply || lanes.rowOf[m.to]?.kind !== "server") continue;
     const x = view.x(m.arrived);
     if (isSpaced(m.to, x)) lanes.dot(x, lanes.middle[m.to] + 22 * lanes.rowOf[m.to].scale, 1.4);
   }
@@ -54,7 +70,7 @@ function drawDensity(lanes) {
   let most = 1;
   for (const m of lanes.messages) {
     const x = Math.floor(view.x(m.sent) / width) * width, key = x * recording.servers + m.from;
-    if (x < LEFT || m.from >= recording.servers) continue;
+    if (x < LEFT || lanes.rowOf[m.from].kind !== "server") continue;
     if (!columns.has(key)) columns.set(key, { x, server: m.from, sent: 0, arrived: 0 });
     const column = columns.get(key);
     most = Math.max(most, ++column.sent);

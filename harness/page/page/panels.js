@@ -6,9 +6,15 @@ function drawState(app) {
   section.replaceChildren();
   const event = app.cursorEvent(recording);
   const { states } = recording;
-  const title = make("h2", "", `S${server} `);
+  const title = make("h2", "", `${recording.name(server)} `);
   section.append(title);
-  if (states.isDerived(server)) {
+  if (!recording.servers) return;
+  if (!app.group.isRaft) {
+    title.append(make("small", "", states.isUp(server, event) ? "is up" : "is down"));
+    const { lines } = states.tracks[server];
+    const before = partition(lines, (line) => line.event > event);
+    for (const { at, text } of lines.slice(Math.max(0, before - 3), before)) section.append(make("div", "", `${seconds(at, 3)}  ${text}`));
+  } else if (states.isDerived(server)) {
     title.append(make("small", "", `${states.isUp(server, event) ? "" : "is down; "}derived from its messages`));
     section.append(factsOf(states.at(server, event), states.before(server, event), null, true));
     section.append(make("p", "hint", "Its real state may be newer. Implement Raft::view to see that, and its log."));
@@ -20,6 +26,9 @@ function drawState(app) {
     const disk = states.hasDisk(server, event) ? states.at(server, event, "disk") : null;
     section.append(factsOf(now, before, disk));
     if (!disk) section.append(make("p", "hint", "The contents of its disk at this moment are not known."));
+  }
+  for (const track of recording.tracks.filter((track) => track.server === server)) {
+    title.after(make("div", "", `${track.name}: ${recording.spanAt(track, app.t)?.label ?? "–"}`));
   }
   const saves = states.tracks[server].saves;
   const saved = saves[partition(saves, (s) => s.event > event) - 1];
@@ -123,7 +132,7 @@ function drawEvents(app) {
 }
 
 function matches(moment, wanted) {
-  return !wanted || moment.text.toLowerCase().includes(wanted) || `s${moment.server}` === wanted;
+  return !wanted || moment.text.toLowerCase().includes(wanted) || moment.recording.name(moment.server).toLowerCase() === wanted;
 }
 
 function momentRow(app, moment) {
@@ -153,7 +162,7 @@ function drawRules(app) {
   const list = make("ul", "list");
   for (const [rule, text] of RULES) {
     const broken = findings.filter((f) => f.rule === rule);
-    const state = broken.length ? "✕" : app.recording.states.isKnown(0) ? "✓" : "?";
+    const state = broken.length ? "✕" : app.story.unchecked?.includes(rule) ? "–" : app.recording.states.isKnown(app.group.first) ? "✓" : "?";
     list.append(make("li", broken.length ? "wrong" : "", make("time", "", ""), make("span", "who", state), make("span", "", text)));
     for (const finding of broken) {
       const row = make("li", "", make("time", "", seconds(finding.at)), make("span", "who", app.recording.name(finding.server)), make("span", "", finding.text));
@@ -161,5 +170,6 @@ function drawRules(app) {
       list.append(row);
     }
   }
-  $("rules").replaceChildren(list, make("p", "hint", "Checked at every message, on the states that Raft::view returns. ? means that there is no view."));
+  $("rules").replaceChildren(list, make("p", "hint", "Checked at every message, on the states that Raft::view returns. ? means that there is no view."
+    + (app.story.unchecked?.length ? " – means that the rule does not apply to this extension of Raft." : "")));
 }

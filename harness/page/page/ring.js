@@ -17,15 +17,16 @@ function drawRing(app) {
   c.textBaseline = "middle";
   c.textAlign = "center";
   const radius = Math.min(width * 0.42, height * 0.5) - 44;
+  const shown = recording.isRaft || recording.hasGroups ? app.group.members : [...recording.run.peers.keys()];
   const place = (peer) => {
-    const angle = (peer / recording.servers) * 2 * Math.PI - Math.PI / 2;
+    const angle = (shown.indexOf(peer) / shown.length) * 2 * Math.PI - Math.PI / 2;
     return [width / 2 + radius * Math.cos(angle), height / 2 + radius * Math.sin(angle)];
   };
   const event = app.cursorEvent(recording);
-  drawCuts(c, app, place);
-  for (let s = 0; s < recording.servers; s++) drawNode(c, app, s, event, place(s));
+  drawCuts(c, app, shown, place);
+  for (const s of shown) (app.group.isRaft ? drawNode : drawPlainNode)(c, app, s, event, place(s));
   for (const m of underWay(recording, app.t)) {
-    if (m.from >= recording.servers || m.to >= recording.servers) continue;
+    if (!shown.includes(m.from) || !shown.includes(m.to)) continue;
     const [x1, y1] = place(m.from), [x2, y2] = place(m.to);
     const part = 0.12 + 0.76 * m.part;
     const [x, y] = [x1 + (x2 - x1) * part, y1 + (y2 - y1) * part];
@@ -44,7 +45,18 @@ function drawRing(app) {
   c.textAlign = "left";
   c.font = "11px system-ui";
   c.fillStyle = colours.dim;
-  c.fillText("Arc: time since its last request (full at 0.4 s; election timers cannot be observed).", 6, height - 8);
+  if (app.group.isRaft) c.fillText("Arc: time since its last request (full at 0.4 s; election timers cannot be observed).", 6, height - 8);
+}
+
+function drawPlainNode(c, { recording }, peer, event, [x, y]) {
+  const up = peer >= recording.servers || recording.states.isUp(peer, event);
+  c.beginPath();
+  c.arc(x, y, 20, 0, 7);
+  c.fillStyle = up ? colours.line : colours.soft;
+  c.fill();
+  c.fillStyle = colours.text;
+  c.font = "bold 13px system-ui";
+  c.fillText(recording.name(peer) + (up ? "" : " ✝"), x, y);
 }
 
 function drawNode(c, app, s, event, [x, y]) {
@@ -72,7 +84,7 @@ function drawNode(c, app, s, event, [x, y]) {
   c.lineWidth = 1;
   c.fillStyle = up && state.term ? terms.ink(state.term) : colours.text;
   c.font = "bold 13px system-ui";
-  c.fillText(`S${s}`, x, y - 4);
+  c.fillText(`S${s - app.group.first}`, x, y - 4);
   c.font = "10px system-ui";
   c.fillText(up ? `${states.isDerived(s) ? "≈" : ""}T${state.term}` : "down", x, y + 9);
   c.fillStyle = colours.text;
@@ -80,10 +92,11 @@ function drawNode(c, app, s, event, [x, y]) {
 }
 
 /// Draws the links that are down at the cursor.
-function drawCuts(c, app, place) {
+function drawCuts(c, app, shown, place) {
   c.strokeStyle = colours.warn;
   c.setLineDash([2, 6]);
   for (const link of app.recording.outageAt(app.t)?.links ?? []) {
+    if (!link.every((peer) => shown.includes(peer))) continue;
     const [[x1, y1], [x2, y2]] = link.map(place);
     c.beginPath();
     c.moveTo(x1, y1);

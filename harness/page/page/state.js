@@ -39,7 +39,7 @@ function termAt(state, index) {
 /// The changes of each server's memory and disk, and the states between them.
 class States {
   constructor(run) {
-    this.tracks = [...Array(run.servers)].map(() => ({ memory: [], disk: [], life: [], frames: new Map(), saves: [], marks: [], locked: [], bands: [] }));
+    this.tracks = [...Array(run.servers)].map(() => ({ memory: [], disk: [], life: [], frames: new Map(), saves: [], marks: [], locked: [], lines: [], bands: [] }));
     run.events.forEach((event, i) => {
       const track = this.tracks[event.server];
       if (!track) return;
@@ -56,6 +56,8 @@ class States {
         track.saves.push({ at, event: i, bytes: what.saved.bytes });
         if (what.saved.disk) track.disk.push({ at, event: i, by: what.saved.disk });
         else track.disk.push({ at, event: i, reset: true });
+      } else if (what.log) {
+        track.lines.push({ at, event: i, text: what.log.text });
       } else if (what.closed) {
         track.locked.push({ from: at, to: what.closed.until });
       } else if (what.applied) {

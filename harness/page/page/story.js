@@ -1,15 +1,16 @@
 // --- the verdict, and the steps that led to it ---------------------------------------------------------
 
 function tellVerdict(app) {
-  const { run } = app.recording;
+  const { run, groups, hasGroups, isRaft } = app.recording;
   const { verdict } = run;
   $("verdict").textContent = verdict ? "FAIL" : "passed";
   $("verdict").classList.toggle("bad", !!verdict);
   $("what").textContent = verdict ? verdict.title : run.title;
-  $("run").textContent = `${run.test}  seed ${run.seed}  ${run.servers} servers, ${number(run.calls.length)} calls, ${seconds(run.end, 1)}`;
+  $("run").textContent = `${run.test}  seed ${run.seed}  ${hasGroups ? `${groups.length} groups, ` : ""}${run.servers} server${run.servers === 1 ? "" : "s"}, ${number(run.calls.length)} calls, ${seconds(run.end, 1)}`;
   if (verdict) {
     const list = make("dl");
     const line = (name, text, className) => {
+      if (!text) return;
       const dd = make("dd", className);
       const [first, ...rest] = text.split("\n");
       linked(app, dd, first);
@@ -41,17 +42,22 @@ function tellVerdict(app) {
   for (const id of ["go", "why"]) $(id).disabled = !verdict && !app.story.findings.length;
   $("lost").hidden = !app.recording.jumps.length;
   document.querySelector("[data-tab=locks]").hidden = !verdict || !run.waiting?.length;
+  $("beats").hidden = document.querySelector("[data-tab=rules]").hidden = !isRaft;
+  if (hasGroups) $("side").style.setProperty("--who", "3.6rem");
   run.gaps.forEach((gap) => $("gaps").append(make("li", "", gap)));
 }
 
 /// Adds a text to an element, with links for the times and servers in it.
 function linked(app, element, text) {
   let last = 0;
-  for (const found of text.matchAll(/(\d+\.\d{3,6}) s\b|\bS(\d+)\b/g)) {
+  for (const found of text.matchAll(/(\d+\.\d{3,6}) s\b|\b(?:\w+\.)?S(\d+)\b/g)) {
     element.append(text.slice(last, found.index));
-    const [words, time, server] = found;
+    const [words, time, number] = found;
+    // Without the name of its group, a server is one of the group that the failure is about.
+    const named = app.recording.run.peers.indexOf(words);
+    const server = named >= 0 ? named : app.recording.groupOf[app.story.subject.servers[0]]?.members[number];
     if (time !== undefined) element.append(link(words, () => app.goTime(Number(time) * 1e6 + 999)));
-    else element.append(Number(server) < app.recording.servers ? link(words, () => app.choose(Number(server))) : words);
+    else element.append(server < app.recording.servers ? link(words, () => app.choose(server)) : words);
     last = found.index + found[0].length;
   }
   element.append(text.slice(last));
@@ -72,6 +78,6 @@ function drawSteps(app) {
   });
   tab.replaceChildren();
   if (steps.length) tab.append(make("p", "hint", "The steps that led to the failure, oldest first. Violations are red. j and k move between steps."), list);
-  else tab.append(make("p", "hint", app.recording.run.verdict ? "No violation was found. Go to the failure (v), and look at the row of the test and at the events before it; or compare this run with one that passes." : "The run passed."));
+  else tab.append(make("p", "hint", app.recording.run.verdict ? (app.recording.isRaft ? "No violation was found. " : "") + "Go to the failure (v), and look at the row of the test and at the events before it; or compare this run with one that passes." : "The run passed."));
   list.querySelector(".here")?.scrollIntoView({ block: "nearest" });
 }

@@ -12,9 +12,11 @@
 
 mod page;
 pub mod risk;
+mod steps;
 mod stored;
 
 pub use page::{STYLE, page, page_with};
+pub use steps::{Step, steps_of_contradiction};
 pub use stored::{json_of_file, run_of_file};
 
 /// The title of the failure of a test that reached its limit of virtual time.

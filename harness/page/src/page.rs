@@ -6,6 +6,8 @@ use miniz_oxide::deflate::compress_to_vec_zlib;
 use serde::Serialize;
 use serde_json::json;
 
+use crate::steps::steps_of_contradiction;
+
 const TEMPLATE: &str = include_str!("../page/page.html");
 
 /// The style sheet of the page.
@@ -40,10 +42,11 @@ struct Data<'a, Story> {
     other: Option<&'a Run>,
 }
 
-/// Returns the page of a run, without an analysis.
+/// Returns the page of a run, without an analysis of its protocol.
 pub fn page(run: &Run) -> String {
     let subject = run.verdict.as_ref().map(|verdict| verdict.subject.clone()).unwrap_or_default();
-    page_with(run, &json!({ "findings": [], "subject": subject, "steps": [] }), None)
+    let steps = steps_of_contradiction(run);
+    page_with(run, &json!({ "findings": [], "subject": subject, "steps": steps }), None)
 }
 
 /// Returns the page of a run with its analysis, which has the fields of `timeline::why::Story`. If there is an `other`

@@ -96,6 +96,12 @@ impl Run {
         !self.derived.contains(&server)
     }
 
+    /// Returns whether its servers run Raft: their states were observed, or inferred from their messages.
+    pub fn is_raft(&self) -> bool {
+        let is_state = |event: &Event| matches!(event.what, EventKind::State(_));
+        !self.derived.is_empty() || self.events.iter().any(is_state)
+    }
+
     /// Version of the format. It changes whenever names or meanings do. Version 1 is the same without groups, tracks
     /// and extensions, and its servers always run Raft.
     pub const VERSION: u32 = 2;

@@ -130,7 +130,7 @@ const common = {
     assert.deepEqual(hidden, [0, 0]);
   },
   async "no labels overlap at three zoom levels"(tab) {
-    const last = await tab.evaluate(() => `S${app.recording.servers - 1}`);
+    const last = await tab.evaluate(() => `S${app.group.members.length - 1}`);
     for (const zoom of [1, 12, 150]) {
       const boxes = await writings(tab, zoom);
       assert.ok(boxes.some(({ text }) => text === last), `${last} has no name`);
@@ -140,7 +140,7 @@ const common = {
   // In one task, because nearly all the cost of a key is in painting the next frame.
   async "no key causes an error"(tab) {
     await tab.evaluate(() => {
-      for (const key of [..."vwjkwnp][fFxXdlhzr+-zh0", "Escape"]) {
+      for (const key of [..."vwjkwnp][fFxXdlhzr+-zh0gGuu", "Escape"]) {
         actions(app)[key]();
         app.draw();
       }
@@ -302,6 +302,8 @@ const accessibility = {
 
 const texts = async (tab) => (await writings(tab, 1)).map(({ text }) => text).join(" ");
 
+const serverRows = (tab) => tab.evaluate(() => app.lanes.rows.filter((row) => row.kind === "server").map((row) => row.name));
+
 /// Further tests, by page.
 const special = {
   "vote-lost-in-a-crash.html": {
@@ -345,6 +347,43 @@ const special = {
     async "there is no curve if the run has none"(tab) {
       assert.doesNotMatch(await texts(tab), /chance/);
       assert.ok(await tab.isHidden("#lost"));
+    },
+  },
+  "two-phase-commit.html": {
+    async "has messages with their contents, log lines and operations, and no word of Raft"(tab, name) {
+      await open(tab, name);
+      const drawn = await texts(tab);
+      for (const text of ["Vote id 1", "AppendDecision id 1", "all have voted", "transfer 5", "✝"]) assert.ok(drawn.includes(text), text);
+      let all = drawn;
+      for (const key of "wr?") all += (await press(tab, key), await tab.innerText("body"));
+      await press(tab, "Escape");
+      assert.doesNotMatch(all, /raft|\bterm|leader|follower|heartbeat|majority|\bT\d/i);
+    },
+  },
+  "eight-groups.html": {
+    async "only the group that has failed is unfolded, and its steps are its own"(tab, name) {
+      await open(tab, name);
+      assert.deepEqual(await serverRows(tab), ["G3.S0", "G3.S1", "G3.S2"]);
+      assert.match(await texts(tab), /shard 11.*▸ G1.*▾ G3.*member.*▸ G8/);
+      assert.match(await tab.textContent("#logs"), /logs of G3/);
+      await press(tab, "w");
+      assert.match(await tab.textContent("#state h2"), /^G3\.S/);
+      assert.ok(await tab.evaluate(() => app.story.steps.every(({ event, server }) => event === null || app.recording.run.events[event].server === server)));
+    },
+    async "a click unfolds a group, and the address remembers that"(tab, name) {
+      await tab.click("#lanes", { position: { x: 30, y: await tab.evaluate(() => app.lanes.rows.find((row) => row.name === "G1").y + 5) } });
+      await press(tab, "Shift");
+      const hash = await tab.evaluate(() => location.hash);
+      await tab.goto("about:blank");
+      await open(tab, name, hash);
+      assert.deepEqual(await serverRows(tab), ["G1.S0", "G1.S1", "G1.S2", "G3.S0", "G3.S1", "G3.S2"]);
+      await press(tab, "g");
+      assert.deepEqual(await serverRows(tab), ["G2.S0", "G2.S1", "G2.S2"]);
+    },
+    async "a search finds the markers of tracks"(tab) {
+      await tab.fill("#search", "shard 4: frozen");
+      await press(tab, "Escape");
+      assert.match(await tab.textContent("#events"), /shard 4: frozen for G6/);
     },
   },
   "nine-servers.html": {

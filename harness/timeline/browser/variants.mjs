@@ -43,3 +43,45 @@ write("long", repeated(vote, 10_000));
 write("longest", repeated({ ...vote, events: vote.events.filter(({ what }) => what === "started" || what.state?.role) }, 100_000));
 write("derived", { ...vote, derived: [0, 1, 2], risk: undefined });
 write("nine-servers", { ...widened(withShortCulprit(read("executed-twice")), 9), risk: vote.risk });
+
+/// Returns two rounds of two-phase commit, in which S2 crashes between its vote and the decision. Nothing in it is Raft's.
+function twoPhaseCommit() {
+  const run = {
+    version: 2, test: "commit::a_participant_crashes", title: "a participant crashes", seed: "0x1", servers: 3, end: 30e3,
+    peers: ["S0", "S1", "S2", "C0"], methods: ["Coordinator.Transfer", "Participant.Vote", "Participant.AppendDecision"],
+    events: [0, 1, 2].map((server) => ({ at: 0, server, what: "started" })), calls: [], contents: [], operations: [],
+  };
+  const leg = (sent, content) => ({ sent, arrived: sent + 900, bytes: 20, content: run.contents.push(JSON.stringify(content)) - 1 });
+  const call = (from, to, method, sent, request, replied, reply) => run.calls.push({ from, to, method, request: leg(sent, request), reply: leg(replied, reply) });
+  for (const [id, at] of [[1, 2e3], [2, 16e3]]) {
+    call(3, 0, 0, at, { amount: 5 }, at + 8e3, { committed: true });
+    for (const server of [1, 2]) {
+      call(0, server, 1, at + 700 + 300 * server, { id }, at + 2e3 + 300 * server, { yes: true });
+      call(0, server, 2, at + 4e3 + 300 * server, { id }, at + 6e3 + 300 * server, {});
+      run.events.push({ at: at + 2e3 + 200 * server, server, what: { saved: { bytes: 16, snapshot: 0 } } });
+    }
+    run.events.push({ at: at + 4e3, server: 0, what: { log: { topic: "vote", text: `all have voted for ${id}` } } });
+    run.operations.push({ client: "C0", key: "a", call: "transfer 5", answer: "committed", from: at, to: at + 9e3, mark: id > 1 ? "culprit" : "against" });
+  }
+  run.events.push({ at: 19.5e3, server: 2, what: "crashed" }, { at: 20.5e3, server: 2, what: "started" });
+  run.events.sort((a, b) => a.at - b.at);
+  run.verdict = { kind: "safety", title: "money is lost", expected: "all commit", observed: "S2 has not committed 2", hint: "", rerun: "cargo test", at: 28e3 };
+  return run;
+}
+
+/// Returns eight groups, of which only G3 has the failure of this run, and twelve shards that move between them.
+function sharded(run) {
+  const quiet = { ...run, verdict: null, risk: undefined, checks: [], waiting: [] };
+  const until = run.end / 2;
+  const early = { ...quiet, events: run.events.filter(({ at }) => at < until), calls: run.calls.filter(({ request }) => request.sent < until) };
+  const member = { name: "member", server: 1, spans: [{ from: 0, to: until, label: "learner" }, { from: until, label: "voter" }] };
+  const groups = [1, 2, 3, 4, 5, 6, 7, 8].map((n) => ({ name: `G${n}`, run: n === 3 ? { ...run, tracks: [member] } : early }));
+  const tracks = [...Array(12).keys()].map((n) => {
+    const at = Math.round((run.end * (n + 1)) / 14), owner = `G${(n % 7) + 2}`;
+    return { name: `shard ${n}`, spans: [{ from: 0, to: at, label: "G1" }, { from: at + 9e4, label: owner }], markers: [{ at, text: `frozen for ${owner}` }] };
+  });
+  return { ...quiet, version: 2, verdict: run.verdict, servers: 0, peers: [], events: [], calls: [], groups, tracks };
+}
+
+write("two-phase-commit", twoPhaseCommit());
+write("eight-groups", sharded(vote));

@@ -24,6 +24,7 @@ mod diagnosis;
 mod dialect;
 mod explanation;
 mod hints;
+mod page;
 pub mod replay;
 pub mod risk;
 pub mod rules;
@@ -38,14 +39,5 @@ pub use explanation::Explanation;
 pub use labpage::STYLE;
 pub use labrecord::model;
 pub use model::Run;
+pub use page::{page, page_beside};
 pub use stored::{run_of_file, run_of_page};
-
-/// Returns the page of a run and its analysis.
-pub fn page(run: &Run, story: &why::Story) -> String {
-    labpage::page_with(run, story, None)
-}
-
-/// Returns a page that shows a run beside another one, and marks the first event that differs.
-pub fn page_beside(run: &Run, other: &Run) -> String {
-    labpage::page_with(run, &why::Story::of(run), Some(other))
-}

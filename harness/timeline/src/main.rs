@@ -63,7 +63,11 @@ fn work(mut arguments: impl Iterator<Item = String>) -> Result<(), String> {
 /// Explains the failure of a run with the rules of this version.
 fn cause(run: &Run) -> String {
     let Some(verdict) = &run.verdict else { return "the run has passed\n".to_owned() };
-    let explanation = Explanation::of(run, &Story::of(run).findings);
+    let explanation = if run.is_raft() {
+        Explanation::of(run, &Story::of(run).findings)
+    } else {
+        Explanation::default()
+    };
     let lines = [
         ("observed", verdict.observed.lines().next()),
         ("", explanation.diagnosis.as_ref().map(|diagnosis| diagnosis.seen.as_str())),

@@ -6,10 +6,11 @@
 
 use std::collections::BTreeSet;
 
+pub use labpage::Step;
 use labrecord::Verdict;
 use serde::Serialize;
 
-use crate::model::{Event, EventKind, Leg, Mark, Micros, Run, Subject};
+use crate::model::{Event, EventKind, Leg, Micros, Run, Subject};
 use crate::replay::Replay;
 use crate::rules::{Act, Finding, findings};
 
@@ -24,27 +25,10 @@ pub struct Story {
     pub steps: Vec<Step>,
 }
 
-/// One step on the path to the verdict.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Step {
-    /// When it happened.
-    pub at: Micros,
-    /// The server, or the client, as an index into the run's peers.
-    pub server: usize,
-    /// The event of the run, if the step is one.
-    pub event: Option<usize>,
-    /// The call whose message the step is about, if there is one.
-    pub call: Option<usize>,
-    /// What happened.
-    pub text: String,
-    /// `true` if it violates the protocol.
-    pub wrong: bool,
-}
-
 impl Story {
     /// Analyses a run.
     pub fn of(run: &Run) -> Story {
-        let findings = findings(run);
+        let findings = if run.is_raft() { findings(run) } else { Vec::new() };
         let Some(verdict) = &run.verdict else { return Story { findings, ..Story::default() } };
         let subject = verdict.subject.clone();
         let mut walk = Walk { run, steps: BTreeSet::new(), events: BTreeSet::new() };
@@ -54,7 +38,7 @@ impl Story {
         if verdict.kind == Verdict::Safety {
             walk.subject(&subject, verdict.at);
         }
-        walk.operations();
+        walk.steps.extend(labpage::steps_of_contradiction(run));
         Story { findings, subject, steps: walk.steps.into_iter().collect() }
     }
 }
@@ -75,9 +59,6 @@ fn chosen<'a>(findings: &'a [Finding], subject: &Subject, until: Micros) -> Vec<
     chosen.dedup();
     chosen
 }
-
-/// Maximum number of operations listed that contradict the one that cannot fit.
-const AGAINST: usize = 5;
 
 /// A message is considered the cause of a change only if the change follows within this time.
 const SOON: Micros = 3_000;
@@ -122,35 +103,6 @@ impl Walk<'_> {
     /// Adds the arrival of a message.
     fn message(&mut self, at: Micros, server: usize, call: usize, text: String) -> bool {
         self.steps.insert(Step { at, server, event: None, call: Some(call), text, wrong: false })
-    }
-
-    /// Adds the operation that cannot fit, the server that answered it, and the last ones that it contradicts.
-    fn operations(&mut self) {
-        let operations = &self.run.operations;
-        let against = operations.iter().rev().filter(|op| op.mark == Some(Mark::Against));
-        let culprit = operations.iter().find(|op| op.mark == Some(Mark::Culprit));
-        for operation in against.take(AGAINST).chain(culprit) {
-            let peer = self.run.peers.iter().position(|peer| *peer == operation.client);
-            let Some(server) = peer else { continue };
-            let (at, wrong) = (operation.from, operation.mark == Some(Mark::Culprit));
-            let answer = match (&operation.answer, operation.to) {
-                (Some(answer), _) => format!(" returns {answer}"),
-                (None, Some(_)) => " completes".to_owned(),
-                (None, None) => " never returns".to_owned(),
-            };
-            let text = format!("{}: {}{answer}", operation.client, operation.call);
-            self.steps.insert(Step { at, server, event: None, call: None, text, wrong });
-            let end = operation.to.unwrap_or(self.run.end);
-            let answered = self.run.calls.iter().enumerate().rev().find_map(|(number, call)| {
-                let arrived = call.reply.as_ref()?.arrived?;
-                let fits = call.from == server && call.request.sent >= at && arrived <= end;
-                fits.then_some((number, call.to, arrived))
-            });
-            if let Some((number, by, at)) = answered {
-                let text = format!("{} receives the reply from S{by}", operation.client);
-                self.message(at, server, number, text);
-            }
-        }
     }
 
     /// Adds all votes in this term, and the winner.
