@@ -11,8 +11,8 @@ use crate::state::{Role, State, Time};
 
 /// "Election timeouts are chosen randomly from a fixed interval" (§5.2), here four to eight heartbeat
 /// intervals: a few lost messages do not depose a leader, and split votes are rare.
-const ELECTION_TIMEOUT_MIN: Duration = Duration::from_millis(400);
-const ELECTION_TIMEOUT_MAX: Duration = Duration::from_millis(800);
+pub(crate) const ELECTION_TIMEOUT_MIN: Duration = Duration::from_millis(400);
+pub(crate) const ELECTION_TIMEOUT_MAX: Duration = Duration::from_millis(800);
 
 impl State {
     /// When [`State::on_timer`] next has something to do.

@@ -28,10 +28,11 @@
 //! sections that they implement. Read the files in this order: `state.rs`, `message.rs`, `election.rs`, `log.rs`,
 //! `replication.rs`, `progress.rs`, `persist.rs`, `snapshot.rs`, and `raft.rs` with the public [`Raft`].
 //!
-//! Not implemented: membership changes (§6), client sessions (§8; see kvraft), and a no-op entry at the
-//! start of a term, since the lab's indexes count commands only.
+//! Skip `extensions.rs` and its folder, which are Lab 6: pre-vote, leadership transfer, reads outside the log (§8)
+//! and membership changes (§6). Only [`Raft::with_options`] turns them on. Client sessions (§8) are in kvraft.
 
 mod election;
+mod extensions;
 mod log;
 mod message;
 mod persist;

@@ -1,5 +1,5 @@
-//! The public handle, the lock around all mutable state, and the server's tasks. No other file locks or spawns,
-//! or waits for anything but the disk.
+//! The public handle, the lock around all mutable state, and the server's tasks. No other file of Lab 3 locks
+//! or spawns, or waits for anything but the disk.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use labrt::channel::Sender;
 use labrt::sync::{Condvar, Mutex};
 use labrt::{thread, time::Instant};
 use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, Persister, RaftView, ServerId, Term};
+use raftext::{ApplySender, Options};
 use rand::RngExt;
 
 use crate::message::{Call, InstallSnapshotArgs, Request};
@@ -20,7 +21,7 @@ use crate::state::{State, Time};
 /// its methods waits for another server.
 #[derive(Clone)]
 pub struct Raft {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 impl Raft {
@@ -40,10 +41,23 @@ impl Raft {
         persister: Arc<Persister>,
         apply: Sender<ApplyMsg>,
     ) -> Raft {
+        Raft::launch(peers, me, persister, apply.into(), None)
+    }
+
+    /// Starts a server; with `options`, one that has the extensions of Lab 6.
+    pub(crate) fn launch(
+        peers: Vec<ClientEnd>,
+        me: usize,
+        persister: Arc<Persister>,
+        apply: ApplySender,
+        options: Option<Options>,
+    ) -> Raft {
         assert!(me < peers.len(), "server {me} is not among the {} peers", peers.len());
         let seed = labrt::rand::rng().random();
-        let state = State::new(ServerId(me), peers.len(), Arc::clone(&persister), seed);
+        let mut state = State::new(ServerId(me), peers.len(), Arc::clone(&persister), seed);
+        let is_extended = state.extend(options);
         let shared = Arc::new(Shared {
+            is_extended,
             peers,
             persister,
             apply,
@@ -53,13 +67,19 @@ impl Raft {
             timer: Condvar::new(),
             committed: Condvar::new(),
         });
-        shared.spawn("timer", Shared::run_timer);
+        shared.spawn(
+            "timer",
+            if is_extended { Shared::run_extended_timer } else { Shared::run_timer },
+        );
         shared.spawn("applier", |shared| shared.run_applier());
         Raft { shared }
     }
 
     /// Returns the handlers of this server's RPCs. Each request runs in its own task.
     pub fn service(&self) -> Service {
+        if self.shared.is_extended {
+            return self.shared.extended_service();
+        }
         let votes = Arc::clone(&self.shared);
         let appends = Arc::clone(&self.shared);
         let installs = Arc::clone(&self.shared);
@@ -81,6 +101,9 @@ impl Raft {
     ///
     /// [`NotLeader`] if this server does not believe it is the leader. The command is then not in any log.
     pub fn start(&self, command: Vec<u8>) -> Result<EntryId, NotLeader> {
+        if self.shared.is_extended {
+            return self.shared.start_extended(command);
+        }
         let command = Bytes::from(command);
         self.shared.event(|state, now| state.start(command, now))
     }
@@ -126,37 +149,42 @@ impl fmt::Debug for Raft {
     }
 }
 
-struct Shared {
-    peers: Vec<ClientEnd>,
+pub(crate) struct Shared {
+    pub(crate) is_extended: bool,
+    pub(crate) peers: Vec<ClientEnd>,
     /// For writing a snapshot before the lock is taken: a large one would hold up heartbeats.
-    persister: Arc<Persister>,
-    apply: Sender<ApplyMsg>,
+    pub(crate) persister: Arc<Persister>,
+    apply: ApplySender,
     /// The instant at which [`Time`] is zero.
-    started_at: Instant,
+    pub(crate) started_at: Instant,
     killed: AtomicBool,
     /// All mutable state, behind the only lock.
-    state: Mutex<State>,
+    pub(crate) state: Mutex<State>,
     /// Notified when something is due before `timer_deadline`.
-    timer: Condvar,
+    pub(crate) timer: Condvar,
     /// Notified when there is something to apply.
     committed: Condvar,
 }
 
 impl Shared {
-    fn spawn(self: &Arc<Self>, name: &str, run: impl FnOnce(&Arc<Shared>) + Send + 'static) {
+    pub(crate) fn spawn(
+        self: &Arc<Self>,
+        name: &str,
+        run: impl FnOnce(&Arc<Shared>) + Send + 'static,
+    ) {
         let shared = Arc::clone(self);
         let spawned = thread::Builder::new().name(name.to_owned()).spawn(move || run(&shared));
         spawned.expect("the system can start another thread");
     }
 
-    fn is_killed(&self) -> bool {
+    pub(crate) fn is_killed(&self) -> bool {
         self.killed.load(Ordering::Relaxed)
     }
 
     /// Runs `event` with the lock held, so it must not wait for another server; then wakes the tasks
     /// that have something to do.
     #[inline(never)] // a task with a small frame is quicker to unwind when its server crashes
-    fn event<T>(&self, event: impl FnOnce(&mut State, Time) -> T) -> T {
+    pub(crate) fn event<T>(&self, event: impl FnOnce(&mut State, Time) -> T) -> T {
         let mut state = self.state.lock();
         let result = event(&mut state, self.started_at.elapsed());
         let deliver = state.has_committed();
@@ -219,7 +247,7 @@ impl Shared {
             let messages = state.take_committed();
             drop(state); // sending may block, and the service may call this server in the meantime
             for message in messages {
-                if self.is_killed() || self.apply.send(message).is_err() {
+                if self.is_killed() || self.apply.send(self.interpret(message)).is_err() {
                     return;
                 }
             }

@@ -151,6 +151,9 @@ impl State {
     /// "Raft never commits log entries from previous terms by counting replicas" (§5.4.2): in Figure 8(c) such an entry
     /// is stored on a majority, yet overwritten in (d). Such entries are committed only indirectly, with a newer one.
     pub(crate) fn advance_commit(&mut self) {
+        if self.extensions.are_on {
+            return; // they have their own majorities
+        }
         let Role::Leader { followers } = &self.role else { return };
         // The end of this log may not be saved yet, but what a follower has stored was saved here first.
         let own = self.log.last_entry().index;
@@ -163,7 +166,7 @@ impl State {
         }
     }
 
-    fn commit_up_to(&mut self, index: LogIndex) {
+    pub(crate) fn commit_up_to(&mut self, index: LogIndex) {
         if index > self.commit_index {
             self.commit_index = index;
             debug!(target: "commit", "{index}");

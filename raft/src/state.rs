@@ -11,7 +11,7 @@ use raftapi::{FollowerView, LogIndex, Persister, RaftView, RoleView, ServerId, T
 use rand::SeedableRng;
 use tracing::debug;
 
-use crate::{log::Log, persist::Saved, progress::Progress};
+use crate::{extensions::Extensions, log::Log, persist::Saved, progress::Progress};
 
 /// A time on this server's clock, counted from its start.
 pub(crate) type Time = Duration;
@@ -56,6 +56,7 @@ pub(crate) struct State {
     /// When the timer task will wake if it is not notified.
     pub(crate) timer_deadline: Time,
     pub(crate) rng: labrt::rand::Rng,
+    pub(crate) extensions: Extensions,
 }
 
 impl State {
@@ -78,6 +79,7 @@ impl State {
             election_deadline: Time::ZERO,
             timer_deadline: Time::ZERO,
             rng: labrt::rand::Rng::seed_from_u64(seed),
+            extensions: Extensions::default(),
         };
         if !saved.is_empty() {
             state.restore(&saved).expect("a saved Raft state is readable");
@@ -154,10 +156,10 @@ impl State {
         if let Role::Follower { leader } = self.role { leader } else { None }
     }
 
-    /// What this leader knows about a follower; `None` if this server is not the leader.
+    /// What this leader knows about a follower; `None` if this server is not its leader.
     pub(crate) fn follower(&mut self, id: ServerId) -> Option<&mut Progress> {
         let Role::Leader { followers } = &mut self.role else { return None };
-        Some(followers.get_mut(&id).expect("every peer is a follower"))
+        followers.get_mut(&id)
     }
 
     pub(crate) fn view(&self) -> RaftView {

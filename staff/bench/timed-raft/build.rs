@@ -26,12 +26,14 @@ fn main() {
     let to = env::var("OUT_DIR").expect("cargo sets it");
     println!("cargo::rerun-if-changed={}", from.display());
     let mut done = 0;
-    for entry in fs::read_dir(from).expect("the reference Raft is where it was") {
+    fs::create_dir_all(Path::new(&to).join("extensions")).expect("a writable OUT_DIR");
+    let list = |folder| fs::read_dir(from.join(folder)).expect("the reference is where it was");
+    for entry in list("").chain(list("extensions")) {
         let path = entry.expect("a readable directory").path();
         if path.is_dir() {
             continue; // unit tests
         }
-        let name = path.file_name().and_then(|name| name.to_str()).expect("a plain name");
+        let name = path.strip_prefix(from).ok().and_then(Path::to_str).expect("a plain name");
         let mut text = fs::read_to_string(&path).expect("a readable source");
         for (_, old, new, times) in CHANGES.iter().filter(|(file, ..)| *file == name) {
             let found = text.matches(old).count();

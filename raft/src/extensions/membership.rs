@@ -1,0 +1,318 @@
+//! Part 6D: membership changes (chapter 4), by joint consensus (§4.3), with learners (§4.2.1).
+//!
+//! ```text
+//!  AddLearner(S3)                  SetVoters({S0, S1, S3})      once that is committed
+//!  {S0, S1, S2} with learner S3 ─▶ {S0, S1, S2} to {S0, S1, S3} ─▶ {S0, S1, S3}
+//! ```
+//!
+//! A server uses the latest configuration in its log, whether or not it is committed (§4.1).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use labgob::{Bytes, DecodeError, Decoder};
+use labrpc::Rpc;
+use raftapi::{EntryId, LogIndex, NotLeader, ServerId, Term};
+use raftext::{Change, Configuration, Refused};
+use serde::{Deserialize, Serialize};
+use tracing::debug;
+
+use super::entry::{MARK, Payload};
+use crate::election::ELECTION_TIMEOUT_MIN;
+use crate::log::Log;
+use crate::message::{InstallSnapshotArgs, InstallSnapshotReply};
+use crate::progress::Progress;
+use crate::state::{Role, State, Time};
+
+/// InstallSnapshot, with the configuration as of the snapshot's last entry.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SnapshotArgs {
+    term: Term,
+    leader_id: ServerId,
+    last_included: EntryId,
+    configuration: Configuration,
+    pub(super) data: Bytes,
+}
+
+impl SnapshotArgs {
+    pub(super) fn new(
+        snapshot: &InstallSnapshotArgs,
+        configuration: Configuration,
+    ) -> SnapshotArgs {
+        let InstallSnapshotArgs { term, leader_id, last_included, data } = snapshot.clone();
+        SnapshotArgs { term, leader_id, last_included, configuration, data }
+    }
+}
+
+impl Rpc for SnapshotArgs {
+    const METHOD: &'static str = "Raft.InstallSnapshot";
+    type Reply = InstallSnapshotReply;
+}
+
+/// The configurations in a server's snapshot and log.
+#[derive(Default)]
+pub(super) struct Membership {
+    /// By the index from which each applies. The first is not after the end of the snapshot.
+    history: BTreeMap<LogIndex, Configuration>,
+    /// The last entry of the log when `history` was updated.
+    scanned: EntryId,
+}
+
+impl Membership {
+    /// Sets the configuration before the log, unless one was saved.
+    pub(super) fn begin_with(&mut self, initial: Configuration) {
+        self.history.entry(LogIndex(0)).or_insert(initial);
+    }
+
+    /// Follows the changes of the log since the last call.
+    pub(super) fn update(&mut self, log: &Log) {
+        let included = log.last_included();
+        // If entries were replaced, their configurations are void, and earlier ones apply again.
+        if self.scanned.index < included.index || !log.contains(self.scanned) {
+            self.history.retain(|&index, _| index <= included.index);
+            self.scanned = included;
+        }
+        let mut index = self.scanned.index;
+        for entry in log.entries_from(index.next()) {
+            index = index.next();
+            if let Some(Payload::Configuration(configuration)) = Payload::decode(&entry.command) {
+                debug!(target: "member", "{configuration} from {index}");
+                self.history.insert(index, configuration);
+            }
+        }
+        self.scanned = log.last_entry();
+
+        while self.history.keys().nth(1).is_some_and(|&second| second <= included.index) {
+            self.history.pop_first();
+        }
+    }
+
+    /// The configuration after the entry at `index`, which is not before the end of the snapshot.
+    pub(super) fn as_of(&self, index: LogIndex) -> &Configuration {
+        self.history.range(..=index).next_back().expect("the history begins with the snapshot").1
+    }
+
+    pub(super) fn latest(&self) -> &Configuration {
+        self.history.last_key_value().expect("the history is never empty").1
+    }
+
+    fn latest_index(&self) -> LogIndex {
+        *self.history.last_key_value().expect("the history is never empty").0
+    }
+}
+
+/// Returns the highest value that more than half of `voters` have reached.
+fn median<T: Ord + Copy + Default>(
+    voters: &BTreeSet<ServerId>,
+    value: impl Fn(ServerId) -> T,
+) -> T {
+    let is_reached = |&wanted: &T| {
+        let reached = voters.iter().filter(|&&voter| value(voter) >= wanted);
+        reached.count() > voters.len() / 2
+    };
+    voters.iter().map(|&voter| value(voter)).filter(is_reached).max().unwrap_or_default()
+}
+
+impl State {
+    /// The configuration that this server acts on.
+    pub(super) fn configuration(&self) -> &Configuration {
+        self.extensions.membership.latest()
+    }
+
+    /// Returns the highest value that a majority has reached, given this server's and the others'.
+    ///
+    /// Every decision by a majority goes through here. Only voters count, which a leader that is
+    /// being removed is not (§4.2.2). During joint consensus, each set needs its own majority.
+    pub(super) fn reached_by_majority<T: Ord + Copy + Default>(
+        &self,
+        own: T,
+        of_other: impl Fn(ServerId) -> T,
+    ) -> T {
+        let value = |voter| if voter == self.me { own } else { of_other(voter) };
+        let configuration = self.configuration();
+        let among_new = median(&configuration.voters, value);
+        if configuration.is_joint() {
+            return among_new.min(median(&configuration.old_voters, value));
+        }
+        among_new
+    }
+
+    /// Returns `true` if `servers`, which include this one, are a majority.
+    pub(super) fn is_majority(&self, servers: &BTreeSet<ServerId>) -> bool {
+        self.reached_by_majority(true, |voter| servers.contains(&voter))
+    }
+
+    /// Takes the place of [`State::advance_commit`], with the same rule.
+    pub(super) fn commit_by_majority(&mut self, now: Time) {
+        let Role::Leader { followers } = &self.role else { return };
+        let own = self.log.last_entry().index;
+        let stored = self.reached_by_majority(own, |voter| followers[&voter].match_index);
+        if stored <= self.commit_index || self.log.term_at(stored) != Some(self.current_term) {
+            return;
+        }
+        // What a follower has stored was saved here first. But the only voter waits for no follower.
+        if self.is_majority(&BTreeSet::new()) {
+            self.persist();
+        }
+        self.commit_up_to(stored);
+        self.schedule_sends(now);
+    }
+
+    /// Voters campaign. So does a server whose removal is not known to be committed: it may be the
+    /// only one whose log is long enough to win (§4.2.2).
+    pub(super) fn may_campaign(&self) -> bool {
+        if self.configuration().is_voter(self.me) {
+            return true;
+        }
+        let membership = &self.extensions.membership;
+        let index = membership.latest_index();
+        index > self.commit_index && membership.as_of(index.prev()).is_voter(self.me)
+    }
+
+    pub(super) fn is_in_pool(&self, server: ServerId) -> bool {
+        server.0 <= self.peers.len()
+    }
+
+    /// Returns `true` until a configuration that is not joint is the latest, and is committed.
+    pub(super) fn is_changing(&self) -> bool {
+        self.extensions.membership.latest_index() > self.commit_index
+            || self.configuration().is_joint()
+    }
+
+    /// Appends the first configuration of a change.
+    pub(super) fn begin_change(&mut self, change: Change, now: Time) -> Result<(), Refused> {
+        if !self.is_leader() {
+            return Err(NotLeader { leader: self.leader() }.into());
+        }
+        // One change at a time (§4.1). Until it has committed an entry, a leader cannot tell
+        // whether a change of its predecessor is still in some other log.
+        if self.is_changing() || !self.has_committed_in_term() || self.is_transferring() {
+            return Err(Refused::Busy);
+        }
+        let next = self.configuration_after(change, now)?;
+        if next != *self.configuration() {
+            self.append_configuration(next, now);
+        }
+        Ok(())
+    }
+
+    fn configuration_after(&self, change: Change, now: Time) -> Result<Configuration, Refused> {
+        let mut next = self.configuration().clone();
+        match change {
+            Change::AddLearner { server, address } => {
+                if !self.is_in_pool(server) {
+                    return Err(Refused::Invalid("the server is not among the peers"));
+                }
+                if !next.is_voter(server) {
+                    next.learners.insert(server);
+                }
+                if !address.is_empty() {
+                    next.addresses.insert(server, address);
+                }
+            }
+            Change::RemoveLearner(server) => {
+                if next.is_voter(server) {
+                    return Err(Refused::Invalid("the server is a voter, not a learner"));
+                }
+                next.learners.remove(&server);
+            }
+            Change::SetVoters(voters) => {
+                self.check_voters(&voters, now)?;
+                if voters != next.voters {
+                    next.learners.retain(|learner| !voters.contains(learner));
+                    next.old_voters = std::mem::replace(&mut next.voters, voters);
+                }
+            }
+        }
+        Ok(next)
+    }
+
+    /// A learner has caught up if it has all that the leader had less than an election timeout
+    /// ago. That is the short last round of §4.2.1, which a learner reaches also under load.
+    fn check_voters(&self, voters: &BTreeSet<ServerId>, now: Time) -> Result<(), Refused> {
+        let current = self.configuration();
+        if voters.is_empty() {
+            return Err(Refused::Invalid("a cluster needs at least one voter"));
+        }
+        if !voters.iter().all(|&voter| current.is_member(voter)) {
+            return Err(Refused::Invalid("a new voter must be added as a learner first"));
+        }
+        for &learner in voters.intersection(&current.learners) {
+            let caught_up_at = self.contact(learner).caught_up_at;
+            if caught_up_at.is_none_or(|at| now >= at + ELECTION_TIMEOUT_MIN) {
+                return Err(Refused::Lagging(learner));
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the next step of a change once the last one is committed, whichever leader began it.
+    pub(super) fn continue_change(&mut self, now: Time) {
+        if self.extensions.membership.latest_index() > self.commit_index {
+            return;
+        }
+        if self.configuration().is_joint() {
+            let next =
+                Configuration { old_voters: BTreeSet::new(), ..self.configuration().clone() };
+            self.append_configuration(next, now);
+        } else if !self.configuration().is_voter(self.me) {
+            self.step_down("it was removed", now); // §4.2.2
+        }
+    }
+
+    fn append_configuration(&mut self, mut configuration: Configuration, now: Time) {
+        let members = configuration.members();
+        configuration.addresses.retain(|server, _| members.contains(server));
+        self.append_payload(&Payload::Configuration(configuration), now);
+        self.extensions.membership.update(&self.log);
+        self.follow_configuration(now);
+        self.commit_by_majority(now);
+    }
+
+    /// Makes the other members this leader's followers.
+    pub(super) fn follow_configuration(&mut self, now: Time) {
+        let mut members = self.configuration().members();
+        members.remove(&self.me);
+        let next_index = self.log.last_entry().index.next();
+        let Role::Leader { followers } = &mut self.role else { return };
+        followers.retain(|server, _| members.contains(server));
+        self.extensions.leadership.contacts.retain(|server, _| members.contains(server));
+        for member in members {
+            followers.entry(member).or_insert_with(|| Progress::new(next_index, now));
+        }
+    }
+
+    /// Answers InstallSnapshot, and adopts the configuration if the snapshot is installed.
+    pub(super) fn on_snapshot(&mut self, args: SnapshotArgs, now: Time) -> InstallSnapshotReply {
+        let SnapshotArgs { term, leader_id, last_included, configuration, data } = args;
+        self.hear_from_leader(term, now);
+        // First, since the snapshot and its configuration are saved together.
+        if term >= self.current_term && last_included.index > self.commit_index {
+            self.extensions.membership.history.insert(last_included.index, configuration);
+        }
+        self.on_install_snapshot(&InstallSnapshotArgs { term, leader_id, last_included, data }, now)
+    }
+
+    /// Puts the configuration in the snapshot before the header of the saved state.
+    pub(crate) fn after_configuration(&self, header: Vec<u8>) -> Vec<u8> {
+        if !self.extensions.are_on {
+            return header;
+        }
+        let configuration = self.extensions.membership.as_of(self.log.last_included().index);
+        [labgob::to_bytes(&(MARK, configuration)), header].concat()
+    }
+
+    /// Decodes the configuration at the beginning of `saved`, if there is one.
+    pub(crate) fn restore_configuration(
+        &mut self,
+        saved: &[u8],
+        decoder: &mut Decoder<'_>,
+    ) -> Result<(), DecodeError> {
+        if !saved.starts_with(&MARK) {
+            return Ok(());
+        }
+        let (_mark, configuration): ([u8; MARK.len()], Configuration) = decoder.decode()?;
+        self.extensions.membership.begin_with(configuration);
+        self.extensions.are_on = true;
+        Ok(())
+    }
+}

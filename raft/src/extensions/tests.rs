@@ -1,0 +1,87 @@
+//! What the graded tests of Lab 6 do not reach: the formats, and requests that they never make.
+
+use std::sync::Arc;
+
+use labgob::Bytes;
+use raftapi::harness::Disk as _;
+use raftapi::{ApplyMsg, LogIndex, Persister, Term};
+use raftext::{Applied, Change, Refused};
+
+use super::*;
+use crate::testing::{NOW, S0, S1, S2, follower, id, terms};
+
+/// S0 of three servers, of which only it votes, started on a copy of `disk` and just elected.
+fn sole_voter(disk: &Persister) -> State {
+    let mut state = State::new(S0, 3, Arc::new(disk.copy()), 0);
+    state.extend(Some(Options::new(1)));
+    for _step in ["pre-vote", "election"] {
+        state.on_extended_timer(NOW);
+        state.settle(NOW);
+    }
+    assert!(state.is_leader());
+    state
+}
+
+fn change(state: &mut State, change: Change) -> Result<(), Refused> {
+    let result = state.begin_change(change, NOW);
+    state.settle(NOW);
+    result
+}
+
+fn add(server: ServerId, address: &str) -> Change {
+    Change::AddLearner { server, address: address.to_owned() }
+}
+
+#[test]
+fn a_server_can_begin_to_use_the_extensions_with_the_log_that_it_has() {
+    let upgraded = sole_voter(&follower(3, 2, &[1, 2]).persister);
+    assert_eq!(terms(&upgraded), [1, 2, 3]);
+    assert_eq!(terms(&sole_voter(&upgraded.persister)), [1, 2, 3, 4]);
+}
+
+#[test]
+#[should_panic(expected = "only `Raft::with_options` opens what it has saved")]
+fn a_server_cannot_stop_using_them() {
+    let disk = sole_voter(&Persister::new()).persister;
+    State::new(S0, 3, disk, 0).extend(None);
+}
+
+#[test]
+fn a_command_that_looks_like_a_no_op_is_delivered_as_it_is() {
+    let mut state = sole_voter(&Persister::new());
+    let no_op = state.log.entries_from(LogIndex(1))[0].command.clone();
+    state.start_command(no_op.clone(), NOW).expect("it leads");
+    state.settle(NOW);
+
+    let applied: Vec<Applied> = state.take_committed().into_iter().map(entry::interpret).collect();
+    let command = ApplyMsg::Command { index: LogIndex(2), term: Term(1), command: no_op.to_vec() };
+    assert_eq!(applied, [Applied::Noop(id(1, 1)), command.into()]);
+}
+
+#[test]
+fn addresses_survive_snapshots_and_restarts_until_their_servers_leave() -> Result<(), Refused> {
+    let mut state = sole_voter(&Persister::new());
+    change(&mut state, add(S1, "one"))?;
+    change(&mut state, add(S2, "two"))?;
+    state.take_committed();
+    state.take_snapshot(state.commit_index, Bytes::from(b"state"));
+
+    let mut state = sole_voter(&state.persister);
+    assert_eq!(state.configuration().to_string(), "{S0} with learners {S1, S2}");
+    change(&mut state, Change::RemoveLearner(S1))?;
+    assert_eq!(state.configuration().addresses, [(S2, "two".to_owned())].into());
+    Ok(())
+}
+
+#[test]
+fn a_request_that_is_invalid_or_changes_nothing_appends_nothing() {
+    let mut state = sole_voter(&Persister::new());
+    let set = |voters: &[ServerId]| Change::SetVoters(voters.iter().copied().collect());
+    for invalid in [add(ServerId(3), ""), Change::RemoveLearner(S0), set(&[]), set(&[S0, S1])] {
+        assert!(matches!(change(&mut state, invalid), Err(Refused::Invalid(_))));
+    }
+    for needless in [add(S0, ""), Change::RemoveLearner(S1), set(&[S0])] {
+        assert_eq!(change(&mut state, needless), Ok(()));
+    }
+    assert_eq!(terms(&state), [1]);
+}
