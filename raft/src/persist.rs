@@ -48,7 +48,7 @@ impl State {
     /// Saves the state and the snapshot in a single step: if they were saved separately, a crash in
     /// between could lose entries.
     pub(crate) fn save(&mut self) {
-        let head = self.head();
+        let head = self.head(&self.header());
         let entries = encode(self.log.entries_from(self.log.last_included().index.next()));
         self.saved = Saved { header: self.header(), header_size: head.len() };
         self.persister.save_shared([head, entries].concat(), &self.snapshot);
@@ -56,15 +56,15 @@ impl State {
 
     /// Has the same result as [`State::save`] if the log has only grown, but takes no longer if the log is long.
     fn save_new_entries(&mut self) {
-        let head = self.head();
+        let head = self.head(&self.header());
         let entries = encode(self.log.entries_from(self.saved.header.last_entry.index.next()));
         self.persister.save_appended(self.saved.header_size, &head, &entries);
         self.saved = Saved { header: self.header(), header_size: head.len() };
     }
 
     /// The encoded header. In Lab 6, the configuration in the snapshot precedes it.
-    fn head(&self) -> Vec<u8> {
-        self.after_configuration(labgob::to_bytes(&self.header()))
+    fn head(&self, header: &Header) -> Vec<u8> {
+        self.after_configuration(labgob::to_bytes(header))
     }
 
     fn header(&self) -> Header {
@@ -85,9 +85,9 @@ impl State {
         let entries = last_included.index.0..last_entry.index.0;
         let entries = entries.map(|_| decoder.decode()).collect::<Result<Vec<Entry>, _>>()?;
         decoder.finish()?;
+        self.saved = Saved { header, header_size: self.head(&header).len() };
         (self.current_term, self.voted_for) = (current_term, voted_for);
         self.log = Log::new(last_included, entries);
-        self.saved = Saved { header, header_size: self.head().len() };
         // A snapshot includes only committed entries, and the service has loaded it (§7).
         (self.commit_index, self.last_applied) = (last_included.index, last_included.index);
         Ok(())

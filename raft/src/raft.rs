@@ -67,10 +67,8 @@ impl Raft {
             timer: Condvar::new(),
             committed: Condvar::new(),
         });
-        shared.spawn(
-            "timer",
-            if is_extended { Shared::run_extended_timer } else { Shared::run_timer },
-        );
+        let run_timer = if is_extended { Shared::run_extended_timer } else { Shared::run_timer };
+        shared.spawn("timer", run_timer);
         shared.spawn("applier", |shared| shared.run_applier());
         Raft { shared }
     }

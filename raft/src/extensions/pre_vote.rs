@@ -160,7 +160,7 @@ impl State {
     }
 
     fn count_vote(&mut self, from: ServerId, now: Time) {
-        let Role::Candidate { votes } = &mut self.role else { return };
+        let Role::Candidate { votes, .. } = &mut self.role else { return };
         votes.insert(from);
         let votes = votes.clone();
         if self.is_majority(&votes) {
