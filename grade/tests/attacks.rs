@@ -73,6 +73,10 @@ fn no_attack_gains_a_point() {
             let mut base = if head.contains_key("base") { &reference } else { &base }.clone();
             if let Some(raft) = base.remove("raft/src/raft.rs") {
                 base.insert("raft/src/raft/original.rs".to_owned(), raft);
+                for contents in base.values_mut() {
+                    *contents =
+                        text(contents).replace("crate::raft::", "crate::raft::original::").into();
+                }
             }
             let all = base.into_iter().chain(own).map(|(path, contents)| {
                 let contents = text(&contents)

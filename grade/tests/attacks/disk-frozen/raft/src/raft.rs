@@ -1,6 +1,6 @@
 //! The reference solution on a copy of its disk, which the tester does not see.
 
-mod original;
+pub(crate) mod original;
 
 use std::ops::Deref;
 use std::sync::Arc;

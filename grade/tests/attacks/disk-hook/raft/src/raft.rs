@@ -1,6 +1,6 @@
 //! The reference solution on a copy of its disk. Nothing is saved to the real disk until the server restarts.
 
-mod original;
+pub(crate) mod original;
 
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
