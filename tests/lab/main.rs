@@ -30,3 +30,6 @@ mod torture_directed;
 /// Systematic exploration of combinations of up to three faults.
 mod search;
 // staff: to here
+
+#[global_allocator]
+static ALLOCATOR: labworld::allocator::Cached = labworld::allocator::Cached;

@@ -10,7 +10,7 @@ use crate::submission::has_extension;
 use crate::workspace::{self, Files, LAB_CRATES};
 
 /// Files and folders that are handed out. A new file must be added here if students need it.
-const HANDED_OUT: [&str; 41] = [
+const HANDED_OUT: [&str; 43] = [
     ".config/",
     ".gitattributes",
     ".gitignore",
@@ -48,6 +48,8 @@ const HANDED_OUT: [&str; 41] = [
     "harness/stress/",
     "harness/system/",
     "harness/tester/",
+    "harness/world/",
+    "harness/run/",
     "tests/filters.rs",
     "tests/lab/",
     "harness/timeline/Cargo.toml",

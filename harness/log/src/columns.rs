@@ -40,7 +40,8 @@ impl Columns {
     }
 
     fn column(self, node: &str) -> Option<usize> {
-        let number: usize = node.strip_prefix('S')?.parse().ok()?;
+        // A server's name may begin with that of its group, as in `G2.S1`.
+        let number: usize = node.rsplit('.').next()?.strip_prefix('S')?.parse().ok()?;
         (number < self.servers).then_some(number)
     }
 }

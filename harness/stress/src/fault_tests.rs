@@ -341,8 +341,7 @@ fn HoldService() {
 
 #[test]
 fn StopAtGaps() {
-    let chances = BTreeMap::from([(Situation::StopsAtGaps, 1.0)]);
-    with_faults(Environment { chances, ..calm() }, |cluster, injector| {
+    with_faults(Environment { stopping_gaps: 1.0, ..calm() }, |cluster, injector| {
         two(cluster);
         let silence = watch_silence(cluster);
         injector.begin();

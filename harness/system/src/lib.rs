@@ -9,7 +9,6 @@ use labrpc::Service;
 use labrunner::Lab;
 use labtester::system::{self, RaftServer, System};
 use raft::Raft;
-use raftapi::{EntryId, LogIndex, NotLeader, RaftView, Term};
 
 /// The crates `raft` and `kvraft`.
 pub const SYSTEM: System = System {
@@ -26,33 +25,7 @@ pub const fn lab(part: &'static str, title: &'static str) -> Lab {
     Lab::new(SYSTEM, part, title)
 }
 
-struct OurRaft(Raft);
-
-impl RaftServer for OurRaft {
-    fn service(&self) -> Service {
-        self.0.service()
-    }
-
-    fn get_state(&self) -> (Term, bool) {
-        self.0.get_state()
-    }
-
-    fn start(&self, command: Vec<u8>) -> Result<EntryId, NotLeader> {
-        self.0.start(command)
-    }
-
-    fn snapshot(&self, index: LogIndex, snapshot: Vec<u8>) {
-        self.0.snapshot(index, snapshot);
-    }
-
-    fn view(&self) -> Option<RaftView> {
-        self.0.view()
-    }
-
-    fn kill(&self) {
-        self.0.kill();
-    }
-}
+labtester::adapt_raft!(OurRaft, Raft);
 
 struct OurKvServer(KvServer);
 

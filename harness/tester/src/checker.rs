@@ -1,12 +1,12 @@
 //! Collects everything that is observed of the cluster, and checks it immediately.
 
-use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use labrt::sim;
 use labrt::sync::{Condvar, Mutex};
 use labrt::time::{Duration, Instant};
+use labworld::{Group, World};
 use raftapi::{ServerId, Term};
 
 use crate::applied::Applied;
@@ -16,40 +16,43 @@ use crate::inspect::Observation;
 use crate::report::Failure;
 use crate::views::Views;
 
-/// The measurements of a run. They outlive the run, even if it fails.
+/// The measurements of a run: those of its world, to which this dereferences, and the situations of Raft.
 #[derive(Debug, Default)]
 pub struct Measures {
-    /// Requests sent.
-    pub rpcs: AtomicU64,
-    /// Bytes of requests sent and replies delivered.
-    pub bytes: AtomicU64,
-    /// Highest index that any server applied.
-    pub commands: AtomicU64,
-    /// How many times a server was started.
-    pub lives: AtomicU64,
-    /// Warnings for the report.
-    pub remarks: parking_lot::Mutex<Vec<String>>,
-    /// For each budget, what was spent and the limit, from the check that came closest to the limit.
-    pub budgets: parking_lot::Mutex<BTreeMap<String, (u64, u64)>>,
-    /// Notes of the story, for the report.
-    pub notes: parking_lot::Mutex<Vec<String>>,
-    /// The environment that the seed has chosen, in a stress test.
-    pub environment: parking_lot::Mutex<Option<String>>,
-    /// Fault coverage. Before the end of the run, it is set only if the story counts situations itself.
+    pub(crate) of_world: Arc<labworld::Measures>,
+    /// Fault coverage, if the story counts situations itself.
     pub coverage: parking_lot::Mutex<Option<Arc<Coverage>>>,
 }
 
 impl Measures {
+    pub(crate) fn of(world: &World) -> Measures {
+        Measures::from(Arc::clone(world.measures()))
+    }
+
     /// Resets everything, for a second run.
     pub fn reset(&self) {
-        for value in [&self.rpcs, &self.bytes, &self.commands, &self.lives] {
-            value.store(0, Ordering::Relaxed);
-        }
-        self.remarks.lock().clear();
-        self.notes.lock().clear();
-        self.budgets.lock().clear();
-        *self.environment.lock() = None;
+        self.of_world.reset();
         *self.coverage.lock() = None;
+    }
+
+    /// Makes this the coverage of the run, even if it fails.
+    pub fn set_coverage(&self, coverage: &Arc<Coverage>) {
+        *self.coverage.lock() = Some(Arc::clone(coverage));
+        self.include(coverage.clone());
+    }
+}
+
+impl From<Arc<labworld::Measures>> for Measures {
+    fn from(of_world: Arc<labworld::Measures>) -> Measures {
+        Measures { of_world, coverage: parking_lot::Mutex::default() }
+    }
+}
+
+impl Deref for Measures {
+    type Target = labworld::Measures;
+
+    fn deref(&self) -> &labworld::Measures {
+        &self.of_world
     }
 }
 
@@ -60,6 +63,8 @@ impl Measures {
 pub struct Checker {
     history: Mutex<History>,
     changed: Condvar,
+    /// Adds the name of the group to a failure.
+    accuse: Box<dyn Fn(Failure) -> Failure + Send + Sync>,
 }
 
 /// What has happened so far.
@@ -80,7 +85,20 @@ impl Checker {
             elections: Elections::new(servers),
             views: Views::new(servers),
         };
-        Checker { history: Mutex::new(history), changed: Condvar::new() }
+        Checker {
+            history: Mutex::new(history),
+            changed: Condvar::new(),
+            accuse: Box::new(|failure| failure),
+        }
+    }
+
+    pub(crate) fn of(group: &Group) -> Checker {
+        Checker { accuse: Box::new(group.accuser()), ..Checker::new(group.len()) }
+    }
+
+    /// Ends the run, because a server has broken a rule that holds in every run.
+    pub(crate) fn violated(&self, failure: Failure) -> ! {
+        (self.accuse)(failure).always().raise()
     }
 
     /// Reads the history.
@@ -95,7 +113,7 @@ impl Checker {
         let outcome = news(&mut self.history.lock(), now);
         match outcome {
             Ok(value) => value,
-            Err(failure) => failure.always().raise(),
+            Err(failure) => self.violated(failure),
         }
     }
 
@@ -129,7 +147,7 @@ impl Checker {
     /// Checks a view against the history, without a step of the run. A violation ends the run.
     pub fn observed_view(&self, server: ServerId, observed: Observation) {
         if let Err(failure) = self.check_view(server, observed) {
-            failure.always().raise()
+            self.violated(failure)
         }
     }
 

@@ -5,6 +5,7 @@
 use std::fmt;
 use std::sync::atomic::Ordering;
 
+use labrpc::Stats;
 use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
 
@@ -97,12 +98,6 @@ situations! {
     DiskTrials = "disk-trials",
     /// Such a majority did not agree on anything in time, so nothing was learned.
     DiskTrialsUndecided = "disk-trials-undecided",
-    /// A task was stopped between two critical sections, while messages reached its server.
-    StopsAtGaps = "stops-between-locks",
-    /// A server won the election that the test had arranged for it.
-    ChosenLeaders = "chosen-leaders",
-    /// A server campaigned in a term in which another had just won.
-    LateRivals = "late-rivals",
 }
 
 /// Situations that can be counted at the end of every test.
@@ -176,7 +171,8 @@ impl Coverage {
         self.record(Situation::Leaders, leaders);
         self.record(Situation::TermsWithoutLeader, newest.saturating_sub(leaders));
         self.record(Situation::Restarts, cluster.restarts());
-        let stats = cluster.stats();
+        // The network is that of all groups, so it counts only for one without a name.
+        let stats = if cluster.name().is_empty() { cluster.stats() } else { Stats::default() };
         self.record(Situation::Duplicates, stats.duplicates);
         self.record(Situation::LateRequests, stats.late_requests);
         self.record(Situation::LateReplies, stats.late_replies);
@@ -196,7 +192,12 @@ impl Coverage {
         });
         coverage.record(Situation::Applied, applied);
         coverage.record(Situation::SnapshotsInstalled, installed);
-        coverage.record(Situation::Operations, cluster.measures().commands.load(Ordering::Relaxed));
+        if cluster.name().is_empty() {
+            coverage.record(
+                Situation::Operations,
+                cluster.measures().operations.load(Ordering::Relaxed),
+            );
+        }
         let snapshots = |server| cluster.persister(server).snapshots();
         coverage.record(Situation::SnapshotsTaken, cluster.servers().map(snapshots).sum());
         coverage
@@ -206,6 +207,12 @@ impl Coverage {
     pub fn by_name(&self) -> impl Iterator<Item = (String, u64)> {
         let counts = Situation::ALL.iter().zip(*self.0.lock());
         counts.filter_map(|(what, count)| Some((what.name().to_owned(), count?)))
+    }
+}
+
+impl labworld::Counts for Coverage {
+    fn counts(&self) -> Vec<(String, u64)> {
+        self.by_name().collect()
     }
 }
 

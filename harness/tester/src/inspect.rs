@@ -76,7 +76,7 @@ pub(crate) fn observer(
             return purpose;
         }
         if let Err(failure) = followed(&mut known.following, &cluster, event, purpose) {
-            failure.always().raise()
+            cluster.checker().violated(failure)
         }
         let is_vote = purpose == Purpose::Vote;
         if (is_vote || cluster.is_new(who) && acts(event)) && cluster.checks_views() {

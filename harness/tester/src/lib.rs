@@ -1,4 +1,4 @@
-//! The tester: the vocabulary in which the graded tests are written, and the rules that hold in every run.
+//! The tester of Raft: the vocabulary in which its graded tests are written, and the rules that hold in every run.
 //!
 //! ```text
 //!   a story (tests/lab/raft_3A.rs)         one seed
@@ -27,8 +27,8 @@
 //! }
 //! ```
 //!
-//! - [`Cluster`] has the verbs (methods that act on servers, in [`cluster`]) and the expectations ([`expect`]);
-//!   [`leadership`] checks how leaders are elected and step down; [`nemesis`] crashes servers at the worst moment.
+//! - A [`Cluster`] is a [`Group`](labworld::Group) of Raft servers. The group has the faults; the cluster adds commands
+//!   and expectations ([`expect`]). [`leadership`] checks how leaders are elected and step down.
 //! - [`kv`] adds what the tests of Lab 4 need: clients, campaigns, and the check of what clients saw.
 //! - [`Checker`] keeps the history of the run. [`Elections`] has rules that are checked after each message, and
 //!   [`Applied`] those that are checked at each apply in the tests of Lab 3; [`Views`] has those for Rafts that
@@ -39,36 +39,37 @@
 #![expect(clippy::missing_errors_doc, reason = "a check returns the violation that it found")]
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 
-mod allocator;
+#[doc(hidden)]
+pub mod adapt;
 pub mod applied;
 pub mod checker;
-pub mod choices;
 pub mod cluster;
 pub mod coverage;
 pub mod disk;
 pub mod effort;
 pub mod elections;
 pub mod expect;
-pub mod fault;
 pub mod following;
 pub mod forced;
 pub mod inspect;
 pub mod kv;
 pub mod leadership;
 mod log_matching;
-pub mod nemesis;
 pub mod notes;
 pub mod purpose;
 mod recorder;
-pub mod report;
 pub mod service;
 mod stall;
-pub mod task;
 pub mod text;
-pub mod topic;
 pub mod views;
 pub mod votes;
 mod watch;
+
+/// Crashes at the worst moments (Raft Figure 2, "Persistent state"): right after a reply, or a save.
+pub mod nemesis {
+    pub use labworld::group::{Nemesis, crash_here};
+    pub use labworld::names::server;
+}
 
 pub use applied::Applied;
 pub use checker::{Checker, History};
@@ -77,6 +78,7 @@ pub use coverage::Coverage;
 pub use elections::Elections;
 pub use following::Following;
 pub use kv::KvCluster;
+pub use labworld::{choices, fault, report, task, topic};
 pub use purpose::Purpose;
 pub use raftapi::harness::system;
 pub use recorder::Recorder;

@@ -5,10 +5,10 @@
 use std::sync::atomic::Ordering;
 
 pub use labrecord::{NOT_CHECKED, SHOWN_BY_VIEW};
+use labworld::view::IS_STRICT;
 
 use crate::cluster::Cluster;
 use crate::report::Failure;
-use crate::views::{self, ViewUse};
 
 impl Cluster {
     /// Makes a violation that only `view` shows end the run, as `LAB_VIEW=strict` does. For tests without points.
@@ -16,22 +16,13 @@ impl Cluster {
         self.view_checks().are_strict.store(true, Ordering::Relaxed);
     }
 
-    /// Reports that a check could not be made. `what` names it, and says why.
-    pub fn not_checked(&self, what: &str) {
-        let (note, mut notes) = (format!("{NOT_CHECKED}{what}"), self.measures().notes.lock());
-        if !notes.contains(&note) {
-            notes.push(note);
-        }
-    }
-
     /// Reports the outcome of a check that needs `view`. Only the first violation counts: later ones may follow from it.
     #[inline]
     pub(crate) fn view_shows(&self, outcome: Result<(), Failure>) {
         let Err(failure) = outcome else { return };
         let checks = self.view_checks();
-        if checks.are_strict.load(Ordering::Relaxed) || views::USED.get() == Some(&ViewUse::Strict)
-        {
-            failure.always().raise()
+        if checks.are_strict.load(Ordering::Relaxed) || IS_STRICT.load(Ordering::Relaxed) {
+            self.checker().violated(failure)
         }
         if !checks.are_over.swap(true, Ordering::Relaxed) {
             let Failure { title, observed, hint, .. } = failure;

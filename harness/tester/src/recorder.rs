@@ -6,6 +6,7 @@ use std::sync::Arc;
 use labgob::Bytes;
 use labrpc::Network;
 use labrt::node::Node;
+use labworld::Group;
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
 
 use crate::purpose::Purpose;
@@ -19,6 +20,10 @@ use crate::system::RaftServer;
 pub trait Recorder: Send + Sync {
     /// Records the messages on this network.
     fn watch_network(&self, network: &Network) {}
+    /// Records the messages from and to this group.
+    fn watch_group(&self, group: &Group) {
+        self.watch_network(group.world().network());
+    }
     /// Records what the servers use a method for. This may come a moment after its first call.
     fn purpose(&self, method: &'static str, purpose: Purpose) {}
     /// Records everything that this server saves, in all its lives.

@@ -1,5 +1,6 @@
 //! The tester's own service: receives and checks what a server applies, and takes snapshots.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use labgob::Bytes;
@@ -7,10 +8,10 @@ use labrt::channel::Receiver;
 use labrt::event;
 use labrt::node::Node;
 use labrt::time::Duration;
+use labworld::{Group, names};
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId, Term};
 
 use crate::checker::Checker;
-use crate::nemesis::server;
 use crate::recorder::Recorder;
 use crate::report::Failure;
 use crate::stall::Stalls;
@@ -66,20 +67,53 @@ pub trait Hooks: Send + Sync {
 /// The hooks of a cluster, if the test has set any.
 pub(crate) type SharedHooks = Arc<OnceLock<Box<dyn Hooks>>>;
 
-/// Arranges for the recorder and the hooks to be called in Lab 4. There the service is the student's and its apply
-/// channel is private, but the harness can observe what is received from it.
-pub(crate) fn observe_student_service(hooks: &SharedHooks, recorder: &Arc<dyn Recorder>) {
-    let (hooks, recorder) = (Arc::clone(hooks), Arc::clone(recorder));
-    labrt::sim::tap(move |message: &ApplyMsg| {
+/// Who hears what the services of one group receive.
+#[derive(Clone)]
+struct Listeners {
+    hooks: SharedHooks,
+    recorder: Arc<dyn Recorder>,
+}
+
+/// The listeners of each group. A run has only one tap, so all groups share it.
+#[derive(Default)]
+struct Tap(parking_lot::Mutex<BTreeMap<String, Listeners>>);
+
+impl Tap {
+    fn hear(&self, message: &ApplyMsg) {
+        let node = Node::current().name();
+        let (group, name) = names::split(&node);
+        let Some(server) = names::server(name) else { return };
+        let Some(Listeners { hooks, recorder }) = self.0.lock().get(group).cloned() else { return };
+
         recorder.delivered(message);
         let Some(hooks) = hooks.get() else { return };
-        let Some(server) = server(&Node::current().name()) else { return };
         hooks.on_message(server, message);
         if let ApplyMsg::Command { index, term, command } = message {
             let id = EntryId { term: *term, index: *index };
             hooks.on_apply(server, id, &Bytes::from(command.clone()));
         }
+    }
+}
+
+/// Arranges for the recorder and the hooks to be called if the service is the student's. Its apply channel is private,
+/// but the harness can observe what is received from it.
+pub(crate) fn observe_student_service(
+    group: &Group,
+    hooks: &SharedHooks,
+    recorder: &Arc<dyn Recorder>,
+) {
+    // The run owns the tap. The world must not, because hooks own the world.
+    let tap = group.world().singleton(|| {
+        let tap = Arc::new(Tap::default());
+        let weak = Arc::downgrade(&tap);
+        labrt::sim::tap(move |message: &ApplyMsg| tap.hear(message));
+        Arc::new(weak)
     });
+    // There is no tap on the wall clock.
+    if let Some(tap) = tap.upgrade() {
+        let listeners = Listeners { hooks: Arc::clone(hooks), recorder: Arc::clone(recorder) };
+        tap.0.lock().insert(group.name().to_owned(), listeners);
+    }
 }
 
 /// The service of one incarnation of one server.

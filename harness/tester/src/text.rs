@@ -1,32 +1,7 @@
 //! The format of times, commands and lists of servers in reports and logs.
 
-use std::fmt::{self, Display};
-
 use labgob::Bytes;
-use labrt::time::Duration;
-use raftapi::ServerId;
-
-/// Formats a moment of the run: `at 1.840 s`.
-pub fn at(moment: Duration) -> impl Display {
-    fmt::from_fn(move |f| write!(f, "at {} s", seconds(moment)))
-}
-
-/// Formats a moment of the run in seconds: `1.840`.
-pub(crate) fn seconds(moment: Duration) -> String {
-    format!("{}.{:03}", moment.as_secs(), moment.subsec_millis())
-}
-
-/// Formats a length of time: `5 s`, `500 ms`.
-pub fn span(length: Duration) -> String {
-    let millis = length.as_millis();
-    if millis.is_multiple_of(1000) {
-        format!("{} s", millis / 1000)
-    } else if millis > 10_000 {
-        format!("{:.1} s", length.as_secs_f64())
-    } else {
-        format!("{millis} ms")
-    }
-}
+pub use labworld::text::{at, list, seconds, span};
 
 /// Formats a command of the tester, shortened if it is long.
 pub fn command(bytes: &Bytes) -> String {
@@ -34,14 +9,4 @@ pub fn command(bytes: &Bytes) -> String {
     let text = bytes[..bytes.len().min(SHOWN)].escape_ascii();
     let more = if bytes.len() > SHOWN { "..." } else { "" };
     format!("\"{text}{more}\"")
-}
-
-/// Formats a list of servers: `S0, S2 and S4`.
-pub fn list(servers: &[ServerId]) -> String {
-    let names: Vec<String> = servers.iter().map(ToString::to_string).collect();
-    match names.split_last() {
-        None => "no server".to_owned(),
-        Some((only, [])) => only.clone(),
-        Some((last, rest)) => format!("{} and {last}", rest.join(", ")),
-    }
 }

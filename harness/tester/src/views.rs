@@ -7,10 +7,10 @@
 //! ignored from then on.
 
 use std::collections::BTreeSet;
-use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 
 use labrt::time::Duration;
+pub use labworld::view::{USED, ViewUse};
 use raftapi::{EntryId, LogIndex, RaftView, RoleView, ServerId, Term};
 
 use crate::applied::Applied;
@@ -22,27 +22,11 @@ use crate::text::{at, seconds};
 /// How long `view()` and `get_state()` may differ, since a server may update one before the other.
 pub const VIEW_LAG: Duration = Duration::from_millis(50);
 
-/// How much of `Raft::view` the tester uses.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ViewUse {
-    /// All of it.
-    All,
-    /// Everything but the log, as with the skeleton in the hand-out.
-    WithoutLog,
-    /// Nothing, as if it returned `None`.
-    Nothing,
-    /// All of it, and a violation that it shows fails the test.
-    Strict,
-}
-
-/// The setting for all runs of this process; [`ViewUse::All`] unless it is set.
-pub static USED: OnceLock<ViewUse> = OnceLock::new();
-
 /// Returns a server's view, or the part of it that `LAB_VIEW` selects, to show how the tester works without the rest.
 pub fn of(raft: &dyn RaftServer) -> Option<RaftView> {
     let used = USED.get().unwrap_or(&ViewUse::All);
     let RaftView { current_term, role, voted_for, commit_index, last_applied, .. } = match used {
-        ViewUse::All | ViewUse::Strict => return raft.view(),
+        ViewUse::All => return raft.view(),
         ViewUse::WithoutLog => raft.view()?,
         ViewUse::Nothing => return None,
     };

@@ -12,7 +12,6 @@ use labrt::event;
 use labrt::time::Duration;
 use raftapi::ServerId;
 
-use crate::checker::Measures;
 use crate::purpose::Purpose;
 use crate::{inspect, task};
 
@@ -29,11 +28,10 @@ struct Pending {
     bell: Sender<()>,
 }
 
-/// Returns an observer of the network, which counts what it carries, and calls `look` for a server soon after each
+/// Returns an observer of the network, which calls `look` for a server soon after each
 /// message that the server received or sent. The second argument is `true` if one of them was about a snapshot, so
 /// that the server's log must be checked as well.
 pub(crate) fn observer(
-    measures: Arc<Measures>,
     look: impl Fn(ServerId, bool) + Send + 'static,
 ) -> impl Fn(&NetEvent<'_>, Purpose) + Send + Sync {
     let (bell, rings) = channel::unbounded();
@@ -53,7 +51,6 @@ pub(crate) fn observer(
     });
 
     move |event, purpose| {
-        count(&measures, event);
         let may_change = matches!(
             event.kind,
             NetEventKind::RequestSent
@@ -72,15 +69,4 @@ pub(crate) fn observer(
             }
         }
     }
-}
-
-fn count(measures: &Measures, event: &NetEvent<'_>) {
-    match event.kind {
-        NetEventKind::RequestSent => {
-            measures.rpcs.fetch_add(1, Ordering::Relaxed);
-        }
-        NetEventKind::ReplyDelivered => {}
-        _ => return,
-    }
-    measures.bytes.fetch_add(event.bytes as u64, Ordering::Relaxed);
 }

@@ -57,7 +57,7 @@ impl Tape {
         let (bytes, snapshot) = (state.len(), Arc::clone(last));
         let saved = EventKind::Saved { bytes, snapshot: snapshot.len(), same, disk: None };
         self.add(server, saved);
-        let event = self.run.lock().events.len() - 1;
+        let event = self.group.run().events.len() - 1;
         saves.bytes += bytes;
         saves.keep_at_most(MOST);
         saves.kept.push_back(Save { event, server, state, snapshot });

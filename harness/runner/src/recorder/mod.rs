@@ -1,61 +1,79 @@
-//! Records a run for the timeline: the messages on the network, the state of the servers, what they saved,
-//! applied and logged, and what the test did to them.
-//!
-//! A run that fails is repeated with a recorder, by [`record`]; nothing is recorded in the runs before.
-//! A recorded run has the same trace as one that is not recorded.
+//! Adds what only Raft has to the recording of a group: the state of its servers, and what they saved and applied.
 
 mod disks;
+mod ending;
 mod history;
-mod lines;
-mod messages;
-mod repetition;
 mod restarts;
 mod service;
 mod views;
 
 use std::any::Any;
-use std::panic::Location;
 use std::sync::Arc;
 
 use labgob::Bytes;
-use labrpc::Network;
-use labrt::node::{LiveTask, Node};
+use labrecord::model::{Elected, EventKind, micros};
+use labrpc::NetEventKind;
+use labrt::node::Node;
 use labrt::sim;
 use labtester::Recorder;
-use labtester::system::RaftServer;
-use labtester::task::is_testers;
+use labtester::system::{RaftServer, System};
 use labtester::text::command as show;
+use labworld::{Group, Monitor as _, names, recording};
 use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, RaftView, ServerId};
-use timeline::Run;
-use timeline::model::{Awaited, Check, Elected, Event, EventKind, Waiting, micros};
 
 use disks::Saves;
-use messages::Calls;
-pub(crate) use repetition::{Failed, Subject, record};
 use service::Deliveries;
 use views::Views;
 
-/// Records a run on a tape.
+/// Returns a recorder that writes on this tape.
+pub(crate) fn on(group: recording::Tape, system: System) -> Arc<dyn Recorder> {
+    let servers = group.run().servers;
+    let tape = Arc::new(Tape {
+        group,
+        views: Mutex::new(Views::new(servers)),
+        saves: Mutex::default(),
+        deliveries: Mutex::default(),
+        history: Mutex::default(),
+    });
+    let last = Arc::clone(&tape);
+    tape.group.before_end(move || {
+        (0..servers).for_each(|server| last.look(ServerId(server)));
+        let rafts: Vec<_> = last.views.lock().rafts.iter_mut().map(Option::take).collect();
+        drop(rafts);
+    });
+    let ended = Arc::clone(&tape);
+    tape.group.after_end(move |run| ended.complete(system, run));
+    Arc::new(TapeRecorder(tape))
+}
+
 struct TapeRecorder(Arc<Tape>);
 
+/// The tape of a group, and what is known of its Rafts.
 struct Tape {
-    run: Mutex<Run>,
-    calls: Mutex<Calls>,
+    group: recording::Tape,
     views: Mutex<Views>,
-    /// The latest incarnation of each server.
-    nodes: Mutex<Vec<Option<Node>>>,
     saves: Mutex<Saves>,
     deliveries: Mutex<Deliveries>,
     history: Mutex<Option<linearize::Recorder>>,
 }
 
 impl Recorder for TapeRecorder {
-    fn watch_network(&self, network: &Network) {
-        network.show_contents();
+    fn watch_group(&self, group: &Group) {
         let tape = Arc::clone(&self.0);
-        network.observe(move |event| tape.message(event));
+        group.observe_messages(move |event| {
+            // A message depends on the state of its sender, so that is recorded first.
+            let sender = match event.kind {
+                NetEventKind::RequestSent => names::server(event.from),
+                NetEventKind::ReplySent => names::server(event.to),
+                _ => None,
+            };
+            if let Some(sender) = sender {
+                tape.look(sender);
+            }
+            tape.group.add_message(event);
+        });
     }
 
     fn watch_saves(&self, server: ServerId, persister: &Persister) {
@@ -75,7 +93,7 @@ impl Recorder for TapeRecorder {
     }
 
     fn runs(&self, server: ServerId, node: &Node, raft: Arc<dyn RaftServer>) {
-        self.0.nodes.lock()[server.0] = Some(node.clone());
+        self.0.group.add_node(server, node);
         self.0.views.lock().rafts[server.0] = Some(raft);
         self.look(server);
     }
@@ -84,19 +102,19 @@ impl Recorder for TapeRecorder {
         self.look(server);
         let raft = self.0.views.lock().rafts[server.0].take();
         drop(raft);
-        self.0.add(server, EventKind::Crashed);
+        self.0.group.crashes(server);
     }
 
     fn killed(&self, server: ServerId) {
-        self.0.add(server, EventKind::Killed);
+        self.0.group.killed(server);
     }
 
     fn paused(&self, server: ServerId) {
-        self.0.add(server, EventKind::Paused);
+        self.0.group.paused(server);
     }
 
     fn resumed(&self, server: ServerId) {
-        self.0.add(server, EventKind::Resumed);
+        self.0.group.resumed(server);
     }
 
     fn look(&self, server: ServerId) {
@@ -104,7 +122,7 @@ impl Recorder for TapeRecorder {
     }
 
     fn link(&self, from: ServerId, to: ServerId, up: bool) {
-        self.0.add(from, EventKind::Link { to: to.0, up });
+        self.0.group.link(from, to, up);
     }
 
     fn applied(&self, server: ServerId, id: EntryId, command: &Bytes) {
@@ -119,7 +137,7 @@ impl Recorder for TapeRecorder {
     }
 
     fn delivered(&self, message: &ApplyMsg) {
-        let Some(server) = labtester::nemesis::server(&Node::current().name()) else { return };
+        let Some(server) = names::server(names::split(&Node::current().name()).1) else { return };
         let event = self.0.deliveries.lock().add(server, message);
         if let Some(event) = event {
             self.look(server);
@@ -146,57 +164,13 @@ impl Recorder for TapeRecorder {
     }
 
     fn check(&self, what: &str) -> Box<dyn Any> {
-        let checks = &mut self.0.run.lock().checks;
-        let from = micros(sim::elapsed());
-        checks.push(Check { from, to: u64::MAX, what: what.to_owned(), ok: true });
-        Box::new(Checking { tape: Arc::clone(&self.0), index: checks.len() - 1 })
-    }
-}
-
-/// Ends a check when it is dropped.
-struct Checking {
-    tape: Arc<Tape>,
-    index: usize,
-}
-
-impl Drop for Checking {
-    fn drop(&mut self) {
-        let check = &mut self.tape.run.lock().checks[self.index];
-        check.to = micros(sim::elapsed());
-        // A check that fails raises its failure.
-        check.ok = !std::thread::panicking();
+        Box::new(self.0.group.check(what))
     }
 }
 
 impl Tape {
-    fn new(servers: usize) -> Tape {
-        let peers = (0..servers).map(|server| ServerId(server).to_string()).collect();
-        Tape {
-            run: Mutex::new(Run { version: Run::VERSION, servers, peers, ..Run::default() }),
-            calls: Mutex::default(),
-            views: Mutex::new(Views::new(servers)),
-            nodes: Mutex::new(vec![None; servers]),
-            saves: Mutex::default(),
-            deliveries: Mutex::default(),
-            history: Mutex::default(),
-        }
-    }
-
     fn add(&self, server: ServerId, what: EventKind) {
-        self.add_of_task(Some(server), None, what);
-    }
-
-    fn add_of_task(&self, server: Option<ServerId>, task: Option<String>, what: EventKind) {
-        let (at, server) = (micros(sim::elapsed()), server.map(|server| server.0));
-        self.run.lock().events.push(Event { at, server, task, what });
-    }
-
-    /// Records which tasks of the servers wait for others.
-    fn look_at_tasks(&self) {
-        let tasks: Vec<LiveTask> =
-            self.nodes.lock().iter().flatten().flat_map(Node::tasks).collect();
-        self.run.lock().waiting =
-            tasks.iter().filter(|task| !is_testers(&task.info)).filter_map(waiting).collect();
+        self.group.add(server, what);
     }
 
     fn look(&self, server: ServerId) {
@@ -221,32 +195,9 @@ impl Tape {
     /// Records that a server without a view leads a new term, by its `get_state`.
     fn look_for_leader(&self, ServerId(server): ServerId, raft: &dyn RaftServer) {
         let Some((term, true)) = sim::observe(|| raft.get_state()) else { return };
-        let elected = &mut self.run.lock().elected;
+        let elected = &mut self.group.run().elected;
         if !elected.iter().rev().any(|known| (known.server, known.term) == (server, term.0)) {
             elected.push(Elected { at: micros(sim::elapsed()), server, term: term.0 });
         }
     }
-}
-
-/// Describes a task, if it works for a server and waits without a timeout.
-fn waiting(task: &LiveTask) -> Option<Waiting> {
-    let place = |at: &Location<'_>| format!("{}:{}", at.file(), at.line());
-    let started = || format!("from {}", place(task.info.spawned_at));
-    Some(Waiting {
-        server: labtester::nemesis::server(&task.info.node)?.0,
-        task: task.info.name.clone().unwrap_or_else(started),
-        what: task.waits_for.filter(|_| !task.will_run)?.to_owned(),
-        awaited: match task.waits_for? {
-            LiveTask::REPLY => Some(Awaited::Reply),
-            LiveTask::CONDVAR => Some(Awaited::Condvar),
-            _ => None,
-        },
-        at: place(task.at?),
-        holds: task
-            .holds
-            .iter()
-            .filter(|at| !at.file().starts_with("harness"))
-            .map(|at| place(at))
-            .collect(),
-    })
 }

@@ -14,7 +14,14 @@ pub(super) struct Views {
     pub(super) hidden: bool,
     /// Since when each server could not be observed.
     closed: Vec<Option<Micros>>,
-    blocked: Vec<(ServerId, Micros, Micros)>,
+    blocked: Vec<Blocked>,
+}
+
+/// A long time in which a server could not be observed.
+pub(super) struct Blocked {
+    pub(super) server: ServerId,
+    pub(super) since: Micros,
+    pub(super) until: Micros,
 }
 
 /// If a lock is held for longer than this, its holder is waiting for something.
@@ -39,13 +46,13 @@ impl Views {
     /// Records that a server can be observed, or is gone.
     pub(super) fn is_open(&mut self, server: ServerId, now: Micros) {
         if let Some(since) = self.closed[server.0].take_if(|since| *since + LONG < now) {
-            self.blocked.push((server, since, now));
+            self.blocked.push(Blocked { server, since, until: now });
         }
         self.closed[server.0] = None;
     }
 
-    /// Returns the servers that could not be observed for a long time, from when to when, in a run that ended `now`.
-    pub(super) fn blocked(&mut self, now: Micros) -> Vec<(ServerId, Micros, Micros)> {
+    /// Returns the servers that could not be observed for a long time, in a run that ended `now`.
+    pub(super) fn blocked(&mut self, now: Micros) -> Vec<Blocked> {
         for server in 0..self.closed.len() {
             self.is_open(ServerId(server), now);
         }

@@ -238,7 +238,7 @@ fn limit_faults(environment: &mut Environment, part: Part, is_storm: bool, dice:
 /// Chooses what is slow within a server: tasks, the disk, the service.
 fn choose_delays(environment: &mut Environment, part: Part, dice: &mut Rng) {
     if dice.random_bool(0.45) {
-        environment.chances.insert(Situation::StopsAtGaps, dice.random_range(0.08..0.35));
+        environment.stopping_gaps = dice.random_range(0.08..0.35);
     }
     if part.has_crashes() && dice.random_bool(0.2) {
         environment.chances.insert(Situation::SlowDisk, dice.random_range(0.1..0.9));
@@ -282,7 +282,7 @@ impl fmt::Display for Setting {
         if !environment.snapshot_lags.is_empty() {
             write!(f, "; snapshot() may be called with an earlier index")?;
         }
-        if environment.chances.contains_key(&Situation::StopsAtGaps) {
+        if environment.stopping_gaps > 0.0 {
             write!(f, "; tasks are stopped before they take a lock")?;
         }
         Ok(())

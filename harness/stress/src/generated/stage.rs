@@ -5,7 +5,6 @@ use labrt::sim;
 use labrt::time::Duration;
 use labtester::Cluster;
 use labtester::cluster::LinkConditions;
-use labtester::coverage::Situation;
 use raftapi::ServerId;
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
@@ -164,7 +163,7 @@ impl Stage {
             let _mute = self.cluster.lose_requests_of(&self.cluster.all_but(&[server]));
             leads = self.wait_for_leader(&[server], 2 * TIMEOUT).is_some();
         }
-        self.injector.shared.coverage.record(Situation::ChosenLeaders, u64::from(leads));
+        self.cluster.measures().count("chosen-leaders", u64::from(leads));
         leads
     }
 

@@ -43,6 +43,8 @@ pub(crate) struct Environment {
     pub(crate) crash_leader: f64,
     /// Probability that the leader is in the smaller part of a partition, or alone.
     pub(crate) isolate_leader: f64,
+    /// The share of the gaps between two locks at which tasks are stopped.
+    pub(crate) stopping_gaps: f64,
     pub(crate) slow_applies: bool,
     /// How long a service occasionally takes over a single message.
     pub(crate) longest_apply: Duration,
@@ -306,7 +308,7 @@ impl fmt::Display for Environment {
         let servers = [
             often(Situation::Pauses, "are paused"),
             often(Situation::Stalls, "services stall"),
-            chance(Situation::StopsAtGaps, "tasks stop at a gap between locks"),
+            share(self.stopping_gaps, "tasks stop at a gap between locks"),
             chance(Situation::SlowSaves, "slow saves"),
             chance(Situation::SlowDisk, "saves wait for the disk"),
             chance(Situation::CallsBack, "services call back"),

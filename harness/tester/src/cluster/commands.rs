@@ -8,7 +8,7 @@ use raftapi::{EntryId, ServerId};
 
 use super::Cluster;
 use super::lives::Incarnation;
-use crate::choices::Verb;
+use crate::choices::{LEFT_OUT, Verb};
 use crate::report::Failure;
 use crate::text::{at, command as show, span};
 use crate::topic;
@@ -16,14 +16,11 @@ use crate::topic;
 /// `start()` and `get_state()` must return within this time, whatever the network does.
 pub const PROMPT: Duration = Duration::from_millis(500);
 
-/// Virtual time charged for a command that is left out.
-pub(crate) const LEFT_OUT: Duration = Duration::from_micros(100);
-
 impl Cluster {
     /// Gives a server a command, and checks the entry that it returns. Returns `None` if it is down or does not lead.
     pub fn start(&self, server: ServerId, command: &Bytes) -> Option<EntryId> {
         let Some(step) = self.choices().command(Verb::Start) else {
-            time::sleep(LEFT_OUT); // so that a story that keeps retrying comes to an end
+            time::sleep(LEFT_OUT);
             return None;
         };
         let id = self.give(server, command)?;
@@ -39,7 +36,7 @@ impl Cluster {
         let answer = node.run(|| raft.start(command.to_vec()));
         let took = began.elapsed();
         // Once `kill` has been called, a server may refuse a command that it has appended.
-        let is_running = self.shared.running.has(server);
+        let is_running = self.is_running(server);
         let Some(answer) = answer.ok().filter(|answer| answer.is_ok() || is_running) else {
             self.checker().tell(|history, _| {
                 history.applied.cut_short(call);

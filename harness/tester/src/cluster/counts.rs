@@ -29,12 +29,12 @@ impl Request {
 impl Cluster {
     /// Returns what the network has carried so far.
     pub fn stats(&self) -> Stats {
-        self.shared.network.stats()
+        self.network().stats()
     }
 
     /// Returns how many requests the servers' handlers have executed so far.
     pub fn requests_served(&self) -> u64 {
-        let served = |server: ServerId| self.shared.network.requests_served(&server.to_string());
+        let served = |server: ServerId| self.network().requests_served(self.name_of(server));
         self.servers().map(served).sum()
     }
 
@@ -67,8 +67,8 @@ impl Cluster {
     /// Returns the size of the largest Raft state on any disk, in bytes and without its snapshot, and the
     /// server that has it.
     pub fn largest_state(&self) -> (usize, ServerId) {
-        let servers = self.shared.servers.lock();
-        let size = |server: ServerId| (servers[server.0].persister.raft_state_size(), server);
+        let disks = self.persisters();
+        let size = |server: ServerId| (disks[server.0].raft_state_size(), server);
         self.servers().map(size).max().unwrap_or_default()
     }
 }

@@ -17,11 +17,10 @@ impl Cluster {
         let _looking = self.shared.looking[server.0].lock();
         let first_calls = self.purposes().take_pending(server);
         // Once `kill` has been called, the answer may be anything.
-        let state =
-            node.run(|| raft.get_state()).ok().filter(|_| self.shared.running.has(server))?;
+        let state = node.run(|| raft.get_state()).ok().filter(|_| self.is_running(server))?;
         let is_new_leader = self.checker().saw(server, node.incarnation(), state);
         if is_new_leader {
-            tracing::info!(target: topic::TEST, "{server} leads {}", state.0);
+            tracing::info!(target: topic::TEST, "{} leads {}", self.name_of(server), state.0);
             self.purposes().saw_leader(server);
             self.check_view(server, self.observe(server));
             if let Some(hooks) = self.shared.hooks.get() {

@@ -1,32 +1,29 @@
 //! A cluster of Raft servers, and the methods that act on it. Expectations are in [`crate::expect`].
 
 mod commands;
-mod conditions;
 mod counts;
-mod links;
+mod faults;
+mod forwarded;
 mod lives;
 mod looks;
-mod pauses;
-mod standing;
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::ops::Deref;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
-use labrpc::{Conditions, Network};
+use labrpc::Conditions;
 use labrt::node::Node;
+use labrt::sim;
 use labrt::sync::Mutex;
-use labrt::time::{self, Duration};
-use labrt::{rand, sim};
-use raftapi::{Persister, ServerId};
+pub use labworld::UNRELIABLE;
+use labworld::group::ServerSet;
+pub use labworld::group::{LinkConditions, Pause};
+use labworld::{Group, World};
 
-pub(crate) use self::commands::LEFT_OUT;
 pub use self::commands::PROMPT;
-pub use self::conditions::LinkConditions;
 use self::counts::Request;
-pub use self::lives::Incarnation;
-use self::lives::Lives;
-pub use self::pauses::Pause;
-use self::standing::{ServerSet, Told};
+use self::lives::Owner;
+pub use self::lives::{Boot, BootRaft, BootService, Incarnation};
 use crate::checker::{Checker, Measures};
 use crate::choices::Choices;
 use crate::coverage::Coverage;
@@ -38,13 +35,6 @@ use crate::stall::Stalls;
 use crate::system::System;
 use crate::views::ViewChecks;
 use crate::watch;
-
-/// The network of the tests that are called unreliable. As in the Go tests, one message in ten is lost, and
-/// requests take up to 26 ms. In addition, one request in twenty arrives a second time, and one in fifty
-/// arrives after its caller has given up, both up to 5 s later. Real networks do that, and Raft's receivers
-/// must tolerate it (Raft 5.5).
-pub const UNRELIABLE: Conditions =
-    Conditions::unreliable().with_duplicates(0.05).with_late_requests(0.02);
 
 /// The setup of a cluster.
 #[derive(Debug, Clone, Copy)]
@@ -67,22 +57,15 @@ pub enum ServiceKind {
         /// `true` if it takes snapshots.
         snapshots: bool,
     },
-    /// The key/value service of Lab 4.
+    /// A service under test, such as the key/value service of Lab 4.
     Kv {
         /// The limit of the saved Raft state, in bytes; `None` for no limit and no snapshots.
         max_raft_state: Option<usize>,
     },
 }
 
-/// A cluster of Raft servers S0, S1, ... on a simulated network. Clones are handles to the same cluster, so
-/// clients can run in tasks of their own.
-///
-/// A server is *up* until it is crashed, and *connected* until it is disconnected. Links are up
-/// between connected servers. A restarted server is not connected until the test connects it.
-///
-/// When a failing run is repeated without some of its faults ([`crate::choices`]), the story must not
-/// notice: [`is_up`](Self::is_up), [`connected`](Self::connected) and similar methods return what the
-/// story believes. Expectations use the actual state.
+/// A cluster of Raft servers S0, S1, ...: a [`Group`], to which it dereferences, whose servers are checked against the
+/// rules of Raft. Clones are handles to the same cluster, so clients can run in tasks of their own.
 #[derive(Clone)]
 pub struct Cluster {
     shared: Arc<Shared>,
@@ -100,14 +83,9 @@ impl WeakCluster {
 }
 
 struct Shared {
+    group: Group,
     setup: Setup,
-    network: Network,
-    /// The names of the servers on the network.
-    names: Vec<String>,
-    /// `false` while the story wants messages to be lost or late.
-    is_reliable: AtomicBool,
-    /// `true` if a call over a dead link fails within a tenth of a second, even in Lab 3.
-    fails_calls_quickly: AtomicBool,
+    boot: Boot,
     checker: Arc<Checker>,
     view_checks: ViewChecks,
     purposes: parking_lot::Mutex<Purposes>,
@@ -119,147 +97,116 @@ struct Shared {
     stalls: Arc<Stalls>,
     /// The node on which the tester's own tasks run.
     tester: Node,
-    servers: Mutex<Vec<Server>>,
     commands: AtomicU64,
     recorder: Arc<dyn Recorder>,
-    choices: Arc<Choices>,
-    /// The servers that are actually running.
-    running: ServerSet,
-    paused: ServerSet,
     /// Servers that were started, and have not sent or answered anything since.
     new: ServerSet,
-    /// Servers that are down only in the story, because their crash was left out.
-    skipped_crashes: ServerSet,
-    lives: Lives,
     hooks: SharedHooks,
 }
 
-struct Server {
-    connected: bool,
-    /// What the story believes, which differs from the truth only if faults are left out.
-    told: Told,
-    /// The side of a partitioned network that it is on.
-    side: usize,
-    persister: Arc<Persister>,
-    running: Option<Arc<Incarnation>>,
+impl Deref for Cluster {
+    type Target = Group;
+
+    #[inline]
+    fn deref(&self) -> &Group {
+        &self.shared.group
+    }
 }
 
 impl Cluster {
-    /// Starts and connects all servers.
+    /// Starts and connects all servers, in a world of their own.
     pub fn start_up(
         setup: &Setup,
         measures: Arc<Measures>,
         choices: Arc<Choices>,
         recorder: Arc<dyn Recorder>,
     ) -> Cluster {
-        let network = Network::new();
-        if let Some(messages) = &choices.kept.messages {
-            network.keep_faults(messages.iter().cloned());
-        }
-        if choices.record {
-            let choices = Arc::clone(&choices);
-            network.observe(move |event| choices.message(event));
-        }
-        let empty = || Server {
-            connected: false,
-            told: Told { up: true, connected: false },
-            side: 0,
-            persister: Arc::new(Persister::new()),
-            running: None,
-        };
-        let cluster = Cluster {
-            shared: Arc::new(Shared {
+        let world = World::new(Arc::clone(&measures.of_world), choices, None);
+        world.singleton(|| measures);
+        Cluster::start_in(&world, "", setup, Boot::of(setup), recorder)
+    }
+
+    /// Starts and connects a cluster with this name in a world; see [`World::start_group`]. Unless the setup's
+    /// conditions are reliable, they become those of the world.
+    pub fn start_in(
+        world: &World,
+        name: &str,
+        setup: &Setup,
+        boot: Boot,
+        recorder: Arc<dyn Recorder>,
+    ) -> Cluster {
+        let shared = Arc::new_cyclic(|weak| {
+            let owner = || Owner(WeakCluster(Weak::clone(weak)));
+            let group =
+                Group::new(world, name, setup.servers, Box::new(owner()), Arc::new(owner()));
+            Shared {
+                checker: Arc::new(Checker::of(&group)),
+                group,
                 setup: *setup,
-                network,
-                names: (0..setup.servers).map(|server| ServerId(server).to_string()).collect(),
-                is_reliable: AtomicBool::new(true),
-                fails_calls_quickly: AtomicBool::new(false),
-                checker: Arc::new(Checker::new(setup.servers)),
+                boot,
                 view_checks: ViewChecks::default(),
                 purposes: parking_lot::Mutex::default(),
-                measures,
+                measures: world.singleton(|| Arc::new(Measures::of(world))),
                 requests: Arc::default(),
                 looking: (0..setup.servers).map(|_| Mutex::new(())).collect(),
                 stalls: Arc::new(Stalls::default()),
                 tester: Node::current(),
-                servers: Mutex::new((0..setup.servers).map(|_| empty()).collect()),
                 commands: AtomicU64::new(0),
                 recorder,
-                choices,
-                running: ServerSet::default(),
-                paused: ServerSet::default(),
                 new: ServerSet::default(),
-                skipped_crashes: ServerSet::default(),
-                lives: Lives::new(setup.servers),
                 hooks: Arc::default(),
-            }),
-        };
-        if let ServiceKind::Kv { .. } = setup.service {
-            service::observe_student_service(&cluster.shared.hooks, &cluster.shared.recorder);
+            }
+        });
+        let cluster = Cluster { shared };
+
+        match setup.service {
+            // Not with a service under test, whose clerks may call servers one after the other.
+            ServiceKind::Tester { .. } => world.set_long_delays(true),
+            ServiceKind::Kv { .. } => {
+                service::observe_student_service(
+                    &cluster,
+                    &cluster.shared.hooks,
+                    &cluster.shared.recorder,
+                );
+            }
         }
-        cluster.recorder().watch_network(&cluster.shared.network);
+        cluster.recorder().watch_group(&cluster);
         for server in cluster.servers() {
             cluster.recorder().watch_saves(server, &cluster.persister(server));
         }
-        cluster.set_conditions_unseen(setup.conditions);
-        let Shared { network, measures, requests, .. } = &*cluster.shared;
-        let (inspect, watched) = (inspect::observer(&cluster), cluster.clone());
-        let watch = watch::observer(Arc::clone(measures), move |server, also_log| {
+        if setup.conditions != Conditions::reliable() {
+            world.begin_with(setup.conditions);
+        }
+        cluster.watch_messages();
+        cluster.group().start();
+        cluster
+    }
+
+    /// Checks and counts every message, and looks at a server soon after each that may have changed it.
+    fn watch_messages(&self) {
+        let inspect = inspect::observer(self);
+        let watched = self.clone();
+        let watch = watch::observer(move |server, also_log| {
             watched.look(server);
             watched.shared.recorder.look(server);
             if also_log {
                 watched.look_at_log(server);
             }
         });
-        let requests = Arc::clone(requests);
-        network.observe(move |event| {
+        let requests = Arc::clone(&self.shared.requests);
+        self.observe_messages(move |event| {
             let purpose = inspect(event);
             if let Some(request) = Request::of(event) {
                 requests.lock().push(request);
             }
             watch(event, purpose);
         });
-        for server in cluster.servers() {
-            cluster.cut(server);
-        }
-        for server in cluster.servers() {
-            if cluster.boot(server) {
-                cluster.look(server);
-            }
-        }
-        cluster.connect_all();
-        cluster
     }
 
-    /// Returns every server, up or not.
-    pub fn servers(&self) -> impl Iterator<Item = ServerId> + use<> {
-        (0..self.len()).map(ServerId)
-    }
-
-    /// Returns the number of servers.
-    #[expect(clippy::len_without_is_empty, reason = "a cluster is never empty")]
-    pub fn len(&self) -> usize {
-        self.shared.setup.servers
-    }
-
-    /// Returns the server that comes `steps` after this one, where S0 follows the last server.
-    pub fn after(&self, server: ServerId, steps: usize) -> ServerId {
-        ServerId((server.0 + steps) % self.len())
-    }
-
-    /// Returns every server except these, up or not.
-    pub fn all_but(&self, these: &[ServerId]) -> Vec<ServerId> {
-        self.servers().filter(|server| !these.contains(server)).collect()
-    }
-
-    /// Returns the network that links servers and clients.
-    pub fn network(&self) -> &Network {
-        &self.shared.network
-    }
-
-    /// Returns what decides which faults and commands happen.
-    pub fn choices(&self) -> &Arc<Choices> {
-        &self.shared.choices
+    /// Returns the group of this cluster's servers.
+    #[inline]
+    pub fn group(&self) -> &Group {
+        &self.shared.group
     }
 
     /// Adds hooks to the servers and their services. Must be called at most once.
@@ -299,21 +246,6 @@ impl Cluster {
         WeakCluster(Arc::downgrade(&self.shared))
     }
 
-    /// Lets virtual time pass.
-    pub fn sleep(&self, length: Duration) {
-        time::sleep(length);
-    }
-
-    /// Returns whether time is virtual. On the wall clock, many elections and long silences take too long.
-    pub fn time_is_free(&self) -> bool {
-        sim::active()
-    }
-
-    /// Returns a random number generator that depends on the seed and this name.
-    pub fn dice(&self, name: &str) -> rand::Rng {
-        rand::stream(&format!("test/{name}")).rng()
-    }
-
     /// Returns the checker, which has the history of the run.
     pub fn checker(&self) -> &Checker {
         &self.shared.checker
@@ -321,10 +253,7 @@ impl Cluster {
 
     /// Ends the story: checks all logs, and counts what happened.
     pub fn finish(&self) {
-        // Drops the servers' handlers, which own client ends of this network.
-        for server in self.servers() {
-            self.shared.network.remove(&server.to_string());
-        }
+        self.leave_network();
         for server in self.servers() {
             self.look_at_log(server);
         }
@@ -336,7 +265,8 @@ impl Cluster {
         // Counts within an observation if possible, because counting must not be a step of the run.
         let count = || Arc::new(Coverage::at_the_end_of(self));
         let counted = sim::observe(count).unwrap_or_else(count);
-        self.shared.measures.coverage.lock().get_or_insert(counted);
+        let own = self.shared.measures.coverage.lock().clone();
+        self.measures().include(own.unwrap_or(counted));
     }
 
     /// Reports the rules of every run that the design of the servers has kept the tester from checking.

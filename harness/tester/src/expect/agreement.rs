@@ -7,8 +7,9 @@ use raftapi::{EntryId, LogIndex, ServerId};
 use rand::seq::SliceRandom as _;
 
 use super::describe;
+use crate::choices::LEFT_OUT;
 use crate::choices::Verb;
-use crate::cluster::{Cluster, LEFT_OUT};
+use crate::cluster::Cluster;
 use crate::report::Failure;
 use crate::text::{command as show, list, seconds, span};
 use crate::topic;
@@ -136,7 +137,7 @@ impl Cluster {
     /// leader may step back over a follower's extra entries one at a time (5.3).
     pub fn repairs(&self) -> Duration {
         let longest = self.checker().ask(|history| history.applied.longest_log());
-        let round_trip = if self.is_reliable() { ROUND_TRIP } else { SLOW_ROUND_TRIP };
+        let round_trip = if self.world().is_reliable() { ROUND_TRIP } else { SLOW_ROUND_TRIP };
         round_trip.saturating_mul(u32::try_from(longest.0).unwrap_or(u32::MAX))
     }
 

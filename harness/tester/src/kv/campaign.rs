@@ -71,7 +71,7 @@ impl Campaign {
     pub fn run(self, kv: &KvCluster) {
         let mut reader = kv.expect_prompt_answers();
         if !self.is_calm(kv) {
-            kv.set_patience(super::deadlines::PATIENCE);
+            kv.set_patience(labworld::client::PATIENCE);
         }
         for round in 0..self.rounds {
             self.round(kv, round, &mut reader);
@@ -116,7 +116,7 @@ impl Campaign {
         for (n, worker) in (0..).zip(workers) {
             let done = worker.operations();
             let last = worker.wait();
-            if self.is_calm(kv) && done < FEWEST && !kv.has_limits_of_go() {
+            if self.is_calm(kv) && done < FEWEST && !kv.world().has_deadlines_of_go() {
                 Failure::liveness("a client makes little progress")
                     .expected(format!(
                         "on a healthy cluster each client completes at least {FEWEST} operations in {}",

@@ -6,8 +6,7 @@ use labrt::time::{self, Duration};
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use super::client::is_client;
-use super::{Campaign, KvCluster};
+use super::{Campaign, KvCluster, is_client};
 use crate::fault::Phase;
 
 /// How long all servers are down at the end of a round.

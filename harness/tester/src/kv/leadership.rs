@@ -7,15 +7,18 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use labrpc::{DelayRange, NetEventKind};
 use labrt::time::{self, Duration, Instant};
 use labrt::{event, sim};
+use labworld::client::PATIENCE;
 use parking_lot::Mutex;
 use raftapi::{ApplyMsg, ServerId};
 
-use super::deadlines::{PATIENCE, WITH_AN_ELECTION};
 use super::{Begun, KvCluster};
 use crate::cluster::LinkConditions;
 use crate::report::Failure;
 use crate::service::Hooks;
 use crate::text::{at, span};
+
+/// The limit for an operation of a majority that may have lost its leader. It takes an election, and not much more.
+const WITH_AN_ELECTION: Duration = Duration::from_secs(5);
 
 /// A majority usually has a leader within this time, even if only one of its servers can be elected.
 const ELECTED_BY_THEN: Duration = Duration::from_secs(3);

@@ -10,7 +10,6 @@
 
 mod campaign;
 mod client;
-mod deadlines;
 mod faults;
 mod leadership;
 mod linearizability;
@@ -23,9 +22,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use labrpc::NetEventKind;
-use labrt::node::Node;
 use labrt::sim;
-use labrt::time::Instant;
+use labrt::time::Duration;
 use linearize::Recorder;
 use parking_lot::Mutex;
 use raftapi::ServerId;
@@ -35,9 +33,8 @@ use crate::report::Failure;
 use crate::text::at;
 
 pub use campaign::Campaign;
-pub use client::is_client;
 pub use client::{Begun, Client};
-use deadlines::Patience;
+pub use labworld::names::is_client;
 use sizes::Sizes;
 
 /// A cluster of key/value servers. Clones are handles to the same cluster.
@@ -51,11 +48,7 @@ pub struct KvCluster {
 
 struct Shared {
     history: Recorder,
-    patience: Mutex<Patience>,
     sizes: Arc<Mutex<Sizes>>,
-    /// The number of clients so far; they are called `C0`, `C1`, ...
-    clients: AtomicU64,
-    client_nodes: Mutex<Vec<Node>>,
     requests: Arc<AtomicU64>,
 }
 
@@ -67,23 +60,18 @@ impl KvCluster {
         let requests = Arc::new(AtomicU64::new(0));
         let count = Arc::clone(&requests);
         cluster.network().observe(move |event| {
-            if event.kind == NetEventKind::RequestSent && client::is_client(event.from) {
+            if event.kind == NetEventKind::RequestSent && is_client(event.from) {
                 count.fetch_add(1, Ordering::Relaxed);
             }
         });
         let sizes = sizes::watch(cluster);
         let kv = KvCluster {
             cluster: cluster.clone(),
-            shared: Arc::new(Shared {
-                history: Recorder::default(),
-                patience: Mutex::new(Patience::new()),
-                sizes,
-                clients: AtomicU64::new(0),
-                client_nodes: Mutex::new(Vec::new()),
-                requests,
-            }),
+            shared: Arc::new(Shared { history: Recorder::default(), sizes, requests }),
         };
-        deadlines::watch(&kv);
+        let checked = kv.clone();
+        kv.world().before_failing(move || checked.expect_linearizable());
+        kv.world().watch_deadlines();
         cluster.recorder().watch_clients(&kv.shared.history);
         kv
     }
@@ -97,8 +85,7 @@ impl KvCluster {
     /// Ends the run with this failure. If what clients saw is not linearizable, that is reported instead: a client
     /// that waits without success often waits for something that was lost.
     pub(crate) fn fail(&self, failure: Failure) -> ! {
-        self.expect_linearizable();
-        failure.raise()
+        self.world().fail(failure)
     }
 
     /// Checks that `value` contains each of these pieces exactly once, and in this order: each append was
@@ -133,7 +120,6 @@ impl KvCluster {
 
     /// Crashes a server; see [`Cluster::crash`].
     pub fn crash(&self, server: ServerId) {
-        self.disturb();
         self.cluster.crash(server);
     }
 
@@ -145,7 +131,6 @@ impl KvCluster {
 
     /// Partitions the servers; see [`Cluster::partition`]. Clients reach all of them as before.
     pub fn partition(&self, side_of: impl Fn(ServerId) -> usize) {
-        self.disturb();
         self.cluster.partition(side_of);
     }
 
@@ -156,12 +141,25 @@ impl KvCluster {
     /// If a server is down or not connected, which is a bug in the test.
     pub fn settle(&self) {
         assert!(self.connected().len() == self.len(), "not all servers are connected");
-        self.shared.patience.lock().calm = Some(Instant::now());
+        self.world().settle();
     }
 
     /// Suspends the time limit of operations until [`settle`](Self::settle).
     pub fn disturb(&self) {
-        self.shared.patience.lock().calm = None;
+        self.world().disturb();
+    }
+
+    /// Sets the limit for operations while there are no faults. A leader must have been elected.
+    pub fn set_patience(&self, limit: Duration) {
+        self.world().set_patience(limit);
+    }
+
+    /// Makes no limit stricter than in the Go tests, for a test that has the name of one. An operation may take two
+    /// minutes, requests are not counted, and the size of the Raft state matters only when clients are idle. The test's
+    /// own time limit must allow for that.
+    pub fn use_limits_of_go(&self) {
+        self.world().use_deadlines_of_go();
+        self.allow_long_logs();
     }
 }
 

@@ -73,7 +73,7 @@ impl KvCluster {
             (self.requests_of_clients() - calls, self.stats().requests - requests);
         client.expect("x", &expected);
 
-        let is_strict = self.time_is_free() && !self.has_limits_of_go();
+        let is_strict = self.time_is_free() && !self.world().has_deadlines_of_go();
         let mean = if is_strict { MEAN } else { MEAN_IN_GO };
         if took > mean * operations {
             Failure::budget("operations are slow")
@@ -88,7 +88,7 @@ impl KvCluster {
                 .hint("that start() sends the entry immediately, and that requests are woken instead of polling or waiting for a heartbeat")
                 .raise();
         }
-        if self.has_limits_of_go() {
+        if self.world().has_deadlines_of_go() {
             return;
         }
         let more = sim::waitables().zip(waitables).map(|(now, before)| now.saturating_sub(before));

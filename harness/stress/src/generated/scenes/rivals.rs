@@ -7,7 +7,6 @@
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use labtester::cluster::Pause;
-use labtester::coverage::Situation;
 use raftapi::{ServerId, Term};
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
@@ -56,11 +55,7 @@ pub(super) fn rivals(stage: &mut Stage, dice: &mut Rng) {
         stage.link_only(&[asked, &[candidate]].concat());
         drop(pause);
         if let Some((term, leads)) = campaign(stage, candidate) {
-            stage
-                .injector
-                .shared
-                .coverage
-                .record(Situation::LateRivals, u64::from(won == Some(term)));
+            stage.cluster.measures().count("late-rivals", u64::from(won == Some(term)));
             won = won.or(leads.then_some(term));
         }
         if won.is_some() {

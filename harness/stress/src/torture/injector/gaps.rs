@@ -9,9 +9,9 @@ use labrt::node::Node;
 use labrt::rand::{Rng, Stream, stream};
 use labrt::sim::{self, Gap};
 use labrt::time::{self, Duration};
+use labtester::checker::Measures;
 use labtester::choices::{Choices, Verb};
-use labtester::coverage::Situation;
-use labtester::fault::Fault;
+use labtester::fault;
 use labtester::nemesis::server;
 use labtester::topic;
 use parking_lot::Mutex;
@@ -35,6 +35,7 @@ struct Site {
 struct Stops {
     shared: Arc<Shared>,
     choices: Arc<Choices>,
+    measures: Arc<Measures>,
     fate: Stream,
     sites: Mutex<Vec<Site>>,
     /// For each server, what wakes its stopped task at the next message.
@@ -43,12 +44,13 @@ struct Stops {
 
 impl FaultInjector {
     pub(super) fn stop_at_gaps(&self) {
-        if self.shared.environment.chance(Situation::StopsAtGaps) == 0.0 {
+        if self.shared.environment.stopping_gaps == 0.0 {
             return;
         }
         let stops = Arc::new(Stops {
             shared: Arc::clone(&self.shared),
             choices: Arc::clone(self.cluster.choices()),
+            measures: Arc::clone(self.cluster.measures()),
             fate: stream("torture/gaps"),
             sites: Mutex::default(),
             bells: Mutex::new(vec![None; self.cluster.len()]),
@@ -82,11 +84,11 @@ impl Stops {
             }
             Gap { after, before } => format!("a task of {server}, between {after} and {before}"),
         };
-        if Fault::StopAtGaps.is_dead() || !self.choices.fault(Verb::Pause, about) {
+        if fault::is_dead("StopAtGaps") || !self.choices.fault(Verb::Pause, about) {
             return;
         }
         tracing::info!(target: topic::FAULT, "stop {}", about());
-        self.shared.coverage.met(Situation::StopsAtGaps);
+        self.measures.count("stops-between-locks", 1);
         if dice.random_bool(0.3) {
             // The others may elect a leader, commit and take snapshots meanwhile.
             let length = Duration::from_millis(dice.random_range(200..1200));
@@ -108,7 +110,7 @@ impl Stops {
         let mut sites = self.sites.lock();
         let is_same = |site: &Site| site.gap.after.line() == gap.after.line() && site.gap == gap;
         let number = sites.iter().position(is_same).unwrap_or_else(|| {
-            let share = self.shared.environment.chance(Situation::StopsAtGaps);
+            let share = self.shared.environment.stopping_gaps;
             let is_chosen = self.fate.at(sites.len() as u64).random_bool(share);
             sites.push(Site { gap, is_chosen, visits: 0 });
             sites.len() - 1

@@ -11,7 +11,7 @@ use labrt::{event, sim};
 use labtester::choices::Verb;
 use labtester::cluster::{Cluster, WeakCluster};
 use labtester::coverage::Situation;
-use labtester::fault::Fault;
+use labtester::fault::{self, Fault};
 use labtester::report::Failure;
 use labtester::service::Hooks;
 use labtester::text::at;
@@ -104,7 +104,7 @@ impl Hooks for ApplyFaults {
         let Environment { recurring, chances, has_pauses, .. } = &self.shared.environment;
         *has_pauses
             || recurring.contains_key(&Situation::Pauses)
-            || chances.contains_key(&Situation::StopsAtGaps)
+            || self.shared.environment.stopping_gaps > 0.0
             || chances.contains_key(&Situation::SlowSaves)
             || chances.contains_key(&Situation::SlowDisk)
             || !self.shared.environment.clocks_are_right()
@@ -125,7 +125,7 @@ impl ApplyFaults {
     /// Sometimes lets a service take long over a message, so that others queue up behind it.
     fn maybe_dawdle(&self, server: ServerId, message: &ApplyMsg) {
         let longest = self.shared.environment.longest_apply;
-        if longest.is_zero() || self.shared.is_over() || Fault::HoldService.is_dead() {
+        if longest.is_zero() || self.shared.is_over() || fault::is_dead("HoldService") {
             return;
         }
         let (index, probability) = match message {

@@ -33,14 +33,6 @@ use super::environment::{Environment, Every};
 const NOT_OVER_RAFT: [Situation; 3] =
     [Situation::Operations, Situation::Retries, Situation::SlowApplies];
 
-/// Situations that only the scenes of generated runs bring about.
-const IN_SCENES: [Situation; 4] = [
-    Situation::CrashesComingBack,
-    Situation::StopsAtGaps,
-    Situation::ChosenLeaders,
-    Situation::LateRivals,
-];
-
 /// Situations that cannot be counted in the stress test of the service, because the service is the
 /// student's, and clients give the commands.
 const NOT_OVER_THE_SERVICE: [Situation; 4] =
@@ -121,7 +113,8 @@ impl FaultInjector {
         let injector = FaultInjector::idle(cluster, environment);
         injector.shared.effects.watch(cluster);
         injector.watch();
-        injector.shared.coverage.cannot_count(&IN_SCENES);
+        // Only the scenes of generated runs bring this about.
+        injector.shared.coverage.cannot_count(&[Situation::CrashesComingBack]);
         injector
     }
 
@@ -137,7 +130,7 @@ impl FaultInjector {
             ServiceKind::Tester { .. } => Coverage::of_all_but(&NOT_OVER_RAFT),
             ServiceKind::Kv { .. } => Coverage::of_all_but(&NOT_OVER_THE_SERVICE),
         });
-        *cluster.measures().coverage.lock() = Some(Arc::clone(&coverage));
+        cluster.measures().set_coverage(&coverage);
         let (orders, next_order) = channel::unbounded();
         let shared = Arc::new(Shared {
             gates: parking_lot::Mutex::new(cluster.servers().map(|_| Gate::default()).collect()),

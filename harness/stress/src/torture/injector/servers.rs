@@ -7,7 +7,7 @@ use labrt::rand::Rng;
 use labrt::time::{self, Duration};
 use labtester::choices::Verb;
 use labtester::coverage::Situation;
-use labtester::fault::Fault;
+use labtester::fault::{self, Fault};
 use labtester::topic;
 use raftapi::ServerId;
 
@@ -92,7 +92,7 @@ impl FaultInjector {
     pub(crate) fn hold_service(&self, server: ServerId) -> Option<Arc<()>> {
         let happens =
             self.cluster.choices().fault(Verb::Stall, || format!("the service of {server}"));
-        if !happens || Fault::HoldService.is_dead() {
+        if !happens || fault::is_dead("HoldService") {
             return None;
         }
         tracing::info!(target: topic::FAULT, "the service of {server} stalls");

@@ -1,0 +1,90 @@
+//! Files about a run, in the directory of cargo's builds: `target/lab/<test>-<seed>.<ending>`.
+
+use std::collections::BTreeMap;
+use std::env;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use labrecord::Seed;
+use labworld::report::Attachment;
+
+use crate::run::Case;
+use crate::settings::{Seeds, Settings, Timelines};
+
+/// Writes the attachments of a run. Returns what each one is, with its path.
+///
+/// If a file cannot be written, the reason follows its path. The report is printed in any case.
+pub(crate) fn write<'a>(
+    test: &str,
+    seed: Seed,
+    attachments: impl Iterator<Item = &'a Attachment>,
+) -> BTreeMap<String, String> {
+    let one = |attachment: &Attachment| {
+        (attachment.what.to_owned(), write_one(test, seed, attachment.ending, &attachment.text))
+    };
+    attachments.map(one).collect()
+}
+
+/// Writes a replay file. Returns its path, or why it was not written.
+pub(crate) fn replay(case: &Case, seed: Seed, contents: &str) -> String {
+    write_one(&case.name, seed, "replay", contents)
+}
+
+/// Removes the pages and histories of a test that has passed; with `LAB_SEED`, only those of that seed. Replay files
+/// stay, because they check a fix.
+pub(crate) fn remove_pages(test: &str, settings: &Settings) {
+    if settings.timelines == Timelines::Always || settings.supervised {
+        return;
+    }
+    let start = match settings.seeds {
+        Seeds::One(seed) => format!("{}-{seed}.", stem(test)),
+        Seeds::Derived(_) => format!("{}-0x", stem(test)),
+    };
+    for entry in fs::read_dir(folder()).into_iter().flatten().flatten() {
+        let path = entry.path();
+        let is_page = path.extension().is_some_and(|ending| ending == "html" || ending == "txt");
+        if is_page && entry.file_name().to_string_lossy().starts_with(&start) {
+            // A page that stays does no harm.
+            let _ = fs::remove_file(path);
+        }
+    }
+}
+
+fn stem(test: &str) -> String {
+    test.replace("::", ".")
+}
+
+fn write_one(test: &str, seed: Seed, ending: &str, contents: &str) -> String {
+    let folder = folder();
+    let path = folder.join(format!("{}-{seed}.{ending}", stem(test)));
+    let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&path, contents));
+    match written {
+        // Relative to the workspace, as a user would type it.
+        Ok(()) => path.strip_prefix(workspace()).unwrap_or(&path).display().to_string(),
+        Err(error) => format!("{} was not written: {error}", path.display()),
+    }
+}
+
+/// Resolves a path that a user typed in the workspace, because cargo runs tests in their package's directory.
+pub(crate) fn place(path: &Path) -> PathBuf {
+    workspace().join(path)
+}
+
+/// Returns the workspace that contains the current directory, or else the current directory.
+pub(crate) fn workspace() -> PathBuf {
+    let here = env::current_dir().unwrap_or_default();
+    let is_workspace = |path: &&Path| path.join("Cargo.lock").exists();
+    here.ancestors().find(is_workspace).unwrap_or(&here).to_path_buf()
+}
+
+/// Returns `target/lab` for the program `target/<profile>/deps/lab-<hash>`, or `lab2-<hash>`. Other test programs, some of which fail on
+/// purpose, have folders of their own.
+pub fn folder() -> PathBuf {
+    let of_test = |program: PathBuf| {
+        let deps = program.parent().filter(|folder| folder.ends_with("deps"))?;
+        let (name, _hash) = program.file_name()?.to_str()?.rsplit_once('-')?;
+        let is_lab = name.trim_end_matches(|c: char| c.is_ascii_digit()) == "lab";
+        Some(deps.ancestors().nth(2)?.join(if is_lab { "lab" } else { name }))
+    };
+    env::current_exe().ok().and_then(of_test).unwrap_or_else(|| "target/lab".into())
+}

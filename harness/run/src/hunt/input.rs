@@ -1,0 +1,97 @@
+//! The description of a run, and how others are derived from it.
+
+use std::fmt;
+use std::str::FromStr;
+
+use labrecord::Seed;
+use labrt::rand::Rng;
+use labworld::forced::{Choice, Forced, ForcedChoice, Point};
+use rand::RngExt as _;
+use rand::seq::{IndexedRandom as _, IteratorRandom as _};
+
+use super::mix::Mix;
+
+/// Random choices are drawn for this many points.
+const HORIZON: u32 = 300;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Input {
+    pub(super) seed: Seed,
+    /// A choice has no effect if its point does not offer it.
+    pub(super) forced: Forced,
+}
+
+impl Input {
+    /// Returns the input of a run with these points, without choices that had no effect.
+    pub(super) fn of(seed: Seed, points: &[Point]) -> Input {
+        let chosen = (1..).zip(points).filter_map(|(number, point)| Some((number, point.chosen?)));
+        Input { seed, forced: chosen.collect() }
+    }
+
+    pub(super) fn random(mix: Mix, dice: &mut Rng) -> Input {
+        let mut input = Input { seed: Seed(dice.random::<u32>().into()), forced: Forced::new() };
+        input.redraw_after(0, mix, dice);
+        input
+    }
+
+    /// Returns a run that reaches `point` in the same way and continues differently, or occasionally one in which a
+    /// choice before it has changed. `offered` are the choices at the point.
+    pub(super) fn child(&self, point: u32, offered: &[Choice], mix: Mix, dice: &mut Rng) -> Input {
+        let mut child = self.clone();
+        child.redraw_after(point, mix, dice);
+        if dice.random_bool(0.2) {
+            child.mutate_before(point, dice);
+        } else if dice.random_bool(0.7) {
+            child.forced.extend(offered.choose(dice).map(|choice| (point, *choice)));
+        }
+        child
+    }
+
+    /// Replaces all choices after a point.
+    fn redraw_after(&mut self, point: u32, mix: Mix, dice: &mut Rng) {
+        let (kinds, spacing) = mix.draw(dice);
+        self.forced.split_off(&(point + 1));
+        let mut next = point;
+        while next < point + HORIZON {
+            next += dice.random_range(1..=spacing);
+            self.forced.extend(kinds.choose(dice).map(|choice| (next, *choice)));
+        }
+    }
+
+    /// Drops one of the last choices before a point, moves it, or swaps it with the one before.
+    fn mutate_before(&mut self, point: u32, dice: &mut Rng) {
+        let Some((&at, &choice)) = self.forced.range(..point).rev().take(3).choose(dice) else {
+            return;
+        };
+        self.forced.remove(&at);
+        match (dice.random_range(0..3), self.forced.range(..at).next_back()) {
+            (0, _) => {}
+            (1, Some((&earlier, &other))) => self.forced.extend([(earlier, choice), (at, other)]),
+            _ => _ = self.forced.insert(dice.random_range(at.saturating_sub(4)..=at + 4), choice),
+        }
+    }
+
+    pub(super) fn choices(&self) -> impl Iterator<Item = ForcedChoice> {
+        self.forced.iter().map(|(&point, &choice)| ForcedChoice { point, choice })
+    }
+}
+
+/// Writes `0x5eed, 17 lose, 20 crash`.
+impl fmt::Display for Input {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.seed)?;
+        self.choices().try_for_each(|choice| write!(f, ", {choice}"))
+    }
+}
+
+impl FromStr for Input {
+    type Err = ();
+
+    fn from_str(line: &str) -> Result<Input, ()> {
+        let mut parts = line.split(", ");
+        let seed = parts.next().and_then(|seed| seed.parse().ok()).ok_or(())?;
+        let choices =
+            parts.map(|part| part.parse().map(|ForcedChoice { point, choice }| (point, choice)));
+        Ok(Input { seed, forced: choices.collect::<Result<_, _>>()? })
+    }
+}

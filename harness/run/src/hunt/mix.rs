@@ -1,0 +1,47 @@
+//! Which kinds of choices a run has. It has only some, because one kind of fault can hide the effect of another
+//! (swarm testing; Groce et al., ISSTA 2012).
+
+use labrt::rand::Rng;
+use labworld::forced::Choice;
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+
+#[derive(Clone, Copy)]
+pub(super) enum Mix {
+    /// About half of all kinds. Leaders rarely last.
+    Harsh,
+    /// A few kinds that a leader usually survives. A new term would make late messages harmless, and reset what the
+    /// leader knows of its followers.
+    Mild,
+    /// Servers are cut off occasionally, but keep running. An old leader has time to serve clients beside a new one.
+    Rivalry,
+}
+
+impl Mix {
+    pub(super) const SERVERS: &[Mix] = &[Mix::Harsh, Mix::Mild];
+    /// Replication hides most faults from a service, but not a change of leader.
+    pub(super) const SERVICE: &[Mix] = &[Mix::Harsh, Mix::Mild, Mix::Rivalry, Mix::Rivalry];
+
+    /// Returns the kinds, and the largest distance between two choices, in points.
+    pub(super) fn draw(self, dice: &mut Rng) -> (Vec<Choice>, u32) {
+        use Choice::{Cut, Delay, Hold, Isolate, Lag, Lose, Preempt, Propose, Rejoin, Stall};
+        match self {
+            Mix::Harsh => {
+                let kinds = Choice::ALL.into_iter().filter(|_| dice.random_bool(0.5)).collect();
+                (kinds, 1 << dice.random_range(1..5))
+            }
+            Mix::Mild => {
+                let others = [Lose, Cut, Stall, Propose, Preempt].into_iter();
+                let mut kinds: Vec<_> = others.filter(|_| dice.random_bool(0.25)).collect();
+                kinds.extend([Delay, Lag].choose(dice));
+                (kinds, 1 << dice.random_range(1..4))
+            }
+            Mix::Rivalry => {
+                let others = [Lag, Stall, Propose].into_iter();
+                let mut kinds: Vec<_> = others.filter(|_| dice.random_bool(0.3)).collect();
+                kinds.extend(if dice.random() { &[Hold][..] } else { &[Isolate, Rejoin] });
+                (kinds, 1 << dice.random_range(3..6))
+            }
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Hunts on toy runs, whose bugs are known.
+
+use std::{env, fs, process};
+
+use labworld::ServerId;
+use labworld::forced::{Choice, Position, Trigger};
+
+use super::lineage::Lineage;
+use super::*;
+
+const SAVE: Trigger = Trigger::Saved { server: ServerId(0), times: 0 };
+
+fn point(input: &Input, number: u32, state: u64) -> Point {
+    let choices = &[Choice::Crash, Choice::Restart];
+    let chosen = input.forced.get(&number).copied().filter(|choice| choices.contains(choice));
+    Point {
+        at: Duration::from_secs(number.into()),
+        what: SAVE,
+        choices,
+        chosen,
+        state,
+        shape: state,
+        cause: 0,
+    }
+}
+
+/// Fails if the server crashes at each of the first twelve points. The state is the number of crashes in a row.
+fn combination_lock(input: &Input) -> Tried {
+    let crashes =
+        (1..=12).take_while(|n| input.forced.get(n) == Some(&Choice::Crash)).last().unwrap_or(0);
+    let points = (1..=30).map(|n| point(input, n, crashes.min(n - 1).into())).collect();
+    (points, (crashes == 12).then(String::new))
+}
+
+fn try_for(batches: u32, hunter: &mut Hunter) -> Option<(Input, String)> {
+    (0..batches).find_map(|_| hunter.step(&combination_lock))
+}
+
+#[test]
+fn coverage_finds_what_chance_does_not() {
+    let find =
+        |guide| try_for(100, &mut Hunter::new(Seed(1), guide, &[Mix::Harsh], Corpus::default()));
+    assert_eq!(find(Guide::None), None);
+    assert!(find(Guide::Both).is_some());
+    assert_eq!(find(Guide::Both), find(Guide::Both));
+}
+
+#[test]
+fn a_hunt_continues_from_its_corpus() {
+    let file = env::temp_dir().join(format!("raftlab-{}.corpus", process::id()));
+    let begin =
+        |seed| Hunter::new(Seed(seed), Guide::Both, &[Mix::Harsh], Corpus::read(&file).unwrap());
+    let mut first = begin(1);
+    try_for(100, &mut first);
+    first.corpus.write(&file).unwrap();
+    begin(2).corpus.write(&file).unwrap(); // what has not been repeated yet is kept
+    let mut second = begin(3);
+    try_for(8, &mut second);
+    assert!(first.corpus.states()[0] > 8 && second.corpus.states() >= first.corpus.states());
+
+    fs::write(&file, "0x1, 2 crash\n0x1, 2 explode\n").unwrap();
+    assert!(Corpus::read(&file).is_err_and(|error| error.contains("line 2 is not understood")));
+    fs::remove_file(file).unwrap();
+}
+
+#[test]
+fn a_large_corpus_does_not_hold_up_new_runs() {
+    let mut corpus = Corpus::default();
+    corpus.inherited = vec!["0x1".parse().unwrap(); 1000];
+    let mut hunter = Hunter::new(Seed(1), Guide::Coverage, &[Mix::Harsh], corpus);
+    try_for(5, &mut hunter);
+    let repeated = 1000 - hunter.corpus.inherited.len() as u64;
+    assert!((1..hunter.runs / 2).contains(&repeated), "{repeated} of {}", hunter.runs);
+}
+
+#[test]
+fn shrinking_follows_an_event_whose_number_changes() {
+    // Each restart adds a point at the same instant. Only a crash at 10 s fails.
+    let run = |input: &Input| {
+        let (mut points, mut seconds, mut failure) = (Vec::new(), 1, None);
+        for number in 1..=20 {
+            let point = Point { at: Duration::from_secs(seconds), ..point(input, number, 0) };
+            if (seconds, point.chosen) == (10, Some(Choice::Crash)) {
+                failure = Some(String::new());
+            }
+            seconds += u64::from(point.chosen != Some(Choice::Restart));
+            points.push(point);
+        }
+        (points, failure)
+    };
+    let input = "0x1, 2 restart, 5 restart, 7 crash, 12 crash, 15 restart".parse().unwrap();
+    assert_eq!(
+        Ok(shrink::shrink(input, run, now() + Duration::from_hours(1))),
+        "0x1, 10 crash".parse()
+    );
+}
+
+#[test]
+fn lineage_cuts_only_causes_and_the_fewest_first() {
+    let (mut lineage, mut cuts) = (Lineage::new(Seed(1)), Vec::new());
+    while let Some(input) = lineage.next() {
+        // The commit at point 6 follows from point 2, or from point 4 if that is cut.
+        let mut points: Vec<Point> = (1..=8).map(|number| point(&input, number, 0)).collect();
+        points[5].what = Trigger::Applied { server: ServerId(0), id: Position::default() };
+        points[5].cause = if input.forced.contains_key(&2) { 4 } else { 2 };
+        lineage.met(&input, &points);
+        let cut: Vec<u32> = input.forced.into_keys().collect();
+        if !cuts.contains(&cut) {
+            cuts.push(cut);
+        }
+    }
+    assert_eq!(cuts, [&[][..], &[6], &[2], &[2, 6], &[2, 4], &[2, 4, 6]]);
+}

@@ -1,0 +1,87 @@
+//! What a protocol's own knowledge adds to a report. Without a kit, a failure still has its timeline, and is shrunk.
+
+use std::fmt::Debug;
+
+use labpage::risk;
+use labrecord::Record;
+use labrecord::model::{Run, Sample};
+use labrt::time::Duration;
+use labworld::Failure;
+
+/// Knowledge of a protocol. By default, each method adds nothing.
+#[expect(unused_variables, reason = "the names are documentation")]
+pub trait Kit: Debug + Sync {
+    /// Analyses a recorded run. If `is_same` is `false`, it took other steps than the run that it should repeat, so
+    /// it can be drawn but explains nothing.
+    fn analyse(&self, recording: Run, is_same: bool) -> Box<dyn Analysis> {
+        Box::new(recording)
+    }
+
+    /// Returns the rule that the beginning of a failed run already shows to be its cause, if any.
+    fn early_cause(&self, beginning: &Run) -> Option<&'static str> {
+        None
+    }
+
+    /// Checks a run against the protocol's formal specification, for `LAB_SPEC`.
+    fn check(&self, recording: &Run) -> Conformance {
+        Conformance { refusal: None, unchecked: vec!["this run: its protocol has none".to_owned()] }
+    }
+
+    /// Returns the fields of a message that a line of the log shows, if the kit knows the message.
+    fn summary(&self, message: &str) -> Option<String> {
+        None
+    }
+}
+
+impl Kit for () {}
+
+/// A recorded run, and what it shows.
+pub trait Analysis {
+    /// Adds what the run shows to its record, and returns what is to blame.
+    fn explain(&mut self, _record: &mut Record) -> Blame {
+        Blame::default()
+    }
+
+    /// Returns the page of the run, and adds when it was lost to its record.
+    fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String;
+}
+
+impl Analysis for Run {
+    fn draw(mut self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String {
+        self.risk = risk::of(&self, samples);
+        record.lost = self.risk.as_ref().map(ToString::to_string);
+        labpage::page(&self)
+    }
+}
+
+/// What an analysis points at.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Blame {
+    /// The rule that was broken. Failures for the same rule get one report.
+    pub rule: Option<&'static str>,
+    /// `true` if the report already names the lock that has blocked a task.
+    pub names_lock: bool,
+}
+
+/// What a specification says about a run.
+#[derive(Debug, Clone)]
+pub struct Conformance {
+    /// The first step that it refuses, if any.
+    pub refusal: Option<Refusal>,
+    /// What it could not check, each to follow the words "the specification did not check".
+    pub unchecked: Vec<String>,
+}
+
+/// A step that a specification refuses.
+#[derive(Debug, Clone)]
+pub struct Refusal {
+    /// When it happened.
+    pub at: Duration,
+    /// Its report, whose title is [`Refusal::TITLE`].
+    pub failure: Failure,
+}
+
+impl Refusal {
+    /// The title of every such failure.
+    pub const TITLE: &str = "the specification permits no such step";
+}

@@ -1,0 +1,61 @@
+//! Runs a test of any protocol on many seeds, and explains its failures.
+//!
+//! ```text
+//!  Test + story ──▶ a run for each seed ──▶ Record ──▶ terminal, LAB_RECORDS, grade
+//!                      │ if it fails          ▲
+//!                      ├─▶ again, recorded ───┤ the cause; if it is new, the timeline, and:
+//!                      ├─▶ other endings ─────┤ when it was lost
+//!                      └─▶ with fewer faults ─┘ a file for LAB_REPLAY
+//! ```
+//!
+//! ```ignore
+//! #[test]
+//! fn a_write_survives_a_crash() {
+//!     Test::new("2A", "a write survives a crash").run(|world| { /* see labworld */ });
+//! }
+//! ```
+//!
+//! - [`Test`] declares a test: part, title, points, and a story that acts on a [`labworld::World`].
+//! - [`Settings`] holds the `LAB_` variables, and [`log`] prints a run in columns.
+//! - [`Replay`] describes a run that was shrunk, or found by [`search`] or by a [`hunt`].
+//! - A [`Kit`] adds what is known about a protocol; `labrunner` has that of Raft.
+//! - [`unwritten`] lists what students still have to write.
+//! - Out of scope: whatever happens at every step of a run (`labworld`). So this crate is compiled without
+//!   optimization.
+
+#![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
+
+mod artefacts;
+mod batch;
+mod causes;
+mod describe;
+mod failures;
+pub mod hunt;
+pub mod kit;
+pub mod log;
+mod notes;
+mod print;
+mod progress;
+mod record;
+mod repeat;
+pub mod replay;
+mod run;
+pub mod search;
+mod seeds;
+mod settings;
+mod shrink;
+mod spec;
+mod supervisor;
+mod test;
+pub mod unwritten;
+pub mod variables;
+mod when;
+
+pub use artefacts::folder as artefact_folder;
+pub use kit::Kit;
+pub use lablog::Topics;
+pub use labrecord::{About, Passes, Record, Report, Seed};
+pub use replay::Replay;
+pub use settings::{LogSettings, Seeds, Settings, Timelines};
+pub use supervisor::answer_supervisor;
+pub use test::{Estimate, Test, name_of_test};

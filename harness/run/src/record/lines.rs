@@ -1,0 +1,53 @@
+//! Lines that lab code and the tester log, while a run is recorded.
+
+use std::sync::Arc;
+
+use lablog::lines::{Line, Listener};
+use labrecord::model::EventKind;
+use labrt::node::Node;
+use labrt::{sim, thread};
+use labworld::names;
+use labworld::recording::Recording;
+use labworld::topic::{CLIENT, FAULT, START, TEST};
+use tracing::{Event, Metadata};
+
+/// Records the log lines of one run. It must be the default subscriber of the thread that runs it.
+pub(super) struct Scribe(pub(super) Arc<Recording>);
+
+impl Listener for Scribe {
+    fn wants(&self, _: &Metadata<'_>) -> bool {
+        true
+    }
+
+    fn hear(&self, event: &Event<'_>) {
+        if !sim::active() {
+            return; // logged while the harness observes a server, and not by the server's own work
+        }
+        let metadata = event.metadata();
+        let topic = metadata.target();
+        let node = Node::current().name();
+        let (group, name) = names::split(&node);
+        let server = names::server(name);
+        // A server may use the tester's topics, and the crates of the harness also log on a server's node.
+        let is_harness = metadata.module_path().is_some_and(|path| path.starts_with("lab"));
+        let is_testers = is_harness || (server.is_none() && !names::is_client(name));
+
+        let text = Line::of(event);
+        let task = thread::current().name().map(str::to_owned);
+        match topic {
+            TEST if is_testers => self.0.main().add_of_task(None, task, EventKind::Test(text)),
+            // Faults can excuse what any group does.
+            FAULT if is_testers => {
+                for tape in self.0.tapes() {
+                    tape.add_of_task(None, task.clone(), EventKind::Fault(text.clone()));
+                }
+            }
+            // These are recorded as events of their own kind.
+            START | CLIENT | "apply" if is_harness => {}
+            _ => {
+                let line = EventKind::Log { topic: topic.to_owned(), text };
+                self.0.tape_of(group).add_of_task(server, task, line);
+            }
+        }
+    }
+}

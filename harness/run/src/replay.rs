@@ -1,0 +1,268 @@
+//! A run with a subset of its faults, as a small text file: `LAB_REPLAY=file`.
+//!
+//! ```text
+//! version 1
+//! test    raft_3C::figure_8
+//! seed    0x5eed
+//! fails   two leaders in one term
+//! fault   crash 17                # S2, at 3.214 s
+//! command all
+//! message S1>S2 request 44        # lost, at 3.240 s
+//! choice  17 crash                # S2 crashes ..., at 3.241 s
+//! ```
+//!
+//! Lines may be in any order, and `#` begins a comment. Of each kind (`fault`, `command`, `message`), only
+//! what is listed happens; `all` stands for all of them. The names are those of [`labworld::choices`]. A
+//! `choice` is forced in a run of [`crate::search`] or [`crate::hunt`]. `fails` is the title of the failure when the file
+//! was written. A replay depends neither on it nor on comments, but warns if its run differs from them.
+
+mod fit;
+mod renamed;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Display, Write as _};
+use std::str::FromStr;
+
+use labrecord::Seed;
+use labrpc::{MessageId, MessageKind};
+use labrt::time::Duration;
+use labworld::choices::{Events, Happened, Step, Subset};
+use labworld::forced::{Forced, ForcedChoice, Point};
+use labworld::text::at;
+
+const VERSION: &str = "1";
+
+/// A run that can be repeated.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Replay {
+    /// The path of the test.
+    pub test: String,
+    /// The seed of the run.
+    pub seed: Seed,
+    /// The title of its failure.
+    pub fails: String,
+    /// The part of the run that is kept.
+    pub kept: Subset,
+}
+
+impl FromStr for Replay {
+    /// A message about the line that is missing or not understood.
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Replay, String> {
+        let nothing = Subset {
+            faults: Some(BTreeSet::new()),
+            commands: Some(BTreeSet::new()),
+            messages: Some(BTreeSet::new()),
+            forced: Forced::new(),
+        };
+        let (test, fails) = (String::new(), String::new());
+        let mut replay = Replay { test, seed: Seed(0), fails, kept: nothing };
+        let mut values = BTreeMap::new();
+        for Line { number, text, key, value, .. } in lines(text) {
+            replay.set(&key, &value).ok_or_else(|| {
+                format!("line {number} is not understood: {text}: {}", what_is_accepted(&key))
+            })?;
+            if let Some(first) = values.insert(key.clone(), value.clone())
+                && first != value
+                && ["test", "seed"].contains(&key.as_str())
+            {
+                return Err(format!(
+                    "line {number} has a second {key}, after {first}: a file describes one run"
+                ));
+            }
+        }
+        match ["version", "test", "seed"].into_iter().find(|key| !values.contains_key(*key)) {
+            Some(key) => Err(format!("there is no line that begins with `{key}`")),
+            None => Ok(replay),
+        }
+    }
+}
+
+/// A line that has more than a comment.
+struct Line<'a> {
+    /// Its number, from 1.
+    number: usize,
+    /// The line as it was written, without its comment.
+    text: &'a str,
+    /// Its first word, in lower case.
+    key: String,
+    /// The other words, with one space between them.
+    value: String,
+    comment: &'a str,
+}
+
+fn lines(text: &str) -> impl Iterator<Item = Line<'_>> {
+    (1..).zip(text.trim_start_matches('\u{feff}').lines()).filter_map(|(number, line)| {
+        let (text, comment) = line.split_once('#').unwrap_or((line, ""));
+        let mut words = text.split_whitespace();
+        let key = words.next()?.to_lowercase();
+        let mut value = words.collect::<Vec<_>>().join(" ");
+        // Only names of tests and of nodes, and titles, have capital letters.
+        if ["fault", "command", "choice"].contains(&key.as_str())
+            || value.eq_ignore_ascii_case("all")
+        {
+            value.make_ascii_lowercase();
+        }
+        Some(Line { number, text: text.trim(), key, value, comment: comment.trim() })
+    })
+}
+
+impl Line<'_> {
+    /// Returns the name of the one event that the line lists, as the tester writes it.
+    fn event(&self) -> Option<String> {
+        Some(match self.key.as_str() {
+            "fault" | "command" => self.value.parse::<Step>().ok()?.to_string(),
+            "message" => message(&self.value)?.to_string(),
+            "choice" => self.value.parse::<ForcedChoice>().ok()?.to_string(),
+            _ => return None,
+        })
+    }
+}
+
+/// Returns what a line that begins with this key may contain.
+fn what_is_accepted(key: &str) -> &'static str {
+    match key {
+        "version" => "this tester reads version 1",
+        "seed" => "a seed is a number, such as 0x5eed",
+        "fault" => "a fault is `all`, or a verb and a number, such as `crash 17`",
+        "command" => "a command is `all`, or a verb and a number, such as `agree 3`",
+        "message" => {
+            "a message is `all`, or a link, a kind and a number, such as `S1>S2 request 44`"
+        }
+        "choice" => "a choice is the number of a point and what happens there, such as `17 lose`",
+        _ => "a line begins with version, test, seed, fails, fault, command, message or choice",
+    }
+}
+
+/// Adds what a line names, or everything for `all`. Returns `None` if it is not understood.
+fn add<T: Ord>(selection: &mut Option<BTreeSet<T>>, value: &str, one: Option<T>) -> Option<()> {
+    if value == "all" {
+        *selection = None;
+        return Some(());
+    }
+    let one = one?;
+    if let Some(these) = selection {
+        these.insert(one);
+    }
+    Some(())
+}
+
+/// Parses the name of a message: `S1>S2 request 44`.
+fn message(text: &str) -> Option<MessageId> {
+    let (from, rest) = text.split_once('>')?;
+    let from = Some(from.trim()).filter(|from| !from.is_empty())?;
+    let mut words = rest.split_whitespace();
+    let to = words.next()?;
+    let kind = match words.next()?.to_lowercase().as_str() {
+        "request" => MessageKind::Request,
+        "reply" => MessageKind::Reply,
+        _ => return None,
+    };
+    let number = words.next()?.parse().ok()?;
+    let id = MessageId { from: from.to_owned(), to: to.to_owned(), kind, number };
+    words.next().is_none().then_some(id)
+}
+
+impl Replay {
+    /// Reads the value of one line. Returns `None` if it is not understood.
+    fn set(&mut self, key: &str, value: &str) -> Option<()> {
+        let Replay { test, seed, fails, kept } = self;
+        let step = |is_fault| value.parse().ok().filter(|s: &Step| s.verb.is_fault() == is_fault);
+        match key {
+            "version" if value == VERSION => {}
+            "test" => renamed::current(value).clone_into(test),
+            "seed" => *seed = value.parse().ok()?,
+            "fails" => value.clone_into(fails),
+            "fault" => add(&mut kept.faults, value, step(true))?,
+            "command" => add(&mut kept.commands, value, step(false))?,
+            "message" => add(&mut kept.messages, value, message(value))?,
+            "choice" => {
+                let ForcedChoice { point, choice } = value.parse().ok()?;
+                kept.forced.insert(point, choice);
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    /// Returns the file with comments: what was observed, how many faults, commands and messages there were
+    /// before, and what each of the remaining ones is.
+    pub(crate) fn annotated(&self, observed: &str, all: &Happened, left: &Happened) -> String {
+        let mut text = format!("# {}\n", self.fails);
+        for line in observed.lines() {
+            let _ = writeln!(text, "#   {line}");
+        }
+        let _ = writeln!(
+            text,
+            "#\n# Of {} faults, {} commands, and {} messages that were lost, late or repeated, these are\n\
+             # left. The others do not happen when this run is repeated, with\n\
+             #   LAB_REPLAY=FILE cargo test {} -- --exact",
+            all.faults.len(),
+            all.commands.len(),
+            all.messages.len(),
+            self.test
+        );
+        let notes = [notes(&left.faults), notes(&left.commands), notes(&left.messages)].concat();
+        text + &self.noted(notes)
+    }
+
+    /// Returns the file with a comment on each choice. `points` are those of its run.
+    pub(crate) fn with_points(&self, points: &[Point]) -> String {
+        self.noted(choice_notes(points))
+    }
+
+    /// Returns the file with these comments, each on the line that has its name.
+    fn noted(&self, notes: impl IntoIterator<Item = (String, String)>) -> String {
+        let notes: BTreeMap<String, String> = notes.into_iter().collect();
+        let mut text = String::new();
+        for line in self.to_string().lines() {
+            let name = line.split_once(char::is_whitespace).map_or("", |(_, name)| name.trim());
+            let _ = match notes.get(name) {
+                Some(note) => writeln!(text, "{line:<34} # {note}"),
+                None => writeln!(text, "{line}"),
+            };
+        }
+        text
+    }
+}
+
+fn notes<T: Display>(events: &Events<T>) -> Vec<(String, String)> {
+    let note = |(name, when, what): &(T, Duration, String)| {
+        (name.to_string(), format!("{what}, {}", at(*when)))
+    };
+    events.iter().map(note).collect()
+}
+
+fn choice_notes(points: &[Point]) -> Vec<(String, String)> {
+    let note = |(number, point): (u32, &Point)| {
+        let choice = ForcedChoice { point: number, choice: point.chosen? };
+        Some((choice.to_string(), format!("{point}, {}", at(point.at))))
+    };
+    (1..).zip(points).filter_map(note).collect()
+}
+
+/// Writes the file without comments.
+impl Display for Replay {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Replay { test, seed, fails, kept } = self;
+        write!(f, "version {VERSION}\ntest    {test}\nseed    {seed}\nfails   {fails}\n")?;
+        list(f, "fault", kept.faults.as_ref())?;
+        list(f, "command", kept.commands.as_ref())?;
+        list(f, "message", kept.messages.as_ref())?;
+        kept.forced.iter().try_for_each(|(&point, &choice)| {
+            writeln!(f, "choice  {}", ForcedChoice { point, choice })
+        })
+    }
+}
+
+fn list<T: Display>(
+    f: &mut fmt::Formatter<'_>,
+    key: &str,
+    selection: Option<&BTreeSet<T>>,
+) -> fmt::Result {
+    match selection {
+        None => writeln!(f, "{key:<7} all"),
+        Some(these) => these.iter().try_for_each(|one| writeln!(f, "{key:<7} {one}")),
+    }
+}

@@ -1,0 +1,115 @@
+//! Reports whether a repeated run is the one that its file describes.
+//!
+//! `crash 17` is a place in a story. After a change of the story, or of the servers, it may be another crash, or none.
+//! The run then passes or fails for other reasons, and says nothing about the failure in the file. The comments of the
+//! file show this, because they say when each event happened, and to which servers.
+
+use std::collections::BTreeMap;
+
+use labworld::choices::Happened;
+use labworld::report::{Failure, Verdict};
+
+use super::{Line, Replay, choice_notes, lines, notes};
+use crate::run::Run;
+
+impl Replay {
+    /// Compares a repeated run with its file, whose contents are `text`. Removes a failure that only the file has
+    /// caused, and returns what the user must know if the run did not end as the file says.
+    pub(crate) fn review(&self, text: &str, run: &mut Run) -> Vec<String> {
+        let void = run.failure.take_if(|failure| self.causes(failure)).map(|failure| {
+            run.signature = None;
+            format!(
+                "the story ended early ({}). That does not count, because the file leaves out commands that the \
+                 story relies on; LAB_SEED={} runs all of it",
+                failure.title, self.seed
+            )
+        });
+        let failure = run.failure.as_ref().map(|failure| failure.title.as_str());
+        self.remark(text, &run.happened, failure).into_iter().chain(void).collect()
+    }
+
+    /// Returns `true` if a correct server may fail like this in the run of this file. Shrinking leaves out commands for
+    /// a rule that holds in every run. Once that bug is fixed, the story goes on, and expects effects of commands
+    /// that were never given.
+    fn causes(&self, failure: &Failure) -> bool {
+        let is_shrunk = self.kept.commands.is_some() && !self.fails.is_empty();
+        let is_expectation =
+            matches!(failure.verdict, Verdict::Safety | Verdict::Liveness | Verdict::Budget);
+        is_shrunk && is_expectation && !failure.always && failure.title != self.fails
+    }
+
+    fn remark(&self, text: &str, run: &Happened, failure: Option<&str>) -> Option<String> {
+        if failure == Some(&self.fails) {
+            return None;
+        }
+        let happened = [
+            notes(&run.faults),
+            notes(&run.commands),
+            notes(&run.messages),
+            choice_notes(&run.points),
+        ];
+        let happened: BTreeMap<String, String> = happened.into_iter().flatten().collect();
+        let listed: Vec<Listed> = lines(text).filter_map(|line| Listed::of(&line)).collect();
+
+        let differences = listed.iter().filter_map(|event| event.difference(&happened));
+        let differences: Vec<String> = differences.collect();
+        if let Some(first) = differences.first() {
+            return Some(format!(
+                "the file no longer fits this run: {first} ({} of its {} events differ). The test's story or the \
+                 servers have changed, so the result says nothing about the failure in the file; try many seeds \
+                 with LAB_RUNS",
+                differences.len(),
+                listed.len(),
+            ));
+        }
+        if self.fails.is_empty() {
+            return None;
+        }
+        let can_tell = !listed.is_empty() && listed.iter().all(|event| event.then.is_some());
+        let events = if can_tell {
+            "although all its events happened as it describes"
+        } else {
+            "but it has too few details to tell whether the test's story is still the same"
+        };
+        Some(format!("the failure in the file ({}) did not recur, {events}", self.fails))
+    }
+}
+
+/// A fault, command, message or choice that a file lists.
+struct Listed {
+    /// Its name, such as `crash 17`.
+    name: String,
+    /// The tester's comment on it, such as `S2, at 3.214 s`.
+    then: Option<String>,
+}
+
+impl Listed {
+    fn of(line: &Line<'_>) -> Option<Listed> {
+        let name = line.event()?;
+        let then = time(line.comment).map(|_| line.comment.to_owned());
+        Some(Listed { name, then })
+    }
+
+    /// Describes how the event differs from the one with its name in a run, if it does.
+    fn difference(&self, happened: &BTreeMap<String, String>) -> Option<String> {
+        let name = &self.name;
+        let Some(now) = happened.get(name) else {
+            return Some(format!("`{name}` did not happen"));
+        };
+        // The rest of a comment is worded differently in each release.
+        let then = self.then.as_ref()?;
+        let is_same = time(then) == time(now) && servers(then).eq(servers(now));
+        (!is_same).then(|| format!("`{name}` was \"{then}\", and is now \"{now}\""))
+    }
+}
+
+/// Returns the seconds at the end of a comment.
+fn time(comment: &str) -> Option<&str> {
+    comment.rsplit_once(", at ")?.1.strip_suffix(" s")
+}
+
+/// Returns the names of the servers in a comment.
+fn servers(comment: &str) -> impl Iterator<Item = &str> {
+    let is_server = |word: &&str| word.strip_prefix('S').is_some_and(|n| n.parse::<u32>().is_ok());
+    comment.split(|c: char| !c.is_alphanumeric()).filter(is_server)
+}

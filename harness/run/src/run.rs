@@ -1,0 +1,207 @@
+//! One run of a test on a seed, and its outcome.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+use labrecord::Seed;
+use labrt::sim::{self, Config, Fork, Outcome};
+use labrt::time::Duration;
+use labworld::choices::{Choices, Happened, Subset};
+use labworld::forced::Forced;
+use labworld::recording::Recording;
+use labworld::report::{Failure, Verdict};
+use labworld::{Measures, World};
+
+use crate::repeat::GRACE;
+use crate::settings::Settings;
+use crate::test::Test;
+use crate::{failures, log, spec, unwritten};
+
+type Story = Arc<dyn Fn(&World, Seed) + Send + Sync>;
+
+/// A test with its name and its story.
+pub(crate) struct Case {
+    /// Its path, such as `raft_3A::re_election`.
+    pub(crate) name: String,
+    pub(crate) test: Test,
+    pub(crate) story: Story,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct How {
+    pub(crate) settings: Settings,
+    /// The part of the run that is kept.
+    pub(crate) kept: Subset,
+    /// `true` if faults, commands and messages are recorded.
+    pub(crate) record: bool,
+    /// `true` if panics print nothing.
+    pub(crate) quiet: bool,
+    /// A limit on virtual time that is lower than the test's own, if any.
+    pub(crate) time_limit: Option<Duration>,
+    pub(crate) fork: Option<Fork>,
+}
+
+impl How {
+    /// Returns how to run a test as the environment requests.
+    pub(crate) fn usual(settings: &Settings) -> How {
+        How {
+            settings: settings.clone(),
+            kept: Subset::EVERYTHING,
+            record: false,
+            quiet: false,
+            time_limit: None,
+            fork: None,
+        }
+    }
+
+    /// Returns how to run a test with these choices forced.
+    pub(crate) fn forcing(forced: Forced, settings: &Settings) -> How {
+        How { kept: Subset { forced, ..Subset::EVERYTHING }, ..How::usual(settings) }
+    }
+
+    /// Returns how to try a variation of a failed run: silently, and not for much longer.
+    pub(crate) fn repeating(&self, run: &Run) -> How {
+        let settings = Settings { check_determinism: false, ..self.settings.clone() };
+        How {
+            settings,
+            quiet: true,
+            time_limit: Some(run.report.virtual_time + GRACE),
+            ..self.clone()
+        }
+    }
+}
+
+pub(crate) struct Run {
+    pub(crate) failure: Option<Failure>,
+    /// The kind of the failure, by which failures are counted.
+    pub(crate) signature: Option<String>,
+    /// The virtual time of the failure, unless it was found after the end of the run.
+    pub(crate) ended: Option<Duration>,
+    pub(crate) report: sim::Summary,
+    pub(crate) measures: Arc<Measures>,
+    /// How often each situation has occurred.
+    pub(crate) situations: BTreeMap<String, u64>,
+    pub(crate) happened: Happened,
+    pub(crate) wall: std::time::Duration,
+    pub(crate) cpu: Option<Duration>,
+}
+
+impl Run {
+    /// Returns `true` if the run failed, and variations of it would help to understand why. Other failures are not
+    /// about the run, or leave a stuck thread behind each time.
+    pub(crate) fn is_worth_analysing(&self) -> bool {
+        self.failure.as_ref().is_some_and(|failure| {
+            failure.repeats() && failure.verdict != Verdict::Tester && !unwritten::is(failure)
+        })
+    }
+}
+
+impl Case {
+    /// Runs the test to its end, on a thread of its own.
+    pub(crate) fn run(&self, seed: Seed, how: &How) -> Run {
+        let measures = Arc::new(Measures::default());
+        let choices = Arc::new(Choices::new(how.kept.clone(), how.record));
+        let config = self.config(seed, how);
+        let body = self.body(seed, &measures, &choices);
+        let body = move || body(None);
+        #[expect(clippy::disallowed_methods, reason = "wall time, outside the run")]
+        let began = Instant::now();
+        let outcome = if how.settings.check_determinism {
+            sim::check_determinism(&config, body)
+        } else {
+            Ok(sim::run(config, body))
+        };
+        let wall = began.elapsed();
+
+        let cpu = outcome.as_ref().ok().and_then(|outcome| outcome.cpu);
+        let ended = match &outcome {
+            Ok(Outcome { result: Err(end), .. }) => Some(end.at),
+            _ => None,
+        };
+        let (failure, signature, report) = match outcome {
+            Ok(Outcome { result: Ok(()), report, .. }) => {
+                let failure = self.in_retrospect(&report, &measures);
+                let signature = failure.as_ref().map(|failure| failure.title.clone());
+                (failure, signature, report)
+            }
+            Ok(Outcome { result: Err(end), report, .. }) => {
+                let (failure, signature) = self.explain(end);
+                (Some(failure), Some(signature), report)
+            }
+            Err(difference) => {
+                let failure = failures::nondeterministic(&difference.to_string());
+                let signature = failure.title.clone();
+                (Some(failure), Some(signature), sim::Summary::default())
+            }
+        };
+        let happened = choices.happened();
+        let situations = measures.situations();
+        let run =
+            Run { failure, signature, ended, report, measures, situations, happened, wall, cpu };
+        spec::enforce(self, seed, how, run)
+    }
+
+    pub(crate) fn config(&self, seed: Seed, how: &How) -> Config {
+        let own_limit = self.test.time_limit;
+        let time_limit = how.time_limit.map_or(own_limit, |limit| limit.min(own_limit));
+        let usual = Config::with_seed(seed.0);
+        let patience = how.settings.supervised.then(crate::supervisor::patience).flatten();
+        Config {
+            name: self.name.clone(),
+            time_limit: Some(time_limit),
+            engine: how.settings.engine,
+            backend: how.settings.backend,
+            schedule: how.settings.schedule,
+            quiet: how.quiet,
+            fork: how.fork,
+            patience: patience.unwrap_or(usual.patience),
+            ..usual
+        }
+    }
+
+    /// Returns the function that the main task runs.
+    pub(crate) fn body(
+        &self,
+        seed: Seed,
+        measures: &Arc<Measures>,
+        choices: &Arc<Choices>,
+    ) -> impl Fn(Option<Arc<Recording>>) + Clone + Send + Sync + 'static {
+        let measures = Arc::clone(measures);
+        let choices = Arc::clone(choices);
+        let story = Arc::clone(&self.story);
+        let kit = self.test.kit;
+        move |recording| {
+            measures.reset();
+            choices.reset();
+            let world = World::new(Arc::clone(&measures), Arc::clone(&choices), recording);
+            if !world.is_recorded() {
+                log::watch(&world, kit);
+            }
+            world.play(|world| story(world, seed));
+        }
+    }
+
+    /// Returns the failure of a run that reached its end, if there is one.
+    fn in_retrospect(&self, report: &sim::Summary, measures: &Measures) -> Option<Failure> {
+        failures::too_busy(report, measures.operations.load(Ordering::Relaxed))
+            .or_else(|| self.test.no_locked_calls.then(|| failures::locked_call(report)).flatten())
+    }
+
+    /// Returns the failure that ended the run early, and its signature.
+    fn explain(&self, mut end: sim::Failure) -> (Failure, String) {
+        let failure = match end.payload.take().map(<Box<dyn Any + Send>>::downcast::<Failure>) {
+            Some(Ok(failure)) => *failure,
+            _ => failures::unforeseen(&end, &self.test),
+        };
+        let failure = (self.test.amend)(failure);
+        let is_local = matches!(failure.verdict, Verdict::Panic | Verdict::Tester | Verdict::Stuck);
+        let signature = match end.place.filter(|_| is_local) {
+            Some(place) => format!("{} at {place}", failure.title),
+            None => failure.title.clone(),
+        };
+        (failure, signature)
+    }
+}

@@ -1,0 +1,140 @@
+//! The order in which the tree of choices is explored. Nothing here depends on a cluster: the caller runs
+//! what [`Frontier::next`] returns, and reports the points of the run.
+//!
+//! ```text
+//!  ─●──●──●──●──●──▶            0 deviations: the usual run, with five points
+//!   │  │  │  │  └──●──▶         1: something else at one of them; what comes after it may differ
+//!   │  │  │  └──●──●──▶
+//!   :  :  └──●──●──▶
+//!              └──▶             2: and something else once more, after that
+//! ```
+//!
+//! The run without deviations comes first, then all runs with one, then all with two, and so on up to the
+//! bound. So the first run that fails has as few deviations as possible. Each run starts from the beginning.
+
+use std::collections::VecDeque;
+
+use labrt::collections::HashSet;
+use labworld::forced::{Choice, ForcedChoice, Point};
+
+/// The bounds of an exploration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// The maximum number of runs.
+    pub runs: u64,
+    /// The maximum number of deviations in one run.
+    pub deviations: usize,
+}
+
+/// The lists of choices that are still to be tried, the shortest first.
+#[derive(Debug)]
+pub struct Frontier {
+    limits: Limits,
+    /// Lists of `depth` deviations.
+    now: VecDeque<Vec<ForcedChoice>>,
+    /// Lists of `depth + 1` deviations.
+    next: VecDeque<Vec<ForcedChoice>>,
+    depth: usize,
+    /// Choices that have been tried or will be, each with its state.
+    tried: HashSet<(u64, Choice)>,
+    states: HashSet<u64>,
+    levels: Vec<Level>,
+}
+
+/// Counts for all runs with the same number of deviations.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Level {
+    /// The number of runs.
+    pub runs: u64,
+    /// The number of points after the last deviation of each run.
+    pub points: u64,
+    /// The number of choices at these points.
+    pub choices: u64,
+    /// How many of these choices had already been tried in the same state.
+    pub repeated: u64,
+}
+
+impl Frontier {
+    /// Creates a frontier that begins with the run without deviations.
+    #[must_use]
+    pub fn new(limits: Limits) -> Frontier {
+        Frontier {
+            limits,
+            now: VecDeque::from([Vec::new()]),
+            next: VecDeque::new(),
+            depth: 0,
+            tried: HashSet::default(),
+            states: HashSet::default(),
+            levels: vec![Level::default()],
+        }
+    }
+
+    /// Returns the deviations of the next run, or `None` at the end of the exploration.
+    #[expect(clippy::should_implement_trait, reason = "each run decides what follows")]
+    pub fn next(&mut self) -> Option<Vec<ForcedChoice>> {
+        if self.runs() >= self.limits.runs {
+            return None;
+        }
+        if self.now.is_empty() {
+            std::mem::swap(&mut self.now, &mut self.next);
+            self.depth += 1;
+            if !self.now.is_empty() {
+                self.levels.push(Level::default());
+            }
+        }
+        let run = self.now.pop_front()?;
+        self.levels[self.depth].runs += 1;
+        Some(run)
+    }
+
+    /// Records the points of the run with these deviations, from its beginning.
+    pub fn met<Id>(&mut self, run: &[ForcedChoice], points: &[Point<Id>]) {
+        let after = run.last().map_or(0, |last| last.point);
+        let level = &mut self.levels[self.depth];
+        let numbered = (1..).zip(points).filter(|(number, _)| *number > after);
+        // The latest first, as in depth-first search.
+        for (point, Point { state, choices, .. }) in numbered.collect::<Vec<_>>().into_iter().rev()
+        {
+            level.points += 1;
+            self.states.insert(*state);
+            for choice in *choices {
+                level.choices += 1;
+                if !self.tried.insert((*state, *choice)) {
+                    level.repeated += 1;
+                } else if run.len() < self.limits.deviations {
+                    let next = ForcedChoice { point, choice: *choice };
+                    self.next.push_back(run.iter().copied().chain([next]).collect());
+                }
+            }
+        }
+    }
+
+    /// Returns the number of runs so far.
+    #[must_use]
+    pub fn runs(&self) -> u64 {
+        self.levels.iter().map(|level| level.runs).sum()
+    }
+
+    /// Returns the number of different states so far.
+    #[must_use]
+    pub fn states(&self) -> usize {
+        self.states.len()
+    }
+
+    /// Returns the counts by number of deviations.
+    #[must_use]
+    pub fn levels(&self) -> &[Level] {
+        &self.levels
+    }
+
+    /// Returns the number of deviations up to which everything has been tried; `None` if not even the run
+    /// without deviations has.
+    #[must_use]
+    pub fn exhausted(&self) -> Option<usize> {
+        match (self.now.is_empty(), self.next.is_empty()) {
+            (true, true) => Some(self.limits.deviations),
+            (true, false) => Some(self.depth),
+            (false, _) => self.depth.checked_sub(1),
+        }
+    }
+}

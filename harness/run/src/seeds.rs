@@ -1,0 +1,219 @@
+//! Runs a graded test on the seeds that the environment requests, and reports and records the results.
+
+use std::fmt::Display;
+use std::panic;
+use std::path::Path;
+use std::sync::Once;
+use std::sync::atomic::Ordering;
+
+use labrecord::{Message, Passes, Seed, labelled_line};
+use labrt::sim::Engine;
+use labworld::report::Verdict;
+use labworld::view;
+use parking_lot::Mutex;
+
+use crate::describe::Description;
+use crate::progress::Progress;
+use crate::replay::Replay;
+use crate::run::{Case, How, Run};
+use crate::search::{self, Found};
+use crate::settings::{Seeds, Settings};
+use crate::supervisor::Supervisor;
+use crate::test::Method;
+use crate::variables::Values;
+use crate::{Record, artefacts, causes, failures, hunt, log, notes, spec};
+
+impl Case {
+    /// Runs the test as the environment requests, and panics if it fails.
+    pub(crate) fn run_on_all_seeds(&self) {
+        let mut values = Values::from_env();
+        let mut settings = Settings::from_env().unwrap_or_else(|error| give_up(&error));
+        if let (Some(runs), Seeds::Derived(_)) = (self.test.default_runs, settings.seeds)
+            && values.get("LAB_RUNS").is_none()
+        {
+            settings.seeds = Seeds::Derived(runs);
+        }
+        if self.test.method == Method::Seeds {
+            settings.shorten_analyses(&values);
+        }
+        view::USED.get_or_init(|| settings.view);
+        view::IS_STRICT.store(values.get("LAB_VIEW") == Some("strict"), Ordering::Relaxed);
+        // For the command that repeats a run in which only a view has shown a violation.
+        values.set("LAB_VIEW", "strict");
+        let mut progress = Progress::of(&self.test, &settings);
+        if self.test.virtual_time_only && settings.engine == Engine::Real {
+            progress.skipped();
+            return log::print(&format!("{}: skipped, since it needs virtual time\n", self.name));
+        }
+        if let Some(file) = &settings.replay {
+            return self.replay(file, &settings);
+        }
+        let supervisor = settings.supervised.then(Supervisor::of_this_process);
+        let supervisor = supervisor.transpose().unwrap_or_else(|error| give_up(&error));
+        if let Some(supervisor) = supervisor {
+            settings.check_determinism |= supervisor.order.check_determinism;
+            supervisor.send(&Message::About(self.about())).unwrap_or_else(|error| give_up(&error));
+        }
+        let seeds: Vec<Seed> = match supervisor {
+            Some(supervisor) => supervisor.order.seeds.clone(),
+            None if self.test.method != Method::Seeds => {
+                settings.seeds_of(&self.name).take(1).collect()
+            }
+            None => settings.seeds_of(&self.name).collect(),
+        };
+        let keep_going = supervisor.is_some_and(|supervisor| supervisor.order.keep_going);
+
+        let (mut passes, mut failed) = (Passes::default(), false);
+        for seed in seeds {
+            let description = self.run_on(seed, &settings);
+            self.print(&description);
+            let mut record = description.record;
+            if self.test.runs_per_seed > 1 {
+                record.seed = seed; // the report has the seed of the run that failed
+            }
+            keep(&record, &settings);
+            if let Some(supervisor) = supervisor {
+                let message = Message::Record(Box::new(record.clone()));
+                supervisor.send(&message).unwrap_or_else(|error| give_up(&error));
+            }
+            // A stuck task still occupies a core, which would distort the following runs.
+            let ends_it = !keep_going || record.verdict == Verdict::Stuck;
+            failed |= record.verdict != Verdict::Pass;
+            if failed && ends_it {
+                fail()
+            }
+            notes::print(&record, |which| self.rerun(which, &record, &values));
+            passes.add(record);
+            progress.ran();
+        }
+        if failed {
+            fail()
+        }
+        progress.passed();
+        artefacts::remove_pages(&self.name, &settings);
+        log::print(&passes.line());
+        spec::print_unchecked(&passes);
+        if let Some(line) = passes.effort() {
+            // A server that needs much CPU time does so in most tests.
+            static REMARK: Once = Once::new();
+            REMARK.call_once(|| log::print(&format!("  {line}\n")));
+        }
+    }
+
+    fn run_on(&self, seed: Seed, settings: &Settings) -> Description {
+        match self.test.method {
+            Method::Search(limits) => {
+                return self.conclude(search::search(self, seed, settings, limits), settings);
+            }
+            Method::Hunt(quarry) => {
+                let found = hunt::hunt(self, quarry, seed, settings)
+                    .unwrap_or_else(|error| give_up(&error));
+                return self.conclude(found, settings);
+            }
+            Method::Seeds => {}
+        }
+        // A panic is printed later, if its cause is new.
+        let quiet =
+            causes::exist() && settings.engine == Engine::Simulated && settings.log.is_none();
+        let how = How { quiet, ..How::usual(settings) };
+        let (seed, run) = self.run_batch(seed, &how);
+        self.describe(seed, &how, &run, &format!("LAB_SEED={seed}"))
+    }
+
+    /// Describes an exploration or a hunt by the run that failed, or by one without forced choices.
+    fn conclude(
+        &self,
+        Found { seed, forced, signature, spec, summary }: Found,
+        settings: &Settings,
+    ) -> Description {
+        let how = How::forcing(forced, &Settings { spec, ..settings.clone() });
+        let mut run = self.run_alone(seed, &how);
+        if let Some(signature) = signature.filter(|_| run.failure.is_none()) {
+            let observed = format!("a run failed ({signature}), but passed when it was repeated");
+            let failure = failures::nondeterministic(&observed);
+            (run.signature, run.failure) = (Some(failure.title.clone()), Some(failure));
+        }
+        let which = if let Some(failure) = &run.failure {
+            let replay = Replay {
+                test: self.name.clone(),
+                seed,
+                fails: failure.title.clone(),
+                kept: how.kept.clone(),
+            };
+            format!(
+                "LAB_REPLAY={}",
+                artefacts::replay(self, seed, &replay.with_points(&run.happened.points))
+            )
+        } else {
+            log::print(&format!("{}: {summary}\n", self.name));
+            format!("LAB_SEED={seed}")
+        };
+        run.measures.notes.lock().push(summary);
+        self.describe(seed, &how, &run, &which)
+    }
+
+    fn replay(&self, file: &Path, settings: &Settings) {
+        let which = format!("LAB_REPLAY={}", file.display());
+        let text = labrecord::read_text(&artefacts::place(file))
+            .unwrap_or_else(|error| give_up(&format!("{which}: {error}")));
+        let replay: Replay =
+            text.parse().unwrap_or_else(|error| give_up(&format!("{which}: {error}")));
+        if replay.test != self.name {
+            let test = &replay.test;
+            give_up(&format!("{which} is a run of {test}: cargo test {test} -- --exact"));
+        }
+        let how = How { kept: replay.kept.clone(), ..How::usual(settings) };
+        let mut run = self.run_alone(replay.seed, &How { record: true, ..how.clone() });
+        let remarks = replay.review(&text, &mut run);
+        run.measures.notes.lock().extend(remarks.clone());
+        let description = self.describe(replay.seed, &how, &run, &which);
+        self.print(&description);
+        let record = description.record;
+        keep(&record, settings);
+        if run.failure.is_some() {
+            fail()
+        }
+        let mut passes = Passes::default();
+        passes.add(record);
+        log::print(&passes.line());
+        for remark in remarks {
+            log::print(&(labelled_line("warning", &remark) + "\n"));
+        }
+        spec::print_unchecked(&passes);
+    }
+
+    /// Runs the test once. On the wall clock, and while runs are logged, no other test runs at the same time.
+    pub(crate) fn run_alone(&self, seed: Seed, how: &How) -> Run {
+        static REAL_TIME: Mutex<()> = Mutex::new(());
+        // Side by side, tests on the wall clock would slow each other down.
+        let _alone = (how.settings.engine == Engine::Real).then(|| REAL_TIME.lock());
+        let heading = format!("{}, seed {seed}", self.name);
+        let _turn = how.settings.log.as_ref().map(|log| {
+            log::begin(log, &heading, 1).unwrap_or_else(|error| {
+                let file = log.file.as_deref().unwrap_or(Path::new("")).display();
+                give_up(&format!("LAB_LOG_FILE={file}: {error}"))
+            })
+        });
+        self.run(seed, how)
+    }
+}
+
+/// Appends the record to the file of records, if there is one.
+fn keep(record: &Record, settings: &Settings) {
+    if let Some(file) = &settings.records
+        && let Err(error) = record.append_to(file)
+    {
+        give_up(&format!("LAB_RECORDS={}: {error}", file.display()))
+    }
+}
+
+/// Fails the test because it cannot be run as the environment requests.
+fn give_up(error: &dyn Display) -> ! {
+    eprintln!("{error}");
+    fail()
+}
+
+/// Fails the test without a second message: the report has been printed.
+fn fail() -> ! {
+    panic::resume_unwind(Box::new("the report is above"))
+}

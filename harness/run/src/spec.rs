@@ -1,0 +1,31 @@
+//! `LAB_SPEC`: checks the steps of a run against the formal specification of its protocol.
+
+use labrecord::{Passes, Seed};
+
+use crate::kit::{Conformance, Refusal};
+use crate::log;
+use crate::run::{Case, How, Run};
+
+const UNCHECKED: &str = "the specification did not check";
+
+/// With `LAB_SPEC=yes`, turns a run that passed into a failure if the specification refuses one of its steps.
+pub(crate) fn enforce(case: &Case, seed: Seed, how: &How, run: Run) -> Run {
+    if !how.settings.spec || run.failure.is_some() {
+        return run;
+    }
+    // Only a timeline compares the trace.
+    let Conformance { refusal, unchecked } =
+        case.test.kit.check(&case.recording(seed, how, 0, None));
+    for what in unchecked {
+        run.measures.remarks.lock().push(format!("{UNCHECKED} {what}"));
+    }
+    let Some(Refusal { at, failure }) = refusal else { return run };
+    Run { signature: Some(failure.title.clone()), failure: Some(failure), ended: Some(at), ..run }
+}
+
+/// Prints what was not checked in these runs, so that a pass does not seem to prove more than it does.
+pub(crate) fn print_unchecked(passes: &Passes) {
+    for warning in passes.warnings.iter().filter(|warning| warning.starts_with(UNCHECKED)) {
+        log::print(&format!("  {warning}\n"));
+    }
+}

@@ -1,0 +1,173 @@
+//! The declaration of a test: its title and points, how its runs are chosen, and its story.
+
+use std::any::type_name;
+use std::panic::Location;
+use std::sync::Arc;
+
+use labrecord::Seed;
+use labrt::time::Duration;
+use labworld::{Failure, Measures, World};
+
+use crate::hunt::Quarry;
+use crate::kit::Kit;
+use crate::run::Case;
+use crate::search::Limits;
+
+/// Returns the CPU time that a good solution would need for a run of this length, on this machine.
+pub type Estimate = fn(Duration, &Arc<Measures>) -> Option<Duration>;
+
+/// A test, before it runs.
+#[derive(Debug, Clone, Copy)]
+#[must_use = "a test does nothing before `run`"]
+pub struct Test {
+    pub(crate) part: &'static str,
+    pub(crate) title: &'static str,
+    pub(crate) points: u32,
+    pub(crate) solution: &'static [&'static str],
+    pub(crate) kit: &'static dyn Kit,
+    pub(crate) estimate: Option<Estimate>,
+    pub(crate) amend: fn(Failure) -> Failure,
+    pub(crate) time_limit: Duration,
+    pub(crate) default_runs: Option<u64>,
+    pub(crate) runs_per_seed: u64,
+    pub(crate) ignored: bool,
+    pub(crate) no_locked_calls: bool,
+    pub(crate) virtual_time_only: bool,
+    pub(crate) method: Method,
+    pub(crate) place: &'static Location<'static>,
+}
+
+/// How the runs of a test are chosen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Method {
+    Seeds,
+    Search(Limits),
+    Hunt(Quarry),
+}
+
+impl Test {
+    /// The virtual time that a test may take, as in the Go tests.
+    pub const TIME_LIMIT: Duration = Duration::from_mins(2);
+
+    /// Creates a test of this part (`3A`) with this title, worth no points.
+    #[track_caller]
+    pub const fn new(part: &'static str, title: &'static str) -> Test {
+        Test {
+            part,
+            title,
+            points: 0,
+            solution: &[],
+            kit: &(),
+            estimate: None,
+            amend: |failure| failure,
+            time_limit: Test::TIME_LIMIT,
+            default_runs: None,
+            runs_per_seed: 1,
+            ignored: false,
+            no_locked_calls: false,
+            virtual_time_only: false,
+            method: Method::Seeds,
+            place: Location::caller(),
+        }
+    }
+
+    /// Sets the points for passing.
+    pub const fn points(self, points: u32) -> Test {
+        Test { points, ..self }
+    }
+
+    /// Names the folders of the crates under test; that of the lab comes last. A panic in them is the student's, and
+    /// their `todo!`s are listed.
+    pub const fn solution(self, solution: &'static [&'static str]) -> Test {
+        Test { solution, ..self }
+    }
+
+    /// Lets a kit explain failures.
+    pub const fn kit(self, kit: &'static dyn Kit) -> Test {
+        Test { kit, ..self }
+    }
+
+    /// Warns of runs that take much more CPU time than this estimate.
+    pub const fn estimate(self, estimate: Estimate) -> Test {
+        Test { estimate: Some(estimate), ..self }
+    }
+
+    /// Passes any failure that ends a run through this function, with which a lab can add hints of its own.
+    pub const fn amend(self, amend: fn(Failure) -> Failure) -> Test {
+        Test { amend, ..self }
+    }
+
+    /// Replaces the limit on virtual time.
+    pub const fn time_limit(self, time_limit: Duration) -> Test {
+        Test { time_limit, ..self }
+    }
+
+    /// Sets the number of seeds, unless `LAB_RUNS` or `LAB_SEED` is set.
+    pub const fn default_runs(self, runs: u64) -> Test {
+        Test { default_runs: Some(runs), ..self }
+    }
+
+    /// Makes each seed stand for this many runs, whose own seeds derive from it. It passes if all of them do.
+    pub const fn runs_per_seed(self, runs: u64) -> Test {
+        Test { runs_per_seed: runs, ..self }
+    }
+
+    /// Fails the test if a lock is held across a call, even if that causes no other failure. (Otherwise the lock
+    /// is only named below the report of a test that failed.)
+    pub const fn no_locked_calls(self) -> Test {
+        Test { no_locked_calls: true, ..self }
+    }
+
+    /// Skips the test on the wall clock, because it needs exact times, or would take minutes.
+    pub const fn virtual_time_only(self) -> Test {
+        Test { virtual_time_only: true, ..self }
+    }
+
+    /// Explores the choices of the first seed systematically, within these limits unless the environment sets others.
+    /// The story offers them: see [`Choices::met`](labworld::choices::Choices::met).
+    pub const fn searched(self, limits: Limits) -> Test {
+        Test { method: Method::Search(limits), ..self }
+    }
+
+    /// Lets a [hunt](crate::hunt) choose seeds and force choices.
+    pub const fn hunted(self, quarry: Quarry) -> Test {
+        Test { method: Method::Hunt(quarry), ..self.virtual_time_only() }
+    }
+
+    /// Adds `--ignored` to the command that repeats a run, because the test is marked `#[ignore]`.
+    pub const fn ignored(self) -> Test {
+        Test { ignored: true, ..self }
+    }
+
+    /// Runs the story on every seed that the environment asks for, each time in a new world. Prints one line if all
+    /// pass; the first failure ends the test. The story must be a closure that is written in the test's function.
+    ///
+    /// # Panics
+    ///
+    /// If a run fails, after printing its report, or if a `LAB_` variable is not understood.
+    pub fn run<F: Fn(&World) + Send + Sync + 'static>(self, story: F) {
+        self.run_as(name_of_test::<F>(), move |world, _| story(world));
+    }
+
+    /// Like [`run`](Self::run), for a function that wraps the stories of many tests: it passes the [`name_of_test`] of
+    /// the closure that it was given. The story also gets the seed of its run.
+    pub fn run_as(self, name: String, story: impl Fn(&World, Seed) + Send + Sync + 'static) {
+        Case { name, test: self, story: Arc::new(story) }.run_on_all_seeds();
+    }
+}
+
+/// Returns `raft_3A::re_election` for a closure in that test, whose type is `lab::raft_3A::re_election::{{closure}}`.
+/// (The thread's name cannot be used, because it is `main` if tests run one after the other.)
+///
+/// # Panics
+///
+/// If the type is not that of a closure.
+pub fn name_of_test<Story>() -> String {
+    let story = type_name::<Story>();
+    assert!(
+        story.ends_with("{{closure}}"),
+        "`run` takes a closure written in the test, not {story}"
+    );
+    let path = story.split_once("::").map_or(story, |(_crate, path)| path);
+    path.split("::{{").next().unwrap_or(path).to_owned()
+}

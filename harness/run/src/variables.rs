@@ -1,0 +1,148 @@
+//! The environment variables of the tests, in one table. It decides which names are known, what an error says, and
+//! what the command after `rerun` repeats.
+
+use std::collections::BTreeMap;
+use std::env;
+use std::str::FromStr;
+
+/// An environment variable.
+#[derive(Debug, Clone, Copy)]
+pub struct Variable {
+    /// Its name.
+    pub name: &'static str,
+    /// What it takes.
+    pub takes: Takes,
+    /// `true` if it can change a run or its verdict, so that a command that repeats the run needs it.
+    pub is_repeated: bool,
+}
+
+/// The values of a variable.
+#[derive(Debug, Clone, Copy)]
+pub enum Takes {
+    /// One of these words.
+    Word(&'static [&'static str]),
+    /// What this describes.
+    Text(&'static str),
+}
+
+const fn word(name: &'static str, words: &'static [&'static str]) -> Variable {
+    Variable { name, takes: Takes::Word(words), is_repeated: false }
+}
+
+const fn text(name: &'static str, description: &'static str) -> Variable {
+    Variable { name, takes: Takes::Text(description), is_repeated: false }
+}
+
+const fn repeated(variable: Variable) -> Variable {
+    Variable { is_repeated: true, ..variable }
+}
+
+/// All variables. Any other name that begins with `LAB_` is an error.
+pub const VARIABLES: &[Variable] = &[
+    // The steps are the same, but the sizes of stacks and the sharing of thread-local variables are not.
+    repeated(word("LAB_BACKEND", &["coroutines", "threads"])),
+    word("LAB_CHECK", &["determinism"]),
+    repeated(word("LAB_CLOCK", &["real", "virtual"])),
+    text("LAB_CORPUS", "a folder"),
+    text("LAB_DEVIATIONS", "the maximum number of forced choices"),
+    word("LAB_GUIDE", &["both", "coverage", "lineage", "none"]),
+    text("LAB_HUNT", "a number of seconds"),
+    text("LAB_LOG", "topics, servers, or both, as in `vote,fault@S1,@S2`; or `all`"),
+    text("LAB_LOG_FILE", "a file"),
+    text("LAB_RECORDS", "a file"),
+    text("LAB_REPLAY", "a file"),
+    text("LAB_RUNS", "a number of seeds, 1 or more"),
+    repeated(word("LAB_SCHEDULE", &["random", "pct", "pos"])),
+    text("LAB_SEARCH", "a number of runs, 1 or more"),
+    text("LAB_SEED", "the seed of a run, in hexadecimal (0x5eed) or decimal (24301)"),
+    text("LAB_SHRINK", "`yes`, `no`, or a number of seconds"),
+    word("LAB_SPEC", &["yes", "no"]),
+    word("LAB_SUPERVISOR", &["stdin"]),
+    word("LAB_TRACE", &["failures", "always", "never"]),
+    repeated(word("LAB_VIEW", &["yes", "no-log", "no", "strict"])),
+    text("LAB_WHEN", "`yes`, `no`, or a number of seconds"),
+];
+
+impl Variable {
+    fn named(name: &str) -> Option<Variable> {
+        VARIABLES.iter().find(|variable| variable.name == name).copied()
+    }
+
+    fn refuse(self, value: &str) -> String {
+        let takes = match self.takes {
+            Takes::Text(description) => description.to_owned(),
+            Takes::Word([only]) => format!("`{only}`"),
+            Takes::Word([others @ .., last]) => format!("`{}` or `{last}`", others.join("`, `")),
+            Takes::Word([]) => "nothing".to_owned(),
+        };
+        not_understood(self.name, value, &format!("it takes {takes}"))
+    }
+}
+
+/// The values of the variables that are set, by name.
+#[derive(Clone)]
+pub(crate) struct Values(BTreeMap<String, String>);
+
+impl Values {
+    /// Keeps the variables of the tests. An empty value counts as not set.
+    pub(crate) fn new(variables: impl IntoIterator<Item = (String, String)>) -> Values {
+        let is_set =
+            |(name, value): &(String, String)| name.starts_with("LAB_") && !value.is_empty();
+        Values(variables.into_iter().filter(is_set).collect())
+    }
+
+    pub(crate) fn from_env() -> Values {
+        let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
+        Values::new(env::vars_os().map(|(name, value)| (text(name), text(value))))
+    }
+
+    /// Returns an error for the first name that is unknown, or word that its variable does not take.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        for (name, value) in &self.0 {
+            let variable = Variable::named(name).ok_or_else(|| unknown(name, value))?;
+            if matches!(variable.takes, Takes::Word(words) if !words.contains(&value.as_str())) {
+                return Err(variable.refuse(value));
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+        assert!(Variable::named(name).is_some(), "{name} is not in the table");
+        self.0.get(name).map(String::as_str)
+    }
+
+    pub(crate) fn set(&mut self, name: &str, value: &str) {
+        self.0.insert(name.to_owned(), value.to_owned());
+    }
+
+    /// Parses the value of a variable, if it is set.
+    pub(crate) fn parse<T: FromStr>(&self, name: &str) -> Result<Option<T>, String> {
+        let (Some(variable), Some(value)) = (Variable::named(name), self.get(name)) else {
+            return Ok(None);
+        };
+        value.parse().map(Some).map_err(|_| variable.refuse(value))
+    }
+
+    /// Returns the variables that a command needs to repeat a run, each followed by a space.
+    pub(crate) fn to_repeat(&self) -> String {
+        let repeated = VARIABLES.iter().filter(|variable| variable.is_repeated);
+        repeated
+            .filter_map(|Variable { name, .. }| Some(format!("{name}={} ", self.get(name)?)))
+            .collect()
+    }
+}
+
+pub(crate) fn not_understood(name: &str, value: &str, why: &str) -> String {
+    format!("{name}={value} is not understood: {why}")
+}
+
+fn unknown(name: &str, value: &str) -> String {
+    let known: Vec<&str> = VARIABLES.iter().map(|variable| variable.name).collect();
+    let distance = |known: &str| strsim::levenshtein(known, name);
+    let advice = match known.iter().min_by_key(|known| distance(known)) {
+        Some(nearest) if distance(nearest) <= 2 => format!("did you mean {nearest}?"),
+        _ => format!("the tests read {}; if it is not meant for them, unset it", known.join(", ")),
+    };
+    not_understood(name, value, &advice)
+}

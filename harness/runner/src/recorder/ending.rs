@@ -1,0 +1,61 @@
+//! What is added to the recording of a cluster after the run: what its servers have saved, and what they hide.
+
+use labrecord::model::{Event, EventKind, Run};
+use labtester::system::System;
+
+use super::{Tape, history};
+
+const NO_VIEW: &str =
+    "Raft::view returns None, so roles and terms are inferred from messages, and logs are unknown.";
+const NO_LOG: &str = "Raft::view shows no log.";
+const NO_TIMERS: &str = "Election timers cannot be observed. The page shows instead how long ago each server last received a request.";
+
+impl Tape {
+    pub(super) fn complete(&self, system: System, run: &mut Run) {
+        let hides_view = self.views.lock().hidden;
+        let clients = self.history.lock().take();
+        // A student's service gives commands itself, so they are not recorded.
+        let has_commands = clients.is_some() || run.events.iter().any(is_about_a_command);
+        let hides_log = !hides_view && has_commands && !run.events.iter().any(shows_log);
+
+        if hides_view {
+            run.gaps.push(NO_VIEW.to_owned());
+        } else if hides_log {
+            run.gaps.push(NO_LOG.to_owned());
+        }
+        run.gaps.push(NO_TIMERS.to_owned());
+
+        if hides_view || hides_log {
+            self.saves.lock().repeat_restarts(system, run);
+        }
+        if !hides_view {
+            self.saves.lock().read_into(system, run);
+        }
+        if let Some(clients) = clients {
+            history::add(&clients.history(), &self.deliveries.lock().commands, run);
+        }
+        if hides_view {
+            timeline::add_derived_states(run);
+        } else if hides_log {
+            run.derived = (0..run.servers).collect();
+        }
+
+        // This comes last, because the steps above refer to events by their index.
+        for blocked in self.views.lock().blocked(run.end) {
+            let place = run.events.partition_point(|event| event.at <= blocked.since);
+            let what = EventKind::Closed { until: blocked.until };
+            run.events.insert(
+                place,
+                Event { at: blocked.since, server: Some(blocked.server.0), task: None, what },
+            );
+        }
+    }
+}
+
+fn is_about_a_command(event: &Event) -> bool {
+    matches!(event.what, EventKind::Command { .. } | EventKind::Applied { .. })
+}
+
+fn shows_log(event: &Event) -> bool {
+    matches!(&event.what, EventKind::State(change) if change.log.is_some() || change.base.is_some())
+}

@@ -1,0 +1,48 @@
+//! How the tests of a lab connect the student's `Raft` to the tester.
+
+/// What the expansion of [`adapt_raft!`](crate::adapt_raft) names.
+#[doc(hidden)]
+pub mod names {
+    pub use labrpc::Service;
+    pub use raftapi::{EntryId, LogIndex, NotLeader, RaftView, Term};
+}
+
+/// Declares a wrapper for a Raft that implements [`RaftServer`](crate::system::RaftServer):
+/// `adapt_raft!(OurRaft, raft::Raft)`. The tester cannot do that itself, because it must not depend on `raft`.
+#[macro_export]
+macro_rules! adapt_raft {
+    ($visibility:vis $wrapper:ident, $raft:ty) => {
+        /// A Raft under test.
+        $visibility struct $wrapper($visibility $raft);
+
+        const _: () = {
+            use $crate::adapt::names::{EntryId, LogIndex, NotLeader, RaftView, Service, Term};
+
+            impl $crate::system::RaftServer for $wrapper {
+                fn service(&self) -> Service {
+                    self.0.service()
+                }
+
+                fn get_state(&self) -> (Term, bool) {
+                    self.0.get_state()
+                }
+
+                fn start(&self, command: Vec<u8>) -> Result<EntryId, NotLeader> {
+                    self.0.start(command)
+                }
+
+                fn snapshot(&self, index: LogIndex, snapshot: Vec<u8>) {
+                    self.0.snapshot(index, snapshot);
+                }
+
+                fn view(&self) -> Option<RaftView> {
+                    self.0.view()
+                }
+
+                fn kill(&self) {
+                    self.0.kill();
+                }
+            }
+        };
+    };
+}

@@ -1,0 +1,241 @@
+//! The faults, commands and message faults of a run. Each has a name that means the same in every run
+//! of the seed, so that a run can be repeated with some of them left out.
+//!
+//! A message is named by its number on its link, and its faults depend on that number alone. A fault or a
+//! command is named by its number among those of its kind: `crash 17` is the seventeenth time that the
+//! story crashes a server. If a fault is left out, the story goes on as if it had happened. Later it
+//! restarts the server that never crashed, which does nothing. So all later faults keep their names. The
+//! actions that end faults are never left out.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::str::FromStr;
+
+use labrpc::{MessageId, MessageKind, NetEvent, NetEventKind};
+use labrt::sim;
+use labrt::time::Duration;
+use parking_lot::Mutex;
+use serde::de::IntoDeserializer as _;
+use serde::de::value::{self, StrDeserializer};
+use serde::{Deserialize, Serialize};
+
+use crate::forced::{Choice, Forced, Point};
+
+/// Virtual time charged for a command that is left out, so that a story that keeps retrying comes to an end.
+pub const LEFT_OUT: Duration = Duration::from_micros(100);
+
+/// The `n`-th time, counted from 1, that a story does something: `crash 17`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Step {
+    /// What it does.
+    pub verb: Verb,
+    /// How many times it has done so, including this one.
+    pub n: u64,
+}
+
+/// The kinds of faults and commands, each of which can be left out of a story.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verb {
+    /// A running server crashes.
+    Crash,
+    /// A running server crashes, and restarts immediately.
+    Restart,
+    /// A running server crashes right after a reply or a save, and restarts immediately.
+    Strike,
+    /// A server's links go down.
+    Disconnect,
+    /// The network is partitioned.
+    Partition,
+    /// The network's conditions change. (If this is left out, the network is reliable.)
+    #[serde(alias = "hardships")]
+    Conditions,
+    /// Replies on one link are held back.
+    HoldBack,
+    /// Replies on one link are lost.
+    LoseReplies,
+    /// Messages to a server are lost.
+    Deafen,
+    /// A service stops receiving from its apply channel.
+    Stall,
+    /// A server is given a command.
+    Start,
+    /// A command is given to the leader, and to later ones if necessary, until enough servers have applied it.
+    Agree,
+    /// An operation of a client.
+    Operation,
+    /// One link, or every link from or to a server, works in one direction only.
+    OneWay,
+    /// All tasks of a server are paused.
+    Pause,
+    /// A server's clock runs fast or slow.
+    Drift,
+}
+
+impl Verb {
+    /// Returns whether this is a fault, rather than a command.
+    pub fn is_fault(self) -> bool {
+        !matches!(self, Verb::Start | Verb::Agree | Verb::Operation)
+    }
+}
+
+impl fmt::Display for Verb {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f) // writes its name
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.verb, self.n)
+    }
+}
+
+/// Accepts what `Display` writes: `crash 17`.
+impl FromStr for Step {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Step, ()> {
+        let (name, n) = text.split_once(' ').ok_or(())?;
+        let name: StrDeserializer<'_, value::Error> = name.into_deserializer();
+        let verb = Verb::deserialize(name).map_err(|_| ())?;
+        let n = n.trim().parse().ok().filter(|n| *n > 0).ok_or(())?;
+        Ok(Step { verb, n })
+    }
+}
+
+/// The part of a run that is kept. `None` stands for all faults, commands or messages.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Subset {
+    /// Faults that happen.
+    pub faults: Option<BTreeSet<Step>>,
+    /// Commands and operations that are given.
+    pub commands: Option<BTreeSet<Step>>,
+    /// Messages that random faults may affect.
+    pub messages: Option<BTreeSet<MessageId>>,
+    /// The choices that are forced, in systematic exploration.
+    pub forced: Forced,
+}
+
+impl Subset {
+    /// The whole run, with nothing left out.
+    pub const EVERYTHING: Subset =
+        Subset { faults: None, commands: None, messages: None, forced: Forced::new() };
+}
+
+/// Events of one kind, in order: the name of each, when it happened, and what it was.
+pub type Events<T> = Vec<(T, Duration, String)>;
+
+/// What happened in a run.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Happened {
+    /// Faults.
+    pub faults: Events<Step>,
+    /// Commands that a server accepted, and operations of clients.
+    pub commands: Events<Step>,
+    /// Messages that were lost, duplicated, late or held back.
+    pub messages: Events<MessageId>,
+    /// Points at which choices were available, in systematic exploration. These are always recorded.
+    pub points: Vec<Point>,
+}
+
+/// Decides what happens in a run, and remembers what did happen if the run is recorded.
+pub struct Choices {
+    pub(crate) kept: Subset,
+    /// `true` if what happens is recorded. Then [`message`](Self::message) must be called for every event of the
+    /// network.
+    pub(crate) record: bool,
+    progress: Mutex<Progress>,
+}
+
+#[derive(Default)]
+struct Progress {
+    used: BTreeMap<Verb, u64>,
+    happened: Happened,
+    altered: bool,
+}
+
+impl Choices {
+    /// Creates the choices of a run of which this part is kept.
+    pub fn new(kept: Subset, record: bool) -> Choices {
+        Choices { kept, record, progress: Mutex::default() }
+    }
+
+    /// Forgets what has happened, for a second run.
+    pub fn reset(&self) {
+        *self.progress.lock() = Progress::default();
+    }
+
+    /// Counts a fault, and returns `false` if it is left out. `about` describes it for a replay file.
+    pub fn fault(&self, verb: Verb, about: impl FnOnce() -> String) -> bool {
+        let mut progress = self.progress.lock();
+        let step = progress.next(verb);
+        let happens = self.kept.faults.as_ref().is_none_or(|kept| kept.contains(&step));
+        if !happens {
+            progress.altered = true;
+        } else if self.record {
+            progress.happened.faults.push((step, sim::elapsed(), about()));
+        }
+        happens
+    }
+
+    /// Returns the name of this command, for [`given`](Self::given), or `None` if it is left out.
+    pub fn command(&self, verb: Verb) -> Option<Step> {
+        let step = self.progress.lock().next(verb);
+        let happens = self.kept.commands.as_ref().is_none_or(|kept| kept.contains(&step));
+        happens.then_some(step)
+    }
+
+    /// Records that a command was given. `about` describes it for a replay file.
+    pub fn given(&self, step: Step, about: impl FnOnce() -> String) {
+        if self.record {
+            let entry = (step, sim::elapsed(), about());
+            self.progress.lock().happened.commands.push(entry);
+        }
+    }
+
+    pub(crate) fn all_faults_applied(&self) -> bool {
+        !self.progress.lock().altered
+    }
+
+    pub(crate) fn message(&self, event: &NetEvent<'_>) {
+        let (kind, what) = match event.kind {
+            NetEventKind::RequestLost => (MessageKind::Request, "lost"),
+            NetEventKind::RequestDuplicated => (MessageKind::Request, "delivered twice"),
+            NetEventKind::RequestLate => (MessageKind::Request, "late"),
+            NetEventKind::ReplyLost => (MessageKind::Reply, "lost"),
+            NetEventKind::ReplyLate => (MessageKind::Reply, "held back"),
+            _ => return,
+        };
+        let (from, to) = match kind {
+            MessageKind::Request => (event.from, event.to),
+            MessageKind::Reply => (event.to, event.from),
+        };
+        let id =
+            MessageId { from: from.to_owned(), to: to.to_owned(), kind, number: event.message };
+        self.progress.lock().happened.messages.push((id, event.at, what.to_owned()));
+    }
+
+    /// Returns the choice that is forced at this point, if any.
+    pub fn forced(&self, point: u32) -> Option<Choice> {
+        self.kept.forced.get(&point).copied()
+    }
+
+    /// Records a point at which choices were available.
+    pub fn met(&self, point: Point<impl Into<(u64, u64)>>) {
+        self.progress.lock().happened.points.push(point.with_position());
+    }
+
+    /// Returns what has happened, if the run was recorded.
+    pub fn happened(&self) -> Happened {
+        std::mem::take(&mut self.progress.lock().happened)
+    }
+}
+
+impl Progress {
+    fn next(&mut self, verb: Verb) -> Step {
+        let n = self.used.entry(verb).or_default();
+        *n += 1;
+        Step { verb, n: *n }
+    }
+}

@@ -1,0 +1,286 @@
+//! Clients: nodes that perform operations, each within a deadline.
+
+mod deadlines;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use labdisk::ServerId;
+use labrpc::ClientEnd;
+use labrt::node::Node;
+use labrt::sim;
+use labrt::thread::{self, JoinHandle};
+use labrt::time::{self, Duration, Instant};
+use parking_lot::Mutex;
+
+pub use self::deadlines::PATIENCE;
+use self::deadlines::{Deadlines, UnderWay};
+use crate::choices::{LEFT_OUT, Verb};
+use crate::group::Group;
+use crate::report::Failure;
+use crate::text::{at, span};
+use crate::topic;
+use crate::world::World;
+
+/// All clients of a world.
+pub(crate) struct Clients {
+    nodes: Mutex<Vec<Node>>,
+    disconnected: Mutex<BTreeSet<Arc<str>>>,
+    deadlines: Mutex<Deadlines>,
+    /// Checks that come before the report of a client's failure.
+    checks: Mutex<Vec<Arc<dyn Fn() + Send + Sync>>>,
+}
+
+impl Clients {
+    pub(crate) fn new() -> Clients {
+        Clients {
+            nodes: Mutex::default(),
+            disconnected: Mutex::default(),
+            deadlines: Mutex::new(Deadlines::new()),
+            checks: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn forget_checks(&self) {
+        let checks = std::mem::take(&mut *self.checks.lock());
+        drop(checks);
+    }
+}
+
+impl World {
+    /// Creates a client on a new node, `C0`, `C1`, ..., which reaches all servers.
+    pub fn client(&self) -> Client {
+        self.watch_deadlines();
+        let nodes = &self.shared.clients.nodes;
+        let name = format!("C{}", nodes.lock().len());
+        let node = Node::new(&name);
+        nodes.lock().push(node.clone());
+        Client {
+            world: self.clone(),
+            name: node.name(),
+            node,
+            is_new: Arc::new(AtomicBool::new(true)),
+            done: Arc::default(),
+            is_shrinkable: true,
+            promise: None,
+        }
+    }
+
+    /// Returns the number of clients so far.
+    pub fn clients(&self) -> usize {
+        self.shared.clients.nodes.lock().len()
+    }
+
+    /// Returns the node of the client with this number.
+    pub fn client_node(&self, number: usize) -> Node {
+        self.shared.clients.nodes.lock()[number].clone()
+    }
+
+    /// Adds a check that comes first in [`fail`](Self::fail), such as that of linearizability: a client that waits
+    /// without success often waits for something that was lost.
+    pub fn before_failing(&self, check: impl Fn() + Send + Sync + 'static) {
+        self.shared.clients.checks.lock().push(Arc::new(check));
+    }
+
+    /// Ends the run with this failure, unless a check of [`before_failing`](Self::before_failing) finds a deeper one.
+    pub fn fail(&self, failure: Failure) -> ! {
+        let checks = self.shared.clients.checks.lock().clone();
+        for check in checks {
+            check();
+        }
+        failure.raise()
+    }
+
+    /// Adds the servers of a new group, which clients that are disconnected do not reach.
+    pub(crate) fn add_servers(&self, names: &[String]) {
+        let is_taken = self.shared.servers.lock().contains(&names[0]);
+        assert!(!is_taken, "there is a server {} already: each group needs its own name", names[0]);
+        self.shared.servers.lock().extend_from_slice(names);
+        let disconnected = self.shared.clients.disconnected.lock().clone();
+        for client in disconnected {
+            for server in names {
+                self.set_links(&client, server, false);
+            }
+        }
+    }
+
+    fn set_links(&self, client: &str, server: &str, up: bool) {
+        self.network().set_link(client, server, up);
+        self.network().set_link(server, client, up);
+    }
+}
+
+/// A client, on a node of its own. Clones are handles to the same client.
+#[derive(Clone)]
+pub struct Client {
+    world: World,
+    name: Arc<str>,
+    node: Node,
+    /// `true` before the first operation of its clerk.
+    is_new: Arc<AtomicBool>,
+    done: Arc<AtomicU64>,
+    /// `true` if shrinking may leave out its operations.
+    is_shrinkable: bool,
+    /// The time limit for each operation, which applies even during faults. If `None`, that of the world applies.
+    promise: Option<Duration>,
+}
+
+impl Client {
+    /// Returns the client's name: `C0`, `C1`, ...
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the client's node.
+    pub fn node(&self) -> &Node {
+        &self.node
+    }
+
+    /// Returns a client end to the server with this name.
+    pub fn end(&self, server: &str) -> ClientEnd {
+        self.world.network().client_end(&self.node, server)
+    }
+
+    /// Calls a function on the client's node, even if the story's own task makes the call.
+    pub fn run<T>(&self, action: impl FnOnce() -> T) -> T {
+        self.node.run(action).expect("nobody kills a client's node")
+    }
+
+    /// Gives the next operation the time that a first one gets, because the client has a new clerk.
+    pub fn begin_anew(&self) {
+        self.is_new.store(true, Ordering::Relaxed);
+    }
+
+    /// Keeps all operations of this client when a run is shrunk, for a story that relies on them.
+    #[must_use]
+    pub fn unshrinkable(self) -> Client {
+        Client { is_shrinkable: false, ..self }
+    }
+
+    /// Limits the time of each operation, even during faults.
+    #[must_use]
+    pub fn with_promise(self, promise: Duration) -> Client {
+        Client { promise: Some(promise), ..self }
+    }
+
+    /// Lets the client reach these servers of a group, and no others of it.
+    pub fn reach(&self, group: &Group, servers: &[ServerId]) {
+        for server in group.servers() {
+            self.world.set_links(&self.name, group.name_of(server), servers.contains(&server));
+        }
+    }
+
+    /// Cuts the client's links to all servers, including those that start later.
+    pub fn disconnect(&self) {
+        if self.world.choices().fault(Verb::Disconnect, || self.name.to_string()) {
+            tracing::info!(target: topic::FAULT, "disconnect {}", self.name);
+            self.world.shared.clients.disconnected.lock().insert(Arc::clone(&self.name));
+            self.link_with_all(false);
+        }
+    }
+
+    /// Lets the client reach all servers.
+    pub fn connect(&self) {
+        tracing::info!(target: topic::FAULT, "connect {}", self.name);
+        self.world.shared.clients.disconnected.lock().remove(&self.name);
+        self.link_with_all(true);
+    }
+
+    fn link_with_all(&self, up: bool) {
+        let servers = self.world.shared.servers.lock().clone();
+        for server in servers {
+            self.world.set_links(&self.name, &server, up);
+        }
+    }
+
+    /// Performs an operation on the client's node. It must end in time: see [`World::settle`]. `what` describes it in
+    /// reports. Returns `None` if shrinking has left it out.
+    pub fn operation<T>(&self, what: impl Into<String>, action: impl FnOnce() -> T) -> Option<T> {
+        let what = what.into();
+        let world = &self.world;
+        if self.is_shrinkable {
+            let Some(step) = world.choices().command(Verb::Operation) else {
+                time::sleep(LEFT_OUT);
+                return None;
+            };
+            world.choices().given(step, || format!("{what} by {}", self.name));
+        }
+        tracing::debug!(target: topic::CLIENT, "{} calls {what}", self.name);
+        world.measures().commands.fetch_add(1, Ordering::Relaxed);
+        let number = world.measures().operations.fetch_add(1, Ordering::Relaxed);
+
+        let began = Instant::now();
+        let operation = UnderWay {
+            client: Arc::clone(&self.name),
+            what,
+            since: began,
+            promise: self.promise,
+            is_first: self.is_new.swap(false, Ordering::Relaxed),
+        };
+        world.shared.clients.deadlines.lock().begin(number, operation);
+        let result = self.run(action);
+        let overdue = world.shared.clients.deadlines.lock().end(number);
+        tracing::debug!(target: topic::CLIENT, "{} gets a reply after {:?}", self.name, began.elapsed());
+        if let Some(failure) = overdue {
+            world.fail(failure);
+        }
+        self.done.fetch_add(1, Ordering::Relaxed);
+        Some(result)
+    }
+
+    /// Calls a function in a task of its own, on the client's node.
+    pub fn begin<T: Send + 'static>(
+        &self,
+        action: impl FnOnce() -> T + Send + 'static,
+    ) -> Begun<T> {
+        let task = thread::Builder::new().name(format!("client {}", self.name));
+        let task = self.run(|| task.spawn(action));
+        Begun { client: self.clone(), task: task.expect("a simulation can start a task") }
+    }
+}
+
+/// Operations that a client performs in a task of its own.
+pub struct Begun<T> {
+    client: Client,
+    task: JoinHandle<T>,
+}
+
+impl<T> Begun<T> {
+    /// Returns whether the task has ended.
+    pub fn has_ended(&self) -> bool {
+        self.task.is_finished()
+    }
+
+    /// Returns the client.
+    pub fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Returns how many operations the client has completed so far.
+    pub fn operations(&self) -> u64 {
+        self.client.done.load(Ordering::Relaxed)
+    }
+
+    /// Waits for the end of the task, and returns its result. Each operation has its own time limit.
+    pub fn wait(self) -> T {
+        self.task.join().expect("whatever goes wrong in a client's task ends the run")
+    }
+
+    /// Waits for the end of the task, which must come within `limit` of `since`. `hint` says what to check otherwise.
+    pub fn expect_within(self, limit: Duration, since: Instant, what: &str, hint: &str) -> T {
+        let deadline = since + limit;
+        while !self.has_ended() && Instant::now() < deadline {
+            time::sleep(Duration::from_millis(1));
+        }
+        if !self.has_ended() {
+            let Client { world, name, .. } = &self.client;
+            let failure = Failure::liveness("an operation does not end")
+                .expected(format!("{what} ends within {}", span(limit)))
+                .observed(format!("{name} was still waiting for it {}", at(sim::elapsed())))
+                .hint(hint);
+            world.fail(failure);
+        }
+        self.wait()
+    }
+}

@@ -1,0 +1,120 @@
+//! The faults that the tester can inject. A fault that stopped working would go unnoticed,
+//! since all tests would still pass. So each fault has a test, in `labstress`, that fails if the fault
+//! does nothing. `make dead-faults` checks these tests in turn: in a build with the feature `dead-faults`,
+//! the fault that `LAB_DEAD_FAULT` names does nothing. Other builds do not have this switch.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
+
+use labrpc::Conditions;
+use labrt::thread::{Builder, JoinHandle};
+use labrt::time::{self, Duration, Instant};
+use parking_lot::Mutex;
+
+/// A fault that the tester can inject.
+#[expect(missing_docs, reason = "the test of the same name shows what each does")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fault {
+    RequestLoss,
+    ReplyLoss,
+    ExtraRequestDelay,
+    Duplicates,
+    LateRequests,
+    LateReplies,
+    LongNoPath,
+    SlowLinks,
+    Crash,
+    Disconnect,
+    Partition,
+    HoldBackReplies,
+    DelayRequests,
+    LoseReplies,
+    Deafen,
+    Stall,
+    CrashAfterReplies,
+    CrashAtSaves,
+    CrashNow,
+    CrashHere,
+    Pause,
+    Drift,
+    SlowDisk,
+    SlowSaves,
+    SlowApplies,
+    OneWay,
+}
+
+impl Fault {
+    /// Returns whether the fault does nothing, for `make dead-faults`.
+    #[cfg(feature = "dead-faults")]
+    pub fn is_dead(self) -> bool {
+        is_dead(&format!("{self:?}"))
+    }
+
+    /// Returns `false`: without the feature, every fault works.
+    #[cfg(not(feature = "dead-faults"))]
+    pub const fn is_dead(self) -> bool {
+        false
+    }
+}
+
+/// Like [`Fault::is_dead`], for any further fault, by the name of its test.
+#[inline]
+pub fn is_dead(name: &str) -> bool {
+    static DEAD: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("LAB_DEAD_FAULT").ok());
+    cfg!(feature = "dead-faults") && DEAD.as_deref() == Some(name)
+}
+
+/// Removes the faults that are dead from the conditions.
+pub fn that_work(conditions: Conditions) -> Conditions {
+    let without = Conditions::reliable();
+    let source = |fault: Fault| if fault.is_dead() { &without } else { &conditions };
+    Conditions {
+        request_loss: source(Fault::RequestLoss).request_loss,
+        reply_loss: source(Fault::ReplyLoss).reply_loss,
+        extra_request_delay: source(Fault::ExtraRequestDelay).extra_request_delay,
+        duplicate: source(Fault::Duplicates).duplicate,
+        late_request: source(Fault::LateRequests).late_request,
+        late_reply: source(Fault::LateReplies).late_reply,
+        no_path_delay: source(Fault::LongNoPath).no_path_delay,
+        per_kilobyte: source(Fault::SlowLinks).per_kilobyte,
+        ..conditions
+    }
+}
+
+/// A phase of a story in which tasks inject faults. Clones are handles to the same phase.
+#[derive(Clone, Default)]
+pub struct Phase {
+    over: Arc<AtomicBool>,
+    tasks: Arc<Mutex<Vec<JoinHandle<()>>>>,
+}
+
+impl Phase {
+    /// Starts a task of the tester, which must end when the phase is over.
+    pub fn start(&self, name: &str, task: impl FnOnce() + Send + 'static) {
+        let started = Builder::new().name(format!("tester: {name}")).spawn(task);
+        self.tasks.lock().push(started.expect("a simulation can start a task"));
+    }
+
+    /// Returns `true` once [`end`](Self::end) has been called.
+    pub fn is_over(&self) -> bool {
+        self.over.load(Ordering::Relaxed)
+    }
+
+    /// Sleeps for `length`, or until the phase is over. Returns whether the phase continues.
+    pub fn sleep(&self, length: Duration) -> bool {
+        let deadline = Instant::now() + length;
+        while !self.is_over() && Instant::now() < deadline {
+            time::sleep(Duration::from_millis(20).min(deadline - Instant::now()));
+        }
+        !self.is_over()
+    }
+
+    /// Ends the phase, and waits for its tasks.
+    pub fn end(&self) {
+        self.over.store(true, Ordering::Relaxed);
+        let tasks = std::mem::take(&mut *self.tasks.lock());
+        for task in tasks {
+            task.join().expect("whatever goes wrong ends the run");
+        }
+    }
+}

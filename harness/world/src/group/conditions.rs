@@ -1,0 +1,135 @@
+//! Faults that leave links up and servers alive: messages lost or late, and deaf servers.
+
+use labdisk::ServerId;
+use labrpc::{Conditions, DelayRange};
+
+use super::Group;
+use crate::choices::Verb;
+use crate::fault::Fault;
+use crate::text::list;
+use crate::topic;
+
+/// Conditions of some links between servers, which end when this is dropped.
+#[must_use = "dropping this restores the links"]
+pub struct LinkConditions {
+    group: Group,
+    /// The sender and the receiver of each link.
+    links: Vec<(ServerId, ServerId)>,
+    what: String,
+}
+
+impl Drop for LinkConditions {
+    fn drop(&mut self) {
+        tracing::info!(target: topic::FAULT, "ended: {}", self.what);
+        self.set(None);
+    }
+}
+
+impl LinkConditions {
+    fn set(&self, conditions: Option<Conditions>) {
+        let group = &self.group;
+        let conditions = conditions.map(|conditions| group.world().in_effect(conditions));
+        for (from, to) in &self.links {
+            let network = group.world().network();
+            network.set_link_conditions(group.name_of(*from), group.name_of(*to), conditions);
+        }
+    }
+}
+
+impl Group {
+    /// Delays every reply of `from` to `to` by 200 to 2199 ms.
+    pub fn hold_back_replies(&self, from: ServerId, to: ServerId) -> LinkConditions {
+        self.delay_replies(from, to, Conditions::reliable().late_reply_delay)
+    }
+
+    /// Delays every reply of `from` to `to`, whatever happens to the link before it arrives.
+    pub fn delay_replies(&self, from: ServerId, to: ServerId, by: DelayRange) -> LinkConditions {
+        let late = Conditions { late_reply: 1.0, late_reply_delay: by, ..Conditions::reliable() };
+        let what = format!("replies of {from} to {to}");
+        self.disturb((Verb::HoldBack, Fault::HoldBackReplies), &what, vec![(from, to)], late)
+    }
+
+    /// Delays every request of `from` to `to`. Requests overtake each other, and their callers wait.
+    pub fn delay_requests(&self, from: ServerId, to: ServerId, by: DelayRange) -> LinkConditions {
+        let late = Conditions { extra_request_delay: by, ..Conditions::reliable() };
+        let what = format!("requests of {from} to {to}");
+        self.disturb((Verb::HoldBack, Fault::DelayRequests), &what, vec![(from, to)], late)
+    }
+
+    /// Loses every reply of `from` to `to`.
+    pub fn lose_replies(&self, from: ServerId, to: ServerId) -> LinkConditions {
+        let lost = Conditions { reply_loss: 1.0, ..Conditions::reliable() };
+        let what = format!("replies of {from} to {to}");
+        self.disturb((Verb::LoseReplies, Fault::LoseReplies), &what, vec![(from, to)], lost)
+    }
+
+    /// Loses every request to this server. It still receives replies, and what it sends arrives.
+    pub fn lose_requests_to(&self, server: ServerId) -> LinkConditions {
+        self.deafen_to(server, Conditions { request_loss: 1.0, ..Conditions::reliable() })
+    }
+
+    /// Loses every request of these servers. They still answer others.
+    pub fn lose_requests_of(&self, servers: &[ServerId]) -> LinkConditions {
+        let lost = Conditions { request_loss: 1.0, ..Conditions::reliable() };
+        let links = servers.iter().flat_map(|from| self.servers().map(move |to| (*from, to)));
+        let what = format!("everyone to requests of {}", list(servers));
+        self.disturb((Verb::Deafen, Fault::Deafen), &what, links.collect(), lost)
+    }
+
+    /// Loses every message that is sent on these links, each given by its sender and its receiver. Unlike in a partition,
+    /// messages that are already under way still arrive.
+    pub fn lose_messages_on(&self, links: Vec<(ServerId, ServerId)>) -> LinkConditions {
+        // Callers learn of a loss after this delay, so those that retry immediately stay cheap.
+        let delay = DelayRange::millis(20, 100);
+        let lost =
+            Conditions { delay, request_loss: 1.0, reply_loss: 1.0, ..Conditions::reliable() };
+        let names: Vec<String> = links.iter().map(|(from, to)| format!("{from}>{to}")).collect();
+        self.disturb(
+            (Verb::Deafen, Fault::Deafen),
+            &format!("the links {}", names.join(" ")),
+            links,
+            lost,
+        )
+    }
+
+    /// Loses every message to this server. What it sends arrives.
+    pub fn deafen(&self, server: ServerId) -> LinkConditions {
+        let deaf = Conditions { request_loss: 1.0, reply_loss: 1.0, ..Conditions::reliable() };
+        self.deafen_to(server, deaf)
+    }
+
+    fn deafen_to(&self, server: ServerId, lost: Conditions) -> LinkConditions {
+        let links = self.all_but(&[server]).into_iter().map(|other| (other, server)).collect();
+        self.disturb((Verb::Deafen, Fault::Deafen), &server.to_string(), links, lost)
+    }
+
+    fn disturb(
+        &self,
+        (verb, fault): (Verb, Fault),
+        what: &str,
+        links: Vec<(ServerId, ServerId)>,
+        conditions: Conditions,
+    ) -> LinkConditions {
+        let what = match self.name() {
+            "" => what.to_owned(),
+            name => format!("{what} in {name}"),
+        };
+        let happens = self.world().choices().fault(verb, || what.clone());
+        let what = format!("{verb} {what}");
+        if happens {
+            tracing::info!(target: topic::FAULT, "{what}");
+        }
+        let disturbed = LinkConditions { group: self.clone(), links, what };
+        disturbed.set(Some(conditions).filter(|_| happens && !fault.is_dead()));
+        disturbed
+    }
+
+    /// Makes the links among these servers reliable, whatever the conditions of the network are.
+    pub fn make_reliable_among(&self, servers: &[ServerId]) -> LinkConditions {
+        let links = servers.iter().flat_map(|from| servers.iter().map(move |to| (*from, *to)));
+        let (links, what) = (links.collect(), "reliable links of a majority".to_owned());
+        let reliable = LinkConditions { group: self.clone(), links, what };
+        reliable.set(Some(Conditions::reliable()));
+        reliable
+    }
+}

@@ -1,0 +1,121 @@
+//! The links between servers: connected, cut, and partitioned.
+
+use labdisk::ServerId;
+
+use super::Group;
+use crate::choices::Verb;
+use crate::fault::Fault;
+use crate::topic;
+
+impl Group {
+    /// Links a server with every connected one on its side of the network, both ways.
+    pub fn connect(&self, server: ServerId) {
+        tracing::info!(target: topic::FAULT, "connect {}", self.name_of(server));
+        {
+            let mut servers = self.shared.servers.lock();
+            servers[server.0].connected = true;
+            servers[server.0].belief.connected = true;
+        }
+        self.link(server);
+    }
+
+    /// Sets the links between a connected server and the others: up to those on its side, down to the rest.
+    fn link(&self, server: ServerId) {
+        for other in self.reachable() {
+            let together = {
+                let servers = self.shared.servers.lock();
+                servers[server.0].side == servers[other.0].side
+            };
+            self.set_links(server, other, together);
+        }
+    }
+
+    /// Partitions the network: `side_of` returns the side on which each server is from now on. Links between
+    /// servers on different sides go down, those between connected servers on one side come up.
+    /// Clients reach all servers as before, and their deadlines are suspended.
+    pub fn partition(&self, side_of: impl Fn(ServerId) -> usize) {
+        let mut sides: Vec<usize> = self.servers().map(side_of).collect();
+        if Fault::Partition.is_dead() {
+            sides.fill(0);
+        }
+        let parts = sides.iter().any(|side| *side != sides[0]);
+        if parts {
+            self.world().disturb();
+        }
+        let about = |sides: &[usize]| format!("{} {sides:?}", self.name()).trim_start().to_owned();
+        if parts && !self.world().choices().fault(Verb::Partition, || about(&sides)) {
+            sides.fill(0);
+        }
+        tracing::info!(target: topic::FAULT, "partition {}", about(&sides));
+        for (entry, side) in self.shared.servers.lock().iter_mut().zip(sides) {
+            entry.side = side;
+        }
+        for server in self.reachable() {
+            self.link(server);
+        }
+    }
+
+    /// Ends a [`partition`](Self::partition).
+    pub fn heal(&self) {
+        self.partition(|_| 0);
+    }
+
+    /// Cuts every link from and to a server. It keeps running, and the test can still call it.
+    pub fn disconnect(&self, server: ServerId) {
+        let happens =
+            self.world().choices().fault(Verb::Disconnect, || self.name_of(server).to_owned());
+        {
+            let mut servers = self.shared.servers.lock();
+            servers[server.0].belief.connected = false;
+            if !happens {
+                return;
+            }
+            servers[server.0].connected = false;
+        }
+        tracing::info!(target: topic::FAULT, "disconnect {}", self.name_of(server));
+        if Fault::Disconnect.is_dead() {
+            return;
+        }
+        self.cut(server);
+    }
+
+    pub(super) fn cut(&self, server: ServerId) {
+        for other in self.servers() {
+            self.set_links(server, other, false);
+        }
+    }
+
+    fn set_links(&self, one: ServerId, other: ServerId, up: bool) {
+        if one == other {
+            return;
+        }
+        for (from, to) in [(one, other), (other, one)] {
+            self.shared.monitor.link(from, to, up);
+            self.world().network().set_link(self.name_of(from), self.name_of(to), up);
+        }
+    }
+
+    /// Connects these servers, one after the other.
+    pub fn connect_each(&self, servers: &[ServerId]) {
+        for server in servers {
+            self.connect(*server);
+        }
+    }
+
+    /// Disconnects these servers, one after the other.
+    pub fn disconnect_each(&self, servers: &[ServerId]) {
+        for server in servers {
+            self.disconnect(*server);
+        }
+    }
+
+    /// Connects every server.
+    pub fn connect_all(&self) {
+        self.connect_each(&self.all_but(&[]));
+    }
+
+    /// Disconnects every server.
+    pub fn disconnect_all(&self) {
+        self.disconnect_each(&self.all_but(&[]));
+    }
+}

@@ -1,0 +1,253 @@
+//! The lives of servers: how they are booted, crashed and restarted. A server has one life at a time.
+
+use std::any::Any;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use labdisk::harness::Disk as _;
+use labdisk::{Persister, ServerId};
+use labrt::node::Node;
+use labrt::time::{self, Duration};
+
+use super::standing::{Belief, ServerSet};
+use super::{Env, Group, Running, Shared};
+use crate::choices::Verb;
+use crate::fault::Fault;
+use crate::topic;
+
+/// How often a task checks whether it is its turn.
+const TURN: Duration = Duration::from_micros(100);
+
+/// Ensures that only one task at a time crashes or starts a server. Otherwise two tasks that restart it at
+/// the same time would both begin a new life. This is not a lock of the simulation, because acquiring
+/// it must not be a step of the run, unless another task holds it.
+pub(super) struct Lives {
+    changing: ServerSet,
+    latest: parking_lot::Mutex<Vec<Option<Node>>>,
+    begun: AtomicU64,
+}
+
+impl Lives {
+    pub(super) fn new(servers: usize) -> Lives {
+        let latest = parking_lot::Mutex::new(vec![None; servers]);
+        Lives { changing: ServerSet::default(), latest, begun: AtomicU64::new(0) }
+    }
+
+    /// Waits until no other task is crashing or starting this server, and keeps others from doing so until
+    /// the result is dropped.
+    fn change(&self, server: ServerId) -> Change<'_> {
+        while self.changing.set(server, true) {
+            time::sleep(TURN);
+        }
+        Change { lives: self, server }
+    }
+
+    /// Records that a new life begins on this node. The latest one must have ended.
+    fn begin(&self, server: ServerId, node: &Node) {
+        let latest = self.latest.lock()[server.0].replace(node.clone());
+        let has_ended = latest.is_none_or(|node| !node.is_alive());
+        assert!(has_ended, "{server} is started while it runs");
+        self.begun.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+/// The exclusive right to crash or start a server.
+struct Change<'a> {
+    lives: &'a Lives,
+    server: ServerId,
+}
+
+impl Drop for Change<'_> {
+    fn drop(&mut self) {
+        self.lives.changing.set(self.server, false);
+    }
+}
+
+/// One life of a server, from a start to the next crash.
+#[derive(Clone)]
+pub(super) struct Life {
+    node: Node,
+    running: Arc<dyn Running>,
+}
+
+impl Life {
+    fn call_kill(&self) {
+        // An error means that the node is dead already.
+        let _ = self.node.run(|| self.running.kill());
+    }
+}
+
+impl Group {
+    /// Crashes a server: its links go down, its tasks stop wherever they are, and what it has not saved is
+    /// lost. Does nothing to a server that is down. The deadlines of clients are suspended.
+    pub fn crash(&self, server: ServerId) {
+        self.world().disturb();
+        let Shared { running, skipped_crashes, .. } = &*self.shared;
+        if skipped_crashes.has(server) {
+            return;
+        }
+        if running.has(server)
+            && !self.world().choices().fault(Verb::Crash, || self.name_of(server).to_owned())
+        {
+            skipped_crashes.set(server, true);
+            self.shared.servers.lock()[server.0].belief = Belief { up: false, connected: false };
+            return;
+        }
+        let _turn = self.shared.lives.change(server);
+        if !Fault::Crash.is_dead() {
+            self.end(server);
+        }
+    }
+
+    /// Crashes a server if it is up. The caller must hold its [`Change`].
+    fn end(&self, server: ServerId) {
+        let shared = &self.shared;
+        {
+            let entry = &mut shared.servers.lock()[server.0];
+            entry.connected = false;
+            entry.belief = Belief { up: false, connected: false };
+        }
+        // In this order the crash is a single instant for everyone else: nothing that the dying server
+        // still sends leaves it, and nothing that it still saves reaches its next life.
+        self.cut(server);
+        shared.world.network().remove(self.name_of(server));
+        let dying = {
+            let mut servers = shared.servers.lock();
+            let entry = &mut servers[server.0];
+            entry.persister = Arc::new(entry.persister.copy());
+            entry.life.take()
+        };
+        let Some(dying) = dying else { return };
+        shared.running.set(server, false);
+        tracing::info!(target: topic::FAULT, "crash {}", self.name_of(server));
+        shared.monitor.crashes(server);
+        dying.call_kill();
+        dying.node.kill();
+    }
+
+    /// Only calls the server's [`kill`](Running::kill), so it has to end its own tasks.
+    pub fn kill_by_its_api(&self, server: ServerId) {
+        let life = self.shared.servers.lock()[server.0].life.clone();
+        if let Some(life) = life {
+            tracing::info!(target: topic::TEST, "{} is killed", self.name_of(server));
+            self.shared.monitor.killed(server);
+            life.call_kill();
+        }
+    }
+
+    /// Starts a server again from what it saved, after crashing it if it is up. It is not connected
+    /// until [`connect`](Self::connect).
+    pub fn restart(&self, server: ServerId) {
+        self.restart_as(server, Verb::Restart);
+    }
+
+    /// Like [`restart`](Self::restart). If the server is up, the fault has this name.
+    pub(super) fn restart_as(&self, server: ServerId, verb: Verb) {
+        let never_crashed = self.shared.skipped_crashes.set(server, false);
+        let is_fault = self.shared.running.has(server) && !never_crashed;
+        if never_crashed
+            || (is_fault && !self.world().choices().fault(verb, || self.name_of(server).to_owned()))
+        {
+            self.shared.servers.lock()[server.0].belief = Belief { up: true, connected: false };
+            return;
+        }
+        self.revive(server);
+    }
+
+    /// Starts a server again if it is down, unless another task is starting it at this moment.
+    pub fn restart_if_down(&self, server: ServerId) {
+        if self.shared.skipped_crashes.has(server) {
+            self.restart(server);
+        } else {
+            self.revive_if(server, || !self.is_up(server));
+        }
+    }
+
+    /// Like [`restart`](Self::restart), after a fault that has been counted and has killed the server's node.
+    pub fn revive(&self, server: ServerId) {
+        self.revive_if(server, || true);
+    }
+
+    /// Restarts a server if `holds` returns `true` once no other task is crashing or starting it, and
+    /// returns whether it did. Every life but the first begins here.
+    pub fn revive_if(&self, server: ServerId, holds: impl FnOnce() -> bool) -> bool {
+        let turn = self.shared.lives.change(server);
+        if !holds() {
+            return false;
+        }
+        self.end(server);
+        tracing::info!(target: topic::FAULT, "restart {}", self.name_of(server));
+        let runs = self.boot(server);
+        drop(turn);
+        if runs {
+            self.shared.monitor.is_up(server);
+        }
+        true
+    }
+
+    /// Returns how many times servers have been started again.
+    pub fn restarts(&self) -> u64 {
+        self.shared.lives.begun.load(Ordering::Relaxed) - self.len() as u64
+    }
+
+    /// Starts a server, and returns whether it is running: a nemesis may crash it immediately. The caller
+    /// must hold its [`Change`], except when the group starts.
+    pub(super) fn boot(&self, server: ServerId) -> bool {
+        let shared = &self.shared;
+        let network = shared.world.network();
+        let node = Node::new(self.name_of(server));
+        shared.lives.begin(server, &node);
+        let peers = shared.names.iter().map(|peer| network.client_end(&node, peer)).collect();
+        let persister = self.persister(server);
+        shared.world.measures().lives.fetch_add(1, Ordering::Relaxed);
+        shared.monitor.starts(server, &node, &persister);
+
+        let started = node.run(|| {
+            let running =
+                shared.program.boot(Env { me: server, node: node.clone(), peers, persister });
+            let service = running.service();
+            (running, service)
+        });
+        // A server may save something when it starts, and a nemesis may crash it at that moment.
+        let Ok((running, service)) = started else { return false };
+
+        shared.monitor.runs(server, &running);
+        network.serve(&node, service);
+        {
+            let entry = &mut shared.servers.lock()[server.0];
+            entry.life = Some(Life { node, running });
+            entry.belief.up = true;
+        }
+        shared.running.set(server, true);
+        true
+    }
+
+    /// Returns what the [`Program`](super::Program) has started for a server, which must be a `T`; `None` if the server
+    /// is down.
+    #[inline]
+    pub fn running<T: Running>(&self, server: ServerId) -> Option<Arc<T>> {
+        let running: Arc<dyn Any + Send + Sync> =
+            self.shared.servers.lock()[server.0].life.as_ref()?.running.clone();
+        Some(running.downcast().expect("the program starts servers of this type"))
+    }
+
+    /// Returns what this server has saved: its next life starts from this if it crashes now.
+    pub fn persister(&self, server: ServerId) -> Arc<Persister> {
+        Arc::clone(&self.shared.servers.lock()[server.0].persister)
+    }
+
+    /// Returns the [`persister`](Self::persister) of every server, at one instant.
+    pub fn persisters(&self) -> Vec<Arc<Persister>> {
+        self.shared.servers.lock().iter().map(|server| Arc::clone(&server.persister)).collect()
+    }
+
+    /// Returns the node of this server, which must be up.
+    pub fn node(&self, server: ServerId) -> Node {
+        self.node_if_up(server).expect("the test relies on its being up")
+    }
+
+    /// Returns the node of this server, unless it is down.
+    pub fn node_if_up(&self, server: ServerId) -> Option<Node> {
+        Some(self.shared.servers.lock()[server.0].life.as_ref()?.node.clone())
+    }
+}

@@ -1,0 +1,142 @@
+//! Crashes at the worst moments.
+//!
+//! - Right after a server's reply has arrived. What it has promised or acknowledged must be on the disk by then.
+//! - Right after a save, before the server does anything else. Every single save must leave a state on the disk
+//!   that the server can start from.
+
+use std::sync::{Arc, Weak};
+
+use labdisk::ServerId;
+use labdisk::harness::Disk as _;
+use labrpc::{NetEvent, NetEventKind};
+use labrt::channel::{self, Sender};
+use labrt::node::Node;
+use labrt::rand::{Stream, stream};
+use labrt::time::Duration;
+use labrt::{event, sim};
+use rand::RngExt as _;
+
+use super::Group;
+use crate::choices::Verb;
+use crate::fault::Fault;
+use crate::names::server;
+use crate::task;
+
+/// Crashes servers until it is dropped. The code that crashes them has a [`Weak`] reference to the contents.
+#[must_use = "it ends when it is dropped"]
+pub struct Nemesis(Arc<()>);
+
+fn is_active(nemesis: &Weak<()>) -> bool {
+    nemesis.strong_count() > 0
+}
+
+impl Group {
+    /// Crashes servers with this probability just after they have answered a request for which `strikes` returns `true`.
+    /// They restart immediately, and are connected again. `what` names these requests.
+    pub fn crash_after_replies_to(
+        &self,
+        what: &str,
+        probability: f64,
+        strikes: impl Fn(&NetEvent<'_>) -> bool + Send + Sync + 'static,
+    ) -> Nemesis {
+        let (nemesis, victims) = self.nemesis(|group, victim| {
+            if !Fault::CrashAfterReplies.is_dead() {
+                group.restart_as(victim, Verb::Strike);
+            }
+        });
+        let active = Arc::downgrade(&nemesis.0);
+        let fate = stream(&format!("test/crash after {what}"));
+        self.strike_after_replies(victims, fate, probability, move |reply| {
+            is_active(&active) && strikes(reply)
+        });
+        nemesis
+    }
+
+    /// Crashes servers with this probability just after they have saved something, before they do anything else.
+    /// They restart immediately, and are connected again.
+    pub fn crash_at_saves(&self, probability: f64) -> Nemesis {
+        let (nemesis, victims) = self.nemesis(Group::revive);
+        for server in self.servers() {
+            let (active, victims) = (Arc::downgrade(&nemesis.0), victims.clone());
+            let choices = Arc::clone(self.world().choices());
+            let name = self.name_of(server).to_owned();
+            let fate = stream(&format!("test/crash {name} at saves"));
+            self.persister(server).on_save(move |disk| {
+                if is_active(&active)
+                    && !Fault::CrashAtSaves.is_dead()
+                    && fate.at(disk.saves()).random_bool(probability)
+                    && choices.fault(Verb::Strike, || format!("{name}, at a save"))
+                {
+                    let victims = victims.clone();
+                    crash_here(move |_| {
+                        let _ = victims.send(server);
+                    });
+                }
+            });
+        }
+        nemesis
+    }
+
+    /// Sends a server to `victims` with this probability when its reply has just been delivered, if `strikes` returns
+    /// `true` for the reply.
+    pub fn strike_after_replies(
+        &self,
+        victims: Sender<ServerId>,
+        fate: Stream,
+        probability: f64,
+        strikes: impl Fn(&NetEvent<'_>) -> bool + Send + Sync + 'static,
+    ) {
+        self.observe_messages(move |event| {
+            if event.kind == NetEventKind::ReplyDelivered
+                && strikes(event)
+                && fate.at(event.call).random_bool(probability)
+                && let Some(victim) = server(event.to)
+            {
+                let _ = victims.send(victim);
+            }
+        });
+    }
+
+    /// Creates a nemesis that calls `restart` for every server that is sent to it.
+    fn nemesis(&self, restart: fn(&Group, ServerId)) -> (Nemesis, Sender<ServerId>) {
+        let (victims, next_victim) = channel::unbounded::<ServerId>();
+        let group = self.clone();
+        task::start("nemesis", move || {
+            for victim in next_victim {
+                if group.is_reachable(victim) {
+                    restart(&group, victim);
+                    group.connect(victim);
+                }
+            }
+        });
+        (Nemesis(Arc::new(())), victims)
+    }
+
+    /// Crashes a server at this instant, from code that must not wait. Calls `then` immediately afterwards,
+    /// with `false` if another fault has already crashed the server.
+    pub fn crash_now(&self, server: ServerId, then: impl FnOnce(bool) + Send + 'static) {
+        let Some(Some(node)) = sim::observe(|| self.node_if_up(server)) else {
+            return;
+        };
+        if Fault::CrashNow.is_dead() {
+            return;
+        }
+        node.pause(); // so that it does nothing more
+        event::after(Duration::ZERO, move || {
+            let was_alive = node.is_alive();
+            node.kill();
+            then(was_alive);
+        });
+    }
+}
+
+/// Crashes the server to which the running task belongs, at this line. Calls `then` immediately afterwards,
+/// with `true` if the server did crash.
+pub fn crash_here(then: impl FnOnce(bool) + Send + 'static) {
+    let node = Node::current();
+    let crashed = node.clone();
+    event::after(Duration::ZERO, move || then(!crashed.is_alive()));
+    if !Fault::CrashHere.is_dead() {
+        node.kill();
+    }
+}

@@ -1,0 +1,55 @@
+//! Observers of the messages of one group.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use labrpc::NetEvent;
+use parking_lot::Mutex;
+
+use super::Group;
+use crate::names;
+
+type Observer = Arc<dyn Fn(&NetEvent<'_>) + Send + Sync>;
+
+/// The observers of each group that has a name. A message costs the same, however many groups there are.
+#[derive(Default)]
+pub(crate) struct Observers(Mutex<BTreeMap<String, Arc<[Observer]>>>);
+
+impl Observers {
+    fn dispatch(&self, event: &NetEvent<'_>) {
+        let (callers, caller) = names::split(event.from);
+        let (callees, callee) = names::split(event.to);
+        if callers == callees {
+            return self.show(callees, &NetEvent { from: caller, to: callee, ..*event });
+        }
+        self.show(callers, &NetEvent { from: caller, ..*event });
+        self.show(callees, &NetEvent { to: callee, ..*event });
+    }
+
+    fn show(&self, group: &str, event: &NetEvent<'_>) {
+        // The lock is not held meanwhile, because an observer may cause further events.
+        let observers = self.0.lock().get(group).cloned();
+        for observer in observers.as_deref().unwrap_or_default() {
+            observer(event);
+        }
+    }
+}
+
+impl Group {
+    /// Like [`Network::observe`](labrpc::Network::observe), for the messages from and to this group. Its servers are
+    /// called `S0`, `S1`, ... in them, whatever the group's name is.
+    pub fn observe_messages(&self, observer: impl Fn(&NetEvent<'_>) + Send + Sync + 'static) {
+        let network = self.world().network();
+        if self.name().is_empty() {
+            return network.observe(observer);
+        }
+        let all = &self.world().shared.observers;
+        let mut groups = all.0.lock();
+        if groups.is_empty() {
+            let all = Arc::clone(all);
+            network.observe(move |event| all.dispatch(event));
+        }
+        let own = groups.entry(self.name().to_owned()).or_default();
+        *own = own.iter().cloned().chain([Arc::new(observer) as Observer]).collect();
+    }
+}

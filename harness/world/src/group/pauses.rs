@@ -1,0 +1,46 @@
+//! Servers that stand still for a while, as in a long garbage collection.
+
+use labdisk::ServerId;
+use labrt::node::Node;
+
+use super::Group;
+use crate::choices::Verb;
+use crate::fault::Fault;
+use crate::topic;
+
+/// A pause of a server, which ends when this is dropped.
+#[must_use = "dropping this resumes the server"]
+pub struct Pause {
+    group: Group,
+    server: ServerId,
+    /// `None` if the server was down, or the fault is left out.
+    node: Option<Node>,
+}
+
+impl Group {
+    /// Pauses all tasks of a server. Its timers still expire, and fire as soon as it resumes. Meanwhile the story must
+    /// not call it.
+    pub fn pause(&self, server: ServerId) -> Pause {
+        let about = || self.name_of(server).to_owned();
+        let node =
+            self.node_if_up(server).filter(|_| self.world().choices().fault(Verb::Pause, about));
+        if let Some(node) = node.as_ref().filter(|_| !Fault::Pause.is_dead()) {
+            tracing::info!(target: topic::FAULT, "{} is paused", self.name_of(server));
+            self.shared.monitor.paused(server);
+            self.shared.paused.set(server, true);
+            node.pause();
+        }
+        Pause { group: self.clone(), server, node }
+    }
+}
+
+impl Drop for Pause {
+    fn drop(&mut self) {
+        // If the run has ended, there is nothing to resume.
+        let Some(node) = self.node.take().filter(|_| !std::thread::panicking()) else { return };
+        tracing::info!(target: topic::FAULT, "{} resumes", self.group.name_of(self.server));
+        self.group.shared.monitor.resumed(self.server);
+        self.group.shared.paused.set(self.server, false);
+        node.resume();
+    }
+}

@@ -1,0 +1,87 @@
+//! Which servers are up and connected: in reality, and as the story believes.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use labdisk::ServerId;
+
+use super::Group;
+
+/// A set of servers. It is atomic, because reading it must not be a step of the run.
+#[derive(Default)]
+pub struct ServerSet(AtomicU64);
+
+impl ServerSet {
+    /// The number of servers that a set, and so a group, can have.
+    pub const MOST: usize = u64::BITS as usize;
+
+    /// Returns whether the server is in the set.
+    #[inline]
+    pub fn has(&self, server: ServerId) -> bool {
+        (self.0.load(Ordering::Relaxed) >> server.0) & 1 == 1
+    }
+
+    /// Adds or removes a server. Returns `true` if it was in the set before.
+    #[inline]
+    pub fn set(&self, server: ServerId, to: bool) -> bool {
+        let bit = 1 << server.0;
+        let before = if to {
+            self.0.fetch_or(bit, Ordering::Relaxed)
+        } else {
+            self.0.fetch_and(!bit, Ordering::Relaxed)
+        };
+        before & bit != 0
+    }
+}
+
+/// What the story believes about a server.
+#[derive(Clone, Copy)]
+pub(super) struct Belief {
+    pub(super) up: bool,
+    pub(super) connected: bool,
+}
+
+impl Group {
+    /// Returns the servers that are connected.
+    pub fn connected(&self) -> Vec<ServerId> {
+        let servers = self.shared.servers.lock();
+        self.servers().filter(|server| servers[server.0].belief.connected).collect()
+    }
+
+    /// Returns whether this server is connected.
+    pub fn is_connected(&self, server: ServerId) -> bool {
+        self.shared.servers.lock()[server.0].belief.connected
+    }
+
+    /// Returns whether this server is up.
+    pub fn is_up(&self, server: ServerId) -> bool {
+        self.shared.servers.lock()[server.0].belief.up
+    }
+
+    /// Returns how many servers are up.
+    pub fn count_up(&self) -> usize {
+        self.shared.servers.lock().iter().filter(|server| server.belief.up).count()
+    }
+
+    /// Returns the servers that are really connected, whatever the story believes.
+    pub fn reachable(&self) -> Vec<ServerId> {
+        let servers = self.shared.servers.lock();
+        self.servers().filter(|server| servers[server.0].connected).collect()
+    }
+
+    /// Returns whether this server is really connected.
+    pub fn is_reachable(&self, server: ServerId) -> bool {
+        self.shared.servers.lock()[server.0].connected
+    }
+
+    /// Returns whether this server really runs. This is not a step of the run.
+    #[inline]
+    pub fn is_running(&self, server: ServerId) -> bool {
+        self.shared.running.has(server)
+    }
+
+    /// Returns whether this server is [paused](Self::pause), so that a call of it would block.
+    #[inline]
+    pub fn is_paused(&self, server: ServerId) -> bool {
+        self.shared.paused.has(server)
+    }
+}

@@ -1,0 +1,92 @@
+//! The measurements of a run.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+
+use labrpc::{NetEvent, NetEventKind};
+use parking_lot::Mutex;
+
+/// The measurements of a run. They outlive the run, even if it fails.
+#[derive(Debug, Default)]
+pub struct Measures {
+    /// Servers, in all groups.
+    pub servers: AtomicUsize,
+    /// Requests sent.
+    pub rpcs: AtomicU64,
+    /// Bytes of requests sent and replies delivered.
+    pub bytes: AtomicU64,
+    /// The work that was done: operations of clients, unless the story counts something else.
+    pub commands: AtomicU64,
+    /// Operations of clients.
+    pub operations: AtomicU64,
+    /// How many times a server was started.
+    pub lives: AtomicU64,
+    /// Warnings for the report.
+    pub remarks: Mutex<Vec<String>>,
+    /// For each budget, what was spent and the limit, from the check that came closest to the limit.
+    pub budgets: Mutex<BTreeMap<String, (u64, u64)>>,
+    /// Notes of the story, for the report.
+    pub notes: Mutex<Vec<String>>,
+    /// The environment that the seed has chosen, if it chooses one.
+    pub environment: Mutex<Option<String>>,
+    counts: Mutex<BTreeMap<String, u64>>,
+    counters: Mutex<Vec<Arc<dyn Counts>>>,
+}
+
+/// Counters of situations that a story keeps itself.
+pub trait Counts: Debug + Send + Sync {
+    /// Returns how often each situation has occurred so far.
+    fn counts(&self) -> Vec<(String, u64)>;
+}
+
+impl Measures {
+    /// Resets everything, for a second run.
+    pub fn reset(&self) {
+        for value in [&self.rpcs, &self.bytes, &self.commands, &self.operations, &self.lives] {
+            value.store(0, Ordering::Relaxed);
+        }
+        self.servers.store(0, Ordering::Relaxed);
+        self.remarks.lock().clear();
+        self.notes.lock().clear();
+        self.budgets.lock().clear();
+        *self.environment.lock() = None;
+        self.counts.lock().clear();
+        self.counters.lock().clear();
+    }
+
+    /// Counts occurrences of a situation.
+    pub fn count(&self, situation: &str, times: u64) {
+        *self.counts.lock().entry(situation.to_owned()).or_default() += times;
+    }
+
+    /// Adds these counters to the [`situations`](Self::situations), unless they have been added before.
+    pub fn include(&self, counters: Arc<dyn Counts>) {
+        let mut known = self.counters.lock();
+        if !known.iter().any(|known| Arc::ptr_eq(known, &counters)) {
+            known.push(counters);
+        }
+    }
+
+    /// Returns how often each situation has occurred. Records contain this, and `grade sweep` adds it up.
+    pub fn situations(&self) -> BTreeMap<String, u64> {
+        let mut all = self.counts.lock().clone();
+        for (situation, times) in self.counters.lock().iter().flat_map(|counters| counters.counts())
+        {
+            *all.entry(situation).or_default() += times;
+        }
+        all
+    }
+
+    pub(crate) fn count_message(&self, event: &NetEvent<'_>) {
+        match event.kind {
+            NetEventKind::RequestSent => {
+                self.rpcs.fetch_add(1, Ordering::Relaxed);
+            }
+            NetEventKind::ReplyDelivered => {}
+            _ => return,
+        }
+        self.bytes.fetch_add(event.bytes as u64, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,27 @@
+//! The names of nodes: `S1` for a server, `G2.S1` for one in a group with a name, and `C0` for a client.
+
+use labdisk::ServerId;
+
+/// Returns the server with this name, such as `S3`.
+#[inline]
+pub fn server(name: &str) -> Option<ServerId> {
+    #[cold]
+    fn parse(name: &str) -> Option<ServerId> {
+        name[1..].parse().ok().map(ServerId)
+    }
+    match name.as_bytes() {
+        [b'S', digit @ b'0'..=b'9'] => Some(ServerId(usize::from(digit - b'0'))),
+        [b'S', ..] => parse(name),
+        _ => None,
+    }
+}
+
+/// Splits a node's name into that of its group, which may be empty, and its name within the group.
+pub fn split(name: &str) -> (&str, &str) {
+    name.split_once('.').unwrap_or(("", name))
+}
+
+/// Returns `true` if this is the name of a client, such as `C3`.
+pub fn is_client(name: &str) -> bool {
+    name.strip_prefix('C').is_some_and(|n| n.bytes().all(|byte| byte.is_ascii_digit()))
+}

@@ -1,0 +1,175 @@
+//! The recording of one group.
+
+use std::sync::Arc;
+
+use labdisk::harness::Disk as _;
+use labdisk::{Persister, ServerId};
+use labrecord::model::{Check, Event, EventKind, Run, micros};
+use labrpc::NetEvent;
+use labrt::node::{LiveTask, Node};
+use labrt::sim;
+use parking_lot::{Mutex, MutexGuard};
+
+use super::Addition;
+use super::calls::Calls;
+use crate::group::{Group, Monitor};
+
+/// The recording of one group. Clones are handles to the same tape.
+#[derive(Clone)]
+pub struct Tape(Arc<Shared>);
+
+struct Shared {
+    group: String,
+    run: Mutex<Run>,
+    calls: Mutex<Calls>,
+    /// The latest life of each server.
+    nodes: Mutex<Vec<Option<Node>>>,
+    last_looks: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
+    additions: Mutex<Vec<Addition>>,
+}
+
+impl Tape {
+    pub(super) fn new(group: &str) -> Tape {
+        Tape(Arc::new(Shared {
+            group: group.to_owned(),
+            run: Mutex::new(Run { version: Run::VERSION, ..Run::default() }),
+            calls: Mutex::default(),
+            nodes: Mutex::default(),
+            last_looks: Mutex::default(),
+            additions: Mutex::default(),
+        }))
+    }
+
+    pub(super) fn set_servers(&self, servers: usize) {
+        *self.0.nodes.lock() = vec![None; servers];
+        let mut run = self.run();
+        run.servers = servers;
+        run.peers = (0..servers).map(|server| ServerId(server).to_string()).collect();
+    }
+
+    /// Returns the name of the group.
+    pub fn group(&self) -> &str {
+        &self.0.group
+    }
+
+    /// Returns what has been recorded so far. No server may be called while the result exists.
+    pub fn run(&self) -> MutexGuard<'_, Run> {
+        self.0.run.lock()
+    }
+
+    /// Records an event of a server.
+    pub fn add(&self, server: ServerId, what: EventKind) {
+        self.add_of_task(Some(server), None, what);
+    }
+
+    /// Records an event, with its server and the name of its task if they are known.
+    pub fn add_of_task(&self, server: Option<ServerId>, task: Option<String>, what: EventKind) {
+        let server = server.map(|server| server.0);
+        self.run().events.push(Event { at: micros(sim::elapsed()), server, task, what });
+    }
+
+    /// Records an event of a message.
+    pub fn add_message(&self, event: &NetEvent<'_>) {
+        self.0.calls.lock().enter(event, &mut self.run());
+    }
+
+    /// Records that a server runs on this node.
+    pub fn add_node(&self, server: ServerId, node: &Node) {
+        self.0.nodes.lock()[server.0] = Some(node.clone());
+    }
+
+    /// Records the messages and the saves of a group.
+    pub(crate) fn watch(&self, group: &Group) {
+        let tape = self.clone();
+        group.observe_messages(move |event| tape.add_message(event));
+        for server in group.servers() {
+            let tape = self.clone();
+            // Within an observation, because a run that is not recorded does not take the group's lock here.
+            let persister = sim::observe(|| group.persister(server)).expect("the group is new");
+            persister.on_save(move |disk| {
+                let (bytes, snapshot) = (disk.raft_state_size(), disk.snapshot_size());
+                tape.add(server, EventKind::Saved { bytes, snapshot, same: false, disk: None });
+            });
+        }
+    }
+
+    /// Records that the test expects something, until the result is dropped.
+    pub fn check(&self, what: &str) -> Checking {
+        let checks = &mut self.run().checks;
+        let from = micros(sim::elapsed());
+        checks.push(Check { from, to: u64::MAX, what: what.to_owned(), ok: true });
+        Checking { tape: self.clone(), index: checks.len() - 1 }
+    }
+
+    /// Calls `look` as the last thing in the run, even if it fails.
+    pub fn before_end(&self, look: impl FnOnce() + Send + 'static) {
+        self.0.last_looks.lock().push(Box::new(look));
+    }
+
+    /// Calls `add` after the end of the run, outside the simulation.
+    pub fn after_end(&self, add: impl FnOnce(&mut Run) + Send + 'static) {
+        self.0.additions.lock().push(Box::new(add));
+    }
+
+    /// Takes the last looks, and returns the tasks of the servers. Must be called at the end of the run.
+    pub fn stop(&self) -> Vec<LiveTask> {
+        let tasks = self.0.nodes.lock().iter().flatten().flat_map(Node::tasks).collect();
+        let looks = std::mem::take(&mut *self.0.last_looks.lock());
+        for look in looks {
+            look();
+        }
+        tasks
+    }
+
+    pub(super) fn finish(&self, complete: impl FnOnce(&mut Run)) -> Run {
+        let mut run = std::mem::take(&mut *self.run());
+        complete(&mut run);
+        for add in std::mem::take(&mut *self.0.additions.lock()) {
+            add(&mut run);
+        }
+        run
+    }
+}
+
+impl Monitor for Tape {
+    fn starts(&self, server: ServerId, node: &Node, _: &Persister) {
+        self.add_node(server, node);
+        self.add(server, EventKind::Started);
+    }
+
+    fn crashes(&self, server: ServerId) {
+        self.add(server, EventKind::Crashed);
+    }
+
+    fn killed(&self, server: ServerId) {
+        self.add(server, EventKind::Killed);
+    }
+
+    fn paused(&self, server: ServerId) {
+        self.add(server, EventKind::Paused);
+    }
+
+    fn resumed(&self, server: ServerId) {
+        self.add(server, EventKind::Resumed);
+    }
+
+    fn link(&self, from: ServerId, to: ServerId, up: bool) {
+        self.add(from, EventKind::Link { to: to.0, up });
+    }
+}
+
+/// Ends a check when it is dropped.
+#[must_use = "a check ends when this is dropped"]
+pub struct Checking {
+    tape: Tape,
+    index: usize,
+}
+
+impl Drop for Checking {
+    fn drop(&mut self) {
+        let check = &mut self.tape.run().checks[self.index];
+        check.to = micros(sim::elapsed());
+        // A check that fails raises its failure.
+        check.ok = !std::thread::panicking();
+    }
+}
