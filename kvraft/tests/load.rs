@@ -11,7 +11,7 @@ use kvraft::KvServer;
 use labrpc::Conditions;
 use labrt::{thread, time::sleep};
 use raft::Term;
-use raft::harness::{Disk as _, Write};
+use raft::harness::{Device as _, Write};
 
 type Kv = Cluster<KvServer>;
 

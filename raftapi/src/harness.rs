@@ -2,4 +2,4 @@
 
 pub mod system;
 
-pub use labdisk::harness::{Disk, Write};
+pub use labdisk::harness::{Device, Disk, Write};

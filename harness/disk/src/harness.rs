@@ -60,10 +60,13 @@ pub trait Disk {
     /// earlier. Copies inherit it. It may read the persister, but must not block, nor call into the Raft
     /// that saves, which holds its lock.
     fn on_save(&self, callback: impl Fn(&Persister) + Send + Sync + 'static);
+}
 
+/// Operations for a harness that puts a real disk, or a model of one, behind a [`Persister`].
+pub trait Device {
     /// Sets the callback that stands for the device, which returns when the write is durable.
     ///
-    /// It runs in the task that saves, after the callbacks of [`before_save`](Self::before_save) and before the
+    /// It runs in the task that saves, after the callbacks of [`before_save`](Disk::before_save) and before the
     /// contents change. Copies inherit it. It may block.
     fn on_write(&self, callback: impl Fn(Write<'_>) + Send + Sync + 'static);
 
@@ -100,7 +103,9 @@ impl Disk for Persister {
     fn on_save(&self, callback: impl Fn(&Persister) + Send + Sync + 'static) {
         self.saved.lock().on_save.push(Arc::new(callback));
     }
+}
 
+impl Device for Persister {
     fn on_write(&self, callback: impl Fn(Write<'_>) + Send + Sync + 'static) {
         self.saved.lock().on_write = Some(Arc::new(callback));
     }
