@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use labrecord::Seed;
 use labworld::report::Attachment;
 
-use crate::run::Case;
 use crate::settings::{Seeds, Settings, Timelines};
 
 /// Writes the attachments of a run. Returns what each one is, with its path.
@@ -26,8 +25,8 @@ pub(crate) fn write<'a>(
 }
 
 /// Writes a replay file. Returns its path, or why it was not written.
-pub(crate) fn replay(case: &Case, seed: Seed, contents: &str) -> String {
-    write_one(&case.name, seed, "replay", contents)
+pub(crate) fn replay(test: &str, seed: Seed, contents: &str) -> String {
+    write_one(test, seed, "replay", contents)
 }
 
 /// Removes the pages and histories of a test that has passed; with `LAB_SEED`, only those of that seed. Replay files

@@ -11,10 +11,10 @@ use labworld::report::{Attachment, Failure};
 
 use crate::causes::{self, Cause};
 use crate::kit::Analysis;
+use crate::method::Method;
 use crate::run::{Case, How, Run};
 use crate::settings::{Settings, Timelines};
 use crate::shrink::shrink;
-use crate::test::Method;
 use crate::variables::Values;
 use crate::{artefacts, log, search, when};
 

@@ -18,7 +18,7 @@ use labworld::{Measures, World};
 use crate::repeat::GRACE;
 use crate::settings::Settings;
 use crate::test::Test;
-use crate::{failures, log, spec, unwritten};
+use crate::{failures, log, unwritten};
 
 type Story = Arc<dyn Fn(&World, Seed) + Send + Sync>;
 
@@ -100,8 +100,8 @@ impl Run {
 }
 
 impl Case {
-    /// Runs the test to its end, on a thread of its own.
-    pub(crate) fn run(&self, seed: Seed, how: &How) -> Run {
+    /// Runs the story to its end, on a thread of its own.
+    pub(crate) fn play(&self, seed: Seed, how: &How) -> Run {
         let measures = Arc::new(Measures::default());
         let choices = Arc::new(Choices::new(how.kept.clone(), how.record));
         let config = self.config(seed, how);
@@ -139,9 +139,7 @@ impl Case {
         };
         let happened = choices.happened();
         let situations = measures.situations();
-        let run =
-            Run { failure, signature, ended, report, measures, situations, happened, wall, cpu };
-        spec::enforce(self, seed, how, run)
+        Run { failure, signature, ended, report, measures, situations, happened, wall, cpu }
     }
 
     pub(crate) fn config(&self, seed: Seed, how: &How) -> Config {

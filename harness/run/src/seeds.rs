@@ -1,27 +1,63 @@
 //! Runs a graded test on the seeds that the environment requests, and reports and records the results.
 
+use std::any::type_name;
 use std::fmt::Display;
 use std::panic;
 use std::path::Path;
-use std::sync::Once;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Once};
 
 use labrecord::{Message, Passes, Seed, labelled_line};
 use labrt::sim::Engine;
 use labworld::report::Verdict;
-use labworld::view;
+use labworld::{World, view};
 use parking_lot::Mutex;
 
 use crate::describe::Description;
+use crate::method::Method;
 use crate::progress::Progress;
 use crate::replay::Replay;
 use crate::run::{Case, How, Run};
 use crate::search::{self, Found};
 use crate::settings::{Seeds, Settings};
 use crate::supervisor::Supervisor;
-use crate::test::Method;
+use crate::test::Test;
 use crate::variables::Values;
 use crate::{Record, artefacts, causes, failures, hunt, log, notes, spec};
+
+impl Test {
+    /// Runs the story on every seed that the environment asks for, each time in a new world. Prints one line if all
+    /// pass; the first failure ends the test. The story must be a closure that is written in the test's function.
+    ///
+    /// # Panics
+    ///
+    /// If a run fails, after printing its report, or if a `LAB_` variable is not understood.
+    pub fn run<F: Fn(&World) + Send + Sync + 'static>(self, story: F) {
+        self.run_as(name_of_test::<F>(), move |world, _| story(world));
+    }
+
+    /// Like [`run`](Self::run), for a function that wraps the stories of many tests: it passes the [`name_of_test`] of
+    /// the closure that it was given. The story also gets the seed of its run.
+    pub fn run_as(self, name: String, story: impl Fn(&World, Seed) + Send + Sync + 'static) {
+        Case { name, test: self, story: Arc::new(story) }.run_on_all_seeds();
+    }
+}
+
+/// Returns `raft_3A::re_election` for a closure in that test, whose type is `lab::raft_3A::re_election::{{closure}}`.
+/// (The thread's name cannot be used, because it is `main` if tests run one after the other.)
+///
+/// # Panics
+///
+/// If the type is not that of a closure.
+pub fn name_of_test<Story>() -> String {
+    let story = type_name::<Story>();
+    assert!(
+        story.ends_with("{{closure}}"),
+        "`run` takes a closure written in the test, not {story}"
+    );
+    let path = story.split_once("::").map_or(story, |(_crate, path)| path);
+    path.split("::{{").next().unwrap_or(path).to_owned()
+}
 
 impl Case {
     /// Runs the test as the environment requests, and panics if it fails.
@@ -142,7 +178,7 @@ impl Case {
             };
             format!(
                 "LAB_REPLAY={}",
-                artefacts::replay(self, seed, &replay.with_points(&run.happened.points))
+                artefacts::replay(&self.name, seed, &replay.with_points(&run.happened.points))
             )
         } else {
             log::print(&format!("{}: {summary}\n", self.name));

@@ -10,7 +10,7 @@ use labrt::sim::{Backend, Engine, Schedule};
 use labrt::time::Duration;
 use labworld::view::ViewUse;
 
-use crate::hunt::Guide;
+use crate::method::Guide;
 use crate::variables::{Values, not_understood};
 
 /// How tests are run, as requested by the environment.

@@ -85,7 +85,7 @@ impl Search<'_> {
             seconds: self.began.elapsed().as_secs_f64(),
             minimal,
             observed,
-            replay: artefacts::replay(self.case, self.seed, &replay),
+            replay: artefacts::replay(&self.case.name, self.seed, &replay),
         })
     }
 

@@ -8,19 +8,27 @@ use crate::run::{Case, How, Run};
 
 const UNCHECKED: &str = "the specification did not check";
 
-/// With `LAB_SPEC=yes`, turns a run that passed into a failure if the specification refuses one of its steps.
-pub(crate) fn enforce(case: &Case, seed: Seed, how: &How, run: Run) -> Run {
-    if !how.settings.spec || run.failure.is_some() {
-        return run;
+impl Case {
+    /// Makes a run. With `LAB_SPEC=yes`, one that passes still fails if the specification refuses one of its steps.
+    pub(crate) fn run(&self, seed: Seed, how: &How) -> Run {
+        let run = self.play(seed, how);
+        if !how.settings.spec || run.failure.is_some() {
+            return run;
+        }
+        // Only a timeline compares the trace.
+        let Conformance { refusal, unchecked } =
+            self.test.kit.check(&self.recording(seed, how, 0, None));
+        for what in unchecked {
+            run.measures.remarks.lock().push(format!("{UNCHECKED} {what}"));
+        }
+        let Some(Refusal { at, failure }) = refusal else { return run };
+        Run {
+            signature: Some(failure.title.clone()),
+            failure: Some(failure),
+            ended: Some(at),
+            ..run
+        }
     }
-    // Only a timeline compares the trace.
-    let Conformance { refusal, unchecked } =
-        case.test.kit.check(&case.recording(seed, how, 0, None));
-    for what in unchecked {
-        run.measures.remarks.lock().push(format!("{UNCHECKED} {what}"));
-    }
-    let Some(Refusal { at, failure }) = refusal else { return run };
-    Run { signature: Some(failure.title.clone()), failure: Some(failure), ended: Some(at), ..run }
 }
 
 /// Prints what was not checked in these runs, so that a pass does not seem to prove more than it does.

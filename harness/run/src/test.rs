@@ -1,17 +1,13 @@
-//! The declaration of a test: its title and points, how its runs are chosen, and its story.
+//! The declaration of a test: its title and points, its limits, and how its runs are chosen.
 
-use std::any::type_name;
 use std::panic::Location;
 use std::sync::Arc;
 
-use labrecord::Seed;
 use labrt::time::Duration;
-use labworld::{Failure, Measures, World};
+use labworld::{Failure, Measures};
 
-use crate::hunt::Quarry;
 use crate::kit::Kit;
-use crate::run::Case;
-use crate::search::Limits;
+use crate::method::{Limits, Method, Quarry};
 
 /// Returns the CPU time that a good solution would need for a run of this length, on this machine.
 pub type Estimate = fn(Duration, &Arc<Measures>) -> Option<Duration>;
@@ -35,14 +31,6 @@ pub struct Test {
     pub(crate) virtual_time_only: bool,
     pub(crate) method: Method,
     pub(crate) place: &'static Location<'static>,
-}
-
-/// How the runs of a test are chosen.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Method {
-    Seeds,
-    Search(Limits),
-    Hunt(Quarry),
 }
 
 impl Test {
@@ -138,36 +126,4 @@ impl Test {
     pub const fn ignored(self) -> Test {
         Test { ignored: true, ..self }
     }
-
-    /// Runs the story on every seed that the environment asks for, each time in a new world. Prints one line if all
-    /// pass; the first failure ends the test. The story must be a closure that is written in the test's function.
-    ///
-    /// # Panics
-    ///
-    /// If a run fails, after printing its report, or if a `LAB_` variable is not understood.
-    pub fn run<F: Fn(&World) + Send + Sync + 'static>(self, story: F) {
-        self.run_as(name_of_test::<F>(), move |world, _| story(world));
-    }
-
-    /// Like [`run`](Self::run), for a function that wraps the stories of many tests: it passes the [`name_of_test`] of
-    /// the closure that it was given. The story also gets the seed of its run.
-    pub fn run_as(self, name: String, story: impl Fn(&World, Seed) + Send + Sync + 'static) {
-        Case { name, test: self, story: Arc::new(story) }.run_on_all_seeds();
-    }
-}
-
-/// Returns `raft_3A::re_election` for a closure in that test, whose type is `lab::raft_3A::re_election::{{closure}}`.
-/// (The thread's name cannot be used, because it is `main` if tests run one after the other.)
-///
-/// # Panics
-///
-/// If the type is not that of a closure.
-pub fn name_of_test<Story>() -> String {
-    let story = type_name::<Story>();
-    assert!(
-        story.ends_with("{{closure}}"),
-        "`run` takes a closure written in the test, not {story}"
-    );
-    let path = story.split_once("::").map_or(story, |(_crate, path)| path);
-    path.split("::{{").next().unwrap_or(path).to_owned()
 }

@@ -5,10 +5,10 @@ use labrt::rand::{Rng, Stream};
 use rand::RngExt as _;
 
 use super::corpus::Corpus;
-use super::input::Input;
+use super::input::{Input, Tried};
 use super::lineage::Lineage;
 use super::mix::Mix;
-use super::{Guide, Tried};
+use crate::method::Guide;
 use crate::repeat::{in_parallel, workers};
 
 /// The number of runs that are chosen together, and can run in parallel.
@@ -48,7 +48,7 @@ impl Hunter {
             && let Some(input) = self.lineage.next()
         {
             let tried = run(&input);
-            self.lineage.met(&input, &tried.0);
+            self.lineage.met(&input, &tried.points);
             if let Some(failed) = self.learn(input.seed, &tried) {
                 return Some(failed);
             }
@@ -58,7 +58,7 @@ impl Hunter {
             let mut results: Vec<(Seed, Tried)> = Vec::new();
             for input in chunk {
                 // A run that gets stuck takes seconds, so nothing is tried after a failure.
-                if results.last().is_none_or(|(.., (_, failure))| failure.is_none()) {
+                if results.last().is_none_or(|(_, last)| last.failure.is_none()) {
                     results.push((input.seed, run(input)));
                 }
             }
@@ -85,7 +85,7 @@ impl Hunter {
     }
 
     /// Adds a run to the corpus, or returns it if it failed.
-    fn learn(&mut self, seed: Seed, (points, failure): &Tried) -> Option<(Input, String)> {
+    fn learn(&mut self, seed: Seed, Tried { points, failure }: &Tried) -> Option<(Input, String)> {
         self.runs += 1;
         let input = Input::of(seed, points);
         if let Some(failure) = failure {

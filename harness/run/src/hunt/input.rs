@@ -21,6 +21,13 @@ pub(super) struct Input {
     pub(super) forced: Forced,
 }
 
+/// The outcome of a run.
+pub(super) struct Tried {
+    pub(super) points: Vec<Point>,
+    /// The kind of its failure, if it failed.
+    pub(super) failure: Option<String>,
+}
+
 impl Input {
     /// Returns the input of a run with these points, without choices that had no effect.
     pub(super) fn of(seed: Seed, points: &[Point]) -> Input {

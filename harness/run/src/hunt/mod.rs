@@ -24,39 +24,18 @@ use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use labrecord::Seed;
-use labworld::forced::{Forced, Point};
+use labworld::forced::Forced;
 
 use self::corpus::Corpus;
 use self::hunter::Hunter;
-use self::input::Input;
+use self::input::{Input, Tried};
 use self::mix::Mix;
+pub use crate::method::{Guide, Quarry};
 use crate::repeat::now;
 use crate::run::{Case, How, Run};
 use crate::search::Found;
 use crate::settings::Settings;
 use crate::{artefacts, log};
-
-/// What guides a hunt. The alternatives to [`Guide::Both`] serve to measure what each part contributes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Guide {
-    /// Coverage and lineage.
-    Both,
-    /// Only the corpus of rare states.
-    Coverage,
-    /// Only the causes of a commit.
-    Lineage,
-    /// Nothing: every run has a new seed and random choices.
-    None,
-}
-
-/// Where a hunt looks for bugs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Quarry {
-    /// In the protocol that servers speak with each other. Some runs are checked against its specification.
-    Servers,
-    /// In a service on top of it.
-    Service,
-}
 
 /// The number of runs, unless the environment sets a limit.
 const RUNS: u64 = 100;
@@ -67,9 +46,6 @@ const SPEC_INTERVAL: u64 = 60;
 
 /// How often the corpus is saved, and progress is printed on a terminal.
 const INTERVAL: Duration = Duration::from_secs(10);
-
-/// The points of a run, and the kind of its failure.
-type Tried = (Vec<Point>, Option<String>);
 
 /// Hunts until a run fails, or a limit of the settings is reached. The error is about the file of the corpus.
 pub(crate) fn hunt(
@@ -89,7 +65,7 @@ pub(crate) fn hunt(
     };
     let outcome = |input: &Input, spec| {
         let run = run(input, spec);
-        (run.happened.points, run.signature)
+        Tried { points: run.happened.points, failure: run.signature }
     };
 
     let most =

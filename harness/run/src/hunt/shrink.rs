@@ -3,45 +3,66 @@
 //! Without one choice, later points have other numbers. So each remaining choice is aimed again, at the nearest event
 //! of the same kind.
 
+use std::ops::Range;
 use std::time::Instant;
 
 use labrt::time::Duration;
 use labworld::forced::Point;
 
-use super::Tried;
-use super::input::Input;
+use super::input::{Input, Tried};
 use crate::repeat::now;
 
 /// Returns an input that fails in the same way, with as few choices as could be found before the deadline.
-pub(super) fn shrink(mut input: Input, run: impl Fn(&Input) -> Tried, deadline: Instant) -> Input {
-    let (mut points, failure) = run(&input);
-    let mut chunk = input.forced.len().div_ceil(2);
+pub(super) fn shrink(input: Input, run: impl Fn(&Input) -> Tried, deadline: Instant) -> Input {
+    let tried = run(&input);
+    let mut smallest = Smallest { input, tried, run: &run, deadline };
+    let mut chunk = smallest.input.forced.len().div_ceil(2);
     while chunk > 0 {
-        let before = input.forced.len();
+        let before = smallest.input.forced.len();
         for start in (0..before).step_by(chunk).rev() {
-            let Some(&first) = input.forced.keys().nth(start) else { continue };
-            let mut later =
-                points.iter().filter(|point| point.chosen.is_some()).skip(start + chunk);
-            let mut smaller = input.clone();
-            smaller.forced.split_off(&first);
-            while now() < deadline {
-                let (reached, failed) = run(&smaller);
-                if failed == failure {
-                    (input, points) = (Input::of(input.seed, &reached), reached);
-                    break;
-                }
-                let last = smaller.forced.keys().next_back().copied().unwrap_or(0);
-                let aimed =
-                    later.find_map(|wanted| nearest(wanted, &reached, last).zip(wanted.chosen));
-                let Some((point, choice)) = aimed else { break };
-                smaller.forced.insert(point, choice);
-            }
+            smallest.try_without(start..start + chunk);
         }
-        if chunk > 1 || input.forced.len() == before {
+        // Single choices are tried until none can go, because removing one can make another unnecessary.
+        if chunk > 1 || smallest.input.forced.len() == before {
             chunk /= 2;
         }
     }
-    input
+    smallest.input
+}
+
+/// The smallest input so far that fails, and its run.
+struct Smallest<'a> {
+    input: Input,
+    tried: Tried,
+    run: &'a dyn Fn(&Input) -> Tried,
+    deadline: Instant,
+}
+
+impl Smallest<'_> {
+    /// Drops these choices, counted from 0, and all later ones. Then adds the later ones again, one at a time, until
+    /// the run fails as before. Changes nothing if it never does.
+    fn try_without(&mut self, chunk: Range<usize>) {
+        let Some(first) = self.input.forced.keys().nth(chunk.start) else { return };
+        let mut smaller = self.input.clone();
+        smaller.forced.split_off(first);
+        let mut later =
+            self.tried.points.iter().filter(|point| point.chosen.is_some()).skip(chunk.end);
+
+        while now() < self.deadline {
+            let tried = (self.run)(&smaller);
+            if tried.failure == self.tried.failure {
+                self.input = Input::of(smaller.seed, &tried.points);
+                self.tried = tried;
+                return;
+            }
+            let last = smaller.forced.keys().next_back().copied().unwrap_or(0);
+            // A choice whose event no longer occurs is skipped.
+            let aimed =
+                later.find_map(|wanted| nearest(wanted, &tried.points, last).zip(wanted.chosen));
+            let Some((point, choice)) = aimed else { return };
+            smaller.forced.insert(point, choice);
+        }
+    }
 }
 
 /// Returns the number of the point after `last` that is most like `wanted`: preferably in the same state.

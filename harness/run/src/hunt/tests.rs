@@ -3,7 +3,7 @@
 use std::{env, fs, process};
 
 use labworld::ServerId;
-use labworld::forced::{Choice, Position, Trigger};
+use labworld::forced::{Choice, Point, Position, Trigger};
 
 use super::lineage::Lineage;
 use super::*;
@@ -29,7 +29,7 @@ fn combination_lock(input: &Input) -> Tried {
     let crashes =
         (1..=12).take_while(|n| input.forced.get(n) == Some(&Choice::Crash)).last().unwrap_or(0);
     let points = (1..=30).map(|n| point(input, n, crashes.min(n - 1).into())).collect();
-    (points, (crashes == 12).then(String::new))
+    Tried { points, failure: (crashes == 12).then(String::new) }
 }
 
 fn try_for(batches: u32, hunter: &mut Hunter) -> Option<(Input, String)> {
@@ -86,7 +86,7 @@ fn shrinking_follows_an_event_whose_number_changes() {
             seconds += u64::from(point.chosen != Some(Choice::Restart));
             points.push(point);
         }
-        (points, failure)
+        Tried { points, failure }
     };
     let input = "0x1, 2 restart, 5 restart, 7 crash, 12 crash, 15 restart".parse().unwrap();
     assert_eq!(

@@ -7,7 +7,8 @@ use labrt::sim::Engine;
 use labworld::forced::{Forced, Point};
 use labworld::text::at;
 
-use super::frontier::{Frontier, Limits};
+use super::frontier::Frontier;
+use crate::method::Limits;
 use crate::repeat::now;
 use crate::run::{Case, How};
 use crate::settings::Settings;

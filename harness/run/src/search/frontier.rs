@@ -17,14 +17,7 @@ use std::collections::VecDeque;
 use labrt::collections::HashSet;
 use labworld::forced::{Choice, ForcedChoice, Point};
 
-/// The bounds of an exploration.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
-    /// The maximum number of runs.
-    pub runs: u64,
-    /// The maximum number of deviations in one run.
-    pub deviations: usize,
-}
+use crate::method::Limits;
 
 /// The lists of choices that are still to be tried, the shortest first.
 #[derive(Debug)]

@@ -4,4 +4,6 @@ mod found;
 mod frontier;
 
 pub(crate) use found::{Found, list, search};
-pub use frontier::{Frontier, Level, Limits};
+pub use frontier::{Frontier, Level};
+
+pub use crate::method::Limits;

@@ -76,7 +76,8 @@ impl Recording {
     pub fn finish(&self, complete: impl Fn(&str, &mut Run)) -> Run {
         let mut whole = self.main.finish(|run| complete("", run));
         let blamed = self.blamed.lock().take();
-        for tape in std::mem::take(&mut *self.groups.lock()) {
+        let groups = std::mem::take(&mut *self.groups.lock());
+        for tape in groups {
             let name = tape.group().to_owned();
             let run = tape.finish(|run| {
                 complete(&name, run);
@@ -84,7 +85,8 @@ impl Recording {
             });
             whole.groups.push(model::Group { name, run });
         }
-        for add in std::mem::take(&mut *self.additions.lock()) {
+        let additions = std::mem::take(&mut *self.additions.lock());
+        for add in additions {
             add(&mut whole);
         }
         whole

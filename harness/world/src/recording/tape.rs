@@ -124,7 +124,8 @@ impl Tape {
     pub(super) fn finish(&self, complete: impl FnOnce(&mut Run)) -> Run {
         let mut run = std::mem::take(&mut *self.run());
         complete(&mut run);
-        for add in std::mem::take(&mut *self.0.additions.lock()) {
+        let additions = std::mem::take(&mut *self.0.additions.lock());
+        for add in additions {
             add(&mut run);
         }
         run

@@ -1,0 +1,40 @@
+//! How the runs of a test are chosen.
+
+/// How the runs of a test are chosen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Method {
+    Seeds,
+    Search(Limits),
+    Hunt(Quarry),
+}
+
+/// The bounds of an exploration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// The maximum number of runs.
+    pub runs: u64,
+    /// The maximum number of deviations in one run.
+    pub deviations: usize,
+}
+
+/// What guides a hunt. The alternatives to [`Guide::Both`] serve to measure what each part contributes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Guide {
+    /// Coverage and lineage.
+    Both,
+    /// Only the corpus of rare states.
+    Coverage,
+    /// Only the causes of a commit.
+    Lineage,
+    /// Nothing: every run has a new seed and random choices.
+    None,
+}
+
+/// Where a hunt looks for bugs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Quarry {
+    /// In the protocol that servers speak with each other. Some runs are checked against its specification.
+    Servers,
+    /// In a service on top of it.
+    Service,
+}
