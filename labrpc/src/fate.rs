@@ -74,10 +74,18 @@ impl Fate {
     }
 }
 
-/// Draws how long the caller waits if this message has no path. Its number follows those of [`Fate::draw`].
+/// The positions, among the random numbers of a message, of the one that [`no_path_delay`] uses. [`Fate::draw`] uses
+/// all earlier ones; a new fault takes later ones, so that every seed keeps its runs.
+const NO_PATH_OF_REQUEST: usize = 7;
+const NO_PATH_OF_REPLY: usize = 5;
+
+/// Draws how long the caller waits if this message has no path.
 pub(crate) fn no_path_delay(kind: MessageKind, stream: Stream, n: u64, c: &Conditions) -> Duration {
-    let [.., of_reply, _, of_request] = numbers::<8>(stream.at(n));
-    uniform(c.no_path_delay, if kind == MessageKind::Request { of_request } else { of_reply })
+    let position = match kind {
+        MessageKind::Request => NO_PATH_OF_REQUEST,
+        MessageKind::Reply => NO_PATH_OF_REPLY,
+    };
+    uniform(c.no_path_delay, numbers::<{ NO_PATH_OF_REQUEST + 1 }>(stream.at(n))[position])
 }
 
 /// Draws how long the caller of the `n`-th request on a link takes to notice that its server is gone.

@@ -78,7 +78,7 @@ impl Schedule {
         let mut at = 1200;
         while at < length {
             if kinds.is_empty() {
-                kinds.extend(0..8);
+                kinds.extend(Kind::ALL);
                 kinds.shuffle(&mut dice);
             }
             let (faults, duration) = fault(kinds.remove(0), servers, &mut dice);
@@ -105,8 +105,35 @@ impl Schedule {
     }
 }
 
+/// The faults of a schedule. Each occurs once before any occurs again.
+#[derive(Clone, Copy)]
+enum Kind {
+    Partition,
+    DeafFollower,
+    Loss,
+    Delays,
+    Pause,
+    KilledMinority,
+    /// The leader hears nothing, while a follower is killed.
+    DeafLeader,
+    PowerLoss,
+}
+
+impl Kind {
+    const ALL: [Kind; 8] = [
+        Kind::Partition,
+        Kind::DeafFollower,
+        Kind::Loss,
+        Kind::Delays,
+        Kind::Pause,
+        Kind::KilledMinority,
+        Kind::DeafLeader,
+        Kind::PowerLoss,
+    ];
+}
+
 /// Returns the steps that begin a fault, and its average duration.
-fn fault(kind: u8, servers: usize, dice: &mut impl RngExt) -> (Vec<Step>, u64) {
+fn fault(kind: Kind, servers: usize, dice: &mut impl RngExt) -> (Vec<Step>, u64) {
     let all: Vec<Rank> = (0..servers).collect();
     let (minority, majority) = all.split_at(dice.random_range(1..=(servers - 1) / 2));
     let links = |from: &[Rank], to: &[Rank], link| Step::Links(from.to_vec(), to.to_vec(), link);
@@ -114,14 +141,20 @@ fn fault(kind: u8, servers: usize, dice: &mut impl RngExt) -> (Vec<Step>, u64) {
     let follower = dice.random_range(1..servers);
     let victim = if dice.random() { 0 } else { follower };
     match kind {
-        0 => (vec![links(minority, majority, dead), links(majority, minority, dead)], 2000),
-        1 => (vec![links(&all, &[follower], dead)], 1200),
-        2 => (vec![links(&all, &all, Link::Lossy)], 1200),
-        3 => (vec![links(&all, &all, Link::Slow), links(&[victim], &all, Link::Delayed)], 1200),
-        4 => (vec![Step::Pause(victim)], 1200),
-        5 => (minority.iter().map(|rank| Step::Kill(rank + victim)).collect(), 1200),
-        6 => (vec![links(&all, &[0], dead), Step::Kill(follower)], 600),
-        _ => (vec![Step::PowerLoss], 100),
+        Kind::Partition => {
+            (vec![links(minority, majority, dead), links(majority, minority, dead)], 2000)
+        }
+        Kind::DeafFollower => (vec![links(&all, &[follower], dead)], 1200),
+        Kind::Loss => (vec![links(&all, &all, Link::Lossy)], 1200),
+        Kind::Delays => {
+            (vec![links(&all, &all, Link::Slow), links(&[victim], &all, Link::Delayed)], 1200)
+        }
+        Kind::Pause => (vec![Step::Pause(victim)], 1200),
+        Kind::KilledMinority => {
+            (minority.iter().map(|rank| Step::Kill(rank + victim)).collect(), 1200)
+        }
+        Kind::DeafLeader => (vec![links(&all, &[0], dead), Step::Kill(follower)], 600),
+        Kind::PowerLoss => (vec![Step::PowerLoss], 100),
     }
 }
 
