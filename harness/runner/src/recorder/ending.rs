@@ -41,7 +41,8 @@ impl Tape {
         }
 
         // This comes last, because the steps above refer to events by their index.
-        for blocked in self.views.lock().blocked(run.end) {
+        let closed = self.views.lock().blocked(run.end);
+        for blocked in closed {
             let place = run.events.partition_point(|event| event.at <= blocked.since);
             let what = EventKind::Closed { until: blocked.until };
             run.events.insert(

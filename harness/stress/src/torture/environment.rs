@@ -11,6 +11,7 @@ use labrt::time::Duration;
 use labtester::cluster::{ServiceKind, Setup};
 use labtester::coverage::Situation;
 use labtester::system::System;
+pub(crate) use labworld::group::driver::Every;
 use rand::RngExt as _;
 use rand::rngs::Xoshiro256PlusPlus as Rng;
 
@@ -71,13 +72,6 @@ pub(crate) struct Environment {
     /// `true` if commands go to every server that believes it is the leader, rather than only to the newest leader.
     pub(crate) all_leaders: bool,
     /// How long faults are injected.
-    pub(crate) length: Duration,
-}
-
-/// How often something happens, and how long it lasts.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Every {
-    pub(crate) interval: Duration,
     pub(crate) length: Duration,
 }
 
@@ -251,13 +245,6 @@ fn network(dice: &mut Rng) -> Conditions {
 fn sometimes(dice: &mut Rng, probability: f64, range: Range<f64>) -> f64 {
     let value = dice.random_range(range);
     if dice.random_bool(probability) { value } else { 0.0 }
-}
-
-impl fmt::Display for Every {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Every { interval, length } = self;
-        write!(f, "every {} ms for up to {} ms", interval.as_millis(), length.as_millis())
-    }
 }
 
 impl fmt::Display for Environment {

@@ -3,6 +3,7 @@
 use labrt::channel;
 use labrt::rand::Rng;
 use labrt::time::{self, Duration};
+use labworld::group::driver::{Driver, Every};
 use raftapi::ServerId;
 use rand::RngExt as _;
 
@@ -12,6 +13,12 @@ use crate::fault::Phase;
 /// How long all servers are down at the end of a round.
 const ALL_DOWN: Duration = Duration::from_secs(1);
 
+/// One partition follows the other, on average after 1.1 s, as in the Go tests.
+const PARTITIONS: Every = Every { interval: Duration::ZERO, length: Duration::from_millis(2200) };
+
+const CRASHES: Every =
+    Every { interval: Duration::from_millis(650), length: Duration::from_millis(700) };
+
 /// The probability that a server crashes right after it has answered a client.
 const CRASH_AFTER_ANSWER: f64 = 0.003;
 
@@ -20,6 +27,7 @@ const CRASH_AFTER_ANSWER: f64 = 0.003;
 struct Round {
     kv: KvCluster,
     phase: Phase,
+    driver: Driver,
     clients: u64,
 }
 
@@ -27,8 +35,15 @@ struct Round {
 pub(super) fn inject(kv: &KvCluster, campaign: Campaign, round: u64, length: Duration) {
     kv.disturb();
     let phase = Phase::default();
+    let watched = kv.clone();
+    let driver = Driver::new(kv, &phase, move || watched.leader_now().map(|(_, leader)| leader));
     let start = |name: &str, run: fn(&Round, &mut Rng)| {
-        let task = Round { kv: kv.clone(), phase: phase.clone(), clients: campaign.clients };
+        let task = Round {
+            kv: kv.clone(),
+            phase: phase.clone(),
+            driver: driver.clone(),
+            clients: campaign.clients,
+        };
         let mut dice = kv.dice(&format!("{name} in round {round}"));
         phase.start(name, move || run(&task, &mut dice));
     };
@@ -60,24 +75,7 @@ fn millis(dice: &mut Rng, from: u64, to: u64) -> Duration {
 
 impl Round {
     fn partition_servers(&self, dice: &mut Rng) {
-        let all = self.kv.len();
-        while !self.phase.is_over() {
-            let mut sides: Vec<usize> =
-                self.kv.servers().map(|_| dice.random_range(0..2)).collect();
-            if dice.random_bool(1.0 / 3.0)
-                && let Some((_, leader)) = self.kv.leader_now()
-            {
-                sides.fill(0);
-                sides[leader.0] = 1;
-                let (companions, first) =
-                    (dice.random_range(0..(all - 1) / 2), dice.random_range(0..all));
-                for n in 0..companions {
-                    sides[self.kv.after(leader, 1 + (first + n) % (all - 1)).0] = 1;
-                }
-            }
-            self.kv.partition(|server| sides[server.0]);
-            self.phase.sleep(millis(dice, 1000, 1200));
-        }
+        self.driver.partitions(PARTITIONS, 1.0 / 3.0, dice);
     }
 
     fn put_a_client_to_sleep(&self, dice: &mut Rng) {
@@ -89,13 +87,7 @@ impl Round {
     }
 
     fn crash_one_at_a_time(&self, dice: &mut Rng) {
-        while self.phase.sleep(millis(dice, 300, 1000)) {
-            let anybody = ServerId(dice.random_range(0..self.kv.len()));
-            let leader = self.kv.leader_now().filter(|_| dice.random_bool(0.5));
-            let victim = leader.map_or(anybody, |(_, leader)| leader);
-            let away = if dice.random_bool(0.3) { Duration::ZERO } else { millis(dice, 1, 1000) };
-            self.crash_for(victim, away);
-        }
+        self.driver.crashes(CRASHES, 0.5, dice);
     }
 
     fn crash_after_answers(&self, dice: &mut Rng) {
@@ -109,16 +101,9 @@ impl Round {
         while !self.phase.is_over() {
             if let Ok(victim) = next.recv_timeout(Duration::from_millis(20))
                 && !self.phase.is_over()
+                && self.kv.is_up(victim)
             {
-                self.crash_for(victim, Duration::ZERO);
-            }
-        }
-    }
-
-    fn crash_for(&self, victim: ServerId, away: Duration) {
-        if self.kv.is_up(victim) {
-            self.kv.crash(victim);
-            if away.is_zero() || self.phase.sleep(away) {
+                self.kv.crash(victim);
                 self.kv.start_again(victim);
             }
         }

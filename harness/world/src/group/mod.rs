@@ -1,6 +1,7 @@
 //! A group of servers that run the same program, and the faults that can happen to them.
 
 mod conditions;
+pub mod driver;
 mod links;
 mod lives;
 mod nemesis;

@@ -172,7 +172,7 @@ impl FaultInjector {
     }
 
     pub(super) fn bring_back(&self, victim: ServerId) {
-        let _hands = self.shared.hands.lock();
+        let _turn = self.shared.turn.lock();
         let connected = self.cluster.is_connected(victim);
         let is_dead =
             || self.cluster.running(victim).is_some_and(|running| !running.node.is_alive());

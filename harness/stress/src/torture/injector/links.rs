@@ -7,10 +7,11 @@ use labtester::choices::Verb;
 use labtester::coverage::Situation;
 use labtester::fault::{self, Fault};
 use labtester::topic;
+use labworld::group::driver::Split;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use super::{FaultInjector, around, newest_leader, up_to};
+use super::FaultInjector;
 use crate::torture::environment::Every;
 
 fn involves(server: ServerId) -> impl Fn(ServerId, ServerId) -> bool {
@@ -19,37 +20,28 @@ fn involves(server: ServerId) -> impl Fn(ServerId, ServerId) -> bool {
 
 impl FaultInjector {
     pub(super) fn part(&self, every: Every, dice: &mut Rng) {
-        let (all, effects) = (self.cluster.len(), &self.shared.effects);
-        while self.sleep(around(every.interval, dice)) {
-            let mut sides: Vec<usize> = (0..all).map(|_| dice.random_range(0..2)).collect();
-            let mut cut_off = None;
-            if dice.random_bool(self.shared.environment.isolate_leader)
-                && let Some(leader) = newest_leader(&self.cluster)
-            {
-                sides.fill(0);
-                let companions = dice.random_range(0..all.div_ceil(2));
-                let first = dice.random_range(0..all);
-                for n in 0..companions {
-                    sides[(first + n) % all] = 1;
-                }
-                sides[leader.0] = 1;
-                cut_off = Some((leader, effects.last_event()));
-            }
+        let effects = &self.shared.effects;
+        self.driver.repeat(every, dice, |dice| {
+            let Split { sides, cut_off } =
+                self.driver.split(self.shared.environment.isolate_leader, dice);
+            let aimed_at = effects.last_event();
             self.cluster.partition(|server| sides[server.0]);
             let since = effects.last_event();
-            self.sleep(up_to(every.length, dice));
-            effects
-                .count_cut(Situation::Partitions, since, |from, to| sides[from.0] != sides[to.0]);
-            if let Some((leader, since)) = cut_off {
-                effects.count_cut(Situation::LeadersCutOff, since, involves(leader));
-            }
-            self.cluster.heal();
-        }
+            Some(move || {
+                effects.count_cut(Situation::Partitions, since, |from, to| {
+                    sides[from.0] != sides[to.0]
+                });
+                if let Some(leader) = cut_off {
+                    effects.count_cut(Situation::LeadersCutOff, aimed_at, involves(leader));
+                }
+                self.cluster.heal();
+            })
+        });
     }
 
     pub(super) fn one_way(&self, every: Every, dice: &mut Rng) {
-        while self.sleep(around(every.interval, dice)) {
-            let victim = self.victim(self.shared.environment.isolate_leader, dice);
+        self.driver.repeat(every, dice, |dice| {
+            let victim = self.driver.victim(self.shared.environment.isolate_leader, dice);
             let other = self.cluster.after(victim, dice.random_range(1..self.cluster.len()));
             let others = self.cluster.servers().filter(|other| *other != victim);
             let (what, links): (_, Vec<_>) = match dice.random_range(0..3) {
@@ -58,7 +50,7 @@ impl FaultInjector {
                 _ => ("cannot send to one server", vec![(victim, other)]),
             };
             if !self.cluster.choices().fault(Verb::OneWay, || format!("{victim} {what}")) {
-                continue;
+                return None;
             }
             tracing::info!(target: topic::FAULT, "{victim} {what}");
             let dead = Conditions {
@@ -68,12 +60,13 @@ impl FaultInjector {
             };
             self.set_links(&links, Some(dead).filter(|_| !Fault::OneWay.is_dead()));
             let since = self.shared.effects.last_event();
-            self.sleep(up_to(every.length, dice));
-            let is_cut = |from, to| links.contains(&(from, to));
-            self.shared.effects.count_cut(Situation::OneWay, since, is_cut);
-            tracing::info!(target: topic::FAULT, "the links of {victim} work again");
-            self.set_links(&links, None);
-        }
+            Some(move || {
+                let is_cut = |from, to| links.contains(&(from, to));
+                self.shared.effects.count_cut(Situation::OneWay, since, is_cut);
+                tracing::info!(target: topic::FAULT, "the links of {victim} work again");
+                self.set_links(&links, None);
+            })
+        });
     }
 
     fn set_links(&self, links: &[(ServerId, ServerId)], conditions: Option<Conditions>) {
@@ -85,21 +78,21 @@ impl FaultInjector {
     }
 
     pub(super) fn flap(&self, every: Every, dice: &mut Rng) {
-        let mut victim = self.victim(0.5, dice);
-        while self.sleep(around(every.interval, dice)) {
+        let mut usual = self.driver.victim(0.5, dice);
+        self.driver.repeat(every, dice, |dice| {
             if dice.random_bool(0.1) {
-                victim = self.victim(0.5, dice);
+                usual = self.driver.victim(0.5, dice);
             }
-            if self.cluster.is_up(victim) {
-                let since = self.shared.effects.last_event();
-                self.cluster.disconnect(victim);
-                self.sleep(up_to(every.length, dice));
+            let victim = Some(usual).filter(|victim| self.cluster.is_up(*victim))?;
+            let since = self.shared.effects.last_event();
+            self.cluster.disconnect(victim);
+            Some(move || {
                 self.shared.effects.count_cut(Situation::Flaps, since, involves(victim));
                 if self.cluster.is_up(victim) {
                     self.cluster.connect(victim);
                 }
-            }
-        }
+            })
+        });
     }
 
     pub(super) fn cut_off(&self, server: ServerId, length: Duration) {

@@ -20,8 +20,8 @@ use labtester::cluster::{Cluster, Incarnation, ServiceKind};
 use labtester::coverage::{Coverage, Situation};
 use labtester::fault::Phase;
 use labtester::task;
+use labworld::group::driver::Driver;
 use raftapi::{ServerId, Term};
-use rand::RngExt as _;
 
 use self::crashes::Order;
 use self::hooks::ApplyFaults;
@@ -60,6 +60,7 @@ const EFFECTS: [Situation; 13] = [
 pub(crate) struct FaultInjector {
     pub(crate) cluster: Cluster,
     pub(crate) shared: Arc<Shared>,
+    driver: Driver,
 }
 
 /// Keeps the tester from calling a server that is paused, because `start()` has to return immediately.
@@ -81,7 +82,7 @@ pub(crate) struct Shared {
     pub(crate) is_tight: AtomicBool,
     phase: Phase,
     /// Held while a server is crashed, started or paused: one at a time.
-    hands: Mutex<()>,
+    turn: Mutex<()>,
     gates: parking_lot::Mutex<Vec<Gate>>,
     orders: Sender<Order>,
     /// Holds a message if a leader was elected since it was last read.
@@ -140,12 +141,14 @@ impl FaultInjector {
             logs_are_shown: AtomicBool::new(false),
             is_tight: AtomicBool::new(false),
             phase: Phase::default(),
-            hands: Mutex::new(()),
+            turn: Mutex::new(()),
             orders,
             elections: channel::bounded(1),
             holds: cluster.servers().map(|_| Arc::default()).collect(),
         });
-        let injector = FaultInjector { cluster: cluster.clone(), shared };
+        let watched = cluster.clone();
+        let driver = Driver::new(cluster, &shared.phase, move || newest_leader(&watched));
+        let injector = FaultInjector { cluster: cluster.clone(), shared, driver };
         let restarting = injector.clone();
         task::start("torture: restarts", move || {
             for order in next_order {
@@ -209,7 +212,7 @@ impl FaultInjector {
     /// are already delayed still arrive late.
     pub(crate) fn end(&self) {
         self.shared.phase.end();
-        let _hands = self.shared.hands.lock();
+        let _turn = self.shared.turn.lock();
         let cluster = &self.cluster;
         cluster.heal();
         cluster.set_conditions(Conditions::reliable());
@@ -251,13 +254,6 @@ impl FaultInjector {
             });
         }
     }
-
-    /// Returns the leader with probability `leader`, and otherwise a random server.
-    fn victim(&self, leader: f64, dice: &mut Rng) -> ServerId {
-        let anybody = ServerId(dice.random_range(0..self.cluster.len()));
-        let wanted = dice.random_bool(leader);
-        newest_leader(&self.cluster).filter(|_| wanted).unwrap_or(anybody)
-    }
 }
 
 /// Returns all servers that believe they are the leader, and their terms, observed without side effects.
@@ -271,12 +267,4 @@ pub(crate) fn leaders(cluster: &Cluster) -> Vec<(Term, ServerId)> {
 
 fn newest_leader(cluster: &Cluster) -> Option<ServerId> {
     leaders(cluster).into_iter().max().map(|(_, leader)| leader)
-}
-
-fn around(length: Duration, dice: &mut Rng) -> Duration {
-    length.mul_f64(dice.random_range(0.3..1.7))
-}
-
-fn up_to(length: Duration, dice: &mut Rng) -> Duration {
-    length.mul_f64(dice.random())
 }

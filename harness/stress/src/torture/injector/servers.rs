@@ -11,7 +11,7 @@ use labtester::fault::{self, Fault};
 use labtester::topic;
 use raftapi::ServerId;
 
-use super::{FaultInjector, around, up_to};
+use super::FaultInjector;
 use crate::torture::environment::Every;
 
 impl FaultInjector {
@@ -27,12 +27,12 @@ impl FaultInjector {
     }
 
     pub(super) fn crash(&self, every: Every, dice: &mut Rng) {
-        while self.sleep(around(every.interval, dice)) {
-            let victim = self.victim(self.shared.environment.crash_leader, dice);
+        self.driver.repeat(every, dice, |dice| {
+            let victim = self.driver.victim(self.shared.environment.crash_leader, dice);
             {
-                let _hands = self.shared.hands.lock();
+                let _turn = self.shared.turn.lock();
                 if !self.cluster.is_up(victim) {
-                    continue;
+                    return None;
                 }
                 if let Some(running) = self.cluster.running(victim) {
                     running.node.resume(); // so that it observes the kill
@@ -40,45 +40,50 @@ impl FaultInjector {
                 self.shared.coverage.met(Situation::CrashesAnyTime);
                 self.cluster.crash(victim);
             }
-            self.sleep(up_to(every.length, dice));
-            let _hands = self.shared.hands.lock();
-            self.cluster.restart_if_down(victim);
-            self.cluster.connect(victim);
-        }
+            Some(move || {
+                let _turn = self.shared.turn.lock();
+                self.cluster.restart_if_down(victim);
+                self.cluster.connect(victim);
+            })
+        });
     }
 
     pub(super) fn pause(&self, every: Every, dice: &mut Rng) {
-        while self.sleep(around(every.interval, dice)) {
-            let victim = self.victim(0.5, dice);
+        self.driver.repeat(every, dice, |dice| {
+            let victim = self.driver.victim(0.5, dice);
             if !self.cluster.choices().fault(Verb::Pause, || victim.to_string()) {
-                continue;
+                return None;
             }
             // No call of the tester may be in progress, because start() has to return immediately.
             while !self.close(victim) {
                 time::sleep(Duration::from_micros(500));
             }
             let node = {
-                let _hands = self.shared.hands.lock();
+                let _turn = self.shared.turn.lock();
                 self.cluster
                     .running(victim)
                     .map(|running| running.node.clone())
                     .filter(Node::is_alive)
             };
-            if let Some(node) = node {
-                tracing::info!(target: topic::FAULT, "{victim} is paused");
-                self.cluster.recorder().paused(victim);
-                if !Fault::Pause.is_dead() {
-                    node.pause();
-                }
-                let since = self.shared.effects.last_event();
-                self.sleep(up_to(every.length, dice));
+            let open = move || self.shared.gates.lock()[victim.0].is_closed = false;
+            let Some(node) = node else {
+                open();
+                return None;
+            };
+            tracing::info!(target: topic::FAULT, "{victim} is paused");
+            self.cluster.recorder().paused(victim);
+            if !Fault::Pause.is_dead() {
+                node.pause();
+            }
+            let since = self.shared.effects.last_event();
+            Some(move || {
                 self.shared.effects.count_pause(Situation::Pauses, since, victim);
                 tracing::info!(target: topic::FAULT, "{victim} resumes");
                 self.cluster.recorder().resumed(victim);
                 node.resume();
-            }
-            self.shared.gates.lock()[victim.0].is_closed = false;
-        }
+                open();
+            })
+        });
     }
 
     /// Keeps the tester from calling a server, unless a call is in progress. Returns whether it does.
@@ -100,12 +105,13 @@ impl FaultInjector {
     }
 
     pub(super) fn stall(&self, every: Every, dice: &mut Rng) {
-        while self.sleep(around(every.interval, dice)) {
-            let victim = self.victim(0.3, dice);
+        self.driver.repeat(every, dice, |dice| {
+            let victim = self.driver.victim(0.3, dice);
             let stall = self.cluster.stall_service(victim);
-            self.sleep(up_to(every.length, dice));
-            self.shared.coverage.record(Situation::Stalls, u64::from(stall.kept_it_waiting()));
-            drop(stall);
-        }
+            Some(move || {
+                self.shared.coverage.record(Situation::Stalls, u64::from(stall.kept_it_waiting()));
+                drop(stall);
+            })
+        });
     }
 }
