@@ -23,6 +23,7 @@ fn snapshots() {
         hunt::raft(cluster);
     });
 }
+// lab 4: from here
 
 /// The service is linearizable under any faults, and serves its clients once they have ended (Raft 8).
 #[test]
@@ -31,3 +32,4 @@ fn kv() {
         hunt::kv(kv);
     });
 }
+// lab 4: to here

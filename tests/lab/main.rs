@@ -7,13 +7,8 @@
 
 /// A cluster of one server, which the labs do not demand. It is worth no points.
 mod alone;
-mod from_real;
 mod hunt;
-#[expect(non_snake_case, reason = "`cargo test 4A` selects by the part's own name")]
-mod kvraft_4A;
-#[expect(non_snake_case, reason = "as above")]
-mod kvraft_4B;
-#[expect(non_snake_case, reason = "as above")]
+#[expect(non_snake_case, reason = "`cargo test 3A` selects by the part's own name")]
 mod raft_3A;
 #[expect(non_snake_case, reason = "as above")]
 mod raft_3B;
@@ -21,12 +16,21 @@ mod raft_3B;
 mod raft_3C;
 #[expect(non_snake_case, reason = "as above")]
 mod raft_3D;
-mod real;
 /// Stress tests, in which the seed also chooses the environment. They are worth points only if `grade.toml` sets some.
 mod torture;
 /// Scripted histories that random faults produce too rarely.
 mod torture_directed;
+// lab 4: from here
+
+mod from_real;
+#[expect(non_snake_case, reason = "as above")]
+mod kvraft_4A;
+#[expect(non_snake_case, reason = "as above")]
+mod kvraft_4B;
+mod real;
+// lab 4: to here
 // staff: from here
+
 /// Systematic exploration of combinations of up to three faults.
 mod search;
 // staff: to here

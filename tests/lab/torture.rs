@@ -11,6 +11,7 @@ fn raft() {
         torture::raft(cluster);
     });
 }
+// lab 4: from here
 
 /// The service is linearizable under all faults of servers and links, and a majority serves clients once its
 /// faults have ended (Raft 8).
@@ -20,3 +21,4 @@ fn kv() {
         torture::kv(kv);
     });
 }
+// lab 4: to here
