@@ -1,9 +1,10 @@
 //! Builds submissions.
 //!
-//! The unmodified workspace is built once. Each submission gets a copy of it, target folder included, in which cargo
-//! builds only the student's crates and the two that depend on them. The copy is deleted afterwards, so no build can
+//! The unmodified workspace is built once. Each build of a submission gets a copy of it, target folder included, in which
+//! cargo builds only the student's crates and those that depend on them. The copy is deleted afterwards, so no build can
 //! see or change anything of another.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Output;
@@ -11,14 +12,16 @@ use std::sync::atomic::AtomicBool;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::About;
+use toml_edit::{Item, Table, value};
 
 use crate::cargo::{self, Build, CompileError};
 use crate::compiler::{Compiler, configure};
+use crate::labs::packages::document;
+use crate::labs::{Lab, Labs, crates_of};
 use crate::policy::Policy;
 use crate::scratch::{self, Binary, Scratch};
-use crate::submission::Submission;
-use crate::workspace::{self, Files, LAB_CRATES, SKELETON};
-use crate::{process, real, scan};
+use crate::workspace::{self, Files};
+use crate::{real, suite};
 
 /// The lock file, which also marks a folder as a build folder.
 pub(crate) const LOCK: &str = "target/grade.lock";
@@ -30,17 +33,23 @@ const WITHHELD: &str = "The tests do not compile with this submission. The error
 
 pub(crate) struct Builder {
     root: PathBuf,
+    pub(crate) labs: Labs,
     /// The files that a submission is laid over: the workspace, with the skeleton in place of the solution.
     base: Files,
+    /// The staff's sources of the crates that some lab uses in place of the student's.
+    reference: Files,
     /// The hidden tests, which are not in `base`.
     hidden: Files,
     /// The folder for copies and binaries.
     work: PathBuf,
     pub(crate) compiler: Compiler,
-    own: PathBuf,
+    /// The test binaries of the unmodified workspace.
+    own: Vec<PathBuf>,
     with_raftd: bool,
     /// The graded tests, the stress tests, and the real tests if the policy names them.
     pub(crate) suite: Vec<About>,
+    /// The name of the lab of each test in `suite`.
+    lab_of_test: BTreeMap<String, String>,
     /// Prevents other gradings from building here.
     _lock: File,
 }
@@ -48,7 +57,13 @@ pub(crate) struct Builder {
 impl Builder {
     /// Builds the unmodified workspace. Submissions then compile quickly, and the tests are known even if no
     /// submission compiles.
-    pub(crate) fn open(root: &Path, pristine: Files, policy: &Policy) -> Result<Builder> {
+    pub(crate) fn open(
+        root: &Path,
+        pristine: Files,
+        policy: &Policy,
+        labs: Labs,
+    ) -> Result<Builder> {
+        labs.check(&pristine)?;
         let (limits, with_raftd) = (&policy.limits, real::is_wanted(policy)?);
         let tmp = root.join("target/tmp");
         fs::create_dir_all(&tmp).with_context(|| root.display().to_string())?;
@@ -60,81 +75,136 @@ impl Builder {
             let _ = fs::remove_dir_all(folder);
             scratch::create_folder(folder, 0o700)?;
         }
-        let pristine = hardened(pristine)?;
+        let pristine = hardened(pristine, &labs)?;
+        let skeleton = labs.skeleton(&pristine)?;
+        for name in labs.reference() {
+            let has_solution = skeleton.contains_key(&format!("{name}/src/lib.rs"));
+            ensure!(
+                has_solution,
+                "the policy asks for the reference of {name}, but this is a hand-out"
+            );
+        }
         workspace::write(&pristine, root)?;
+
         let build = Build { root: root.to_owned() };
-        let command = |arguments: &[&str]| {
+        let command = |arguments: &[String]| {
             let mut cargo = build.command_with(arguments);
-            cargo.arg("--locked").env_remove("CARGO_TARGET_DIR");
+            cargo
+                .args(profile(&labs))
+                .args([cargo::JSON, "--locked"])
+                .env_remove("CARGO_TARGET_DIR");
             configure(&mut cargo, root);
             cargo
         };
-        let own = build.run(command(&cargo::ARGUMENTS)).context("the workspace itself")?;
-        let mut tests = own.graded_and_stress()?;
-        if with_raftd {
-            ensure_raftd(&command(&cargo::RAFTD_ARGUMENTS).output()?)?;
-            tests.extend(own.tests(real::is_real)?);
+        let mut own = Vec::new();
+        let mut suite = Vec::new();
+        let mut lab_of_test = BTreeMap::new();
+        for host in labs.binaries() {
+            let binary =
+                build.run(command(&cargo::arguments(host))).context("the workspace itself")?;
+            let tests = if with_raftd { binary.gradable()? } else { binary.graded_and_stress()? };
+            for about in binary.describe(&tests, host, &labs)? {
+                let lab = labs.of_test(&about, host)?.name.clone();
+                let is_new = lab_of_test.insert(about.test.clone(), lab).is_none();
+                ensure!(is_new, "two labs have a test {}", about.test);
+                suite.push(about);
+            }
+            own.push(binary.path);
         }
-        let suite = process::describe(own.command(), &tests)?;
-        let compiler = Compiler::new(limits, &work)?;
+        suite::sort(&mut suite);
+        if with_raftd {
+            ensure_raftd(&command(&cargo::RAFTD_ARGUMENTS.map(str::to_owned)).output()?)?;
+        }
+
         // Otherwise a compile error could quote the solution of a lab that was not handed in.
-        let skeleton = Submission::read(&root.join(SKELETON)).unwrap_or_default();
-        let files = workspace::overlay(&pristine, &skeleton.files).into_iter();
-        let (hidden, mut base): (Files, Files) =
-            files.partition(|(path, _)| path.starts_with("tests/hidden/"));
+        let files = workspace::overlay(&pristine, &skeleton).into_iter();
+        let is_hidden = |path: &str| labs.all().iter().any(|lab| path.starts_with(&lab.hidden()));
+        let (hidden, mut base): (Files, Files) = files.partition(|(path, _)| is_hidden(path));
         // There are more solutions among these files. Cargo needs some of them to exist.
         for (path, contents) in &mut base {
-            if path.starts_with("staff/") && !path.ends_with("/Cargo.toml") {
+            let is_in_corpus = labs.all().iter().any(|lab| path.starts_with(&lab.mutants));
+            if (path.starts_with("staff/") || is_in_corpus) && !path.ends_with("/Cargo.toml") {
                 contents.clear();
             }
         }
         Ok(Builder {
             root: build.root,
             base,
+            reference: workspace::sources(&pristine, &labs.reference()),
+            labs,
             hidden,
+            compiler: Compiler::new(limits, &work)?,
             work,
-            compiler,
-            own: own.path,
+            own,
             with_raftd,
             suite,
+            lab_of_test,
             _lock: lock,
         })
     }
 
-    /// Copies the programs that were built in the workspace at `root`.
-    fn take(&self, tests: &Path, root: &Path) -> Result<Binary> {
-        let binary = Binary::take(tests, &self.work)?;
-        if self.with_raftd {
-            binary.add(&root.join(RAFTD), real::RAFTD)?;
-        }
-        Ok(binary)
+    /// Returns `true` if this test of the suite is one of this lab.
+    pub(crate) fn is_of(&self, about: &About, lab: &Lab) -> bool {
+        self.lab_of_test.get(&about.test) == Some(&lab.name)
     }
 
-    /// Builds the files of a submission offline. The error is a [`CompileError`] if they are to blame.
-    pub(crate) fn build(&self, submission: &Files, stop: &AtomicBool) -> Result<Binary> {
+    /// Returns the crates with which a lab is built: the student's, and the staff's.
+    pub(crate) fn crates(&self, lab: &Lab) -> (Vec<&str>, Vec<&str>) {
+        let used = crates_of(self.labs.used_by([lab]));
+        used.into_iter().partition(|name| !self.labs.is_staffs(name, lab))
+    }
+
+    /// Returns `true` if the binary that was built for `other` has the tests of `lab`, with the same sources.
+    pub(crate) fn can_share(&self, lab: &Lab, other: &Lab) -> bool {
+        let (students, staffs) = self.crates(lab);
+        let (other_students, other_staffs) = self.crates(other);
+        lab.shares_binary_with(other)
+            && students.iter().all(|name| other_students.contains(name))
+            && staffs.iter().all(|name| other_staffs.contains(name))
+    }
+
+    /// Builds the tests of a lab offline, with those of a submission's files that it uses. All other crates are
+    /// skeletons. The error is a [`CompileError`] if the files are to blame.
+    pub(crate) fn build(&self, lab: &Lab, submission: &Files, stop: &AtomicBool) -> Result<Binary> {
         let copy = Scratch::new(&self.work)?;
         let (root, target) = (&copy.0, copy.0.join("target"));
-        scratch::copy(&self.root, root, &[&self.work, &self.own, &self.root.join(RAFTD)])?;
-        let mut files = workspace::overlay(&self.base, &scan::scanned(submission));
+        let raftd = self.root.join(RAFTD);
+        let skipped = self.own.iter().chain([&self.work, &raftd]).map(PathBuf::as_path);
+        scratch::copy(&self.root, root, &skipped.collect::<Vec<_>>())?;
+        let (students, staffs) = self.crates(lab);
+        let mut sources = workspace::sources(submission, &students);
+        sources.extend(workspace::sources(&self.reference, &staffs));
+        let mut files = workspace::overlay(&self.base, &sources);
         workspace::write(&files, root)?;
         // Cargo compares times. If the clock were behind that of the first build, the solution would be graded.
+        let replaced = crates_of(self.labs.all());
         for entry in fs::read_dir(target.join("debug/.fingerprint"))? {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            if name.rsplit_once('-').is_some_and(|(package, _)| LAB_CRATES.contains(&package)) {
+            if name.rsplit_once('-').is_some_and(|(package, _)| replaced.contains(&package)) {
                 fs::remove_dir_all(entry.path())?;
             }
         }
-        let mut output = self.compiler.cargo(&cargo::ARGUMENTS, root, stop)?;
-        if self.with_raftd && cargo::reached_tests(&output) {
-            ensure_raftd(&self.compiler.cargo(&cargo::RAFTD_ARGUMENTS, root, stop)?)?;
+
+        let run = |mut arguments: Vec<String>| {
+            // An error in the student's code can quote the function of the reference that it calls.
+            let format = if staffs.is_empty() { cargo::JSON } else { cargo::JSON_WITHOUT_QUOTES };
+            arguments.push(format.to_owned());
+            arguments.extend(profile(&self.labs));
+            self.compiler.cargo(&arguments, root, stop)
+        };
+        let mut output = run(cargo::arguments(lab))?;
+        let with_raftd = self.with_raftd && lab.packages.iter().any(|folder| folder == "raftd");
+        if with_raftd && cargo::reached_tests(&output) {
+            ensure_raftd(&run(cargo::RAFTD_ARGUMENTS.map(str::to_owned).into())?)?;
         }
         // In case the scan misses a `#[path]`, the hidden tests are added only after the student's crates are built.
-        let adds_hidden = !self.hidden.is_empty() && cargo::reached_tests(&output);
+        let has_hidden = self.hidden.keys().any(|path| path.starts_with(&lab.hidden()));
+        let adds_hidden = has_hidden && cargo::reached_tests(&output);
         if adds_hidden {
             files.extend(self.hidden.clone());
             workspace::write(&files, root)?;
-            output = self.compiler.cargo(&cargo::ARGUMENTS, root, stop)?;
+            output = run(cargo::arguments(lab))?;
         }
         let built = Build { root: root.clone() }.result(&output);
         if built.is_err()
@@ -146,7 +216,11 @@ impl Builder {
         if adds_hidden && built.as_ref().is_err_and(anyhow::Error::is::<CompileError>) {
             bail!(CompileError(WITHHELD.to_owned()));
         }
-        self.take(&built?.path, root)
+        let binary = Binary::take(&built?.path, &self.work)?;
+        if with_raftd {
+            binary.add(&root.join(RAFTD), real::RAFTD)?;
+        }
+        Ok(binary)
     }
 }
 
@@ -160,18 +234,24 @@ fn ensure_raftd(built: &Output) -> Result<()> {
     Ok(())
 }
 
+/// Returns the arguments of cargo for the students' crates, which are built once and run thousands of times. Reports
+/// need no debug information to name a line.
+fn profile(labs: &Labs) -> Vec<String> {
+    let settings = |name| {
+        ["codegen-units=1", "debug=false"]
+            .map(|it| format!("--config=profile.dev.package.{name}.{it}"))
+    };
+    crates_of(labs.all()).into_iter().flat_map(settings).collect()
+}
+
 /// Forbids `unsafe` in the manifests of the students' crates, which no attribute in their sources can override.
-fn hardened(mut files: Files) -> Result<Files> {
-    for lab in LAB_CRATES {
-        let path = format!("{lab}/Cargo.toml");
-        let manifest = files.get(&path).with_context(|| format!("there is no {path}"))?;
-        let manifest = String::from_utf8(manifest.clone()).with_context(|| path.clone())?;
-        let manifest = manifest.replace("\r\n", "\n");
-        let (before, rest) =
-            manifest.split_once("[lints]\n").with_context(|| format!("{path} has no `[lints]`"))?;
-        let after = rest.find("\n[").map_or("", |next_table| &rest[next_table..]);
-        let hard = format!("{before}[lints.rust]\nunsafe_code = \"forbid\"\n{after}");
-        files.insert(path, hard.into_bytes());
+fn hardened(mut files: Files, labs: &Labs) -> Result<Files> {
+    for name in crates_of(labs.all()) {
+        let path = format!("{name}/Cargo.toml");
+        let mut manifest = document(&files, &path)?;
+        manifest["lints"] = Item::Table(Table::new());
+        manifest["lints"]["rust"]["unsafe_code"] = value("forbid");
+        files.insert(path, manifest.to_string().into_bytes());
     }
     Ok(files)
 }

@@ -1,19 +1,16 @@
-//! Builds the test binary of a workspace.
+//! Builds the test binary of a lab.
 
 use std::env;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 
+use crate::labs::{Lab, Labs};
 use crate::print::phase;
 use crate::suite::TestBinary;
-
-/// The arguments of the cargo command that builds the graded tests, with the profile of `cargo test`.
-pub(crate) const ARGUMENTS: [&str; 7] =
-    ["test", "--no-run", "-p", "labtests", "--test", "lab", "--message-format=json"];
 
 /// The arguments of the cargo command that builds `target/debug/raftd`.
 pub(crate) const RAFTD_ARGUMENTS: [&str; 3] = ["build", "-p", "raftd"];
@@ -24,6 +21,12 @@ pub const OPTIMIZED: [&str; 2] = [
     "--config=profile.dev.package.labrunner.opt-level=2",
     "--config=profile.dev.package.labstress.opt-level=2",
 ];
+
+/// Makes cargo print what [`Build::result`] reads.
+pub(crate) const JSON: &str = "--message-format=json";
+
+/// Like [`JSON`], but errors quote no source.
+pub(crate) const JSON_WITHOUT_QUOTES: &str = "--message-format=json-diagnostic-short";
 
 pub(crate) const BUILDING: &str = "building the tests (about a minute the first time)";
 
@@ -44,34 +47,52 @@ pub struct Build {
 pub struct CompileError(pub String);
 
 impl Build {
-    /// Builds the graded tests.
+    /// Builds the graded tests of Labs 3 and 4.
     pub fn tests(&self) -> Result<TestBinary> {
-        let _phase = phase(BUILDING, None);
-        self.run(self.command())
+        self.run_with_progress(self.command())
+    }
+
+    /// Builds the graded tests of a lab.
+    pub fn tests_of(&self, lab: &Lab) -> Result<TestBinary> {
+        self.run_with_progress(self.command_for(lab))
     }
 
     /// Like [`tests`](Self::tests), but [`OPTIMIZED`].
     pub fn optimized_tests(&self) -> Result<TestBinary> {
         let mut cargo = self.command();
         cargo.args(OPTIMIZED);
-        let _phase = phase(BUILDING, None);
-        self.run(cargo)
+        self.run_with_progress(cargo)
     }
 
     pub fn tests_in(&self, target: &Path) -> Result<TestBinary> {
-        let mut cargo = self.command();
+        self.tests_of_in(&Labs::default().all()[0], target)
+    }
+
+    pub(crate) fn tests_of_in(&self, lab: &Lab, target: &Path) -> Result<TestBinary> {
+        let mut cargo = self.command_for(lab);
         cargo.env("CARGO_TARGET_DIR", target);
+        self.run_with_progress(cargo)
+    }
+
+    pub(crate) fn run_with_progress(&self, cargo: Command) -> Result<TestBinary> {
         let _phase = phase(BUILDING, None);
         self.run(cargo)
     }
 
-    /// Returns the cargo command that builds the graded tests and prints JSON, without variables that cargo or the user
-    /// set for this process only.
+    /// Like [`command_for`](Self::command_for), for Labs 3 and 4.
     pub fn command(&self) -> Command {
-        self.command_with(&ARGUMENTS)
+        self.command_for(&Labs::default().all()[0])
     }
 
-    pub(crate) fn command_with(&self, arguments: &[&str]) -> Command {
+    /// Returns the cargo command that builds the graded tests of a lab and prints JSON, without variables that cargo or
+    /// the user set for this process only.
+    pub fn command_for(&self, lab: &Lab) -> Command {
+        let mut cargo = self.command_with(&arguments(lab));
+        cargo.arg(JSON);
+        cargo
+    }
+
+    pub(crate) fn command_with(&self, arguments: &[impl AsRef<OsStr>]) -> Command {
         let mut cargo = Command::new(program());
         cargo.args(arguments).current_dir(&self.root);
         let ours = ["CARGO_PKG_", "CARGO_MANIFEST", "CARGO_BIN_", "LAB_"];
@@ -113,11 +134,22 @@ impl Build {
             return Err(CompileError(text.trim_end().to_owned()).into());
         }
         // Warnings name the target as well.
-        let mut tests = messages.iter().filter(|message| message["target"]["name"] == "lab");
-        let path = tests.find_map(|tests| tests["executable"].as_str());
-        let path = path.context("cargo reports no test binary `lab`")?;
-        Ok(TestBinary { path: path.into(), folder: self.root.join("tests") })
+        let tests = messages.iter().find(|it| is_about_tests(it) && it["executable"].is_string());
+        let path = |key: &str| tests.and_then(|tests| tests[key].as_str()).map(PathBuf::from);
+        let binary = path("executable").context("cargo reports no test binary")?;
+        let manifest = path("manifest_path").unwrap_or_else(|| self.root.join("Cargo.toml"));
+        Ok(TestBinary { path: binary, folder: manifest.with_file_name("") })
     }
+}
+
+/// Returns the arguments of the cargo command that builds the tests of a lab, with the profile of `cargo test`.
+pub(crate) fn arguments(lab: &Lab) -> Vec<String> {
+    let manifest = format!("--manifest-path={}/Cargo.toml", lab.tests);
+    vec!["test".to_owned(), "--no-run".to_owned(), manifest, format!("--test={}", lab.binary)]
+}
+
+fn is_about_tests(message: &Value) -> bool {
+    message["target"]["kind"][0] == "test"
 }
 
 fn messages(output: &Output) -> Vec<Value> {
@@ -133,7 +165,7 @@ pub(crate) fn is_over_limit(output: &Output) -> bool {
 
 /// Returns `true` if a build has compiled all that the graded tests depend on.
 pub(crate) fn reached_tests(output: &Output) -> bool {
-    messages(output).iter().any(|message| message["target"]["name"] == "lab")
+    messages(output).iter().any(is_about_tests)
 }
 
 /// Returns the cargo that started this program, or `cargo` if it was started directly.

@@ -31,6 +31,7 @@ use self::names::Account;
 use self::roster::Roster;
 use self::sheet::Sheet;
 use self::time::{Order, Time, Zone};
+use crate::labs::Labs;
 use crate::outputs::csv::{for_excel, harmless};
 use crate::workspace::resolved;
 
@@ -90,13 +91,18 @@ pub(crate) enum Layout {
 }
 
 impl Class {
-    pub(crate) fn find(paths: &[PathBuf], tables: &Tables, layout: Layout) -> Result<Class> {
+    pub(crate) fn find(
+        paths: &[PathBuf],
+        tables: &Tables,
+        layout: Layout,
+        labs: &Labs,
+    ) -> Result<Class> {
         // `export/*` includes the tables if they were saved there.
         let files = [&tables.roster, &tables.times].into_iter().flatten();
         let files: Vec<PathBuf> = files.filter_map(|file| resolved(file).ok()).collect();
         let mut paths = paths.to_vec();
         paths.retain(|path| !resolved(path).is_ok_and(|path| files.contains(&path)));
-        let mut entries = names::entries(&paths, layout)?;
+        let mut entries = names::entries(&paths, layout, labs)?;
         ensure!(!entries.is_empty(), "none of the paths is a submission");
 
         let roster =

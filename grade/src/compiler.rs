@@ -26,7 +26,7 @@ use crate::confine::{self, Sandbox};
 use crate::policy::Limits;
 use crate::process::{self, End};
 use crate::scratch::Scratch;
-use crate::workspace::{self, Files, LAB_CRATES};
+use crate::workspace::{self, Files};
 
 /// A build may take this many times its CPU limit in wall time.
 const WALL_PER_CPU: u64 = 4;
@@ -71,7 +71,7 @@ impl Compiler {
     /// Runs cargo in the workspace at `root`, of which it can write only the folder `target`.
     pub(crate) fn cargo(
         &self,
-        arguments: &[&str],
+        arguments: &[impl AsRef<OsStr>],
         root: &Path,
         stop: &AtomicBool,
     ) -> Result<Output> {
@@ -129,12 +129,6 @@ pub(crate) fn configure(cargo: &mut Command, root: &Path) {
         .env("TMPDIR", root.join("target/tmp"))
         .env("CARGO_INCREMENTAL", "0")
         .env_remove("RUSTFLAGS");
-    // These crates are built once and run thousands of times. Reports need no debug information to name a line.
-    for lab in LAB_CRATES {
-        for setting in ["codegen-units=1", "debug=false"] {
-            cargo.arg(format!("--config=profile.dev.package.{lab}.{setting}"));
-        }
-    }
 }
 
 fn write_wrapper(work: &Path) -> Result<Scratch> {

@@ -2,18 +2,19 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, ExitCode};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context as _, Result};
 use labrecord::{About, Record, Verdict};
 
 use crate::cargo::{self, Build};
 use crate::compiler::Compiler;
+use crate::labs::{Lab, Labs};
 use crate::policy::Policy;
 use crate::print::print;
-use crate::suite::{self, TestBinary};
+use crate::suite::TestBinary;
 use crate::trial::run_all;
-use crate::{confine, parallel, process, workspace};
+use crate::{confine, parallel, workspace};
 
 /// A line of the diagnosis, marked `good`, `note` or `BAD`, and a line of advice unless it is good.
 struct Finding {
@@ -32,10 +33,6 @@ fn note(what: &str, advice: &str) -> Finding {
 fn bad(what: &str, advice: &str) -> Finding {
     Finding { mark: "BAD", ..note(what, advice) }
 }
-
-/// The CPU time for one seed of all tests of a crate that is worth a note: three times what the reference needs.
-const LIMITS: [(&str, Duration); 2] =
-    [("raft", Duration::from_secs(3)), ("kvraft", Duration::from_secs(15))];
 
 /// Seeds of each test in the measurement of speed.
 const SPEED_SEEDS: u64 = 3;
@@ -57,14 +54,17 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     confinement()?.into_iter().for_each(&mut tell);
     sandboxed_build(&root)?.into_iter().for_each(&mut tell);
 
+    let labs = Labs::of_course(&root)?;
     let build = Build { root };
-    let began = Instant::now();
-    let binary = build.tests()?;
-    let abouts = process::describe(binary.command(), &binary.graded()?)?;
-    let (seconds, count) = (began.elapsed().as_secs_f64(), abouts.len());
-    tell(good(format!("the tests build in {seconds:.0} s: {count} graded tests")));
-    speed(&binary, &abouts)?.into_iter().for_each(&mut tell);
-    tell(repeatable(&binary, &abouts)?);
+    for host in labs.binaries() {
+        let began = Instant::now();
+        let binary = build.tests_of(host)?;
+        let abouts = binary.describe(&binary.graded()?, host, &labs)?;
+        let (seconds, count) = (began.elapsed().as_secs_f64(), abouts.len());
+        tell(good(format!("the tests build in {seconds:.0} s: {count} graded tests")));
+        speed(&binary, &abouts, &labs.chosen())?.into_iter().for_each(&mut tell);
+        tell(repeatable(&binary, &abouts)?);
+    }
     Ok(if works { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
@@ -130,14 +130,13 @@ fn sandboxed_build(root: &Path) -> Result<Vec<Finding>> {
     Ok(findings)
 }
 
-fn speed(binary: &TestBinary, abouts: &[About]) -> Result<Vec<Finding>> {
+fn speed(binary: &TestBinary, abouts: &[About], labs: &[&Lab]) -> Result<Vec<Finding>> {
     let records = run_all(abouts, SPEED_SEEDS, false, || binary.command())?;
     let mut findings = Vec::new();
-    for (lab, limit) in LIMITS {
-        let of_lab = |record: &&Record| {
-            suite::crate_and_part(&record.test).is_some_and(|(found, _)| found == lab)
-        };
-        let runs: Vec<&Record> = records.iter().filter(of_lab).collect();
+    for lab in labs {
+        let Some(limit) = lab.cpu_seconds else { continue };
+        let runs: Vec<&Record> =
+            records.iter().filter(|run| lab.parts.contains(&run.part)).collect();
         let failed = runs.iter().filter(|record| record.verdict != Verdict::Pass).count();
         if runs.is_empty() {
             continue;
@@ -146,16 +145,17 @@ fn speed(binary: &TestBinary, abouts: &[About]) -> Result<Vec<Finding>> {
         let seconds = |run: &&Record| run.cpu.map_or(run.wall_seconds, |(cpu, _)| cpu as f64 / 1e6);
         let pass = runs.iter().map(seconds).sum::<f64>() / SPEED_SEEDS as f64;
         let mut said = format!(
-            "{lab}: one seed of all tests takes {:.0} ms of a core (at most {} ms)",
+            "{}: one seed of all tests takes {:.0} ms of a core (at most {} ms)",
+            lab.folder,
             pass * 1e3,
-            limit.as_millis()
+            limit * 1000
         );
         if failed > 0 {
             let runs = runs.len();
             let _ = write!(said, "; {failed} of {runs} runs failed, so this figure means little");
         }
         let advice = "sweeps will be slow; `cargo test` prints a warning if the cause is your code, not this machine";
-        let slow = pass > limit.as_secs_f64();
+        let slow = pass > limit as f64;
         findings.push(if slow { note(&said, advice) } else { good(said) });
     }
     Ok(findings)
@@ -181,7 +181,7 @@ fn compare(twice: &[Record], threads: &[Record]) -> Finding {
         let what = record.report.as_ref().map_or("", |report| &report.observed);
         return bad(
             &format!("{} took different steps the second time: {what}", record.test),
-            "check your Raft for std's clock, threads and HashMap, and for statics; if it uses none, please report it",
+            "check your code for std's clock, threads and HashMap, and for statics; if it uses none, please report it",
         );
     }
     let differs = |other: &&Record| {

@@ -111,6 +111,18 @@ impl Grade {
             || self.tests.iter().any(|test| test.trouble().is_some())
     }
 
+    /// Skips the tests at these positions, whose lab has a problem that other labs do not have. The first test that the
+    /// student sees has the details.
+    pub(crate) fn skip(&mut self, tests: &[usize], problem: &Problem) {
+        for n in tests {
+            self.tests[*n].skipped = Some(format!("not run: {}", problem.title()));
+        }
+        if let Some(first) = tests.iter().find(|n| !self.tests[**n].terms.hidden) {
+            let details = format!("not run: {}\n\n{}", problem.title(), problem.text());
+            self.tests[*first].skipped = Some(details);
+        }
+    }
+
     /// Discards the results that need staff, so that they are tried again.
     pub(crate) fn reopen(&mut self) {
         if self.needs_staff() {

@@ -9,7 +9,7 @@
 //! Each worker takes a test if one is waiting, and otherwise the next submission. So at most one submission for each
 //! worker is under way, and a single submission still uses all workers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -29,13 +29,14 @@ use crate::class::progress::Progress;
 use crate::confine::Confinement;
 use crate::examiner::Examiner;
 use crate::grade::{Grade, Problem, TestGrade};
+use crate::labs::Lab;
 use crate::loops::Loops;
 use crate::outputs::{self, Formats};
-use crate::policy::{Action, Detail, Policy, Terms};
-use crate::scan::{self, Finding};
+use crate::policy::{Action, Choice, Detail, Policy, Terms};
+use crate::scan::{self, Finding, Kind};
 use crate::scratch::Binary;
 use crate::submission::Submission;
-use crate::workspace::Files;
+use crate::workspace::{Files, is_source_of};
 use crate::{hash, parallel};
 
 /// How often results are saved while tests run. `grade.json` is too large to write after each test.
@@ -48,6 +49,9 @@ pub(crate) struct Grading {
     /// A hash of the workspace.
     pub(crate) sources: String,
     pub(crate) policy: Policy,
+    /// The default is not saved, so that gradings from before this setting resume.
+    #[serde(default, skip_serializing_if = "Choice::is_empty")]
+    pub(crate) choice: Choice,
     /// The filters of `--tests`.
     #[serde(default)]
     pub(crate) tests: Vec<String>,
@@ -70,9 +74,12 @@ enum Task<'a> {
     Test(Arc<Built>, usize),
 }
 
+/// The binary of each test that can run, by its position in the grade.
+type Binaries = BTreeMap<usize, Arc<Binary>>;
+
 /// What the tests of a submission share.
 struct Built {
-    binary: Binary,
+    binaries: Binaries,
     loops: Loops,
     underway: Mutex<Underway>,
 }
@@ -99,7 +106,10 @@ impl Grader<'_> {
                 eprintln!("for {what}, {deviation}");
             }
         }
-        let binary = match self.builder.build(&Files::new(), self.examiner.stop) {
+        let labs = self.builder.labs.chosen();
+        let lab =
+            labs.iter().find(|lab| self.builder.is_of(&first.about, lab)).context("no lab")?;
+        let binary = match self.builder.build(lab, &Files::new(), self.examiner.stop) {
             Err(_) if self.is_stopped() => return Ok(()),
             built => built.context("nothing can be built in the sandbox of this machine")?,
         };
@@ -131,33 +141,30 @@ impl Grader<'_> {
     /// Scans and builds a submission, and returns the tests that are left to run.
     fn prepare<'a>(&self, entry: &Entry) -> Result<Vec<Task<'a>>> {
         let began = Instant::now();
-        let submission = Submission::read(&entry.path);
+        let submission = Submission::read_for(&entry.path, &self.builder.labs);
         let mut grade = self.resume(entry, submission.as_ref().ok())?;
         if let Ok(submission) = &submission {
             grade.ignored.clone_from(&submission.ignored);
             grade.passed_over.clone_from(&submission.passed_over);
         }
-        let binary = match submission {
-            _ if (grade.complete && !grade.lacks_replays) || self.is_stopped() => None,
+        let binaries = match submission {
+            _ if (grade.complete && !grade.lacks_replays) || self.is_stopped() => Binaries::new(),
             Ok(submission) => self.build(&submission, &mut grade)?,
             Err(error) => {
                 grade.problem = Some(Problem::unreadable(&error));
-                None
+                Binaries::new()
             }
         };
         let left: Vec<usize> =
-            (0..grade.tests.len()).filter(|n| grade.tests[*n].is_left()).collect();
-        match binary {
-            Some(binary) if !left.is_empty() => {
-                self.progress.stage(&entry.name, "testing");
-                let underway =
-                    Underway { grade, left: left.len(), counted: began, next_checkpoint: began };
-                let underway = Mutex::new(underway);
-                let shared = Arc::new(Built { binary, loops: Loops::default(), underway });
-                Ok(left.into_iter().map(|n| Task::Test(Arc::clone(&shared), n)).collect())
-            }
-            _ => self.finish(&mut grade, binary.as_ref()).map(|()| Vec::new()),
+            binaries.keys().copied().filter(|n| grade.tests[*n].is_left()).collect();
+        if left.is_empty() {
+            return self.finish(&mut grade, &binaries).map(|()| Vec::new());
         }
+        self.progress.stage(&entry.name, "testing");
+        let underway = Underway { grade, left: left.len(), counted: began, next_checkpoint: began };
+        let underway = Mutex::new(underway);
+        let shared = Arc::new(Built { binaries, loops: Loops::default(), underway });
+        Ok(left.into_iter().map(|n| Task::Test(Arc::clone(&shared), n)).collect())
     }
 
     /// Returns the grade that an earlier run has left, without the results that need staff, or else an empty grade.
@@ -190,15 +197,18 @@ impl Grader<'_> {
         })
     }
 
-    fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Option<Binary>> {
+    /// Scans a submission, and builds each lab with the crates that it uses. The tests of a lab that does not compile
+    /// are skipped. If no lab compiles, that is the grade's problem.
+    fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Binaries> {
         let policy = &self.grading.policy;
-        let findings = scan::scan(&submission.files).into_iter();
+        let findings = scan::scan_for(&submission.files, &self.builder.labs).into_iter();
         grade.findings = findings.filter(|found| policy.action(found) != Action::Allow).collect();
-        let rejected = grade.findings.iter().filter(|found| policy.action(found) == Action::Reject);
-        let rejected: Vec<String> = rejected.map(Finding::to_string).collect();
-        if !rejected.is_empty() {
-            grade.problem = Some(Problem::Rejected(rejected.join("\n")));
-            return Ok(None);
+        let mut rejected = grade.findings.clone();
+        rejected.retain(|found| policy.action(found) == Action::Reject);
+        // A file that is not Rust is no attempt to cheat. It only stops the labs that use it.
+        if rejected.iter().any(|found| found.kind != Kind::Unreadable) {
+            grade.problem = Some(rejection(&rejected));
+            return Ok(Binaries::new());
         }
         for test in &mut grade.tests {
             let lab = &test.terms.about.lab;
@@ -208,23 +218,65 @@ impl Grader<'_> {
         }
         self.save(grade)?;
         self.progress.stage(&grade.submission, "building");
-        let build = || self.builder.build(&submission.files, self.examiner.stop);
+
+        let files = scan::scanned(&submission.files);
+        let mut binaries = Binaries::new();
+        let mut built: Vec<(&Lab, Arc<Binary>)> = Vec::new();
+        let mut failed: Vec<(Vec<usize>, Problem)> = Vec::new();
+        // A lab comes before those that it needs, which may then use its binary.
+        for lab in self.builder.labs.chosen().into_iter().rev() {
+            let is_open = |test: &TestGrade| {
+                test.skipped.is_none() && self.builder.is_of(&test.terms.about, lab)
+            };
+            let tests: Vec<usize> =
+                (0..grade.tests.len()).filter(|n| is_open(&grade.tests[*n])).collect();
+            if tests.is_empty() {
+                continue;
+            }
+            let shared = built.iter().find(|(other, _)| self.builder.can_share(lab, other));
+            let shared = shared.map(|(_, binary)| Ok(Arc::clone(binary)));
+            match shared.unwrap_or_else(|| self.build_lab(lab, &files, &rejected).map(Arc::new)) {
+                Ok(binary) => {
+                    binaries.extend(tests.into_iter().map(|n| (n, Arc::clone(&binary))));
+                    built.push((lab, binary));
+                }
+                Err(Problem::Grader(_)) if self.is_stopped() => return Ok(Binaries::new()),
+                Err(problem @ Problem::Grader(_)) => {
+                    grade.problem = Some(problem);
+                    return Ok(Binaries::new());
+                }
+                Err(problem) => failed.push((tests, problem)),
+            }
+        }
+        if binaries.is_empty() {
+            grade.problem = failed.pop().map(|(_, problem)| problem);
+        } else {
+            failed.iter().for_each(|(tests, problem)| grade.skip(tests, problem));
+        }
+        Ok(binaries)
+    }
+
+    fn build_lab(&self, lab: &Lab, files: &Files, rejected: &[Finding]) -> Result<Binary, Problem> {
+        let (crates, _) = self.builder.crates(lab);
+        let mut rejected = rejected.to_vec();
+        rejected.retain(|found| crates.iter().any(|name| is_source_of(name, &found.file)));
+        if !rejected.is_empty() {
+            return Err(rejection(&rejected));
+        }
+        let build = || self.builder.build(lab, files, self.examiner.stop);
         let again = |error: anyhow::Error| {
             if error.is::<CompileError>() || self.is_stopped() { Err(error) } else { build() }
         };
-        grade.problem = match build().or_else(again).map_err(anyhow::Error::downcast) {
-            Ok(binary) => return Ok(Some(binary)),
-            Err(Ok(CompileError(text))) => Some(Problem::Uncompiled(text)),
-            Err(Err(_)) if self.is_stopped() => None,
-            Err(Err(error)) => Some(Problem::Grader(format!("{error:#}"))),
-        };
-        Ok(None)
+        build().or_else(again).map_err(|error| match error.downcast() {
+            Ok(CompileError(text)) => Problem::Uncompiled(text),
+            Err(error) => Problem::Grader(format!("{error:#}")),
+        })
     }
 
     fn test(&self, built: &Built, n: usize) -> Result<()> {
-        let Built { binary, loops, underway } = built;
+        let Built { binaries, loops, underway } = built;
         let open = underway.lock().grade.tests[n].clone();
-        let graded = self.examiner.test(binary, loops, open);
+        let graded = self.examiner.test(&binaries[&n], loops, open);
         let Underway { grade, left, counted, next_checkpoint } = &mut *underway.lock();
         // A test that was stopped does not count as run.
         let counts = !self.is_stopped();
@@ -241,12 +293,12 @@ impl Grader<'_> {
             // A platform may kill this process at any time, and then uses what it finds.
             self.formats.write(grade, &self.out.join(&grade.submission))?;
         }
-        if *left == 0 { self.finish(grade, Some(binary)) } else { Ok(()) }
+        if *left == 0 { self.finish(grade, binaries) } else { Ok(()) }
     }
 
-    fn finish(&self, grade: &mut Grade, binary: Option<&Binary>) -> Result<()> {
-        if let Some(binary) = binary {
-            self.analyse(grade, binary)?;
+    fn finish(&self, grade: &mut Grade, binaries: &Binaries) -> Result<()> {
+        if !binaries.is_empty() {
+            self.analyse(grade, binaries)?;
             grade.lacks_replays = self.is_stopped();
         }
         grade.complete = grade.problem.is_some() || !grade.tests.iter().any(TestGrade::is_left);
@@ -258,10 +310,11 @@ impl Grader<'_> {
     }
 
     /// Writes replays and timelines of the first failures that differ, if the student may see them.
-    fn analyse(&self, grade: &mut Grade, binary: &Binary) -> Result<()> {
+    fn analyse(&self, grade: &mut Grade, binaries: &Binaries) -> Result<()> {
         let folder = self.out.join(&grade.submission).join(outputs::FEEDBACK);
         let mut seen = BTreeSet::new();
-        for test in &mut grade.tests {
+        for (n, binary) in binaries {
+            let test = &mut grade.tests[*n];
             if let Some(failed) = test.failure_to_analyse()
                 && seen.len() < self.grading.policy.replays
                 && seen.insert(failed.signature.clone())
@@ -279,4 +332,8 @@ impl Grader<'_> {
         self.formats.write(grade, &folder)?;
         outputs::write(&folder.join("grade.json"), &(serde_json::to_string(grade)? + "\n"))
     }
+}
+
+fn rejection(findings: &[Finding]) -> Problem {
+    Problem::Rejected(findings.iter().map(Finding::to_string).collect::<Vec<_>>().join("\n"))
 }

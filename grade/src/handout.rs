@@ -1,9 +1,9 @@
 //! `grade handout`: writes and checks the tree that students get.
 //!
 //! ```text
-//!  workspace ── the files that tree.rs lists ─────────┐
+//!  workspace ── what the chosen labs need (tree.rs) ──┐
 //!                                                     ├──▶ tree ──▶ no line of the solution? ──▶ written
-//!  staff/handout/ ── the skeleton, README, Makefile ──┘                 (leak.rs)                   │
+//!  skeletons; staff/handout/: README, Makefile ───────┘                 (leak.rs)                   │
 //!                              every graded test names the missing part ◀── builds ◀── lints ◀──────┘
 //! ```
 //!
@@ -11,6 +11,8 @@
 //! must be safe even if students know how it works. The policy, the hidden tests and the seeds stay secret.
 
 mod leak;
+mod manifests;
+mod pages;
 mod remnants;
 mod tree;
 
@@ -25,6 +27,9 @@ pub use tree::{Reader, staff};
 
 use crate::archive;
 use crate::cargo::{self, Build};
+use crate::labs::packages::Packages;
+use crate::labs::{Lab, Labs};
+use crate::policy::Choice;
 use crate::print::{phase, print};
 use crate::submit::PRISTINE;
 use crate::trial::run_graded;
@@ -36,6 +41,9 @@ pub struct Options {
     /// The folder to write. An earlier hand-out in it is replaced.
     #[arg(long, default_value = "target/handout")]
     out: PathBuf,
+    /// The labs to hand out, such as 2,3, with those that they need [default: `labs` of grade.toml, or else 3,4].
+    #[arg(long, value_delimiter = ',')]
+    labs: Vec<String>,
     /// Write the tree and search it for leaks, but do not build and run it.
     #[arg(long)]
     no_build: bool,
@@ -48,25 +56,43 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let staff = staff(&root)?;
     let folder = std::path::absolute(&options.out)?;
-    let handed_out = write(&staff, Reader::Student, &folder)?;
+    let labs = labs(&staff)?.choose(&options.labs)?;
+    let handed_out = write_for(&staff, Reader::Student, &labs, &folder)?;
+    let names: Vec<&str> = labs.used().iter().map(|lab| &*lab.name).collect();
     let bytes: usize = handed_out.values().map(Vec::len).sum();
     let (files, size) = (handed_out.len(), bytes.div_ceil(1000));
-    print(&format!("{}: {files} files, {size} KB\n", folder.display()));
+    print(&format!("{}: {files} files, {size} KB; labs: {}\n", folder.display(), names.join(", ")));
     if !options.no_build {
         check(&root, &folder)?;
     }
     Ok(ExitCode::SUCCESS)
 }
 
+/// Returns the labs of the staff's workspace, with those chosen that its `grade.toml` names.
+pub fn labs(staff: &Files) -> Result<Labs> {
+    let policy = staff.get("grade.toml").map(|policy| String::from_utf8_lossy(policy));
+    Labs::of(staff)?.with(&Choice::parse(&policy.unwrap_or_default()).context("grade.toml")?)
+}
+
+/// Like [`write_for`], for the labs that `grade.toml` names.
 pub fn write(staff: &Files, reader: Reader, folder: &Path) -> Result<Files> {
-    let mut handed_out = tree::hand_out(staff, reader)?;
-    let mut skeleton = tree::skeleton(staff);
-    if reader == Reader::Grader {
-        // Graders may see hidden tests.
-        let hidden = handed_out.iter().filter(|(path, _)| tree::is_hidden(path));
-        skeleton.extend(hidden.map(|(path, contents)| (path.clone(), contents.clone())));
-    }
-    let secrets = leak::secrets(staff, &skeleton);
+    write_for(staff, reader, &labs(staff)?, folder)
+}
+
+/// Writes the tree of a reader, after searching it for secrets.
+pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> Result<Files> {
+    labs.check(staff)?;
+    let reference = if reader == Reader::Grader { labs.reference() } else { Vec::new() };
+    // The reference of a crate solves every lab that is written in that crate, and needs their libraries.
+    let is_solved = |lab: &&Lab| lab.crates.iter().any(|name| reference.contains(&&**name));
+    let included = labs.chosen().into_iter().chain(labs.all().iter().filter(is_solved));
+    let included: Vec<String> = included.map(|lab| lab.name.clone()).collect();
+    let included = labs.clone().choose(&included)?.and_needed();
+
+    let mut handed_out = tree::hand_out(staff, reader, &included)?;
+    let defaults = if reader == Reader::Student { &included } else { labs };
+    manifests::set_defaults(&mut handed_out, defaults)?;
+    let secrets = leak::secrets(staff, labs, reader);
     let leaks = leak::leaks(&secrets, &handed_out);
     ensure!(leaks.is_empty(), "students would see:\n  {}", leaks.join("\n  "));
     print(&format!("searched for {} secret lines: none is in the tree\n", secrets.len()));
@@ -76,6 +102,16 @@ pub fn write(staff: &Files, reader: Reader, folder: &Path) -> Result<Files> {
         "the tree contains things that only staff can use:\n  {}",
         remnants.join("\n  ")
     );
+    if !reference.is_empty() {
+        // As in the staff's workspace, the skeletons stand in for work that is not handed in.
+        for folder in included.used().into_iter().flat_map(|lab| lab.skeleton.values()) {
+            let files = workspace::below(staff, folder);
+            handed_out
+                .extend(files.map(|(path, text)| (format!("{folder}/{path}"), text.to_vec())));
+        }
+        handed_out = workspace::overlay(&handed_out, &workspace::sources(staff, &reference));
+        print(&format!("the tree has the reference of {}\n", reference.join(", ")));
+    }
     // Writing the tree deletes everything else in the folder.
     let used = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
     ensure!(
@@ -91,6 +127,7 @@ pub fn write(staff: &Files, reader: Reader, folder: &Path) -> Result<Files> {
     let removed = fs::remove_dir_all(&beside);
     handed_out.insert("Cargo.lock".to_owned(), lock?);
     removed.with_context(|| beside.display().to_string())?;
+    manifests::prune_profile(&mut handed_out)?;
     let pristine = archive::pack(&handed_out)?;
     handed_out.insert(PRISTINE.to_owned(), pristine.clone());
     // This file marks a tree that may be replaced. It is written first, so that an interrupted run can be repeated.
@@ -116,22 +153,29 @@ fn check(root: &Path, folder: &Path) -> Result<()> {
     let target = std::path::absolute(cargo::target(root))?;
     let target = target.to_str().context("the target folder's name is not UTF-8")?;
     let env = [("CARGO_TARGET_DIR", target), ("RUSTDOCFLAGS", "-D warnings")];
+    let labs = Labs::read(folder)?;
     // The other crates are the same as in the workspace, where `make lint` checks them.
-    let skeleton = ["--locked", "--quiet", "--no-deps", "-p", "raft", "-p", "kvraft"];
+    let mut skeleton = vec!["--locked", "--quiet", "--no-deps"];
+    skeleton.extend(labs.crates().into_iter().flat_map(|name| ["-p", name]));
+    let packages = Packages::of(&workspace::read(folder)?)?;
+    let tests = labs.binaries().into_iter().flat_map(|lab| ["-p", &packages.0[&lab.tests].name]);
+    let warnings: Vec<&str> = tests.chain(["--all-targets", "--", "-D", "warnings"]).collect();
     let linting = phase("linting the skeleton (about half a minute the first time)", None);
     cargo::run(folder, &["fmt", "--all", "--check"], &[])?;
-    let warnings = ["-p", "labtests", "--all-targets", "--", "-D", "warnings"];
     cargo::run(folder, &[&["clippy"], &skeleton[..], &warnings].concat(), &env)?;
     cargo::run(folder, &[&["doc"], &skeleton[..]].concat(), &env)?;
     drop(linting);
     print("no warnings from rustfmt, clippy and rustdoc\n");
 
     let build = Build { root: folder.to_owned() };
-    let binary = build.tests_in(Path::new(target))?;
-    let records = run_graded(&binary)?;
-    records.iter().try_for_each(names_the_missing_part)?;
-    let first = records.first().and_then(|record| record.report.as_ref());
-    samples_are_current(folder, &first.context("no graded test ran")?.to_string())?;
+    let mut records = Vec::new();
+    for lab in labs.binaries() {
+        let of_lab = run_graded(&build.tests_of_in(lab, Path::new(target))?)?;
+        of_lab.iter().try_for_each(names_the_missing_part)?;
+        let first = of_lab.first().and_then(|record| record.report.as_ref());
+        samples_are_current(folder, lab, &first.context("no graded test ran")?.to_string())?;
+        records.extend(of_lab);
+    }
     let slowest = records.iter().map(|record| record.wall_seconds).fold(0.0, f64::max);
     print(&format!(
         "{} graded tests fail within {slowest:.2} s and name the missing part\n",
@@ -141,11 +185,12 @@ fn check(root: &Path, folder: &Path) -> Result<()> {
 }
 
 /// Checks that the pages which students read first show the report that they will see first.
-fn samples_are_current(folder: &Path, report: &str) -> Result<()> {
+fn samples_are_current(folder: &Path, lab: &Lab, report: &str) -> Result<()> {
     let title = report.lines().next().unwrap_or_default();
-    for page in ["README.md", "book/en/src/start.md", "book/zh/src/start.md"] {
-        let text = fs::read_to_string(folder.join(page)).with_context(|| page.to_owned())?;
-        let (_, sample) = text.split_once(title).with_context(|| format!("{page}: no sample"))?;
+    let in_book = |language| format!("book/{language}/src/{}", lab.page);
+    for page in ["README.md".to_owned(), in_book("en"), in_book("zh")] {
+        let text = fs::read_to_string(folder.join(&page)).unwrap_or_default();
+        let Some((_, sample)) = text.split_once(&format!("\n{title}")) else { continue };
         let sample =
             sample.lines().skip(1).take_while(|line| !["...", "```"].contains(&line.trim()));
         if let Some(line) = sample.into_iter().find(|line| !report.contains(line)) {

@@ -3,10 +3,11 @@
 //! ```text
 //!   workspace ──copy──▶ pristine ──build──▶ test binary ──▶ child process ──socket──▶ Record
 //!                          ▲                                   (limits)     (token)      │
-//!   submission: raft/src, kvraft/src                                                     ▼
+//!   submission: raft/src, kvraft/src, ...                                                ▼
 //!                                              table, grades, Gradescope, JUnit ◀─── scores
 //! ```
 //!
+//! - [`labs`]: the manifests of the labs, and which labs are chosen.
 //! - [`workspace`], [`submission`]: files, and which of them are the student's.
 //! - [`cargo`], [`suite`]: the test binary, and the tests in it.
 //! - [`process`], [`trial`]: run tests in child processes, and collect their records.
@@ -40,6 +41,7 @@ pub mod grade;
 mod grader;
 pub mod handout;
 pub mod hash;
+pub mod labs;
 mod loops;
 pub mod luck;
 pub mod merge;
@@ -52,6 +54,7 @@ mod real;
 pub mod run;
 pub mod scan;
 mod scratch;
+mod sections;
 pub mod shard;
 pub mod similar;
 pub mod submission;

@@ -1,19 +1,22 @@
 //! The grading policy: `grade.toml`.
 
+mod choice;
 mod lenient;
 mod mit;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use labrecord::About;
 use serde::{Deserialize, Serialize};
 
+pub use self::choice::Choice;
 use crate::class::late::{Counts, Late};
 use crate::confine::Sandbox;
+use crate::labs::Labs;
 use crate::scan::{Finding, Kind};
 use crate::{suite, text};
 
@@ -134,6 +137,11 @@ pub struct Terms {
     pub detail: Detail,
 }
 
+fn locate(file: Option<&Path>, root: &Path) -> Option<PathBuf> {
+    let usual = root.join("grade.toml");
+    file.map(Path::to_owned).or(usual.exists().then_some(usual))
+}
+
 fn one() -> f64 {
     1.0
 }
@@ -238,8 +246,7 @@ impl Curve {
 impl Policy {
     /// Reads `file`, or else the policy of the workspace at `root`, if it has one.
     pub fn find(file: Option<&Path>, root: &Path) -> Result<Policy> {
-        let usual = Some(root.join("grade.toml")).filter(|usual| usual.exists());
-        file.or(usual.as_deref()).map_or_else(|| Ok(Policy::default()), Policy::read)
+        locate(file, root).map_or_else(|| Ok(Policy::default()), |file| Policy::read(&file))
     }
 
     /// Returns the policy for the grading after the deadline. Real tests keep their number of seeds, which take 15 s each.
@@ -262,7 +269,7 @@ impl Policy {
     }
 
     pub fn parse(text: &str) -> Result<Policy> {
-        let policy: Policy = lenient::parse(text)?;
+        let policy: Policy = lenient::parse(text, |key| !Choice::has(key))?;
         let (seeds, curve) = (Some(policy.seeds), Some(policy.curve));
         let usual = Exceptions { seeds, curve, ..Exceptions::default() };
         usual.check()?;
@@ -274,7 +281,30 @@ impl Policy {
         Ok(policy)
     }
 
+    /// Like [`terms_for`](Self::terms_for), for Labs 3 and 4.
     pub fn terms(&self, suite: &[About]) -> Result<Vec<Terms>> {
+        self.terms_for(suite, &Labs::default())
+    }
+
+    /// Returns the terms of the tests of the chosen labs. Settings for other labs are ignored, with a warning.
+    pub fn terms_for(&self, suite: &[About], labs: &Labs) -> Result<Vec<Terms>> {
+        let is_left_out = |part: &str| {
+            let is_there = suite.iter().any(|about| about.part == part);
+            let lab = labs.of_part(part).filter(|lab| !is_there && !labs.is_chosen(lab));
+            lab.inspect(|lab| {
+                eprintln!("part {part} is not graded: Lab {} is not chosen", lab.name)
+            })
+            .is_some()
+        };
+        let mut policy = self.clone();
+        policy.parts.retain(|part, _| !is_left_out(part));
+        policy.tests.retain(|test, _| {
+            suite::crate_and_part(test).is_none_or(|(_, part)| !is_left_out(part))
+        });
+        policy.share_points(suite, labs)
+    }
+
+    fn share_points(&self, suite: &[About], labs: &Labs) -> Result<Vec<Terms>> {
         for part in self.parts.keys() {
             let there = suite.iter().any(|about| about.part == *part);
             ensure!(there, "the policy names part {part}, which does not exist");
@@ -290,7 +320,7 @@ impl Policy {
             .filter_map(|(part, policy)| Some((part.clone(), policy.points?)))
             .collect();
         if self.graded == Graded::Mit {
-            self.keep_mits(&mut terms, &mut totals)?;
+            self.keep_mits(&mut terms, &mut totals, labs)?;
         }
         self.warn_of_open_totals(&terms, &totals);
         for (part, points) in totals {
@@ -333,11 +363,21 @@ impl Policy {
     }
 
     /// Removes the tests that [`Graded::Mit`] does not grade, and adds the totals that their parts had.
-    fn keep_mits(&self, terms: &mut Vec<Terms>, totals: &mut BTreeMap<String, f64>) -> Result<()> {
+    fn keep_mits(
+        &self,
+        terms: &mut Vec<Terms>,
+        totals: &mut BTreeMap<String, f64>,
+        labs: &Labs,
+    ) -> Result<()> {
+        let mits: Vec<&str> = labs.chosen().into_iter().flat_map(mit::tests_of).collect();
         // Such as the stress tests, if the policy gives them points.
         let mut other_parts: Vec<String> = totals.keys().cloned().collect();
-        for test in mit::TESTS {
-            let found = terms.iter().find(|terms| terms.about.test == test);
+        // MIT's course has no such lab.
+        for lab in labs.chosen().into_iter().filter(|lab| mit::tests_of(lab).is_empty()) {
+            other_parts.extend(lab.parts.clone());
+        }
+        for test in &mits {
+            let found = terms.iter().find(|terms| terms.about.test == *test);
             let part =
                 &found.with_context(|| format!("MIT's test {test} does not exist"))?.about.part;
             let of_part = terms.iter().filter(|terms| terms.about.part == *part);
@@ -345,7 +385,7 @@ impl Policy {
             other_parts.retain(|other| other != part);
         }
         terms.retain(|terms| {
-            mit::TESTS.contains(&&*terms.about.test)
+            mits.contains(&&*terms.about.test)
                 || self.gives_points(terms)
                 || other_parts.contains(&terms.about.part)
         });

@@ -18,8 +18,9 @@ use crate::class::progress::Progress;
 use crate::class::{Class, Entry, Layout, Tables};
 use crate::examiner::Examiner;
 use crate::grader::{Grader, Grading};
+use crate::labs::Labs;
 use crate::outputs::{self, Formats, classroom50};
-use crate::policy::{Policy, Terms};
+use crate::policy::{Choice, Policy, Terms};
 use crate::print::{phase, print};
 use crate::shard::Shard;
 use crate::workspace::{self, resolved};
@@ -35,7 +36,7 @@ const PRAIRIELEARN_TIME: Duration = Duration::from_secs(570);
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct Options {
-    /// Folders, zips or tars that have `raft/src` and optionally `kvraft/src` at any depth, or a folder of these
+    /// Folders, zips or tars that have the `src` folders of the labs' crates at any depth, or a folder of these
     /// for each student. The names in exports of Canvas, Moodle and Gradescope are understood.
     #[arg(required = true)]
     submissions: Vec<PathBuf>,
@@ -53,6 +54,9 @@ pub struct Options {
     /// Parts or tests, such as 3A or `raft_3A::re_election` [default: all].
     #[arg(long, value_delimiter = ',')]
     tests: Vec<String>,
+    /// The labs to grade, such as 2,3 [default: `labs` of the policy, or else 3,4]. --tests adds those that it names.
+    #[arg(long, value_delimiter = ',')]
+    labs: Vec<String>,
     /// The grading policy [default: grade.toml in the workspace].
     #[arg(long)]
     policy: Option<PathBuf>,
@@ -93,7 +97,12 @@ pub struct Options {
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let is_single = options.formats.names_a_file() || options.metadata.is_some();
     let layout = if is_single { Layout::Single } else { Layout::Class };
-    let mut class = Class::find(&options.submissions, &options.tables, layout)?;
+    // A list needs no workspace.
+    let root = workspace::find(root);
+    let choice = options.choice(root.as_deref().unwrap_or(Path::new(".")))?;
+    let labs = root.as_deref().map_or_else(|_| Ok(Labs::default()), Labs::read)?;
+    let labs = labs.with(&choice)?.and_named_by(&options.tests);
+    let mut class = Class::find(&options.submissions, &options.tables, layout, &labs)?;
     let Some(out) = options.out.as_ref().filter(|_| !options.list) else {
         print(&class.list()?);
         return Ok(ExitCode::SUCCESS);
@@ -103,7 +112,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         "--gradescope, --junit and similar options need exactly one submission"
     );
     let (shard, stop) = (options.shard()?, options.stop()?);
-    let root = workspace::find(root)?;
+    let root = root?;
     let formats = options.formats(&root)?;
     let mut policy = Policy::find(options.policy.as_deref(), &root)?;
     let metadata: Option<Metadata> = options.metadata.as_deref().map(outputs::read).transpose()?;
@@ -124,11 +133,12 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut pristine = workspace::read(&root)?;
     // The policy is compared by itself, because some of it may change when a grading resumes.
     pristine.remove("grade.toml");
-    let grading = options.grading(&out.join("grading.json"), hash::of_files(&pristine), &policy)?;
+    let sources = hash::of_files(&pristine);
+    let grading = options.grading(&out.join("grading.json"), sources, &policy, choice)?;
     let building = (!options.quiet).then(|| phase(cargo::BUILDING, None));
-    let builder = Builder::open(&build, pristine, &policy)?;
+    let builder = Builder::open(&build, pristine, &policy, labs)?;
     drop(building);
-    let terms = selected(&policy, &builder.suite, &options.tests)?;
+    let terms = selected_for(&policy, &builder.suite, &options.tests, &builder.labs)?;
     let confinement = confine::probe()?;
     for what in confinement.missing() {
         eprintln!("not available on this machine: {what}");
@@ -159,11 +169,21 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+/// Like [`selected_for`], for Labs 3 and 4.
+pub fn selected(policy: &Policy, suite: &[About], filters: &[String]) -> Result<Vec<Terms>> {
+    selected_for(policy, suite, filters, &Labs::default())
+}
+
 /// Returns the terms of the tests that `filters` select. Without filters, these are the graded tests, except parts that
 /// the policy gives no points, and the stress tests and real tests that it gives some.
-pub fn selected(policy: &Policy, suite: &[About], filters: &[String]) -> Result<Vec<Terms>> {
+pub fn selected_for(
+    policy: &Policy,
+    suite: &[About],
+    filters: &[String],
+    labs: &Labs,
+) -> Result<Vec<Terms>> {
     let named = suite::select(suite, filters)?;
-    let mut terms = policy.terms(suite)?;
+    let mut terms = policy.terms_for(suite, labs)?;
     terms.retain(|Terms { about, points, .. }| {
         if !filters.is_empty() {
             return named.contains(about);
@@ -206,6 +226,14 @@ fn check_places(root: &Path, out: &Path, build: &Path, submissions: &[PathBuf]) 
 }
 
 impl Options {
+    fn choice(&self, root: &Path) -> Result<Choice> {
+        let mut choice = Choice::find(self.policy.as_deref(), root)?;
+        if !self.labs.is_empty() {
+            choice.labs.clone_from(&self.labs);
+        }
+        Ok(choice)
+    }
+
     fn shard(&self) -> Result<Shard> {
         let shard = match self.shard {
             Some(shard) => shard,
@@ -255,7 +283,13 @@ impl Options {
 
     /// Returns what all submissions have in common, and writes it to `file`. If `file` exists, this run resumes that
     /// grading.
-    fn grading(&self, file: &Path, sources: String, policy: &Policy) -> Result<Grading> {
+    fn grading(
+        &self,
+        file: &Path,
+        sources: String,
+        policy: &Policy,
+        choice: Choice,
+    ) -> Result<Grading> {
         let before: Option<Grading> = file.exists().then(|| outputs::read(file)).transpose()?;
         let secret = match (&self.secret_file, &self.secret, &before) {
             (Some(file), ..) => {
@@ -269,7 +303,7 @@ impl Options {
         ensure!(!secret.is_empty(), "the secret is empty");
         // These two apply to finished grades, so they can change without a test being run again.
         let policy = Policy { late: None, counts: Counts::default(), ..policy.clone() };
-        let grading = Grading { secret, sources, policy, tests: self.tests.clone() };
+        let grading = Grading { secret, sources, policy, choice, tests: self.tests.clone() };
         ensure!(
             before.is_none_or(|before| before == grading),
             "{} belongs to another grading, with other sources, tests, policy or secret",

@@ -4,13 +4,14 @@
 //! system, such as a `static` that all servers of a cluster share, so the scan looks for them in the sources.
 //!
 //! It reads tokens, as the compiler does: it ignores comments and strings, and includes the bodies of macros. It has a
-//! list of the names that may be used (`ALLOWED`), not of those that may not, so it also finds tricks that we have not
+//! list of the names that may be used (`ALLOWED`, and `allowed` in each `lab.toml`), not of those that may not, so it also finds tricks that we have not
 //! thought of. A clean scan is not a proof: see "What cannot be stopped" in `grade/README.md`.
 
 mod test_modules;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 use std::process::ExitCode;
@@ -20,13 +21,15 @@ use proc_macro2::{Delimiter, Group, Ident, Spacing, TokenStream, TokenTree};
 use serde::{Deserialize, Serialize};
 
 use self::test_modules::{Modules, without_test_modules};
+use crate::labs::Labs;
 use crate::print::print;
 use crate::submission::Submission;
 use crate::workspace::{self, Files};
 
 pub fn run(root: &Path) -> Result<ExitCode> {
-    let submission = Submission::of_workspace(&workspace::find(root)?)?;
-    let findings = scan(&submission.files);
+    let root = workspace::find(root)?;
+    let labs = Labs::of_course(&root)?;
+    let findings = scan_for(&Submission::of_workspace_for(&root, &labs)?.files, &labs);
     for finding in &findings {
         print(&format!("{finding}: graders may reject it\n"));
     }
@@ -83,7 +86,8 @@ impl fmt::Display for Finding {
 
 /// The items of each crate that may be used, with all that is below them. Any other name that starts a path is a
 /// module of the submission, or `core` or `alloc`, whose safe items only compute.
-const ALLOWED: [(&str, &str); 7] = [ ("std", STD),
+const ALLOWED: [(&str, &str); 6] = [
+    ("std", STD),
     (
         "labrt",
         "channel::Receiver channel::RecvError channel::RecvTimeoutError channel::Select
@@ -97,12 +101,7 @@ const ALLOWED: [(&str, &str); 7] = [ ("std", STD),
          time::sleep_until",
     ),
     ("labgob", "Bytes DecodeError Decoder Encoder from_bytes to_bytes"),
-    ("labrpc", "ClientEnd NoReply Rpc Service"),
-    // `*` is allowed because everything else is in `harness`, which is refused wherever it is named.
-    (
-        "raftapi",
-        "* ApplyMsg EntryId FollowerView LogIndex NotLeader Persister RaftView RoleView ServerId SnapshotWrite Term",
-    ),
+    ("labrpc", "ClientEnd Dialer NoReply Rpc Service"),
     (
         "tracing",
         "Level debug debug_span enabled error error_span event field info info_span instrument span trace
@@ -122,8 +121,25 @@ const STD: &str = "any array ascii assert assert_eq assert_ne borrow boxed cell 
 /// `module::item`, unless the submission has its own module with that name.
 const PARTLY_ALLOWED: [&str; 6] = ["channel", "collections", "rand", "sync", "thread", "time"];
 
-/// Scans a submission. Modules with `#[cfg(test)]` are skipped, because they are not compiled.
+/// Returns the items that may be used, by crate. A list that begins with `*` allows importing all of a crate.
+pub(crate) fn allowed(labs: &Labs) -> BTreeMap<&str, String> {
+    let mut allowed = BTreeMap::from(ALLOWED.map(|(name, items)| (name, items.to_owned())));
+    for (name, items) in labs.all().iter().flat_map(|lab| &lab.allowed) {
+        let list = allowed.entry(name).or_default();
+        list.push_str(if list.is_empty() { "" } else { " " });
+        list.push_str(items);
+    }
+    allowed
+}
+
+/// Like [`scan_for`], for Labs 3 and 4.
 pub fn scan(files: &Files) -> Vec<Finding> {
+    scan_for(files, &Labs::default())
+}
+
+/// Scans a submission. Modules with `#[cfg(test)]` are skipped, because they are not compiled.
+pub fn scan_for(files: &Files, labs: &Labs) -> Vec<Finding> {
+    let allowed = &allowed(labs);
     let mut findings = Vec::new();
     let parsed: Vec<_> = files.iter().map(|(file, contents)| (file, tokens(contents))).collect();
     let mut modules = Modules::default();
@@ -132,8 +148,13 @@ pub fn scan(files: &Files) -> Vec<Finding> {
     }
     for (file, tokens) in parsed.into_iter().filter(|(file, _)| !modules.is_test_only(file)) {
         if let Some(tokens) = tokens {
-            let mut scanner =
-                Scanner { file, modules: &modules, findings: &mut findings, in_macro: false };
+            let mut scanner = Scanner {
+                file,
+                allowed,
+                modules: &modules,
+                findings: &mut findings,
+                in_macro: false,
+            };
             scanner.stream(without_test_modules(tokens));
         } else {
             let (file, what) = (file.clone(), "the file".to_owned());
@@ -169,6 +190,7 @@ pub(crate) fn tokens(source: &[u8]) -> Option<TokenStream> {
 
 struct Scanner<'a> {
     file: &'a str,
+    allowed: &'a BTreeMap<&'a str, String>,
     modules: &'a Modules,
     findings: &'a mut Vec<Finding>,
     in_macro: bool,
@@ -234,8 +256,7 @@ impl Scanner<'_> {
                 self.found(ident, Kind::Outside, &format!("${name}!"));
             }
             _ => {
-                if !field && let Some((_, allowed)) = ALLOWED.iter().find(|(root, _)| *root == name)
-                {
+                if !field && let Some(allowed) = self.allowed.get(&*name) {
                     let mut path = vec![name.clone()];
                     self.path(&tokens[n + 1..], allowed, &mut path, ident);
                 }

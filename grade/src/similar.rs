@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result, ensure};
 
 use self::fingerprint::{Passage, passages, winnow};
 use crate::class::{Class, Layout, Tables};
+use crate::labs::Labs;
 use crate::print::print;
 use crate::submission::Submission;
 use crate::workspace::Files;
@@ -29,9 +30,12 @@ pub struct Options {
     /// The page to write.
     #[arg(long, short)]
     out: PathBuf,
-    /// The code that all students were given [default: staff/handout in the workspace].
+    /// The code that all students were given [default: the workspace's skeletons].
     #[arg(long)]
     skeleton: Option<PathBuf>,
+    /// The labs to compare, such as 2,3 [default: those of grade.toml].
+    #[arg(long, value_delimiter = ',')]
+    labs: Vec<String>,
     /// Number of pairs to show.
     #[arg(long, default_value_t = 20)]
     pairs: usize,
@@ -59,15 +63,20 @@ struct Pair<'a> {
 }
 
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
+    let root = workspace::find(root);
+    let labs = root.as_deref().map_or_else(|_| Ok(Labs::default()), Labs::of_course)?;
+    let labs = labs.choose(&options.labs)?;
     let skeleton = match &options.skeleton {
-        Some(skeleton) => skeleton.clone(),
-        None => workspace::find(root)?.join(workspace::SKELETON),
+        Some(folder) => Submission::read_for(folder, &labs).context("the skeleton")?.files,
+        None => labs.skeleton(&workspace::read(&root?)?)?,
     };
-    let skeleton = Submission::read(&skeleton).map_err(|error| error.context("the skeleton"))?;
-    let given = hashes(&skeleton.files);
+    ensure!(!skeleton.is_empty(), "this workspace has no skeleton: use --skeleton");
+    let given = hashes(&skeleton);
     let mut works = Vec::new();
-    for entry in Class::find(&options.submissions, &Tables::default(), Layout::Class)?.entries {
-        match Submission::read(&entry.path) {
+    for entry in
+        Class::find(&options.submissions, &Tables::default(), Layout::Class, &labs)?.entries
+    {
+        match Submission::read_for(&entry.path, &labs) {
             Ok(read) => works.push(Work::new(entry.name, entry.student, read.files, &given)),
             Err(error) => eprintln!("skipped {}: {error:#}", entry.name),
         }

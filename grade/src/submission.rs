@@ -1,4 +1,4 @@
-//! A submission: the Rust files of `raft/src` and `kvraft/src` that the compiler reads, and nothing else.
+//! A submission: the Rust files in the `src` folders of the labs' crates that the compiler reads, and nothing else.
 //!
 //! ```text
 //!   folder or archive ──search──▶ workspaces, and archives in it ──choice──▶ one workspace ──modules──▶ Submission
@@ -15,6 +15,7 @@ use std::path::Path;
 
 use anyhow::Result;
 
+use crate::labs::Labs;
 use crate::workspace::Files;
 
 #[derive(Debug, Clone, Default)]
@@ -29,10 +30,30 @@ pub struct Submission {
 
 /// The error for something that can be read, but has no sources of the labs.
 #[derive(Debug, thiserror::Error)]
-#[error("there is no raft/src/lib.rs in it")]
+#[error("there is no {wanted} in it")]
 pub(crate) struct NoWorkspace {
     /// `true` if it has other Rust files, which may be the work in a wrong place.
     pub(crate) has_rust: bool,
+    wanted: String,
+}
+
+/// The crates that a search looks for.
+struct Wanted<'a> {
+    crates: Vec<&'a str>,
+    /// A submission must have one of these.
+    first: Vec<&'a str>,
+}
+
+impl Wanted<'_> {
+    fn of(labs: &Labs) -> Wanted<'_> {
+        Wanted { crates: labs.crates(), first: labs.first_crates() }
+    }
+
+    fn missing(&self, has_rust: bool) -> NoWorkspace {
+        let roots: Vec<String> =
+            self.first.iter().map(|name| format!("{name}/src/lib.rs")).collect();
+        NoWorkspace { has_rust, wanted: roots.join(" or ") }
+    }
 }
 
 /// Largest total size of the files, in bytes.
@@ -42,18 +63,27 @@ pub const MAX_BYTES: usize = 1 << 20;
 pub(crate) const UNUSED: &str = "no `mod` names it";
 
 impl Submission {
-    /// Reads a folder or an archive that has a workspace at any depth, possibly in another archive. It must have a
-    /// `raft/src/lib.rs`, and its sources must not exceed [`MAX_BYTES`] in total.
+    /// Reads a folder or an archive that has a workspace at any depth, possibly in another archive. It must have one of
+    /// [`Labs::first_crates`], and its sources must not exceed [`MAX_BYTES`] in total.
     ///
     /// Sources count before an archive beside them, which is usually left from an earlier `make submit`, and a
     /// workspace counts before those inside it. Any other choice between different versions is an error.
-    pub fn read(path: &Path) -> Result<Submission> {
-        search::anywhere(path)
+    pub fn read_for(path: &Path, labs: &Labs) -> Result<Submission> {
+        search::anywhere(path, &Wanted::of(labs))
     }
 
-    /// Reads the workspace at `root`, and looks at nothing but its `src` folders.
+    /// Like [`read_for`](Self::read_for), for Labs 3 and 4.
+    pub fn read(path: &Path) -> Result<Submission> {
+        Submission::read_for(path, &Labs::default())
+    }
+
+    /// Reads the workspace at `root`, and looks at nothing but the `src` folders of its labs.
     pub fn of_workspace(root: &Path) -> Result<Submission> {
-        search::in_workspace(root)
+        Submission::of_workspace_for(root, &Labs::of_course(root)?)
+    }
+
+    pub(crate) fn of_workspace_for(root: &Path, labs: &Labs) -> Result<Submission> {
+        search::in_workspace(root, &Wanted::of(labs))
     }
 
     pub fn has(&self, lab: &str) -> bool {

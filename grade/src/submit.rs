@@ -1,6 +1,6 @@
 //! `grade submit`: checks a student's work as it will be graded, and packs it.
 //!
-//! Graders use `raft/src` and `kvraft/src` only. So if anything else was changed, this command copies them over the
+//! Graders use only the `src` folders of the labs' crates. So if anything else was changed, this command copies them over the
 //! tree as it was handed out. It then runs every graded test once. Work that depends on a change elsewhere fails
 //! here, before it is graded.
 
@@ -13,11 +13,12 @@ use anyhow::{Context as _, Result, ensure};
 use labrecord::{Record, Verdict};
 
 use crate::cargo::{self, Build, CompileError};
+use crate::labs::Labs;
 use crate::print::print;
 use crate::submission::{MAX_BYTES, Submission, UNUSED, has_extension};
 use crate::suite::crate_and_part;
 use crate::trial::run_graded;
-use crate::workspace::{self, Files, LAB_CRATES};
+use crate::workspace::{self, Files};
 use crate::{archive, scan};
 
 /// The path, in a hand-out, of an archive with the original files.
@@ -37,33 +38,49 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let pristine = fs::read(root.join(PRISTINE))
         .with_context(|| format!("{PRISTINE} is missing; every tree that was handed out has it"))?;
     let pristine = archive::unpack(&pristine).context(PRISTINE)?;
-    let submission = Submission::of_workspace(&root)?;
+    let labs = Labs::of(&pristine)?;
+    let submission = Submission::of_workspace_for(&root, &labs)?;
     for (path, why) in &submission.ignored {
         print(&format!("ignored: {path}: {why}\n"));
     }
-    let changes = changed_elsewhere(&pristine, &workspace::read(&root)?);
+    let changes = changed_elsewhere(&pristine, &workspace::read(&root)?, &labs.crates());
     for (path, what) in &changes {
         print(&format!("ignored: {path}: {what}\n"));
     }
-    for finding in scan::scan(&submission.files) {
+    for finding in scan::scan_for(&submission.files, &labs) {
         print(&format!("{finding}: graders may reject it\n"));
     }
 
     let is_as_graded = changes.is_empty() && submission.ignored.values().all(|why| why == UNUSED);
-    let binary = if is_as_graded {
-        Build { root }.tests()
-    } else {
-        let folder = std::path::absolute(cargo::target(&root))?.join("submit");
-        let copy = folder.join("tree");
-        workspace::write(&workspace::overlay(&pristine, &submission.files), &copy)?;
+    let mut target = std::path::absolute(cargo::target(&root))?;
+    let mut build = Build { root };
+    if !is_as_graded {
+        build.root = target.join("submit/tree");
+        workspace::write(&workspace::overlay(&pristine, &submission.files), &build.root)?;
         print("building your work in the tree as it was handed out\n");
         // This must not be the student's target folder, because cargo would confuse the crates of the two trees.
-        Build { root: copy }.tests_in(&folder.join("build"))
-    };
-    let binary = binary.map_err(|error| {
-        if error.is::<CompileError>() { error.context("nothing was packed") } else { error }
-    })?;
-    print(&table(&run_graded(&binary)?)?);
+        target.push("submit/build");
+    }
+    let mut records = Vec::new();
+    let mut uncompiled = Vec::new();
+    for lab in labs.binaries() {
+        let built =
+            if is_as_graded { build.tests_of(lab) } else { build.tests_of_in(lab, &target) };
+        match built {
+            Ok(binary) => records.extend(run_graded(&binary)?),
+            Err(error) if error.is::<CompileError>() => uncompiled.push((lab, error)),
+            Err(error) => return Err(error),
+        }
+    }
+    if records.is_empty() && !uncompiled.is_empty() {
+        return Err(uncompiled.remove(0).1.context("nothing was packed"));
+    }
+    for (lab, error) in uncompiled {
+        let hosted = labs.all().iter().filter(|other| other.shares_binary_with(lab));
+        let parts: Vec<&str> = hosted.flat_map(|lab| &lab.parts).map(String::as_str).collect();
+        print(&format!("{} cannot be tested: your work {error}\n\n", parts.join(", ")));
+    }
+    print(&table(&records)?);
 
     let packed = archive::pack(&submission.files)?;
     let size = packed.len();
@@ -77,17 +94,22 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 }
 
 /// Lists files outside the student's folders that differ from those handed out.
-fn changed_elsewhere(pristine: &Files, present: &Files) -> Vec<(String, &'static str)> {
+fn changed_elsewhere(pristine: &Files, present: &Files, crates: &[&str]) -> Vec<(String, String)> {
+    let only = format!(
+        "only {}/src {} handed in",
+        crates.join("/src and "),
+        if crates.len() == 1 { "is" } else { "are" }
+    );
     let mut changed = Vec::new();
     for path in pristine.keys().chain(present.keys().filter(|path| !pristine.contains_key(*path))) {
         let what = match (pristine.get(path), present.get(path)) {
-            _ if LAB_CRATES.iter().any(|lab| workspace::is_source_of(lab, path)) => continue,
+            _ if crates.iter().any(|lab| workspace::is_source_of(lab, path)) => continue,
             (Some(_), None) => "you deleted it; grading restores it",
             (Some(old), Some(new)) if old != new => "you changed it; grading uses the original",
-            (None, _) if has_extension(path, "rs") => "only raft/src and kvraft/src are handed in",
+            (None, _) if has_extension(path, "rs") => &only,
             _ => continue,
         };
-        changed.push((path.clone(), what));
+        changed.push((path.clone(), what.to_owned()));
     }
     changed
 }

@@ -6,6 +6,9 @@ use std::process::{Command, Stdio};
 use anyhow::{Context as _, Result, ensure};
 use labrecord::About;
 
+use crate::labs::{Lab, Labs};
+use crate::process;
+
 #[derive(Debug, Clone)]
 pub struct TestBinary {
     pub path: PathBuf,
@@ -49,6 +52,17 @@ impl TestBinary {
         Ok(tests)
     }
 
+    /// Describes those of these tests that belong to the chosen labs. This is the binary of the lab `host`.
+    pub fn describe(&self, tests: &[String], host: &Lab, labs: &Labs) -> Result<Vec<About>> {
+        let mut chosen = Vec::new();
+        for about in process::describe(self.command(), tests)? {
+            if labs.is_chosen(labs.of_test(&about, host)?) {
+                chosen.push(about);
+            }
+        }
+        Ok(chosen)
+    }
+
     fn list(&self, more: &[&str]) -> Result<Vec<String>> {
         let mut command = self.command();
         command.args(["--list", "--format", "terse"]).args(more);
@@ -73,6 +87,11 @@ pub fn crate_and_part(name: &str) -> Option<(&str, &str)> {
     let is_part = matches!(part.as_bytes(), [digit, letter]
         if digit.is_ascii_digit() && letter.is_ascii_uppercase());
     is_part.then_some((lab, part))
+}
+
+/// Sorts the tests of several binaries by part. Stress tests have none, and come last.
+pub fn sort(suite: &mut [About]) {
+    suite.sort_by_key(|about| (!is_graded(&about.test), about.part == "real", about.part.clone()));
 }
 
 pub fn is_hidden(name: &str) -> bool {

@@ -1,3 +1,4 @@
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write as _;
 use std::num::NonZeroUsize;
@@ -13,21 +14,23 @@ use labrecord::{About, Record, Seed, Verdict};
 use parking_lot::Mutex;
 use serde_json::json;
 
-use crate::cargo::Build;
+use crate::cargo::{Build, OPTIMIZED};
+use crate::labs::Labs;
 use crate::print::{phase, print};
 use crate::process::Limits;
 use crate::shard::Shard;
+use crate::suite::TestBinary;
 use crate::tally::{Plan, Sweep};
 use crate::trial::Trial;
-use crate::{hash, parallel, process, suite, workspace};
+use crate::{hash, parallel, suite, workspace};
 
 /// Run tests on many seeds, on all cores, to bound their failure rate.
 ///
 /// Each test starts with the seeds that `cargo test` uses. Ctrl-C ends the sweep and prints the results so far.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Parts or tests, such as 3A or `raft_3A::re_election`, or `torture` for the stress tests [default: all
-    /// graded tests].
+    /// Parts or tests, such as 3A or `raft_3A::re_election`, or `torture` for the stress tests [default: the
+    /// graded tests of the labs in grade.toml].
     tests: Vec<String>,
     /// Number of seeds for each test [default: 100, or no limit with --time].
     #[arg(long, short = 'n')]
@@ -108,8 +111,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let runs = options.runs.or(options.time.is_none().then_some(RUNS));
     let root = workspace::find(root)?;
     let plan = Plan { sources: hash::of_files(&workspace::read(&root)?), runs, fresh };
-    let binary = Build { root }.tests()?;
-    let suite = process::describe(binary.command(), &binary.graded_and_stress()?)?;
+    let labs = Labs::of_course(&root)?.narrowed_to(&options.tests);
+    let (suite, binaries) = build(&Build { root }, &labs)?;
     let abouts = suite::select(&suite, &options.tests)?;
     let open = |file: &PathBuf| {
         let log = File::options().create(true).append(true).open(file);
@@ -148,7 +151,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         let trial = Trial { about, seeds: &seeds, check_determinism: false, limits };
         let mut written = Ok(());
         let ended = trial.run(
-            || Ok(binary.command()),
+            || Ok(binaries[&about.test].command()),
             |record| {
                 if written.is_ok() {
                     written = add(&record);
@@ -173,32 +176,59 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(if sweep.failures() > 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// Runs hunts side by side. They print their own progress and reports.
-fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
-    const HUNTS: [&str; 3] = ["raft", "snapshots", "kv"];
-    for test in &options.tests {
-        ensure!(
-            HUNTS.contains(&test.as_str()),
-            "`{test}` is not a hunt; there are {}",
-            HUNTS.join(", ")
-        );
+/// Returns the graded tests and the stress tests of the chosen labs, and the binary of each by its name.
+fn build(build: &Build, labs: &Labs) -> Result<(Vec<About>, BTreeMap<String, TestBinary>)> {
+    let mut suite = Vec::new();
+    let mut binaries = BTreeMap::new();
+    for lab in labs.binaries() {
+        let binary = build.tests_of(lab)?;
+        for about in binary.describe(&binary.graded_and_stress()?, lab, labs)? {
+            binaries.insert(about.test.clone(), binary.clone());
+            suite.push(about);
+        }
     }
-    let chosen = HUNTS
-        .iter()
-        .filter(|hunt| options.tests.is_empty() || options.tests.iter().any(|test| test == *hunt));
+    suite::sort(&mut suite);
+    Ok((suite, binaries))
+}
+
+/// Runs the hunts of each test binary side by side. They print their own progress and reports.
+fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
+    let build = Build { root: workspace::find(root)? };
+    let labs = Labs::of_course(&build.root)?;
+    let known: Vec<&str> = labs.all().iter().flat_map(|lab| &lab.hunts).map(|it| &**it).collect();
+    ensure!(!known.is_empty(), "these labs have no hunts");
+    for test in &options.tests {
+        ensure!(known.contains(&&**test), "`{test}` is not a hunt; there are {}", known.join(", "));
+    }
     let seed = options.fresh_word(Shard::WHOLE)?.map(|word| Seed::derived(&word, 0));
     let seconds = options.time.map_or(60, |time| time.as_secs().max(1));
-    let build = Build { root: workspace::find(root)? };
-    let mut command = if seconds < 60 { build.tests() } else { build.optimized_tests() }?.command();
-    command.args(chosen.map(|hunt| format!("hunt::{hunt}"))).args([
-        "--exact",
-        "--nocapture",
-        "--test-threads=3",
-    ]);
-    command.env("LAB_HUNT", seconds.to_string()).env("LAB_CORPUS", corpus);
-    command.envs(seed.map(|seed| ("LAB_SEED", seed.to_string())));
-    eprintln!("hunting for {seconds} s; each hunt ends at its first failure");
-    Ok(if command.status()?.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+
+    let mut hunts = options.tests.clone();
+    if hunts.is_empty() {
+        hunts.extend(labs.chosen().iter().flat_map(|lab| lab.hunts.clone()));
+    }
+    let mut passed = true;
+    for host in labs.all() {
+        let hosted = labs.all().iter().filter(|lab| lab.shares_binary_with(host));
+        let hosted: Vec<&String> = hosted.flat_map(|lab| &lab.hunts).collect();
+        let tests = hunts.extract_if(.., |hunt| hosted.contains(&&*hunt));
+        let tests: Vec<String> = tests.map(|hunt| format!("hunt::{hunt}")).collect();
+        if tests.is_empty() {
+            continue;
+        }
+        let mut cargo = build.command_for(host);
+        if seconds >= 60 {
+            cargo.args(OPTIMIZED);
+        }
+        let mut command = build.run_with_progress(cargo)?.command();
+        command.args(&tests).args(["--exact", "--nocapture"]);
+        command.arg(format!("--test-threads={}", tests.len().max(2)));
+        command.env("LAB_HUNT", seconds.to_string()).env("LAB_CORPUS", corpus);
+        command.envs(seed.map(|seed| ("LAB_SEED", seed.to_string())));
+        eprintln!("hunting for {seconds} s; each hunt ends at its first failure");
+        passed &= command.status()?.success();
+    }
+    Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Divides a sweep into chunks of one test and some of its seeds. Tests take turns, so that a sweep that is cut short

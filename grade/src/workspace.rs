@@ -1,28 +1,34 @@
 //! The files of a workspace: finds them, reads them into memory, and writes them elsewhere.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::{Context as _, Result};
 use walkdir::{DirEntry, WalkDir};
 
+use crate::labs::MANIFEST;
+
 /// Files by their path relative to a folder, with `/` between names.
 pub type Files = BTreeMap<String, Vec<u8>>;
 
-/// The crates whose `src` folders students write.
+/// The crates whose `src` folders students write in Labs 3 and 4.
+#[deprecated(note = "use `labs::Labs::crates`")]
 pub const LAB_CRATES: [&str; 2] = ["raft", "kvraft"];
-
-/// The folder of the staff's workspace with the sources that students start from.
-pub(crate) const SKELETON: &str = "staff/handout/";
 
 /// Folders at the top of a workspace that are not sources.
 const SKIPPED: [&str; 2] = ["target", ".git"];
 
-/// Returns the workspace that contains `start`: the folder with `tests/lab/main.rs`.
+/// Returns the workspace that contains `start`: the folder with `tests/lab/main.rs`, or with the folders of labs.
 pub fn find(start: &Path) -> Result<PathBuf> {
     let start = resolved(start)?;
-    let root = start.ancestors().find(|folder| folder.join("tests/lab/main.rs").is_file());
+    let has_a_lab = |folder: &Path| {
+        let mut entries = fs::read_dir(folder).into_iter().flatten().flatten();
+        folder.join("Cargo.toml").is_file()
+            && entries.any(|entry| entry.path().join(MANIFEST).is_file())
+    };
+    let is_root = |folder: &&Path| folder.join("tests/lab/main.rs").is_file() || has_a_lab(folder);
+    let root = start.ancestors().find(is_root);
     let root =
         root.with_context(|| format!("{} is not inside a raftlab workspace", start.display()));
     root.map(Path::to_owned)
@@ -82,16 +88,27 @@ pub fn write(files: &Files, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns a workspace in which the `src` folders of [`LAB_CRATES`] are replaced by those that the submission
-/// has.
+/// Returns a workspace in which the `src` folders that the submission has are replaced.
 pub fn overlay(pristine: &Files, submission: &Files) -> Files {
+    let crates: BTreeSet<&str> =
+        submission.keys().filter_map(|path| Some(path.split_once("/src/")?.0)).collect();
     let mut files = pristine.clone();
-    for lab in LAB_CRATES {
-        if submission.keys().any(|path| is_source_of(lab, path)) {
-            files.retain(|path, _| !is_source_of(lab, path));
-        }
-    }
+    files.retain(|path, _| !crates.iter().any(|name| is_source_of(name, path)));
     files.extend(submission.clone());
+    files
+}
+
+/// Returns the files in a folder, by their paths within it.
+pub fn below<'a>(files: &'a Files, folder: &str) -> impl Iterator<Item = (&'a str, &'a [u8])> {
+    files.iter().filter_map(move |(path, contents)| {
+        Some((path.strip_prefix(folder)?.strip_prefix('/')?, &**contents))
+    })
+}
+
+/// Returns the files in the `src` folders of these crates.
+pub fn sources(files: &Files, crates: &[&str]) -> Files {
+    let mut files = files.clone();
+    files.retain(|path, _| crates.iter().any(|name| is_source_of(name, path)));
     files
 }
 

@@ -1,35 +1,40 @@
 # The commands that you will use most. `make help` lists them.
 
 RUNS ?= 100
-PARTS := 3A 3B 3C 3D 4A 4B
+PARTS := {{parts}}
+CRATES := {{crates}}
 GRADE := cargo run -p grade --
 .DEFAULT_GOAL := help
 
 help: ## list these commands
 	@grep -hE '^[0-9A-Za-z% -]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
 
-3A: ## run the tests of part 3A (also 3B, 3C, 3D, 4A, 4B)
-3B 3C 3D 4A 4B 3A:
+{{first part}}: ## run the tests of a part: {{parts}}
+$(PARTS):
 	cargo test $@
 
 lint: ## check format and clippy, and find code that graders reject, for example because it escapes the simulation
 	cargo fmt --all --check
-	cargo clippy -p raft -p kvraft -- -D warnings
+	cargo clippy $(addprefix -p ,$(CRATES)) -- -D warnings
 	$(GRADE) scan
 
-sweep: ## run every test on many seeds: make sweep PART=3B RUNS=1000
+sweep: ## run every test on many seeds: make sweep PART={{first part}} RUNS=1000
 	$(GRADE) sweep $(PART) --fresh --runs $(RUNS)
 
+# lab 3: from here
 hunt: TIME := 1m
-hunt: ## steer faults towards rare states: make hunt TIME=10m ONLY=raft (or snapshots, kv)
+hunt: ## steer faults towards rare states: make hunt TIME=10m ONLY=raft
 	$(GRADE) sweep --hunt --fresh --time $(TIME) $(ONLY)
 
+# lab 3: to here
+# lab 4: from here
 real: ## test the service in real processes, with sockets, disks and faults (needs Lab 4)
 	cargo test real
 
 cluster: ## run three servers for Redis clients, with a live page
 	cargo run -p raftd -- cluster --page
 
+# lab 4: to here
 doctor: ## check whether this machine can run the lab
 	$(GRADE) doctor
 
@@ -40,6 +45,6 @@ book: ## build the lab book in both languages: target/book/index.html (needs mdB
 	book/build
 
 doc: ## open the documentation of the lab's crates in a browser
-	cargo doc --open --no-deps -p raft -p kvraft -p raftapi -p labrt -p labrpc -p labgob
+	cargo doc --open --no-deps $(addprefix -p ,$(CRATES) {{libraries}} labrt labrpc labgob)
 
 .PHONY: help $(PARTS) lint sweep hunt real cluster doctor submit book doc

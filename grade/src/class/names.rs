@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::{Entry, Layout, sheet};
 use crate::archive::stream::without_ending;
+use crate::labs::Labs;
 use crate::submission::{NoWorkspace, Submission};
 use crate::workspace::resolved;
 use crate::{hash, text};
@@ -47,7 +48,7 @@ pub(super) enum Platform {
 
 /// Returns the submissions at these paths. One is named after its student; if a student has several, `@` and a label
 /// follow.
-pub(super) fn entries(paths: &[PathBuf], layout: Layout) -> Result<Vec<Entry>> {
+pub(super) fn entries(paths: &[PathBuf], layout: Layout, labs: &Labs) -> Result<Vec<Entry>> {
     let absolute = |path: &PathBuf| {
         path.metadata().and_then(|_| resolved(path)).with_context(|| path.display().to_string())
     };
@@ -63,13 +64,15 @@ pub(super) fn entries(paths: &[PathBuf], layout: Layout) -> Result<Vec<Entry>> {
             Layout::Single => own.push(entry),
             Layout::Class => {
                 own.extend(
-                    submissions_at(path)?.into_iter().map(|path| Entry { path, ..entry.clone() }),
+                    submissions_at(path, labs)?
+                        .into_iter()
+                        .map(|path| Entry { path, ..entry.clone() }),
                 );
             }
         }
     }
     for own in by_student.values_mut().filter(|own| own.len() > 1) {
-        skip_what_is_not_work(own);
+        skip_what_is_not_work(own, labs);
         if own.len() > 1 {
             add_labels(own);
         }
@@ -114,9 +117,10 @@ fn entry(path: &Path, paths: &[PathBuf]) -> Result<Entry> {
 }
 
 /// Returns the archives and workspaces in a student's folder if there are several, or else the path itself.
-fn submissions_at(path: &Path) -> Result<Vec<PathBuf>> {
+fn submissions_at(path: &Path, labs: &Labs) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
-    if path.is_dir() && !path.join("raft/src").exists() {
+    let is_workspace = labs.first_crates().iter().any(|name| path.join(name).join("src").exists());
+    if path.is_dir() && !is_workspace {
         for child in fs::read_dir(path).with_context(|| path.display().to_string())? {
             let child = child?;
             let name = file_name(&child.path());
@@ -129,27 +133,28 @@ fn submissions_at(path: &Path) -> Result<Vec<PathBuf>> {
         }
     }
     if found.len() > 1 {
-        found.retain(|child| is_work(child));
+        found.retain(|child| is_work(child, labs));
     }
     Ok(if found.len() > 1 { found } else { vec![path.to_owned()] })
 }
 
 /// An export may have a report or a text beside an archive, which must not count as the last submission. A student
 /// who has only these keeps one, so that staff look at it.
-fn skip_what_is_not_work(own: &mut Vec<Entry>) {
-    let mut others: Vec<Entry> = own.extract_if(.., |entry| !is_work(&entry.path)).collect();
+fn skip_what_is_not_work(own: &mut Vec<Entry>, labs: &Labs) {
+    let mut others: Vec<Entry> = own.extract_if(.., |entry| !is_work(&entry.path, labs)).collect();
     if own.is_empty() {
         own.push(others.remove(0));
     }
     for other in others {
-        eprintln!("{}: skipped, since it has no raft/src", other.path.display());
+        let folders = labs.first_crates().join("/src or ");
+        eprintln!("{}: skipped, since it has no {folders}/src", other.path.display());
     }
 }
 
 /// Returns `true` if a path has a workspace, or may have one that cannot be read.
-fn is_work(path: &Path) -> bool {
-    match Submission::read(path).map_err(anyhow::Error::downcast) {
-        Err(Ok(NoWorkspace { has_rust })) => has_rust && path.is_file(),
+fn is_work(path: &Path, labs: &Labs) -> bool {
+    match Submission::read_for(path, labs).map_err(anyhow::Error::downcast) {
+        Err(Ok(NoWorkspace { has_rust, .. })) => has_rust && path.is_file(),
         _ => true,
     }
 }

@@ -21,7 +21,12 @@ fn time(text: &str) -> Time {
 
 fn find(paths: &[PathBuf], roster: Option<&Path>, times: Option<&Path>) -> Result<Class> {
     let (roster, times) = (roster.map(Path::to_owned), times.map(Path::to_owned));
-    Class::find(paths, &Tables { roster, times, ..Tables::default() }, Layout::Class)
+    Class::find(
+        paths,
+        &Tables { roster, times, ..Tables::default() },
+        Layout::Class,
+        &Labs::default(),
+    )
 }
 
 /// Creates empty files, and lists the class. The part of each path before `|` is what `grade run` is given.
@@ -128,7 +133,7 @@ fn links_in_a_students_folder_are_not_submissions() {
     workspace::write(&files, &folder.0).unwrap();
     symlink("../ada", folder.0.join("eve/mine")).unwrap();
     symlink("../bob.tgz", folder.0.join("eve/mine.tgz")).unwrap();
-    let entries = names::entries(&[folder.0.join("eve")], Layout::Class).unwrap();
+    let entries = names::entries(&[folder.0.join("eve")], Layout::Class, &Labs::default()).unwrap();
     assert!(entries.len() == 1 && entries[0].path.ends_with("eve"), "{entries:?}");
 }
 

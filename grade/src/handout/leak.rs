@@ -2,23 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::tree::{HIDDEN, is_hidden};
+use super::Reader;
+use crate::labs::{Labs, crates_of};
 use crate::workspace::Files;
-
-/// Secret files: the solution and its tests, the buggy servers, and hidden tests.
-const SECRET: [&str; 8] = [
-    "kvraft/examples/",
-    "kvraft/src/",
-    "kvraft/tests/",
-    "raft/src/",
-    "raft/tests/",
-    "staff/mutants/right/",
-    "staff/mutants/wrong/",
-    HIDDEN,
-];
-
-/// The tests that students see.
-const TESTS: &str = "tests/lab/";
 
 /// The minimum length of a line that counts, without indentation. Shorter lines are too common.
 const MIN_LENGTH: usize = 24;
@@ -26,25 +12,44 @@ const MIN_LENGTH: usize = 24;
 /// The number of consecutive secret lines that are a leak. Short lines between them are ignored.
 const RUN: usize = 3;
 
-/// Returns the lines of secret files, each with its place, except those that do not count and those that are also in
-/// the `skeleton`.
-pub(super) fn secrets(staff: &Files, skeleton: &Files) -> BTreeMap<String, String> {
+/// Returns the lines that a reader must not see, each with its place: those of the solutions of all labs and their
+/// tests, of the buggy servers, and of hidden tests. Lines that are also in a skeleton are no secret.
+pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<String, String> {
+    let is_in = |folders: &[String], path: &str| folders.iter().any(|it| path.starts_with(it));
+    let mut secret = Vec::new();
+    let mut hidden = Vec::new();
+    let mut tests = Vec::new();
+    let mut skeletons = Vec::new();
+    for name in crates_of(labs.all()) {
+        secret.extend(["examples", "src", "tests"].map(|folder| format!("{name}/{folder}/")));
+    }
+    for lab in labs.all() {
+        secret.extend(["right", "wrong"].map(|folder| format!("{}/{folder}/", lab.mutants)));
+        hidden.push(lab.hidden());
+        tests.push(format!("{}/", lab.tests));
+        skeletons.extend(lab.skeleton.values().map(|folder| format!("{folder}/")));
+    }
+    let lines_in = |folders: &[String]| -> BTreeSet<String> {
+        let files = staff.iter().filter(|(path, _)| is_in(folders, path) && !is_in(&hidden, path));
+        files.flat_map(|(_, contents)| lines_that_count(contents)).map(|(_, line)| line).collect()
+    };
+    let in_tests = lines_in(&tests);
+    let in_skeletons = lines_in(&skeletons);
+
     let mut secrets = BTreeMap::new();
-    let tests = staff.iter().filter(|(path, _)| path.starts_with(TESTS));
-    let tests = tests.flat_map(|(_, contents)| lines_that_count(contents));
-    let tests: BTreeSet<String> = tests.map(|(_, line)| line).collect();
-    let is_secret = |path: &str| SECRET.iter().any(|folder| path.starts_with(folder));
-    for (path, contents) in staff.iter().filter(|(path, _)| is_secret(path)) {
+    for (path, contents) in staff {
+        let is_hidden = is_in(&hidden, path) && reader == Reader::Student;
+        if !is_hidden && !is_in(&secret, path) {
+            continue;
+        }
         for (number, line) in lines_that_count(contents) {
             // A hidden test may be similar to a visible one.
-            if !(is_hidden(path) && tests.contains(&line)) {
-                // If a line of the solution is also in a patch, its place in the solution is kept.
+            let is_public = in_skeletons.contains(&line) || (is_hidden && in_tests.contains(&line));
+            if !is_public {
+                // If a line of the solution is also in a patch, the first place is kept.
                 secrets.entry(line).or_insert_with(|| format!("{path}:{number}"));
             }
         }
-    }
-    for (_, line) in skeleton.values().flat_map(|contents| lines_that_count(contents)) {
-        secrets.remove(&line);
     }
     secrets
 }
@@ -93,8 +98,11 @@ fn bake_a_cake(&mut self, oven: &Oven) {
     #[test]
     fn three_lines_of_the_solution_are_a_leak() {
         let skeleton = "fn bake_a_cake(&mut self, oven: &Oven) {\n    todo!()\n}\n";
-        let staff = files([("raft/src/election.rs", SOLUTION)]);
-        let secrets = secrets(&staff, &files([("raft/src/election.rs", skeleton)]));
+        let staff = files([
+            ("raft/src/election.rs", SOLUTION),
+            ("staff/handout/raft/src/election.rs", skeleton),
+        ]);
+        let secrets = secrets(&staff, &Labs::default(), Reader::Student);
         let copied = format!("//! A harness.\n\nmod tests {{\n{SOLUTION}}}\n");
         let two = "let dough = self.flour + self.eggs;\nself.cake = warm.bake(dough, Minutes(40));";
         let tree = files([("labrpc/src/lib.rs", &copied), ("labrpc/src/end.rs", two)]);
@@ -112,7 +120,7 @@ fn bake_a_cake(&mut self, oven: &Oven) {
             ("tests/lab/raft_3B.rs", SOLUTION),
             ("tests/hidden/raft_3B.rs", &format!("{SOLUTION}{own}")),
         ]);
-        let secrets = secrets(&staff, &Files::new());
+        let secrets = secrets(&staff, &Labs::default(), Reader::Student);
         assert_eq!((leaks(&secrets, &staff).len(), secrets.len()), (1, 1));
     }
 }

@@ -1,4 +1,4 @@
-//! Creates the trees for students and for external graders: selects files of the workspace, and edits some.
+//! Creates the trees for students and for external graders: selects the files that the chosen labs need.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -6,11 +6,14 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::submission::has_extension;
-use crate::workspace::{self, Files, LAB_CRATES};
+use super::{manifests, pages};
+use crate::labs::packages::Packages;
+use crate::labs::{Lab, Labs, MANIFEST, crates_of};
+use crate::sections;
+use crate::workspace::{self, Files};
 
-/// Files and folders that are handed out. A new file must be added here if students need it.
-const HANDED_OUT: [&str; 43] = [
+/// What every tree has, besides the packages that its labs need.
+const COMMON: [&str; 17] = [
     ".config/",
     ".gitattributes",
     ".gitignore",
@@ -20,69 +23,46 @@ const HANDED_OUT: [&str; 43] = [
     "Cargo.toml",
     "LICENSE-APACHE",
     "LICENSE-MIT",
-    "book/",
+    "book/build",
+    "book/en/",
+    "book/figures/",
+    "book/theme/",
+    "book/zh/",
     "clippy.toml",
-    "grade/Cargo.toml",
-    "grade/clippy.toml",
-    "grade/src/",
-    "kvraft/Cargo.toml",
-    "labgob/",
-    "labrpc/",
-    "labrt/",
-    "harness/linearize/",
-    "raft/Cargo.toml",
-    "raftapi/",
-    "raftd/Cargo.toml",
-    "raftd/clippy.toml",
-    "raftd/src/",
     "rustfmt.toml",
-    "tests/Cargo.toml",
-    "harness/disk/",
-    "harness/host/",
-    "harness/log/",
-    "harness/page/",
-    "harness/real/",
-    "harness/record/",
-    "harness/runner/",
-    "harness/spec/",
-    "harness/stress/",
-    "harness/system/",
-    "harness/tester/",
-    "harness/world/",
-    "harness/run/",
     "tests/filters.rs",
-    "tests/lab/",
-    "harness/timeline/Cargo.toml",
-    "harness/timeline/src/",
 ];
 
-/// What external graders need in addition: hidden tests and the policy.
-const GRADER_FILES: [&str; 2] = [HIDDEN, "grade.toml"];
+/// Exceptions: pages for staff, and systematic exploration, which needs a working Raft.
+const EXCLUDED: [&str; 5] = [
+    "book/*/src/staff/",
+    "grade/CLASS.md",
+    "grade/PLATFORMS.md",
+    "grade/README.md",
+    "tests/lab/search.rs",
+];
 
-pub(super) const HIDDEN: &str = "tests/hidden/";
+/// The folders of a library that nothing depends on.
+const NOT_BUILT: [&str; 7] =
+    ["benches/", "book/", "browser/", "examples/", "mutants/", "skeleton/", "tests/"];
 
-/// Exceptions: pages for staff, and code that needs a working Raft, such as systematic exploration and the scenarios
-/// of the book's figures.
-const EXCLUDED: [&str; 4] =
-    ["book/en/src/staff/", "book/scenarios/", "book/zh/src/staff/", "tests/lab/search.rs"];
+/// The package of Labs 3 and 4. Instructors keep files of their own in it, so only its sources are handed out.
+const FIRST_TESTS: &str = "tests";
 
-/// Files in this folder replace those with the same path in the workspace: the skeleton, README and Makefile.
-const OVERLAY: &str = "staff/handout/";
+/// The package with which `cargo test` reaches several packages of tests.
+pub(super) const ALL_TESTS: &str = "tests/all";
 
-/// The reader of a tree. No reader gets the solution.
+/// Files in this folder are added to the tree: the README, the Makefile and [`ALL_TESTS`].
+const OVERLAY: &str = "staff/handout";
+
+/// The reader of a tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reader {
-    /// Students do not get the hidden tests.
+    /// Students get neither the hidden tests nor any solution.
     Student,
-    /// An external grader, such as Gradescope.
+    /// An external grader, such as Gradescope. It gets only the solutions that the policy's `reference` names.
     Grader,
 }
-
-/// Comments around lines that are removed from every tree.
-const STAFF_LINES: [&str; 2] = ["staff: from here", "staff: to here"];
-
-/// Comments around lines that are removed for students.
-const HIDDEN_LINES: [&str; 2] = ["hidden: from here", "hidden: to here"];
 
 /// Reads the staff's workspace. In a git repository it skips untracked files. Lines end in LF, even if those of
 /// the checkout do not.
@@ -106,131 +86,144 @@ pub fn staff(root: &Path) -> Result<Files> {
         }
     }
     ensure!(
-        !skeleton(&files).is_empty(),
+        !Labs::of(&files)?.skeleton(&files)?.is_empty(),
         "{} is not the staff's workspace: it has no skeleton",
         root.display()
     );
     Ok(files)
 }
 
-pub(super) fn hand_out(staff: &Files, reader: Reader) -> Result<Files> {
-    let mut tree = Files::new();
-    for (path, contents) in staff.iter().filter(|(path, _)| is_handed_out(path, reader)) {
-        let mut contents = without(STAFF_LINES, path, contents)?;
+/// Returns the tree with the chosen labs and those that they need. All crates of students are skeletons.
+pub(super) fn hand_out(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
+    let cut = |path: &str, contents: &[u8]| {
+        let mut contents = sections::without("staff", path, contents)?;
         if reader == Reader::Student {
-            contents = without(HIDDEN_LINES, path, &contents)?;
+            contents = sections::without("hidden", path, &contents)?;
         }
-        tree.insert(path.clone(), without_staff(path, contents));
+        sections::of_labs(labs, path, &contents)
+    };
+    let mut cargo_manifests = Files::new();
+    for (path, contents) in staff.iter().filter(|(path, _)| path.contains("/Cargo.")) {
+        cargo_manifests.insert(path.clone(), cut(path, contents)?);
     }
-    tree.extend(skeleton(staff));
-    let folders: BTreeSet<&str> =
-        tree.keys().filter_map(|path| path.strip_suffix("/Cargo.toml")).collect();
-    let manifest = tree.get("Cargo.toml").context("there is no Cargo.toml")?;
-    let manifest = with_members(&String::from_utf8_lossy(manifest), &folders)?;
-    // Without another version, cargo would confuse the crates of the two trees in a shared target folder.
-    let version = concat!("\nversion = \"", env!("CARGO_PKG_VERSION"));
-    let manifest = manifest.replacen(version, &format!("{version}+handout"), 1);
-    tree.insert("Cargo.toml".to_owned(), manifest.into_bytes());
+    let packages = Packages::of(&cargo_manifests)?;
+    let selection =
+        Selection { labs, reader, needed: needed(&packages, labs)?, packages: &packages };
+
+    let mut tree = Files::new();
+    for (path, contents) in staff {
+        if let Some(place) = selection.place_of(path) {
+            tree.insert(place, cut(path, contents)?);
+        }
+    }
+    tree.extend(
+        labs.skeleton(staff)?.into_iter().filter(|(path, _)| {
+            labs.crates().iter().any(|name| workspace::is_source_of(name, path))
+        }),
+    );
+    pages::adapt(&mut tree, labs);
+    manifests::adapt(&mut tree)?;
     Ok(tree)
 }
 
-/// Returns the files of the overlay, with the paths they get in the tree.
-pub(super) fn skeleton(staff: &Files) -> Files {
-    let overlaid = |path: &String| path.strip_prefix(OVERLAY).map(str::to_owned);
-    staff.iter().filter_map(|(path, text)| Some((overlaid(path)?, text.clone()))).collect()
-}
-
-pub(super) fn is_hidden(path: &str) -> bool {
-    path.starts_with(HIDDEN)
-}
-
-fn is_handed_out(path: &str, reader: Reader) -> bool {
-    let named = |entry: &str| path == entry || (entry.ends_with('/') && path.starts_with(entry));
-    let any = |entries: &[&str]| entries.iter().any(|entry| named(entry));
-    (any(&HANDED_OUT) && !any(&EXCLUDED)) || (reader == Reader::Grader && any(&GRADER_FILES))
-}
-
-/// Removes the lines between the comments `begin` and `end`, and the comments.
-fn without([begin, end]: [&str; 2], path: &str, contents: &[u8]) -> Result<Vec<u8>> {
-    let Ok(text) = str::from_utf8(contents) else { return Ok(contents.to_vec()) };
-    let mut kept = String::new();
-    let mut inside = false;
-    for line in text.split_inclusive('\n') {
-        let comment = line
-            .trim()
-            .trim_start_matches(['/', '#', ' ', '<', '!', '-'])
-            .trim_end_matches(['-', '>', ' ']);
-        if comment == begin || comment == end {
-            ensure!(inside == (comment == end), "{path}: `{comment}` has no counterpart");
-            inside = !inside;
-        } else if !inside {
-            kept.push_str(line);
+/// Returns the folders of the packages that the chosen labs need.
+fn needed<'a>(packages: &'a Packages, labs: &Labs) -> Result<BTreeSet<&'a str>> {
+    let mut needed = packages.needed_by("grade");
+    for lab in labs.used() {
+        for folder in lab.packages.iter().chain([&lab.tests]) {
+            needed.extend(packages.needed_by(folder));
         }
     }
-    ensure!(!inside, "{path}: `{begin}` has no counterpart");
-    Ok(kept.into_bytes())
-}
-
-const WORKSPACE_LINTS: &str = "[lints]\nworkspace = true\n";
-
-/// Students' crates have no lints about style or documentation. `clippy.toml` adds what escapes the simulation.
-const STUDENT_LINTS: &str =
-    "[lints]\nrust.unsafe_code = \"deny\"\nclippy.significant_drop_in_scrutinee = \"warn\"\n";
-
-/// Removes links to the staff's pages and to buggy servers from pages of the book, and mentions of the solution and
-/// the staff's lints from manifests.
-fn without_staff(path: &str, contents: Vec<u8>) -> Vec<u8> {
-    let is_page = path.starts_with("book/") && has_extension(path, "md");
-    if !is_page && !path.ends_with("Cargo.toml") {
-        return contents;
+    for name in crates_of(labs.all()) {
+        ensure!(
+            !needed.contains(name) || labs.crates().contains(&name),
+            "the chosen labs cannot be handed out without the crate {name}: a package of theirs depends on it"
+        );
     }
-    let text = String::from_utf8_lossy(&contents);
-    if !is_page {
-        let is_students =
-            path.split_once('/').is_some_and(|(folder, _)| LAB_CRATES.contains(&folder));
-        return text
-            .replace(WORKSPACE_LINTS, if is_students { STUDENT_LINTS } else { WORKSPACE_LINTS })
-            .replace(": the reference solution, which students replace with their own", "")
-            .into_bytes();
+    Ok(needed)
+}
+
+/// Decides which files of the workspace are handed out.
+struct Selection<'a> {
+    labs: &'a Labs,
+    reader: Reader,
+    packages: &'a Packages,
+    /// The folders of the packages to hand out.
+    needed: BTreeSet<&'a str>,
+}
+
+impl Selection<'_> {
+    /// Returns the path of a file in the tree, or `None` if it is left out.
+    fn place_of(&self, path: &str) -> Option<String> {
+        let used = self.labs.used();
+        let is_for_others = |lab: &Lab| !used.contains(&lab) && matches_any(&lab.files, path);
+        if matches_any(&EXCLUDED, path) || self.labs.all().iter().any(is_for_others) {
+            return None;
+        }
+        for lab in self.labs.all() {
+            let is_used = used.contains(&lab);
+            if lab.skeleton.values().chain([&lab.mutants]).any(|it| inside(it, path).is_some()) {
+                return None;
+            }
+            if path.starts_with(&lab.hidden()) {
+                let is_graded = used.iter().any(|other| other.tests == lab.tests);
+                return (is_graded && self.reader == Reader::Grader).then(|| path.to_owned());
+            }
+            let Some(own) = inside(&lab.folder, path) else { continue };
+            if own == MANIFEST {
+                return is_used.then(|| path.to_owned());
+            }
+            if let Some((language, page)) = inside("book", own).and_then(|it| it.split_once('/')) {
+                return is_used.then(|| format!("book/{language}/src/{}/{page}", lab.folder));
+            }
+        }
+        if let Some(place) = inside(OVERLAY, path) {
+            let has_several = used.iter().any(|lab| lab.tests != FIRST_TESTS);
+            return (has_several || inside(ALL_TESTS, place).is_none()).then(|| place.to_owned());
+        }
+        let is_wanted = if path.starts_with("tests/lab/") {
+            self.needed.contains(FIRST_TESTS)
+        } else if path == "grade.toml" {
+            self.reader == Reader::Grader
+        } else {
+            matches_any(&COMMON, path)
+                || used.iter().any(|lab| matches_any(&lab.files, path))
+                || self.is_needed_by_its_package(path)
+        };
+        is_wanted.then(|| path.to_owned())
     }
-    let is_staffs = |line: &&str| line.contains("](staff/") || line.contains("< staff/mutants");
-    // The last column of the tables on this page has the numbers of buggy servers.
-    let has_numbers = path.ends_with("debugging/symptoms.md");
-    let narrow = |line: &str| match line.trim_end().trim_end_matches('|').rsplit_once('|') {
-        Some((rest, _)) if has_numbers && line.starts_with('|') => format!("{rest}|\n"),
-        _ => line.to_owned(),
-    };
-    let kept = text.split_inclusive('\n').filter(|line| !is_staffs(line));
-    let kept = kept.map(narrow).collect::<String>();
-    // The skeleton that a page quotes is in the student's own sources.
-    kept.replace(",from=staff/handout/", ",from=").into_bytes()
-}
 
-/// Removes members that are not in the tree from the manifest of the workspace.
-fn with_members(manifest: &str, folders: &BTreeSet<&str>) -> Result<String> {
-    const MEMBERS: &str = "\nmembers = [";
-    let (before, rest) = manifest.split_once(MEMBERS).context("Cargo.toml lists no members")?;
-    let (members, after) = rest.split_once(']').context("the list of members does not end")?;
-    let members: Vec<&str> = members
-        .split(',')
-        .map(str::trim)
-        .filter(|name| folders.contains(name.trim_matches('"')))
-        .collect();
-    Ok(format!("{before}{MEMBERS}{}]{after}", members.join(", ")))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn lines_between_comments_are_removed() {
-        let without = |text: &str| without(STAFF_LINES, "x", text.as_bytes());
-        // On one line, because this file is itself handed out.
-        let text = "a\n// staff: from here\nb\n  // staff: to here\n<!-- staff: from here -->\n# staff: to here\nc\n";
-        assert_eq!(without(text).unwrap(), b"a\nc\n");
-        for half in ["// staff: from here\n", "x\n# staff: to here\n"] {
-            assert!(without(half).is_err(), "{half}");
+    fn is_needed_by_its_package(&self, path: &str) -> bool {
+        // Folders are sorted, so the last match is the innermost.
+        let mut folders = self.packages.0.keys().rev();
+        let Some((folder, file)) = folders.find_map(|it| Some((&**it, inside(it, path)?))) else {
+            return false;
+        };
+        if !self.needed.contains(folder) {
+            false
+        } else if folder == FIRST_TESTS || self.labs.crates().contains(&folder) {
+            file == "Cargo.toml"
+        } else if self.labs.all().iter().any(|lab| lab.tests == folder) {
+            true
+        } else {
+            !matches_any(&NOT_BUILT, file)
         }
     }
+}
+
+/// Returns the rest of a path that is in a folder.
+fn inside<'a>(folder: &str, path: &'a str) -> Option<&'a str> {
+    path.strip_prefix(folder)?.strip_prefix('/')
+}
+
+/// Returns `true` if a path is one of these files, or in one of these folders, which end in `/`. A `*` stands for one name.
+fn matches_any(patterns: &[impl AsRef<str>], path: &str) -> bool {
+    patterns.iter().any(|pattern| {
+        let mut names = path.split('/');
+        let is_next = |wanted: &str| {
+            names.next().is_some_and(|name| wanted == name || wanted == "*" || wanted.is_empty())
+        };
+        let pattern = pattern.as_ref();
+        pattern.split('/').all(is_next) && (pattern.ends_with('/') || names.next().is_none())
+    })
 }

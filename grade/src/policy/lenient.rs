@@ -7,12 +7,14 @@ use toml::de::{DeTable, DeValue, Deserializer};
 
 use crate::text;
 
-/// Errors quote the line, as those of `toml` do.
-pub(super) fn parse<T: DeserializeOwned>(text: &str) -> Result<T> {
+/// Parses the top-level keys that `is_wanted` accepts. Errors quote the line, as those of `toml` do.
+pub(super) fn parse<T: DeserializeOwned>(text: &str, is_wanted: fn(&str) -> bool) -> Result<T> {
     // Text from a web page or a word processor.
     let text = text::normalized(text).replace(['“', '”'], "\"").replace(['‘', '’'], "'");
     let mut root = DeTable::parse(&text)?;
     tidy_table(root.get_mut(), "", &text)?;
+    let keys = std::mem::take(root.get_mut()).into_iter();
+    root.get_mut().extend(keys.filter(|(key, _)| is_wanted(key.get_ref())));
     T::deserialize(Deserializer::from(root)).map_err(|mut error| {
         error.set_input(Some(&text));
         error.into()

@@ -1,5 +1,16 @@
 //! The tests of MIT 6.5840's labs of 2024, by their names here.
 
+use crate::labs::Lab;
+use crate::suite::crate_and_part;
+
+/// Returns MIT's tests of a lab. Those of Labs 3 and 4 are listed here, because workspaces without manifests need them.
+pub(super) fn tests_of(lab: &Lab) -> Vec<&str> {
+    let is_of_lab = |test: &&str| {
+        crate_and_part(test).is_some_and(|(_, part)| lab.parts.iter().any(|own| own == part))
+    };
+    TESTS.into_iter().filter(is_of_lab).chain(lab.mit.iter().map(String::as_str)).collect()
+}
+
 pub(super) const TESTS: [&str; 51] = [
     "raft_3A::initial_election",
     "raft_3A::re_election",

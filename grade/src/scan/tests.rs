@@ -2,7 +2,6 @@ use std::path::Path;
 
 use super::*;
 use crate::fixtures::files;
-use crate::workspace::{LAB_CRATES, is_source_of};
 
 fn found(text: &str) -> Vec<(Kind, String)> {
     let found = scan(&files([("raft/src/lib.rs", text)]));
@@ -140,13 +139,17 @@ fn a_file_that_is_not_rust_is_found() {
 #[test]
 fn honest_submissions_pass() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    for folder in
-        [".", "staff/handout", "staff/mutants/designs/timers", "grade/tests/attacks/honest"]
-    {
-        let mut files = workspace::read(&root.join(folder)).unwrap();
-        files.retain(|path, _| LAB_CRATES.iter().any(|lab| is_source_of(lab, path)));
+    let labs = Labs::read(root).unwrap();
+    let names: Vec<String> = labs.all().iter().map(|lab| lab.name.clone()).collect();
+    let labs = labs.choose(&names).unwrap();
+    let mut submissions = vec![labs.skeleton(&workspace::read(root).unwrap()).unwrap()];
+    for folder in [".", "staff/mutants/designs/timers", "grade/tests/attacks/honest"] {
+        let files = workspace::read(&root.join(folder)).unwrap();
+        submissions.push(workspace::sources(&files, &labs.crates()));
+    }
+    for files in submissions {
         assert!(!files.is_empty());
-        assert_eq!(scan(&files), [], "{folder}");
+        assert_eq!(scan_for(&files, &labs), []);
     }
 }
 

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use super::{MAX_BYTES, NoWorkspace, Submission, UNUSED, modules};
-use crate::workspace::LAB_CRATES;
+use super::{MAX_BYTES, Submission, UNUSED, Wanted, modules};
 
 /// Number of ignored paths that are named.
 const MAX_IGNORED: usize = 50;
@@ -42,24 +41,24 @@ struct Version {
 }
 
 impl Found {
-    pub(super) fn choose(mut self) -> Result<Submission> {
+    pub(super) fn choose(mut self, wanted: &Wanted) -> Result<Submission> {
         let (mut first, mut rest) = (Vec::<Version>::new(), Vec::new());
         for (path, sources) in self.workspaces {
             let has_lib = |lab: &&str| sources.contains_key(&format!("{lab}/src/lib.rs"));
-            if !LAB_CRATES.iter().any(has_lib) {
+            if !wanted.crates.iter().any(has_lib) {
                 self.others.extend(sources.keys().map(|name| (format!("{path}{name}"), UNUSED)));
                 continue;
             }
             // The paths are sorted, so a workspace follows the one that it is in.
             let is_inner = first.last().is_some_and(|outer| path.starts_with(&outer.path));
             let versions = if is_inner { &mut rest } else { &mut first };
-            versions.push(Version { path, work: used(sources) });
+            versions.push(Version { path, work: used(sources, wanted) });
         }
         let archives = self.archives.into_iter().map(|(path, work)| Version { path, work });
         if first.is_empty() { &mut first } else { &mut rest }.extend(archives);
 
         let mut first = first.into_iter();
-        let chosen = first.next().ok_or(NoWorkspace { has_rust: self.has_rust })?;
+        let chosen = first.next().ok_or_else(|| wanted.missing(self.has_rust))?;
         let (copies, rivals): (Vec<_>, Vec<_>) = first.partition(|other| other.equals(&chosen));
         if !rivals.is_empty() {
             let paths = [&chosen].into_iter().chain(&rivals).take(MAX_VERSIONS);
@@ -94,16 +93,16 @@ impl Version {
 }
 
 /// Returns the sources that the compiler reads.
-fn used(mut sources: Sources) -> Result<Submission> {
+fn used(mut sources: Sources, wanted: &Wanted) -> Result<Submission> {
     let mut work = Submission::default();
-    for (path, handed_in_as) in modules::needed(&sources) {
+    for (path, handed_in_as) in modules::needed(&sources, &wanted.crates) {
         match sources.remove(&handed_in_as) {
             Some(Source::Text(text)) => drop(work.files.insert(path, text)),
             Some(Source::Unavailable(why)) => bail!("{handed_in_as} is {why}"),
             None => {}
         }
     }
-    ensure!(work.has("raft"), NoWorkspace { has_rust: true });
+    ensure!(wanted.first.iter().any(|name| work.has(name)), wanted.missing(true));
     let bytes: usize = work.files.values().map(Vec::len).sum();
     ensure!(bytes <= MAX_BYTES, "its sources have {bytes} bytes; the limit is {MAX_BYTES}");
     work.ignored = sources.into_keys().map(|path| (path, UNUSED.to_owned())).collect();

@@ -8,11 +8,11 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
 use super::choice::{Source, Sources};
 use crate::scan::{self, is_ident, is_punct, plain};
-use crate::workspace::{LAB_CRATES, is_source_of};
+use crate::workspace::is_source_of;
 
 /// Returns the paths that the compiler reads, each with the path that was handed in. These differ in letter case if the
 /// student's file system ignores it.
-pub(super) fn needed(sources: &Sources) -> BTreeMap<String, String> {
+pub(super) fn needed(sources: &Sources, crates: &[&str]) -> BTreeMap<String, String> {
     let by_lower_case: BTreeMap<String, &String> =
         sources.keys().map(|path| (path.to_ascii_lowercase(), path)).collect();
     let find = |path: &String| {
@@ -20,7 +20,7 @@ pub(super) fn needed(sources: &Sources) -> BTreeMap<String, String> {
         sources.get_key_value(path).or_else(similar)
     };
     let mut needed = BTreeMap::new();
-    for lab in LAB_CRATES {
+    for lab in crates {
         let mut declared = Declared::default();
         declared.files.push((format!("{lab}/src/lib.rs"), format!("{lab}/src")));
         while let Some((path, folder)) = declared.files.pop() {

@@ -9,10 +9,10 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use walkdir::WalkDir;
 
 use super::choice::{Found, Source};
-use super::{MAX_BYTES, NoWorkspace, Submission, has_extension};
+use super::{MAX_BYTES, NoWorkspace, Submission, Wanted, has_extension};
 use crate::archive::stream::{self, Budget, Format, Member, NOT_REGULAR};
 use crate::submit::PRISTINE;
-use crate::workspace::{LAB_CRATES, is_source_of};
+use crate::workspace::is_source_of;
 
 /// Largest total size of what is read into memory: sources, used or not, and archives within archives.
 const MAX_KEPT: usize = 64 << 20;
@@ -32,6 +32,7 @@ struct Spent {
 }
 
 struct Search<'a> {
+    wanted: &'a Wanted<'a>,
     found: Found,
     spent: &'a Spent,
     /// Archives within the submission have their own limits, so that they cannot fail the sources beside them.
@@ -39,33 +40,34 @@ struct Search<'a> {
     nesting: usize,
 }
 
-pub(super) fn anywhere(path: &Path) -> Result<Submission> {
+pub(super) fn anywhere(path: &Path, wanted: &Wanted) -> Result<Submission> {
     let (spent, spent_within) = (&Spent::default(), &Spent::default());
-    let mut search = Search { found: Found::default(), spent, spent_within, nesting: 0 };
+    let mut search = Search { wanted, found: Found::default(), spent, spent_within, nesting: 0 };
     if path.is_dir() {
         search.folder(path, |_| true)?;
-        return search.found.choose();
+        return search.found.choose(wanted);
     }
     let name = path.to_string_lossy();
     let mut file = File::open(path).with_context(|| name.to_string())?;
-    ensure!(is_archive(&name, &stream::head(&mut file)?), NoWorkspace { has_rust: false });
+    ensure!(is_archive(&name, &stream::head(&mut file)?), wanted.missing(false));
     search.archive(file)
 }
 
-pub(super) fn in_workspace(root: &Path) -> Result<Submission> {
+pub(super) fn in_workspace(root: &Path, wanted: &Wanted) -> Result<Submission> {
     let spent = &Spent::default();
-    let mut search = Search { found: Found::default(), spent, spent_within: spent, nesting: 0 };
+    let mut search =
+        Search { wanted, found: Found::default(), spent, spent_within: spent, nesting: 0 };
     search.folder(root, |path| {
         let mut names = path.split('/');
-        names.next().is_some_and(|name| LAB_CRATES.contains(&name))
+        names.next().is_some_and(|name| wanted.crates.contains(&name))
             && names.next().is_none_or(|name| name == "src")
     })?;
-    search.found.choose()
+    search.found.choose(wanted)
 }
 
 impl Search<'_> {
     /// Links are not followed: they could lead to the grader's own files, or to another student's.
-    fn folder(&mut self, root: &Path, is_wanted: fn(&str) -> bool) -> Result<()> {
+    fn folder(&mut self, root: &Path, is_wanted: impl Fn(&str) -> bool) -> Result<()> {
         let mut entries = WalkDir::new(root).min_depth(1).sort_by_file_name().into_iter();
         while let Some(entry) = entries.next() {
             let entry = entry?;
@@ -77,7 +79,7 @@ impl Search<'_> {
                     entries.skip_current_dir();
                 }
             } else if kind.is_dir() {
-                if let Some(folder) = clutter(&format!("{path}/")) {
+                if let Some(folder) = clutter(&format!("{path}/"), self.wanted) {
                     self.ignore(folder, NOT_A_SOURCE);
                     entries.skip_current_dir();
                 }
@@ -113,17 +115,17 @@ impl Search<'_> {
             }
             Ok(())
         })?;
-        self.found.choose()
+        self.found.choose(self.wanted)
     }
 
     /// Keeps a source, or notes that a file is ignored. If it is an archive, returns the bytes that were read of it.
     fn take(&mut self, path: &str, member: Member) -> Result<Option<Vec<u8>>> {
-        if let Some(folder) = clutter(path) {
+        if let Some(folder) = clutter(path, self.wanted) {
             self.ignore(folder, NOT_A_SOURCE);
             return Ok(None);
         }
         self.found.has_rust |= has_extension(path, "rs");
-        if let Some((root, name)) = split(path).filter(|_| path.len() <= MAX_PATH)
+        if let Some((root, name)) = split(path, self.wanted).filter(|_| path.len() <= MAX_PATH)
             && is_plain(name)
             && has_extension(name, "rs")
         {
@@ -181,7 +183,13 @@ impl Search<'_> {
     fn within(&self) -> Result<Search<'_>> {
         ensure!(self.nesting < MAX_NESTING, "it is inside too many archives");
         let (spent, nesting) = (self.spent_within, self.nesting + 1);
-        Ok(Search { found: Found::default(), spent, spent_within: spent, nesting })
+        Ok(Search {
+            wanted: self.wanted,
+            found: Found::default(),
+            spent,
+            spent_within: spent,
+            nesting,
+        })
     }
 
     fn add_archive(&mut self, path: &str, within: Result<Submission>) {
@@ -210,8 +218,8 @@ fn shortened(path: &str) -> &str {
 }
 
 /// Splits `lab/raft/src/log.rs` into the workspace, `lab/`, and the rest. Returns `None` outside the `src` folders.
-fn split(path: &str) -> Option<(&str, &str)> {
-    let is_in_src = |rest: &str| LAB_CRATES.iter().any(|lab| is_source_of(lab, rest));
+fn split<'a>(path: &'a str, wanted: &Wanted) -> Option<(&'a str, &'a str)> {
+    let is_in_src = |rest: &str| wanted.crates.iter().any(|lab| is_source_of(lab, rest));
     let starts = path.match_indices('/').map(|(slash, _)| slash + 1);
     let start = [0].into_iter().chain(starts).find(|start| is_in_src(&path[*start..]))?;
     Some(path.split_at(start))
@@ -219,8 +227,8 @@ fn split(path: &str) -> Option<(&str, &str)> {
 
 /// Returns the start of a path up to a file or folder that tools make, such as `lab/target/`. These can have copies of
 /// the sources. A module may have any name.
-fn clutter(path: &str) -> Option<&str> {
-    let outside_src = split(path).map_or(path, |(root, _)| root);
+fn clutter<'a>(path: &'a str, wanted: &Wanted) -> Option<&'a str> {
+    let outside_src = split(path, wanted).map_or(path, |(root, _)| root);
     let mut end = 0;
     for name in outside_src.split_inclusive('/') {
         end += name.len();

@@ -6,6 +6,7 @@
 mod common;
 mod handout;
 mod hidden;
+mod labs;
 mod mistakes;
 mod newcomer;
 mod submit;

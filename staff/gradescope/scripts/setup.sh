@@ -41,5 +41,5 @@ cd "$root/source/workspace"
 CARGO_TARGET_DIR=$root/grader cargo build --quiet --locked --release -p grade
 # Grading the hand-out builds everything that submissions share.
 "$root/grader/release/grade" run "$root/source/workspace" --root "$root/source/workspace" \
-    --build "$root/build" --out "$root/warm" --tests raft_3A
+    --build "$root/build" --out "$root/warm" --tests "$(cat "$root/source/first-part")"
 rm -rf "$root/warm"

@@ -1,6 +1,6 @@
 //! Packs the autograder for Gradescope, PrairieLearn or Classroom 50. `grade/PLATFORMS.md` has the recipes.
 //!
-//! No package contains the solution, so no submission can find it there.
+//! No package contains a solution, unless the policy's `reference` asks for it.
 
 mod classroom50;
 mod gradescope;
@@ -33,7 +33,7 @@ struct Options {
     /// The secret of an earlier package, to keep its seeds [default: a new one].
     #[arg(long)]
     secret: Option<String>,
-    /// The labs, parts or tests to grade, such as `raft_3` or 3A,3B [default: all].
+    /// The labs, parts or tests to grade, such as `raft_3` or 3A,3B [default: the labs of grade.toml].
     #[arg(long, value_delimiter = ',')]
     tests: Vec<String>,
     /// The platform's time limit. A grading stops before it, and keeps the points so far [default: 10m; 15m for

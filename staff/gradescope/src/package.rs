@@ -7,11 +7,12 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use grade::cargo::{self, Build};
 use grade::handout::{self, Reader};
+use grade::labs::Labs;
 use grade::policy::{Policy, Terms};
 use grade::print::print;
 use grade::submit::PRISTINE;
 use grade::workspace::{self, Files};
-use grade::{process, run, suite};
+use grade::{run, suite};
 use humantime::format_duration;
 
 use crate::vendor::vendor;
@@ -20,6 +21,7 @@ pub(crate) struct Package {
     root: PathBuf,
     /// The files of the staff's workspace.
     pub(crate) staff: Files,
+    labs: Labs,
     pub(crate) secret: String,
     /// The filters for `grade run --tests`.
     pub(crate) tests: Vec<String>,
@@ -50,7 +52,9 @@ impl Package {
         time_limit: Option<Duration>,
     ) -> Result<Package> {
         ensure!(!secret.trim().is_empty(), "the secret is empty");
-        Ok(Package { staff: handout::staff(&root)?, root, secret, tests, time_limit })
+        let staff = handout::staff(&root)?;
+        let labs = handout::labs(&staff)?.and_named_by(&tests);
+        Ok(Package { staff, labs, root, secret, tests, time_limit })
     }
 
     /// Checks and prints the time limit.
@@ -75,17 +79,24 @@ impl Package {
     /// Checks the policy and the filters against the tests that `reader` gets, and prints what is graded. Returns the
     /// points of each part.
     pub(crate) fn parts(&self, reader: Reader) -> Result<Vec<(String, f64)>> {
-        let binary = Build { root: self.root.clone() }.tests()?;
-        let mut names = binary.gradable()?;
-        let all = names.len();
-        names.retain(|name| reader == Reader::Grader || !suite::is_hidden(name));
-        if names.len() < all {
+        ensure!(
+            reader == Reader::Grader || self.labs.reference().is_empty(),
+            "the policy's `reference` needs the solution in the package, and students can read this one"
+        );
+        let mut tests = Vec::new();
+        for lab in self.labs.binaries() {
+            let binary = Build { root: self.root.clone() }.tests_of(lab)?;
+            tests.extend(binary.describe(&binary.gradable()?, lab, &self.labs)?);
+        }
+        suite::sort(&mut tests);
+        let all = tests.len();
+        tests.retain(|about| reader == Reader::Grader || !suite::is_hidden(&about.test));
+        if tests.len() < all {
             print("hidden tests are left out, because students can read this package\n");
         }
         let policy = self.staff.get("grade.toml").map(|_| self.root.join("grade.toml"));
         let policy = policy.map_or_else(|| Ok(Policy::default()), |file| Policy::read(&file))?;
-        let terms =
-            run::selected(&policy, &process::describe(binary.command(), &names)?, &self.tests)?;
+        let terms = run::selected_for(&policy, &tests, &self.tests, &self.labs)?;
         ensure!(!terms.is_empty(), "the policy leaves no test to grade");
 
         let points = |terms: &[Terms]| terms.iter().map(|terms| terms.points).sum::<f64>();
@@ -101,8 +112,12 @@ impl Package {
 
     /// Returns the workspace that `reader` gets.
     pub(crate) fn workspace(&self, reader: Reader) -> Result<Files> {
-        let mut files =
-            handout::write(&self.staff, reader, &self.scratch(reader)?.join("workspace"))?;
+        let mut files = handout::write_for(
+            &self.staff,
+            reader,
+            &self.labs,
+            &self.scratch(reader)?.join("workspace"),
+        )?;
         files.remove(PRISTINE);
         Ok(files)
     }
@@ -113,6 +128,7 @@ impl Package {
         let scratch = self.scratch(reader)?;
         let crates = vendor(&scratch.join("workspace"), &scratch.join("vendor"))?;
         let mut source = self.templates("scripts");
+        source.insert("first-part".to_owned(), self.labs.chosen()[0].parts[0].clone().into());
         source.extend(below("workspace", workspace).chain(below("vendor", crates)));
         Ok(source)
     }

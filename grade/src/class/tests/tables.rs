@@ -23,7 +23,8 @@ fn class(files: &[&str], roster: impl AsRef<[u8]>, times: &str, tables: Tables) 
     let paths: Vec<PathBuf> = files.iter().map(|name| write(name, b"")).collect();
     let table = |name, bytes: &[u8]| (!bytes.is_empty()).then(|| write(name, bytes));
     let (roster, times) = (table("roster", roster.as_ref()), table("times", times.as_bytes()));
-    let class = Class::find(&paths, &Tables { roster, times, ..tables }, Layout::Class);
+    let class =
+        Class::find(&paths, &Tables { roster, times, ..tables }, Layout::Class, &Labs::default());
     let prefix = format!("{}/", folder.0.display());
     class.map_err(|error| anyhow::Error::msg(format!("{error:#}").replace(&prefix, "")))
 }

@@ -1,0 +1,143 @@
+//! Courses that choose their labs: what is handed out, and what a submission earns.
+
+use std::path::{Path, PathBuf};
+
+use crate::common::{graded, read_grade, refused, root, scratch, text, toy};
+use grade::grade::{Grade, Problem};
+use grade::handout::{self, Reader};
+use grade::labs::Labs;
+use grade::workspace::{self, Files};
+
+const WORKS: &str = "pub const WORKS: bool = true;\n";
+const FAILS: &str = "pub const WORKS: bool = false;\n";
+const ILL_TYPED: &str = "pub const WORKS: bool = 1;\n";
+const NOT_RUST: &str = "pub const WORKS: bool = (true;\n";
+
+/// Returns the toy workspace with skeletons, and with a Lab 5 in a binary of its own, which works if Raft does.
+fn course(name: &str) -> PathBuf {
+    let folder = toy(name);
+    let mut files = workspace::read(&folder).unwrap();
+    let from = |path: &str| text(&files[path]);
+    let manifest = |name: &str, part: &str, krate: &str, tests: &str, more: &str| {
+        format!(
+            "name = '{name}'\ntitle = ''\nparts = [{part}]\ncrates = ['{krate}']\ntests = \"{tests}\"\n\
+             binary = \"lab\"\n{more}"
+        )
+    };
+    let only_5a = r#"const TESTS: [Test; 1] = [("shardkv_5A::moves", "shardkv", "5A", 7)];
+        const _: [Test; 5]"#;
+    let tests = from("tests/lab/main.rs").replace("const TESTS: [Test; 5]", only_5a);
+    let package =
+        from("tests/Cargo.toml").replace("labtests", "shardkv-lab").replace("lab/main", "main");
+    let added = [
+        ("Cargo.toml", from("Cargo.toml").replace(r#""tests"]"#, r#""tests", "shardkv/lab"]"#)),
+        ("raft/lab.toml", manifest("3", r#""3A", "3B""#, "raft", "tests", "default = true")),
+        (
+            "kvraft/lab.toml",
+            manifest("4", r#""4A""#, "kvraft", "tests", "default = true\nneeds = ['3']"),
+        ),
+        ("shardkv/lab.toml", manifest("5", r#""5A""#, "shardkv", "shardkv/lab", "needs = ['3']")),
+        ("shardkv/Cargo.toml", from("kvraft/Cargo.toml").replace("kvraft", "shardkv")),
+        ("shardkv/src/lib.rs", WORKS.to_owned()),
+        ("shardkv/lab/Cargo.toml", package.replace("kvraft", "shardkv").replace("../", "../../")),
+        ("shardkv/lab/main.rs", tests.replace("kvraft::WORKS", "WORKS && shardkv::WORKS")),
+    ];
+    files.extend(added.map(|(path, text)| (path.to_owned(), text.into())));
+    for name in ["raft", "kvraft", "shardkv"] {
+        files.insert(format!("{name}/skeleton/lib.rs"), FAILS.into());
+    }
+    workspace::write(&files, &folder).unwrap();
+    grade::cargo::run(&folder, &["generate-lockfile", "--offline"], &[]).unwrap();
+    folder
+}
+
+/// Grades a submission with these `lib.rs` files under a policy.
+fn grade(course: &Path, name: &str, policy: &str, crates: &[(&str, &str)]) -> Grade {
+    let folder = course.with_file_name(name);
+    let source = |(name, text): &(&str, &str)| (format!("ada/{name}/src/lib.rs"), (*text).into());
+    let mut files: Files = crates.iter().map(source).collect();
+    files.insert("policy.toml".to_owned(), format!("seeds = 1\n{policy}").into());
+    workspace::write(&files, &folder).unwrap();
+    graded(
+        &folder,
+        &["run", "ada", "--root=../toy", "--policy=policy.toml", "--out=out", "--build=../build"],
+    );
+    read_grade(&folder.join("out"), "ada")
+}
+
+/// Returns each part with its score, such as `3A 5, 3B 0`.
+fn scores(grade: &Grade) -> String {
+    let score = |tests: &[grade::grade::TestGrade]| {
+        tests.iter().map(|test| test.score().abs()).sum::<f64>()
+    };
+    let parts = grade.parts().map(|(part, tests)| format!("{part} {}", score(tests)));
+    parts.collect::<Vec<_>>().join(", ")
+}
+
+#[test]
+fn a_lab_that_does_not_compile_costs_only_the_labs_that_use_it() {
+    let course = course("uncompiled");
+    let all = "labs = [3, 4, 5]";
+    for (name, broken) in [("types", ILL_TYPED), ("brackets", NOT_RUST)] {
+        let work = [("raft", WORKS), ("kvraft", broken), ("shardkv", WORKS)];
+        let grade = grade(&course, name, all, &work);
+        assert_eq!((&*scores(&grade), &grade.problem), ("3A 5, 3B 20, 4A 0, 5A 7", &None));
+        let said = grade.tests[3].text();
+        assert!(said.starts_with("not run: ") && said.contains("kvraft/src/lib.rs:1"), "{said}");
+    }
+    let grade = grade(&course, "raft", all, &[("raft", ILL_TYPED), ("shardkv", WORKS)]);
+    assert!(matches!(grade.problem, Some(Problem::Uncompiled(_))), "{:?}", grade.problem);
+}
+
+#[test]
+fn a_lab_is_graded_if_chosen_and_on_the_chosen_raft() {
+    let course = course("reference");
+    let work = [("raft", FAILS), ("shardkv", WORKS)];
+    assert_eq!(scores(&grade(&course, "default", "", &work)), "3A 0, 3B 0, 4A 0");
+    assert_eq!(scores(&grade(&course, "own", "labs = [5]", &work)), "5A 0");
+    let staffs = "labs = [3, 5]\nreference = ['raft']";
+    assert_eq!(scores(&grade(&course, "staffs", staffs, &work)), "3A 0, 3B 0, 5A 7");
+    assert_eq!(scores(&grade(&course, "alone", staffs, &work[1..])), "3A 0, 3B 0, 5A 7");
+
+    // An external grader gets this solution, and no other. Students get none.
+    let mut staff = handout::staff(&course).unwrap();
+    staff.insert("grade.toml".to_owned(), staffs.replace("3, 5", "4, 5").into());
+    let tree = |reader| handout::write(&staff, reader, &course.with_file_name("tree")).unwrap();
+    let works = |tree: &Files| {
+        ["raft", "shardkv"].map(|it| tree[&format!("{it}/src/lib.rs")] != FAILS.as_bytes())
+    };
+    // The toy's tests of Lab 3 cannot do without Lab 4.
+    let said = refused(&course, &["handout", "--no-build", "--labs=5"]);
+    assert!(said.contains("cannot be handed out without the crate kvraft"), "{said}");
+    assert_eq!(
+        (works(&tree(Reader::Grader)), works(&tree(Reader::Student))),
+        ([true, false], [false, false])
+    );
+}
+
+#[test]
+fn a_hand_out_has_nothing_of_other_labs() {
+    let staff = handout::staff(root()).unwrap();
+    let labs = Labs::of(&staff).unwrap();
+    for lab in labs.all() {
+        let chosen = labs.clone().choose(std::slice::from_ref(&lab.name)).unwrap();
+        let tree =
+            handout::write_for(&staff, Reader::Student, &chosen, &scratch("one-lab")).unwrap();
+        let contents = text(&tree["book/en/src/SUMMARY.md"]) + &text(&tree["README.md"]);
+        for other in labs.all() {
+            let is_used = chosen.used().contains(&other);
+            let shown = format!("Lab {} in the hand-out of Lab {}", other.name, lab.name);
+            assert_eq!(
+                tree.contains_key(&format!("{}/lab.toml", other.folder)),
+                is_used,
+                "{shown}"
+            );
+            assert_eq!(contents.contains(&other.parts[0]), is_used, "{shown}");
+            let has_its_tests =
+                tree.keys().any(|path| path.contains(&format!("_{}", other.parts[0])));
+            assert!(is_used || !has_its_tests, "{shown}");
+        }
+        let has_raft = tree.keys().any(|path| path.contains("raft"));
+        assert_eq!(has_raft, chosen.crates().contains(&"raft"), "Lab {}", lab.name);
+    }
+}
