@@ -13,13 +13,14 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use anyhow::{Context as _, Result, ensure};
 use grade::cargo;
+use grade::labs::Labs;
 use grade::print::print;
 use serde::Deserialize;
 
 use crate::mutant::Mutant;
 use crate::outcome::PatchResult;
 use crate::sources::Sources;
-use crate::{HOME, Options, campaign};
+use crate::{Options, campaign};
 
 /// An edit, as printed by `cargo mutants --list --json --diff`.
 #[derive(Deserialize)]
@@ -36,20 +37,22 @@ pub(crate) fn run(options: &Options, package: &str, sources: &Sources) -> Result
     let list = ["mutants", "--list", "--json", "--diff", "--no-config", "-p", package];
     let list = cargo::run(&options.root, &list, &[]);
     let list = list.context("cargo-mutants is needed: cargo install --locked cargo-mutants")?;
-    let edits = patches(serde_json::from_slice(&list)?)?;
+    let lab = sources.labs.all().iter().find(|lab| lab.crates.iter().any(|name| name == package));
+    let lab = lab.with_context(|| format!("no lab has a crate {package}"))?;
+    let edits = patches(serde_json::from_slice(&list)?, &lab.parts[0], &sources.labs)?;
     let is_chosen = |edit: &&Mutant| {
         options.only.is_empty() || options.only.iter().any(|only| edit.what.contains(only))
     };
     let chosen: Vec<&Mutant> = edits.iter().filter(is_chosen).collect();
     ensure!(!chosen.is_empty(), "there are no edits with {}", options.only.join(", "));
     let outcomes = campaign::run(options, &chosen, sources, None, line)?;
-    let survivors = fs::read_to_string(options.root.join(HOME).join("SURVIVORS.md"));
+    let survivors = fs::read_to_string(options.root.join(&lab.mutants).join("SURVIVORS.md"));
     let (text, good) = sums(&outcomes, &survivors.unwrap_or_default());
     print(&format!("\n{text}"));
     Ok(good)
 }
 
-fn patches(list: Vec<Edit>) -> Result<Vec<Mutant>> {
+fn patches(list: Vec<Edit>, part: &str, labs: &Labs) -> Result<Vec<Mutant>> {
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     let patch = |Edit { name, file, diff }| {
         // Line and column change often, so equal names are numbered instead.
@@ -60,13 +63,15 @@ fn patches(list: Vec<Edit>) -> Result<Vec<Mutant>> {
         let what = if *count == 1 { what } else { format!("{what} #{count}") };
         let mut hasher = DefaultHasher::new();
         what.hash(&mut hasher);
-        let (number, part) = if file.starts_with("raft/") { ("R", 3) } else { ("K", 4) };
         let hunks = diff.find("\n@@").map_or("", |start| &diff[start..]);
-        Mutant::parse(format!(
-            "number: {number}\nname: {:016x}\nwhat: {what}\npart: {part}\npaper: -\ntype: -\ngo: -\nstep: -\nby: -\n\n\
+        Mutant::parse(
+            format!(
+                "number: E\nname: {:016x}\nwhat: {what}\npart: {part}\npaper: -\ntype: -\ngo: -\n\n\
              --- a/{file}\n+++ b/{file}{hunks}",
-            hasher.finish()
-        ))
+                hasher.finish()
+            ),
+            labs,
+        )
     };
     list.into_iter().map(patch).collect()
 }
@@ -138,7 +143,7 @@ mod tests {
 
     #[test]
     fn edits_become_patches() {
-        let patches = patches(vec![edit(1), edit(2)]).unwrap();
+        let patches = patches(vec![edit(1), edit(2)], "3A", &Labs::default()).unwrap();
         let changed = patches[0].apply(|_| Some("a < b\nc < d\n")).unwrap();
         assert_eq!(changed["raft/src/a.rs"], "a < b\nc == d\n");
         let names: Vec<&str> = patches.iter().map(|patch| patch.what.as_str()).collect();
@@ -150,7 +155,7 @@ mod tests {
     #[test]
     fn every_survivor_names_a_function_that_exists() {
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        let survivors = fs::read_to_string(root.join(HOME).join("SURVIVORS.md")).unwrap();
+        let survivors = fs::read_to_string(root.join(crate::HOME).join("SURVIVORS.md")).unwrap();
         let is_stale = |edit: &&str| {
             let (file, change) = edit.split_once(": ").unwrap();
             // `replace < with == in Log::contains #2`, or `replace Raft::view -> Option<RaftView> with None`.

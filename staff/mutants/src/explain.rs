@@ -159,7 +159,8 @@ fn failing_run(
         }))
     };
     // These seeds may pass without a view, or if the sources have changed since.
-    let known = fs::read_to_string(options.root.join(HOME).join("MATRIX.csv"))?;
+    let known = fs::read_to_string(options.root.join(&mutant.lab.mutants).join("MATRIX.csv"))
+        .unwrap_or_default();
     for (test, seed) in matrix::failures(&known, mutant)? {
         if let Some(found) = fail_again(&test, &seed)? {
             return Ok(found);

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use anyhow::Result;
 use labrecord::{Record, Shrunk, labelled_line};
 
-use crate::mutant::{Lab, Mutant};
+use crate::mutant::{Mutant, lab_names};
 use crate::summary::percentile;
 
 /// An explained failure, or why there is none.
@@ -99,13 +99,15 @@ pub(crate) fn markdown(rows: &[Row]) -> String {
          - *Without view*: the same if the Raft does not implement `view`.\n\n{}",
         sums(rows)
     );
-    for (lab, title) in [(Lab::Raft, "Rafts"), (Lab::Service, "Services")] {
+    for lab in lab_names(rows.iter().map(|row| row.mutant)) {
         let _ = write!(
             text,
-            "\n## {title}\n\n| patch | test | reported | shrunk | time | bug | points at | | without view |\n\
+            "\n## Lab {lab}\n\n| patch | test | reported | shrunk | time | bug | points at | | without view |\n\
              | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n"
         );
-        rows.iter().filter(|row| row.mutant.lab == lab).for_each(|row| text.push_str(&cells(row)));
+        rows.iter()
+            .filter(|row| row.mutant.lab.name == lab)
+            .for_each(|row| text.push_str(&cells(row)));
     }
     text
 }
@@ -148,8 +150,9 @@ pub(crate) fn sums(rows: &[Row]) -> String {
         "| | points at the bug | without view | not explained, with and without view | shrunk completely | seconds: median | 90th percentile | maximum |\n\
          | --- | --- | --- | --- | --- | --- | --- | --- |\n",
     );
-    for (name, lab) in [("Lab 3", Some(Lab::Raft)), ("Lab 4", Some(Lab::Service)), ("all", None)] {
-        let in_lab = |row: &&Row| lab.is_none_or(|lab| row.mutant.lab == lab);
+    for lab in lab_names(rows.iter().map(|row| row.mutant)).into_iter().map(Some).chain([None]) {
+        let name = lab.map_or("all".to_owned(), |lab| format!("Lab {lab}"));
+        let in_lab = |row: &&Row| lab.is_none_or(|lab| row.mutant.lab.name == lab);
         let rows: Vec<&Row> = rows.iter().filter(in_lab).collect();
         if rows.is_empty() {
             continue;

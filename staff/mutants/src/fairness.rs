@@ -56,9 +56,10 @@ fn results(
 /// Runs the tests of the part in which a server differs from the reference, or of its lab if it is a whole design.
 fn run_part(tests: &Tests, mutant: &Mutant, options: &Options) -> Result<Results> {
     let is_whole = !mutant.is_buggy() && mutant.design.is_some();
-    let prefix = if is_whole { mutant.lab.tests().to_owned() } else { mutant.tests_of_its_part() };
     let mut names = tests.binary.graded_and_stress()?;
-    names.retain(|name| name.starts_with(&prefix));
+    names.retain(
+        |name| if is_whole { mutant.is_of_its_lab(name) } else { mutant.is_of_its_part(name) },
+    );
     let abouts = process::describe(tests.binary.command(), &names)?;
     let records = trial::run_all(&abouts, options.runs, false, || tests.command())?;
     let results = records.into_iter().map(|record| {

@@ -23,8 +23,9 @@ pub(crate) fn run(options: &Options, correct: &[&Mutant], sources: &Sources) -> 
     let copy = options.copy(sources, 0);
     copy.build_each(correct, |mutant, tests| {
         let views: &[&str] = if mutant.number == WRONG_VIEW { &["no"] } else { &["yes", "no"] };
-        let found =
-            tests.and_then(|tests| record(&tests, &copy, mutant.lab.tests(), views, options));
+        let found = tests.and_then(|tests| {
+            record(&tests, &copy, |test| mutant.is_of_its_lab(test), views, options)
+        });
         clean &= report(&mutant.id(), found);
         Ok(())
     })?;
@@ -32,24 +33,25 @@ pub(crate) fn run(options: &Options, correct: &[&Mutant], sources: &Sources) -> 
         for name in third_party::names(&options.root)? {
             let folder = third_party::lay_out(&options.root, &name, sources)?;
             let copy = WorkingCopy { folder, sources, explores: false };
-            let found =
-                copy.build().and_then(|tests| record(&tests, &copy, "", &["yes", "no"], options));
+            let found = copy
+                .build(sources.labs.of_part("3A").context("there is no Lab 3")?)
+                .and_then(|tests| record(&tests, &copy, |_| true, &["yes", "no"], options));
             clean &= report(&name, found);
         }
     }
     Ok(clean)
 }
 
-/// Records the tests whose names start with `prefix`. Returns the number of runs, and what their timelines report.
+/// Records the tests whose names `is_chosen` accepts. Returns the number of runs, and what their timelines report.
 fn record(
     tests: &Tests,
     copy: &WorkingCopy,
-    prefix: &str,
+    is_chosen: impl Fn(&str) -> bool,
     views: &[&str],
     options: &Options,
 ) -> Result<(usize, Vec<String>)> {
     let (mut runs, mut found) = (0, Vec::new());
-    for test in tests.binary.graded()?.iter().filter(|test| test.starts_with(prefix)) {
+    for test in tests.binary.graded()?.iter().filter(|test| is_chosen(test)) {
         for view in views {
             let tests = tests.clone().with("LAB_RUNS", options.runs);
             let tests = tests.with("LAB_TRACE", "always").with("LAB_VIEW", view);

@@ -1,4 +1,4 @@
-//! Tests of the tests: every buggy Raft or service must fail, and every correct one must pass.
+//! Tests of the tests: every buggy server must fail, and every correct one must pass.
 //!
 //! ```text
 //!  wrong/*.patch ─┐   target/mutants/job1/                        target/mutants/results/*.json
@@ -6,15 +6,16 @@
 //!  right/*.patch ─┘   with one patch applied         of its lab   ──▶ TABLE.md, MATRIX.csv
 //! ```
 //!
-//! A patch is a header and a unified diff against `raft/src` or `kvraft/src`, or against another design that replaces
-//! these; see [`mutant`]. The graded tests of Lab 3 or Lab 4 are run on it. A buggy server is *caught* if a graded test
+//! A patch is a header and a unified diff against the reference, or against another design that replaces it; see
+//! [`mutant`]. Each `lab.toml` names the folder of its lab's patches and tables. The graded tests of that lab are run on
+//! them. A buggy server is *caught* if a graded test
 //! fails without `view`, on one of the ten seeds of `cargo test`. It is tested on one seed at first, and on more if
 //! nothing fails. A correct server runs more seeds, and the stress tests as well.
 //!
 //! Results are kept, with a hash of the patch and of the sources that affect them, so an interrupted run resumes
 //! where it stopped. Buggy servers that differ only in function bodies share a build; see [`switches`].
 //!
-//! `make help` lists the commands. Out of scope: what a test checks. See `tests/lab` and `harness/tester`.
+//! `make help-all` lists the commands. Out of scope: what a test checks. See `tests/lab` and `harness/tester`.
 
 mod campaign;
 mod cargo_mutants;
@@ -46,7 +47,7 @@ use anyhow::{Context as _, Result, ensure};
 use clap::{Parser, Subcommand};
 use grade::print::print;
 
-use crate::mutant::{Lab, Mutant};
+use crate::mutant::Mutant;
 use crate::outcome::PatchResult;
 use crate::sources::Sources;
 use crate::working_copy::WorkingCopy;
@@ -54,7 +55,7 @@ use crate::working_copy::WorkingCopy;
 /// Test the tests: buggy Rafts and services must fail, and unusual correct ones must pass.
 #[derive(Debug, Parser)]
 struct Options {
-    /// Only these patches, separated by commas: numbers such as R01, a kind (R, K or C), a part such as 3A, or a lab
+    /// Only these patches, separated by commas: numbers such as R01, their first letter (R, K, C, ...), a part such as 3A, or a lab
     /// [default: all].
     #[arg(long, global = true, value_delimiter = ',')]
     only: Vec<String>,
@@ -121,7 +122,7 @@ enum Command {
     Real,
     /// Try every edit that cargo-mutants makes to a crate.
     CargoMutants {
-        /// `raft` or `kvraft`.
+        /// A crate of a lab, such as `raft`.
         package: String,
     },
     /// Create workspaces with third-party Rafts in `target/third-party`, and print their paths.
@@ -181,14 +182,19 @@ fn run(options: &Options) -> Result<bool> {
         _ => {}
     }
     let all = match &options.patches {
-        Some(folder) => Mutant::read_folder(folder)?,
-        None => Mutant::read_all(&options.root.join(HOME))?,
+        Some(folder) => Mutant::read_folder(folder, &sources.labs)?,
+        None => Mutant::read_all(&options.root, &sources.labs)?,
     };
     for only in &options.only {
         ensure!(all.iter().any(|mutant| matches(mutant, only)), "there is no patch {only}");
     }
     let is_chosen = |mutant: &&Mutant| {
-        options.only.is_empty() || options.only.iter().any(|only| matches(mutant, only))
+        if options.only.is_empty() {
+            // The other commands are about the timelines and the ways of testing of Labs 3 and 4.
+            let is_general = matches!(options.command, Command::Run | Command::Compare);
+            return is_general || options.patches.is_some() || mutant.lab.mutants == HOME;
+        }
+        options.only.iter().any(|only| matches(mutant, only))
     };
     let chosen: Vec<&Mutant> = all.iter().filter(is_chosen).collect();
     let some = |what: &str, which: fn(&Mutant) -> bool| {
@@ -205,9 +211,7 @@ fn run(options: &Options) -> Result<bool> {
         Command::Spec => {
             spec::run(options, &some("safety or persistence bugs of 3A to 3C", spec::covers)?)
         }
-        Command::Search => {
-            search::run(options, &some("Rafts", |mutant| mutant.lab == Lab::Raft)?, &sources)
-        }
+        Command::Search => search::run(options, &some("Rafts", Mutant::is_raft)?, &sources),
         Command::FalsePositives => {
             let correct = some("correct servers", |mutant| !mutant.is_buggy())?;
             false_positives::run(options, &correct, &sources)
@@ -222,17 +226,35 @@ fn run(options: &Options) -> Result<bool> {
     }
 }
 
-/// The folder of the patches and tables.
+/// The folder of the patches and tables of Labs 3 and 4.
 const HOME: &str = "staff/mutants";
 
-/// Runs the graded tests, and writes the matrix or compares with it.
+/// Runs the graded tests, for one folder of patches after the other.
 fn run_tests(
     options: &Options,
     all: &[Mutant],
     chosen: &[&Mutant],
     sources: &Sources,
 ) -> Result<bool> {
-    let home = options.root.join(HOME);
+    let mut passed = true;
+    for all in all.chunk_by(|a, b| a.lab.mutants == b.lab.mutants) {
+        let is_here = |mutant: &&Mutant| all.iter().any(|other| other.id() == mutant.id());
+        let chosen: Vec<&Mutant> = chosen.iter().copied().filter(is_here).collect();
+        if !chosen.is_empty() {
+            passed &= run_folder(options, all, &chosen, sources)?;
+        }
+    }
+    Ok(passed)
+}
+
+/// Runs the graded tests, and writes the matrix or compares with it.
+fn run_folder(
+    options: &Options,
+    all: &[Mutant],
+    chosen: &[&Mutant],
+    sources: &Sources,
+) -> Result<bool> {
+    let home = options.root.join(&all[0].lab.mutants);
     let file = home.join("MATRIX.csv");
     let before = fs::read_to_string(&file).unwrap_or_default();
     let compares = matches!(options.command, Command::Compare);
@@ -268,6 +290,7 @@ fn matches(mutant: &Mutant, only: &str) -> bool {
     let only = only.to_ascii_uppercase();
     mutant.number.to_ascii_uppercase() == only
         || (only.len() == 1 && mutant.number.starts_with(&only))
+        || mutant.lab.name == only
         || (!only.is_empty() && mutant.part.starts_with(&only))
 }
 

@@ -13,7 +13,7 @@ use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
 
 use crate::Options;
-use crate::mutant::{Lab, Mutant};
+use crate::mutant::Mutant;
 use crate::runs::Tests;
 use crate::sources::Sources;
 
@@ -55,23 +55,24 @@ enum Method {
 
 impl Method {
     /// Returns the filters and the variables of this method, or `None` if it does not apply to the lab.
-    fn applied_to(self, lab: Lab, tests: Tests) -> Option<(Vec<&'static str>, Tests)> {
-        let graded = vec![lab.tests()];
-        let hunt =
-            if lab == Lab::Raft { vec!["hunt::raft", "hunt::snapshots"] } else { vec!["hunt::kv"] };
-        Some(match (self, lab) {
-            (Method::Random, _) => (graded, tests),
-            (Method::Pct, _) => (graded, tests.with("LAB_SCHEDULE", "pct")),
-            (Method::Pos, _) => (graded, tests.with("LAB_SCHEDULE", "pos")),
-            (Method::Spec, Lab::Raft) => (graded, tests.with("LAB_SPEC", "yes")),
-            (Method::Torture, _) => (lab.stress_tests()[..1].to_vec(), tests),
-            (Method::Scripts, Lab::Raft) => (vec!["torture_directed::"], tests),
-            (Method::Search, Lab::Raft) => (vec!["search::"], tests),
-            (Method::Hunt, _) => (hunt, tests),
-            (Method::Coverage, _) => (hunt, tests.with("LAB_GUIDE", "coverage")),
-            (Method::Unguided, _) => (hunt, tests.with("LAB_GUIDE", "none")),
-            (Method::Spec | Method::Scripts | Method::Search, _) => return None,
-        })
+    fn applied_to(self, mutant: &Mutant, tests: Tests) -> Option<(Vec<String>, Tests)> {
+        let lab = &mutant.lab;
+        let graded = lab.parts.iter().map(|part| format!("_{part}")).collect();
+        let hunt = lab.hunts.iter().map(|hunt| format!("hunt::{hunt}")).collect();
+        let (filters, tests) = match self {
+            Method::Spec | Method::Scripts | Method::Search if !mutant.is_raft() => return None,
+            Method::Random => (graded, tests),
+            Method::Pct => (graded, tests.with("LAB_SCHEDULE", "pct")),
+            Method::Pos => (graded, tests.with("LAB_SCHEDULE", "pos")),
+            Method::Spec => (graded, tests.with("LAB_SPEC", "yes")),
+            Method::Torture => (vec![lab.stress.first()?.clone()], tests),
+            Method::Scripts => (vec!["torture_directed::".to_owned()], tests),
+            Method::Search => (vec!["search::".to_owned()], tests),
+            Method::Hunt => (hunt, tests),
+            Method::Coverage => (hunt, tests.with("LAB_GUIDE", "coverage")),
+            Method::Unguided => (hunt, tests.with("LAB_GUIDE", "none")),
+        };
+        (!filters.is_empty()).then_some((filters, tests))
     }
 }
 
@@ -94,7 +95,7 @@ impl Comparison {
                 .with("LAB_TRACE", "never");
             let mut cells = vec![mutant.id()];
             for method in &self.methods {
-                let Some((filters, tests)) = method.applied_to(mutant.lab, tests.clone()) else {
+                let Some((filters, tests)) = method.applied_to(mutant, tests.clone()) else {
                     cells.push(String::new());
                     continue;
                 };
@@ -125,7 +126,7 @@ impl Comparison {
     fn first_failure(
         &self,
         tests: &Tests,
-        filters: &[&str],
+        filters: &[String],
         sample: usize,
     ) -> Result<Option<(Duration, Record)>> {
         let file = tests.binary.path.with_extension("jsonl");

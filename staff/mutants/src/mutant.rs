@@ -16,12 +16,13 @@
 //! @@ -110,7 +110,6 @@
 //! ```
 //!
-//! Numbers start with R for a buggy Raft, K for a buggy service, and C for a correct one of either. `part` selects the
-//! lab whose tests are run. `go` is how often the tests of the original course fail it. `step` is the incorrect step and
+//! Numbers start with C for a correct server, and with a letter of its lab for a buggy one: R for Lab 3, K for Lab 4.
+//! `part` selects the lab whose tests are run. `go` is how often the tests of the original course fail it. `step` is the incorrect step and
 //! `by` the role of the server that takes it, in the words of [`timeline::rules::Act`] and
-//! [`timeline::model::Role`]: timelines must point there. Correct servers have no `type`, `go`, `step` and `by`.
+//! [`timeline::model::Role`]: timelines must point there. These two are optional, and correct servers
+//! have no `type` and `go` either.
 //!
-//! With `design: timers` the diff is against `staff/mutants/designs/timers`, whose `raft/src` or `kvraft/src` replace
+//! With `design: timers` the diff is against `designs/timers` beside the folder of the patch, whose `src` folders replace
 //! those of the reference. This is for bugs that cannot occur in the reference. A patch without a diff stands for the
 //! reference or the design itself.
 //!
@@ -29,12 +30,14 @@
 //! that is correct by the hand-out. `only-view:` says why a mistake does no harm that a test could see from outside.
 //! All of these labels are model-labelled.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use diffy::patch_set::{FileOperation, ParseOptions, PatchSet};
+use grade::labs::{Lab, Labs};
+use grade::suite::crate_and_part;
 
 /// A Raft, or a service, that differs from the reference.
 #[derive(Debug, Clone)]
@@ -61,44 +64,39 @@ pub(crate) struct Mutant {
     pub(crate) text: String,
 }
 
-/// The lab whose tests a patch runs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lab {
-    Raft,
-    Service,
-}
-
-impl Lab {
-    pub(crate) fn tests(self) -> &'static str {
-        match self {
-            Lab::Raft => "raft_3",
-            Lab::Service => "kvraft_4",
-        }
-    }
-
-    /// Returns the prefixes of its stress tests and scripted histories, which correct servers must pass as well.
-    pub(crate) fn stress_tests(self) -> &'static [&'static str] {
-        match self {
-            Lab::Raft => &["torture::raft", "torture_directed::"],
-            Lab::Service => &["torture::kv"],
-        }
-    }
-}
-
 impl Mutant {
-    /// Reads all patches of `wrong/` and `right/`, in the order of their numbers.
-    pub(crate) fn read_all(home: &Path) -> Result<Vec<Mutant>> {
-        Ok([Mutant::read_folder(&home.join("wrong"))?, Mutant::read_folder(&home.join("right"))?]
-            .concat())
+    /// Reads the patches in `wrong/` and `right/` of all labs, in the order of their numbers.
+    pub(crate) fn read_all(root: &Path, labs: &Labs) -> Result<Vec<Mutant>> {
+        let homes: BTreeSet<&String> = labs.all().iter().map(|lab| &lab.mutants).collect();
+        let mut all: Vec<Mutant> = Vec::new();
+        for home in homes {
+            for folder in ["wrong", "right"].map(|name| root.join(home).join(name)) {
+                if !folder.exists() {
+                    continue;
+                }
+                for mutant in Mutant::read_folder(&folder, labs)? {
+                    let Mutant { number, lab, .. } = &mutant;
+                    ensure!(lab.mutants == *home, "{} belongs in {}", mutant.id(), lab.mutants);
+                    ensure!(
+                        all.iter().all(|other| other.number != *number),
+                        "{number} exists twice"
+                    );
+                    all.push(mutant);
+                }
+            }
+        }
+        Ok(all)
     }
 
-    pub(crate) fn read_folder(folder: &Path) -> Result<Vec<Mutant>> {
+    pub(crate) fn read_folder(folder: &Path, labs: &Labs) -> Result<Vec<Mutant>> {
         let entries = fs::read_dir(folder).with_context(|| folder.display().to_string())?;
         let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "patch"));
         paths.sort();
         let read = |path: &PathBuf| {
-            let mutant = fs::read_to_string(path).map_err(Into::into).and_then(Mutant::parse);
+            let mutant = fs::read_to_string(path)
+                .map_err(Into::into)
+                .and_then(|text| Mutant::parse(text, labs));
             let mutant = mutant.with_context(|| path.display().to_string())?;
             let has_its_name = path.file_stem().is_some_and(|stem| *stem == *mutant.id());
             ensure!(has_its_name, "{} should be {}.patch", path.display(), mutant.id());
@@ -107,7 +105,7 @@ impl Mutant {
         paths.iter().map(read).collect()
     }
 
-    pub(crate) fn parse(text: String) -> Result<Mutant> {
+    pub(crate) fn parse(text: String, labs: &Labs) -> Result<Mutant> {
         let header: BTreeMap<&str, &str> = text
             .lines()
             .take_while(|line| !line.is_empty())
@@ -119,18 +117,13 @@ impl Mutant {
             value.map(|value| (*value).to_owned()).with_context(|| format!("no line `{name}:`"))
         };
         let (number, part) = (field("number")?, field("part")?);
-        let lab = match (number.as_bytes(), part.as_bytes()) {
-            ([b'R' | b'C', ..], [b'3', ..]) => Lab::Raft,
-            ([b'K' | b'C', ..], [b'4', ..]) => Lab::Service,
-            _ => bail!(
-                "{number} cannot be of part {part}: use R for Lab 3, K for Lab 4, C for correct servers"
-            ),
-        };
-        let [kind, go, step, by] = if number.starts_with('C') {
+        let lab = labs.of_part(&part).with_context(|| format!("no lab has a part {part}"))?.clone();
+        let [kind, go] = if number.starts_with('C') {
             Default::default()
         } else {
-            [field("type")?, field("go")?, field("step")?, field("by")?]
+            [field("type")?, field("go")?]
         };
+        let [step, by] = ["step", "by"].map(|name| field(name).unwrap_or_default());
         let [name, what, paper] = [field("name")?, field("what")?, field("paper")?];
         let only_view = field("only-view").ok();
         let (design, ungraded) = (field("design").ok(), field("ungraded").ok());
@@ -157,9 +150,23 @@ impl Mutant {
         format!("{}-{}", self.number, self.name)
     }
 
-    /// Returns the prefix of the tests of its part, such as `raft_3A`.
-    pub(crate) fn tests_of_its_part(&self) -> String {
-        format!("{}{}", self.lab.tests(), &self.part[1..])
+    /// Returns `true` if this is a graded test of its lab.
+    pub(crate) fn is_of_its_lab(&self, test: &str) -> bool {
+        crate_and_part(test).is_some_and(|(_, part)| self.lab.parts.iter().any(|own| own == part))
+    }
+
+    pub(crate) fn is_of_its_part(&self, test: &str) -> bool {
+        crate_and_part(test).is_some_and(|(_, part)| part == self.part)
+    }
+
+    /// Returns `true` if it is of Lab 3, the only lab with a specification and systematic exploration.
+    pub(crate) fn is_raft(&self) -> bool {
+        self.lab.name == "3"
+    }
+
+    /// Returns the folder of the design that it changes.
+    pub(crate) fn design_folder(&self) -> Option<String> {
+        self.design.as_ref().map(|name| format!("{}/designs/{name}", self.lab.mutants))
     }
 
     pub(crate) fn is_buggy(&self) -> bool {
@@ -187,6 +194,11 @@ impl Mutant {
         }
         Ok(changed)
     }
+}
+
+/// Returns the names of the labs of these servers, each once.
+pub(crate) fn lab_names<'a>(mutants: impl IntoIterator<Item = &'a Mutant>) -> BTreeSet<&'a str> {
+    mutants.into_iter().map(|mutant| &*mutant.lab.name).collect()
 }
 
 #[cfg(test)]
@@ -221,7 +233,7 @@ by:     any
     }
 
     fn mutant(text: &str) -> Mutant {
-        Mutant::parse(text.to_owned()).unwrap()
+        Mutant::parse(text.to_owned(), &Labs::default()).unwrap()
     }
 
     #[test]
@@ -235,15 +247,15 @@ by:     any
     #[test]
     fn the_part_selects_the_lab() {
         let right = "number: C99\nname: n\nwhat: w\npaper: 8\npart: 4B\n";
-        assert_eq!((mutant(PATCH).lab, mutant(right).lab), (Lab::Raft, Lab::Service));
+        assert_eq!([mutant(PATCH).lab.name, mutant(right).lab.name], ["3", "4"]);
         assert!(!mutant(right).is_buggy());
-        let error = Mutant::parse(PATCH.replace("R99", "K99")).unwrap_err();
-        assert!(error.to_string().starts_with("K99 cannot be of part 3A"), "{error}");
+        let error = Mutant::parse(PATCH.replace("3A", "9A"), &Labs::default()).unwrap_err();
+        assert_eq!(error.to_string(), "no lab has a part 9A");
     }
 
     #[test]
     fn invalid_patches_are_refused() {
-        let error = Mutant::parse(PATCH.replace("go:", "went:")).unwrap_err();
+        let error = Mutant::parse(PATCH.replace("go:", "went:"), &Labs::default()).unwrap_err();
         assert_eq!(error.to_string(), "no line `go:`");
         let error = mutant(PATCH).apply(|_| None).unwrap_err();
         assert_eq!(error.to_string(), "raft/src/a.rs does not exist");

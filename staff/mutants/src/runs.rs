@@ -95,18 +95,19 @@ impl Tests {
             (true, true) => 1,
         };
         let all = self.binary.tests(|_| true)?;
-        let (lab, part) = ([mutant.lab.tests()], mutant.tests_of_its_part());
-        let ungraded: Vec<&str> = mutant.ungraded.as_deref().into_iter().collect();
-        let steps: &[&[&str]] = match (mutant.is_buggy(), &options.tests) {
-            _ if !ungraded.is_empty() => &[&ungraded],
-            (true, None) if !options.every_part && !options.tries_edits() => &[&[&part], &lab],
-            (false, None) => &[&lab, mutant.lab.stress_tests()],
+        let lab = |test: &str| mutant.is_of_its_lab(test);
+        let part = |test: &str| mutant.is_of_its_part(test);
+        let stress = |test: &str| mutant.lab.stress.iter().any(|prefix| test.starts_with(prefix));
+        let ungraded = |test: &str| mutant.ungraded.iter().any(|prefix| test.starts_with(prefix));
+        let steps: &[&dyn Fn(&str) -> bool] = match (mutant.is_buggy(), &options.tests) {
+            _ if mutant.ungraded.is_some() => &[&ungraded],
+            (true, None) if !options.every_part && !options.tries_edits() => &[&part, &lab],
+            (false, None) if !mutant.lab.stress.is_empty() => &[&lab, &stress],
             _ => &[&lab],
         };
-        for prefixes in steps {
+        for is_in_step in steps {
             let is_in = |test: &&String| {
-                prefixes.iter().any(|prefix| test.starts_with(prefix))
-                    && options.tests.as_ref().is_none_or(|word| test.contains(word))
+                is_in_step(test) && options.tests.as_ref().is_none_or(|word| test.contains(word))
             };
             let names: Vec<String> = all.iter().filter(is_in).cloned().collect();
             let abouts = process::describe(self.binary.command(), &names)?;

@@ -5,22 +5,22 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use grade::workspace::{self, Files};
+use grade::labs::{Lab, Labs, crates_of};
+use grade::workspace::{self, Files, is_source_of};
 
 use crate::fairness;
-use crate::mutant::{Lab, Mutant};
+use crate::mutant::Mutant;
 
 /// The text files of the workspace, with the reference and with each design in its place.
 #[derive(Clone)]
 pub(crate) struct Sources {
+    pub(crate) labs: Labs,
     files: Files,
+    /// By their folders.
     designs: BTreeMap<String, Files>,
     /// `true` if copies get other names for the methods and fields of messages.
     has_other_names: bool,
 }
-
-/// The folder of the designs that can replace the reference.
-const DESIGNS: &str = "staff/mutants/designs/";
 
 /// Folders that are not copied, because no build reads them.
 const SKIPPED: [&str; 7] = ["target", ".git", ".ci", "browser", "wrong", "right", "third-party"];
@@ -42,27 +42,26 @@ const ASIDE: [&str; 12] = [
     "tests/lab/search",
 ];
 
-/// Sources that only the tests of Lab 4 depend on.
-const LAB_4: [&str; 4] =
-    ["kvraft/", "harness/linearize/", "harness/tester/src/kv", "tests/lab/kvraft_"];
-
 impl Sources {
     pub(crate) fn read(root: &Path) -> Result<Sources> {
         let mut files = workspace::read(root)?;
         files.retain(|path, contents| !is_skipped(path) && str::from_utf8(contents).is_ok());
         ensure!(files.contains_key("raft/src/lib.rs"), "{} is not the workspace", root.display());
+        let labs = Labs::of(&files)?;
         let mut designs: BTreeMap<String, Files> = BTreeMap::new();
-        for (path, contents) in &files {
-            let path = path.strip_prefix(DESIGNS).and_then(|path| path.split_once('/'));
-            if let Some((design, path)) = path {
-                let files = designs.entry(design.to_owned()).or_default();
-                files.insert(path.to_owned(), contents.clone());
+        for home in labs.all().iter().map(|lab| format!("{}/designs", lab.mutants)) {
+            for (path, contents) in workspace::below(&files, &home) {
+                if let Some((design, path)) = path.split_once('/') {
+                    let files = designs.entry(format!("{home}/{design}")).or_default();
+                    files.insert(path.to_owned(), contents.to_vec());
+                }
             }
         }
+        files.retain(|path, _| !path.contains("/designs/"));
         for design in designs.values_mut() {
             *design = workspace::overlay(&files, design);
         }
-        Ok(Sources { files, designs, has_other_names: false })
+        Ok(Sources { labs, files, designs, has_other_names: false })
     }
 
     pub(crate) fn with_other_names(&self) -> Sources {
@@ -71,7 +70,7 @@ impl Sources {
 
     /// Returns the files that a patch is applied to.
     fn files_of(&self, mutant: &Mutant) -> Result<&Files> {
-        match &mutant.design {
+        match &mutant.design_folder() {
             None => Ok(&self.files),
             Some(name) => {
                 self.designs.get(name).with_context(|| format!("there is no design {name}"))
@@ -83,7 +82,9 @@ impl Sources {
     pub(crate) fn key(&self, mutant: &Mutant) -> String {
         let mut hasher = DefaultHasher::new();
         let files = self.files_of(mutant).unwrap_or(&self.files);
-        for (path, contents) in files.iter().filter(|(path, _)| decides(path, mutant.lab)) {
+        for (path, contents) in
+            files.iter().filter(|(path, _)| decides(path, &mutant.lab, &self.labs))
+        {
             (path, contents).hash(&mut hasher);
         }
         // Changes to the header do not matter.
@@ -109,10 +110,9 @@ impl Sources {
         copy: &Path,
     ) -> Result<()> {
         let mut files = self.files_of(mutant)?.clone();
-        files.retain(|path, _| !path.starts_with(DESIGNS));
         files.extend(changed.iter().map(|(path, text)| (path.clone(), text.clone().into_bytes())));
         for (path, contents) in files.iter_mut().filter(|_| self.has_other_names) {
-            if path.starts_with("raft/src/") || path.starts_with("kvraft/src/") {
+            if crates_of(self.labs.all()).iter().any(|name| is_source_of(name, path)) {
                 *contents = fairness::with_other_names(str::from_utf8(contents)?).into_bytes();
             }
         }
@@ -122,7 +122,7 @@ impl Sources {
     /// Makes `copy` the workspace with another package `raft`.
     pub(crate) fn copy_with_raft(&self, package: Files, copy: &Path) -> Result<()> {
         let mut files = self.files.clone();
-        files.retain(|path, _| !path.starts_with("raft/"));
+        files.retain(|path, _| !path.starts_with("raft/") || path == "raft/lab.toml");
         files.extend(package);
         workspace::write(&files, copy)
     }
@@ -135,11 +135,24 @@ fn is_skipped(path: &str) -> bool {
 }
 
 /// Returns true if a file affects the graded tests or the stress tests of a lab.
-fn decides(path: &str, lab: Lab) -> bool {
+fn decides(path: &str, lab: &Lab, labs: &Labs) -> bool {
     let is_in = |places: &[&str]| places.iter().any(|start| path.starts_with(start));
     let is_built = [".rs", ".toml", ".lock"].iter().any(|ending| path.ends_with(ending));
-    let other_tests = path.contains("/tests/") || path.contains("/examples/");
-    is_built && !other_tests && !is_in(&ASIDE) && (lab == Lab::Service || !is_in(&LAB_4))
+    if !is_built || is_in(&ASIDE) {
+        return false;
+    }
+    if path.starts_with(&format!("{}/", lab.tests)) {
+        let mut others = labs.all().iter().filter(|other| *other != lab);
+        return !others.any(|other| other.files.iter().any(|file| path.starts_with(file)));
+    }
+    let used = crates_of(labs.used_by([lab]));
+    let is_of_another_lab = |other: &Lab| {
+        let mut unused = other.crates.iter().filter(|name| !used.contains(&name.as_str()));
+        path.starts_with(&format!("{}/", other.tests))
+            || unused.any(|name| is_source_of(name, path))
+    };
+    let is_linked = !["/examples/", "/skeleton/", "/tests/"].iter().any(|it| path.contains(it));
+    is_linked && !labs.all().iter().any(is_of_another_lab)
 }
 
 #[cfg(test)]
@@ -151,7 +164,7 @@ mod tests {
     fn every_patch_applies() -> Result<()> {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let sources = Sources::read(&root)?;
-        let mutants = Mutant::read_all(&root.join("staff/mutants"))?;
+        let mutants = Mutant::read_all(&root, &sources.labs)?;
         assert!(mutants.len() > 200, "{} patches", mutants.len());
         let problems: Vec<String> = mutants
             .iter()
@@ -164,7 +177,9 @@ mod tests {
 
     #[test]
     fn lab_3_does_not_depend_on_the_service() {
-        let both = |path| (decides(path, Lab::Raft), decides(path, Lab::Service));
+        let labs = Labs::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).unwrap();
+        let decides = |path, part| decides(path, labs.of_part(part).unwrap(), &labs);
+        let both = |path| (decides(path, "3A"), decides(path, "4A"));
         for path in ["raft/src/lib.rs", "harness/tester/src/checker.rs", "tests/lab/torture.rs"] {
             assert_eq!(both(path), (true, true), "{path}");
         }

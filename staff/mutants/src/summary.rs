@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::mutant::{Lab, Mutant};
+use crate::mutant::{Mutant, lab_names};
 use crate::outcome::{Failed, PatchResult};
 
 /// Formats how many buggy servers are caught, by which tests, and after how many seeds.
@@ -11,9 +11,11 @@ pub(crate) fn kills(rows: &[(&Mutant, &PatchResult)]) -> String {
         "| | buggy | caught by graded tests | only by stress tests or scripted histories | seeds: median | maximum | rarely or never caught by the original tests |\n\
          | --- | --- | --- | --- | --- | --- | --- |\n",
     );
-    for (name, lab) in [("Rafts", Some(Lab::Raft)), ("services", Some(Lab::Service)), ("all", None)]
+    for lab in lab_names(rows.iter().map(|(mutant, _)| *mutant)).into_iter().map(Some).chain([None])
     {
-        let is_in = |mutant: &Mutant| mutant.is_buggy() && lab.is_none_or(|lab| mutant.lab == lab);
+        let name = lab.map_or("all".to_owned(), |lab| format!("Lab {lab}"));
+        let is_in =
+            |mutant: &Mutant| mutant.is_buggy() && lab.is_none_or(|lab| mutant.lab.name == lab);
         let buggy = rows.iter().filter(|(mutant, _)| is_in(mutant));
         let first_failures: Vec<&Failed> = buggy
             .clone()
@@ -70,6 +72,6 @@ mod tests {
         let outcome = PatchResult::NotRun { problem: String::new() };
         let rows: Vec<_> = servers.iter().map(|server| (server, &outcome)).collect();
         let table = kills(&rows);
-        assert!(table.contains("| Rafts | 4 | 0 | 0 | - | - | 2 of 3 |"), "{table}");
+        assert!(table.contains("| Lab 3 | 4 | 0 | 0 | - | - | 2 of 3 |"), "{table}");
     }
 }

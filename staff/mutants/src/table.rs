@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::mutant::{Lab, Mutant};
+use crate::mutant::{Mutant, lab_names};
 use crate::outcome::{Failed, PatchResult};
 use crate::summary;
 
@@ -65,9 +65,11 @@ pub(crate) fn markdown(rows: &[(&Mutant, &PatchResult)], runs: u64) -> String {
         summary::kills(rows),
         sums(rows)
     );
-    text.push_str(
+    if rows.iter().any(|(mutant, _)| mutant.ungraded.is_some() || mutant.only_view.is_some()) {
+        text.push_str(
         "\n## Buggy servers that lose no points\n\n| number | fails | why |\n| --- | --- | --- |\n",
     );
+    }
     for (Mutant { number, ungraded, only_view, .. }, _) in rows {
         let _ = match (ungraded, only_view) {
             (Some(tests), _) => writeln!(
@@ -78,10 +80,11 @@ pub(crate) fn markdown(rows: &[(&Mutant, &PatchResult)], runs: u64) -> String {
             _ => continue,
         };
     }
-    for (lab, title) in [(Lab::Raft, "Rafts"), (Lab::Service, "services")] {
-        let rows: Vec<_> = rows.iter().filter(|(mutant, _)| mutant.lab == lab).copied().collect();
-        let _ = write!(text, "\n## Buggy {title}\n\n{}", buggy(&rows));
-        let _ = write!(text, "\n## Correct {title} of unusual design\n\n{}", correct(&rows));
+    for lab in lab_names(rows.iter().map(|(mutant, _)| *mutant)) {
+        let rows: Vec<_> =
+            rows.iter().filter(|(mutant, _)| mutant.lab.name == lab).copied().collect();
+        let _ = write!(text, "\n## Buggy servers of Lab {lab}\n\n{}", buggy(&rows));
+        let _ = write!(text, "\n## Correct servers of Lab {lab}\n\n{}", correct(&rows));
     }
     text
 }
@@ -132,7 +135,7 @@ fn correct(rows: &[(&Mutant, &PatchResult)]) -> String {
 
 /// Shortens `raft_3A::re_election` to `3A::re_election`.
 fn short(test: &str) -> &str {
-    test.trim_start_matches("kv").trim_start_matches("raft_")
+    test.split_once('_').filter(|_| grade::suite::is_graded(test)).map_or(test, |(_, rest)| rest)
 }
 
 fn list(tests: &[&str]) -> String {

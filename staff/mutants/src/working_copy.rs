@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use grade::cargo::{self, Build};
+use grade::labs::{Lab, crates_of};
 use grade::print::phase;
 use labrecord::Record;
 
@@ -48,11 +49,11 @@ impl WorkingCopy<'_> {
 
     pub(crate) fn build_patched(&self, mutant: &Mutant) -> Result<Tests> {
         self.sources.copy_with(mutant, &self.sources.patched(mutant)?, &self.folder)?;
-        self.build()
+        self.build(&mutant.lab)
     }
 
     /// Builds the tests with all patches that can be behind a switch. Returns these patches, each with the tests that
-    /// have it switched on. All patches must be of one design.
+    /// have it switched on. All patches must be of one design and one test binary.
     pub(crate) fn build_switched<'m>(
         &self,
         mutants: &[&'m Mutant],
@@ -63,12 +64,14 @@ impl WorkingCopy<'_> {
         let numbered = (0..).zip(mutants);
         let mut changes: BTreeMap<u32, Change> =
             numbered.filter_map(|(number, mutant)| Some((number, change(mutant)?))).collect();
+        let crates = crates_of(self.sources.labs.used_by(mutants.iter().map(|mutant| &mutant.lab)));
         loop {
             let switched = Switched::new(&changes, read);
             self.sources.copy_with(first, &switched.files, &self.folder)?;
             let mut check = Command::new(cargo::program());
             check
-                .args(["check", "-p", "raft", "-p", "kvraft", "--keep-going"])
+                .args(["check", "--keep-going"])
+                .args(crates.iter().flat_map(|name| ["-p", name]))
                 .args(["--message-format=json", "--target-dir", "target"])
                 .current_dir(&self.folder);
             let output = check.output().context("cargo cannot be run")?;
@@ -82,17 +85,17 @@ impl WorkingCopy<'_> {
             }
             changes.retain(|number, _| !blamed.contains(number));
         }
-        let tests = self.build()?;
+        let tests = self.build(&first.lab)?;
         let switch = |&number: &u32| {
             (mutants[number as usize], tests.clone().with(switches::VARIABLE, number))
         };
         Ok(changes.keys().map(switch).collect())
     }
 
-    pub(crate) fn build(&self) -> Result<Tests> {
+    pub(crate) fn build(&self, lab: &Lab) -> Result<Tests> {
         let root = self.folder.clone();
         let build = Build { root };
-        let mut cargo = build.command();
+        let mut cargo = build.command_for(lab);
         if self.explores {
             cargo.args(cargo::OPTIMIZED);
         }
@@ -135,11 +138,11 @@ impl WorkingCopy<'_> {
     }
 }
 
-/// Groups patches by the design that they change. A group can share a build.
+/// Groups patches by their test binary and the design that they change. A group can share a build.
 pub(crate) fn by_design<'a>(mutants: &[&'a Mutant]) -> Vec<Vec<&'a Mutant>> {
-    let mut groups: BTreeMap<Option<&str>, Vec<&Mutant>> = BTreeMap::new();
+    let mut groups: BTreeMap<(&str, Option<String>), Vec<&Mutant>> = BTreeMap::new();
     for mutant in mutants {
-        groups.entry(mutant.design.as_deref()).or_default().push(mutant);
+        groups.entry((&mutant.lab.tests, mutant.design_folder())).or_default().push(mutant);
     }
     groups.into_values().collect()
 }
