@@ -12,28 +12,30 @@ use crate::child::GRADED;
 #[test]
 fn a_filter_that_matches_nothing_is_named() {
     let tests = GRADED.graded_and_stress().unwrap();
-    let problem = |filter: &str| filters::problem(filter, false, &tests);
+    let parts = ["2A", "3A", "3B"].map(str::to_owned);
+    let problem = |filter: &str| filters::problem(filter, false, &tests, &parts);
     for right in ["3A", "raft_", "raft_3", "3A::re_election", "torture", "election", "kvraft_4B::"]
     {
         assert_eq!(problem(right), None);
     }
     assert_eq!(problem("3a").unwrap(), "no test has `3a` in its name: did you mean `3A`?");
+    assert_eq!(problem("2a").unwrap(), "no test has `2a` in its name: did you mean `2A`?");
     let meant = problem("Raft_3B::Basic").unwrap();
     assert_eq!(meant, "no test has `Raft_3B::Basic` in its name: did you mean `raft_3B::basic`?");
     for wrong in ["3E", "4C", "3A::re_electoin", "raft_5"] {
         assert_eq!(
             problem(wrong).unwrap(),
             format!(
-                "no test has `{wrong}` in its name: the parts are 3A, 3B, 3C, 3D, 4A, 4B, and \
-                 `cargo test -- --list` prints all names"
+                "no test has `{wrong}` in its name: the parts are 2A, 3A, 3B, and \
+                 `cargo test PART -- --list` prints the names in one"
             )
         );
     }
 
     // An exact filter is a whole name.
-    assert_eq!(filters::problem("raft_3A::re_election", true, &tests), None);
+    assert_eq!(filters::problem("raft_3A::re_election", true, &tests, &parts), None);
     assert_eq!(
-        filters::problem("re_election", true, &tests).unwrap(),
+        filters::problem("re_election", true, &tests, &parts).unwrap(),
         "no test is called `re_election`: did you mean `raft_3A::re_election`?"
     );
 }
@@ -51,7 +53,7 @@ fn filters_are_what_is_no_option() {
 /// A filter may be for a test of another package, unless it can only mean a graded one.
 #[test]
 fn a_filter_may_be_for_another_package() {
-    let tests = ["raft_3A::re_election".to_owned()];
+    let tests = ["raft_3A::re_election", "kvraft_4A::basic"].map(str::to_owned);
     let of_the_lab =
         ["3a", "3E", "3A:re_election", "raft_3a", "kvraft_5", "torture::x", "re_election"];
     for of_the_lab in of_the_lab {
@@ -70,5 +72,29 @@ fn a_filter_may_be_for_another_package() {
     }
     for misspelt in ["bytes_fo", "hostile::bytes_of_a_bob", "elsewhere"] {
         assert!(!filters::is_mentioned(misspelt, &folder), "{misspelt}");
+    }
+}
+
+#[test]
+fn a_filter_builds_only_the_lab_that_it_names() {
+    let workspace = Path::new(env!("CARGO_TARGET_TMPDIR")).join("labs");
+    for (lab, parts) in [("store", r#"["2A", "2B"]"#), ("shards", r#"["5A"]"#)] {
+        let manifest = format!("parts = {parts}\ntests = \"{lab}/lab\"\nbinary = \"b\"\n");
+        fs::create_dir_all(workspace.join(lab).join("lab")).unwrap();
+        fs::write(workspace.join(lab).join("lab.toml"), manifest).unwrap();
+        fs::write(workspace.join(lab).join("lab/main.rs"), format!("fn put_in_{lab}() {{}}"))
+            .unwrap();
+    }
+    let packages = filters::packages(&workspace);
+    let built = |filter: &str| -> Vec<&str> {
+        let meant = packages.iter().filter(|it| filters::is_meant_for(filter, it, &packages));
+        meant.map(|package| &*package.parts[0]).collect()
+    };
+    for filter in ["2B", "2", "store_2", "store_2A::put_in_shards", "put_in_store"] {
+        assert_eq!(built(filter), ["2A"], "{filter}");
+    }
+    assert_eq!(built("put_in"), ["2A", "5A"]);
+    for filter in ["2a", "3A", "get_in"] {
+        assert_eq!(built(filter), [""; 0], "{filter}");
     }
 }
