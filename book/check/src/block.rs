@@ -44,13 +44,29 @@ impl Block {
     }
 }
 
-/// Returns all pages of a language, sorted by name.
+/// Returns the folders of the labs: those with a manifest.
+pub(crate) fn labs(root: &Path) -> Vec<String> {
+    let folders = WalkDir::new(root).max_depth(1).sort_by_file_name().into_iter().flatten();
+    let labs = folders.filter(|folder| folder.path().join("lab.toml").is_file());
+    labs.map(|folder| folder.file_name().to_string_lossy().into_owned()).collect()
+}
+
+/// Returns all pages of a language, with those in the folders of the labs.
 pub(crate) fn pages(root: &Path, language: &str) -> Vec<Page> {
-    let source = root.join("book").join(language).join("src");
+    let mut pages = pages_in(root, &format!("book/{language}/src"), "");
+    for lab in labs(root) {
+        pages.extend(pages_in(root, &format!("{lab}/book/{language}"), &format!("{lab}/")));
+    }
+    pages
+}
+
+/// Returns the pages in a folder, sorted by name. Their names begin with `prefix`.
+fn pages_in(root: &Path, folder: &str, prefix: &str) -> Vec<Page> {
+    let source = root.join(folder);
     let page = |entry: DirEntry| {
-        let name = entry.path().strip_prefix(&source).ok()?.to_str()?.to_owned();
+        let name = entry.path().strip_prefix(&source).ok()?.to_str()?;
         let text = fs::read_to_string(entry.path()).ok()?;
-        Some(Page { path: format!("book/{language}/src/{name}"), name, text })
+        Some(Page { path: format!("{folder}/{name}"), name: format!("{prefix}{name}"), text })
     };
     let files = WalkDir::new(&source).sort_by_file_name().into_iter().flatten();
     let is_page = |entry: &DirEntry| entry.path().extension().is_some_and(|kind| kind == "md");
@@ -63,10 +79,9 @@ pub(crate) fn pages_and_documents(root: &Path) -> impl Iterator<Item = Page> {
         let text = fs::read_to_string(root.join(path)).ok()?;
         Some(Page { name: path.to_owned(), path: path.to_owned(), text })
     };
-    let documents = ["README.md", "docs/reports.md", "docs/running.md", "staff/handout/README.md"]
-        .into_iter()
-        .filter_map(document);
-    LANGUAGES.into_iter().flat_map(|language| pages(root, language)).chain(documents)
+    let documents = ["README.md", "staff/handout/README.md"].into_iter().filter_map(document);
+    let book = LANGUAGES.into_iter().flat_map(|language| pages(root, language));
+    book.chain(documents).chain(pages_in(root, "docs", "docs/"))
 }
 
 pub(crate) fn blocks(text: &str) -> Vec<Block> {

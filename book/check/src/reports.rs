@@ -8,7 +8,7 @@ use std::path::Path;
 use regex::Regex;
 use walkdir::WalkDir;
 
-use crate::block::{blocks, pages_and_documents};
+use crate::block::{blocks, labs, pages_and_documents};
 
 /// Shorter literals would fit anything.
 const LENGTH: usize = 12;
@@ -44,12 +44,13 @@ fn fixed(line: &str) -> Option<&str> {
     if is_title { Some(line) } else { rule().or_else(hint) }
 }
 
-/// Returns what the string literals of the harness can print.
+/// Returns what the string literals of the harness and the labs can print.
 fn literals(root: &Path) -> Vec<Regex> {
     let literal = Regex::new(r#""((?:[^"\\]|\\.)*)""#).expect("a valid pattern");
     let hole = Regex::new(r"\\\{[^{}]*\\\}").expect("a valid pattern");
     let mut found = Vec::new();
-    for entry in WalkDir::new(root.join("harness")).into_iter().flatten() {
+    let folders = labs(root).into_iter().chain(["harness".to_owned()]);
+    for entry in folders.flat_map(|folder| WalkDir::new(root.join(folder))).flatten() {
         if entry.path().extension().is_none_or(|kind| kind != "rs") {
             continue;
         }
