@@ -1,23 +1,31 @@
-# The commands that people use most. `make help` lists them.
+# `make help` lists the commands that are marked `##`, and `make help-all` also those for maintainers, marked `#:`.
 
 RUNS ?= 1000
-PARTS := 3A 3B 3C 3D 4A 4B
+PARTS := $(sort $(shell sed -n 's/^parts = //p' */lab.toml | tr -c '0-9A-Z' ' '))
 GRADE := cargo run -p grade --
 MUTANTS = cargo run -p mutants -- $(if $(JOBS),--jobs $(JOBS)) $(if $(ONLY),--only $(ONLY))
 BOOK := cargo run -p labbook --
 .DEFAULT_GOAL := help
 
-help: ## list these commands
-	@grep -hE '^[0-9A-Za-z% -]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 17
+list = grep -hE '^[0-9A-Za-z-]+: $(1) ' Makefile | sed 's/: $(1) /\t/' | expand -t 19
+COMMON := \#\#
+MAINTAINERS := \#:
 
-3A: ## run the tests of part 3A (also 3B, 3C, 3D, 4A, 4B)
+help: ## list these commands; `make help-all` adds those for maintainers
+	@$(call list,$(COMMON))
+
+help-all: help
+	@printf '\nFor maintainers:\n'
+	@$(call list,$(MAINTAINERS))
+
+3A: ## run the tests of part 3A; every part has such a command
 $(PARTS):
 	cargo test $@
 
-test: ## run every test of the workspace
+test: #: run every test of the workspace
 	cargo test --workspace
 
-lint: ## check format, clippy and rustdoc; warnings are errors
+lint: #: check format, clippy and rustdoc; warnings are errors
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --all-features -- -D warnings
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
@@ -36,23 +44,23 @@ cluster: ## run three servers for Redis clients, with a live page
 	cargo run -p raftd -- cluster --page
 
 real-mutants: RUNS := 3
-real-mutants: ## run servers in real processes, and bring failures back: make real-mutants ONLY=K01,C02 RUNS=3
+real-mutants: #: run servers in real processes, and bring failures back: make real-mutants ONLY=K01,C02 RUNS=3
 	$(MUTANTS) --runs $(RUNS) real
 
-real-figures: ## measure raftd (needs etcd): make real-figures ONLY="rpc puts failover volume recovery kills"
+real-figures: #: measure raftd (needs etcd): make real-figures ONLY="rpc puts failover volume recovery kills"
 	cargo build --release -p raftd --bins --examples
 	target/release/examples/figures $(ONLY)
 
-fuzz: ## feed a million mutated inputs to each parser of raftd
+fuzz: #: feed a million mutated inputs to each parser of raftd
 	FUZZ_INPUTS=1000000 cargo test -p labhost fuzzed
 
-soak: ## run all graded tests and stress tests, about 100,000 runs (half an hour on two cores)
+soak: #: run the graded tests and stress tests of Labs 3 and 4, about 100,000 runs (half an hour on two cores)
 	$(GRADE) sweep --runs 300 3A 3B 3C 3D
 	$(GRADE) sweep --runs 200 4A 4B
 	$(GRADE) sweep --runs 900 torture
 
 budgets: RUNS := 100
-budgets: ## print how close runs come to the limits of the Lab 3 tests: make budgets RUNS=100
+budgets: #: print how close runs come to the limits of the Lab 3 tests: make budgets RUNS=100
 	rm -f target/budgets.jsonl
 	-LAB_RUNS=$(RUNS) LAB_RECORDS=$(CURDIR)/target/budgets.jsonl cargo test -q -p labtests raft_3
 	cargo run -p labrecord --example budgets -- target/budgets.jsonl
@@ -60,59 +68,59 @@ budgets: ## print how close runs come to the limits of the Lab 3 tests: make bud
 doctor: ## check this machine: toolchain, cores, memory, speed, determinism
 	$(GRADE) doctor
 
-determinism: ## check that a seed gives the same run every time, in debug and release builds and on OS threads
+determinism: #: check that a seed gives the same run every time, in debug and release builds and on OS threads
 	LAB_CHECK=determinism cargo test
 	.ci/same-everywhere
 
 mutants: RUNS := 200
-mutants: ## check that buggy servers fail and correct ones pass: make mutants ONLY=R01,K05,4B RUNS=200 JOBS=2
+mutants: #: check that buggy servers fail and correct ones pass: make mutants ONLY=R01,K05,4B RUNS=200 JOBS=2
 	$(MUTANTS) --runs $(RUNS) run
 
-compare: ## check that no buggy server is found later than staff/mutants/MATRIX.csv says: make compare ONLY=R50
+compare: #: check that no buggy server is found later than staff/mutants/MATRIX.csv says: make compare ONLY=R50
 	$(MUTANTS) compare
 
 fairness: RUNS := 1
-fairness: ## check that no verdict depends on view or on the names of methods and fields: make fairness ONLY=R01,C310
+fairness: #: check that no verdict depends on view or on the names of methods and fields: make fairness ONLY=R01,C310
 	$(MUTANTS) --runs $(RUNS) fairness
 
-explain: ## check that reports of buggy servers point at the bug: make explain ONLY=R50 (QUICK=yes: print them)
+explain: #: check that reports of buggy servers point at the bug: make explain ONLY=R50 (QUICK=yes: print them)
 	$(MUTANTS) explain $(if $(QUICK),--quick)
 
-spec: ## check that the specification refuses the runs that `make explain` has recorded
+spec: #: check that the specification refuses the runs that `make explain` has recorded
 	$(MUTANTS) spec
 
 false-positives: RUNS := 1
-false-positives: ## check that timelines report no violation of correct servers: make false-positives ONLY=C02 RUNS=2
+false-positives: #: check that timelines report no violation of correct servers: make false-positives ONLY=C02 RUNS=2
 	$(MUTANTS) --runs $(RUNS) false-positives
 
 search: RUNS := 10000
-search: ## run systematic exploration on buggy Rafts: make search ONLY=R50,R80 RUNS=10000
+search: #: run systematic exploration on buggy Rafts: make search ONLY=R50,R80 RUNS=10000
 	$(MUTANTS) --runs $(RUNS) search
 
-methods: ## print how soon each way of testing finds each bug: make methods ONLY=R26 METHODS="hunt,torture --seconds 9"
+methods: #: print how soon each way of testing finds each bug: make methods ONLY=R26 METHODS="hunt,torture --seconds 9"
 	$(MUTANTS) methods $(METHODS)
 
 CRATE ?= raft
-cargo-mutants: ## run the tests on every mutant that cargo-mutants generates: make cargo-mutants CRATE=kvraft
+cargo-mutants: #: run the tests on every mutant that cargo-mutants generates: make cargo-mutants CRATE=kvraft
 	$(MUTANTS) --wrong-runs 10 --limit 120 cargo-mutants $(CRATE)
 
 third-party: RUNS := 100
-third-party: ## run the tests on third-party Rafts: make third-party NAMES=tikv RUNS=100 ONLY=3A
+third-party: #: run the tests on third-party Rafts: make third-party NAMES=tikv RUNS=100 ONLY=3A
 	places=$$(cargo run -p mutants -- third-party $(NAMES)) || exit; status=0; for place in $$places; do \
 	    $(GRADE) sweep --root $$place --runs $(RUNS) $(if $(JOBS),--jobs $(JOBS)) $(ONLY) || status=1; \
 	done; exit $$status
 
-released-solution: ## run the graded tests on the solution of the release fc4ec35
+released-solution: #: run the graded tests on the solution of the release fc4ec35
 	.ci/other-solutions
 
-packages: ## pack the crates; install grade and raftd from the packages and from git, and use them (some minutes)
+packages: #: pack the crates; install grade and raftd from the packages and from git, and use them (some minutes)
 	.ci/packages --install
 
-dead-faults: ## check that tests notice when one of the tester's faults does nothing
+dead-faults: #: check that tests notice when one of the tester's faults does nothing
 	.ci/dead-faults
 
-handout: ## write the tree for students to target/handout, and check it
-	$(GRADE) handout
+handout: ## write the tree for students to target/handout, and check it: make handout LABS=2,3
+	$(GRADE) handout $(addprefix --labs=,$(LABS))
 
 # Not from the environment, where this name may mean something else.
 SECRET :=
@@ -128,28 +136,28 @@ prairielearn: ## pack an image and a question for PrairieLearn: make prairielear
 classroom50: ## pack the autograder for Classroom 50
 	$(PACK)
 
-attacks: ## grade submissions that try to cheat (some minutes)
+attacks: #: grade submissions that try to cheat (some minutes)
 	cargo test -p grade --test attacks --test real -- --ignored
 
-class-trials: ## grade a toy class of 200, cut gradings off, and run the Slurm jobs (as root; needs slurm-wlm and strace)
+class-trials: #: grade a toy class of 200, cut gradings off, and run the Slurm jobs (as root; needs slurm-wlm and strace)
 	cargo test -p grade --test class -- --ignored --nocapture --test-threads=1
 
-newcomer: ## check that the lab can be solved in the hand-out, part by part (some minutes)
+newcomer: #: check that the lab can be solved in the hand-out, part by part (some minutes)
 	cargo test -p grade --test students -- --ignored
 
 BROWSER_PAGES ?= target/timeline-pages
-browser-tests: ## test timelines in a browser (needs node and Chromium)
+browser-tests: #: test timelines in a browser (needs node and Chromium)
 	cd harness/timeline/browser && npm install --no-audit --no-fund --silent
 	harness/timeline/browser/pages.sh $(BROWSER_PAGES)
 	node harness/timeline/browser/run.mjs $(BROWSER_PAGES) $(if $(PICTURES),$(PICTURES))
 
 live-page-test: WITHIN := 2
-live-page-test: ## test the live page in a browser; a new leader must appear WITHIN=2 seconds
+live-page-test: #: test the live page in a browser; a new leader must appear WITHIN=2 seconds
 	cd harness/timeline/browser && npm install --no-audit --no-fund --silent
 	cargo build -q -p raftd
 	node harness/timeline/browser/live.mjs target/debug/raftd $(WITHIN) $(PICTURE)
 
-figures: ## run the benchmarks (needs valgrind; CLEAN=yes: also time builds)
+figures: #: run the benchmarks (needs valgrind; CLEAN=yes: also time builds)
 	@cargo run --release -p labbench -- figures $(if $(CLEAN),--clean)
 
 book: ## build the lab book: target/book/index.html (needs mdBook: cargo install mdbook --locked)
@@ -159,21 +167,21 @@ book: ## build the lab book: target/book/index.html (needs mdBook: cargo install
 	$(BOOK) quotes
 	$(BOOK) links
 
-book-test: ## run the commands in the book, and compare their output (some minutes): make book-test PAGE=README
+book-test: #: run the commands in the book, and compare their output (some minutes): make book-test PAGE=README
 	$(BOOK) run $(PAGE)
 
-scenarios: ## draw the runs in the book's figures
+scenarios: #: draw the runs in the book's figures
 	cargo run -p scenarios -- draw
 
-experiments: ## repeat the book's experiments: Figure 16 of the paper, batches, recovery, growth
+experiments: #: repeat the book's experiments: Figure 16 of the paper, batches, recovery, growth
 	for experiment in figure16 batches recovery growth; do cargo run --release -p labbench -- $$experiment || exit; done
 
-passes: ## update the output of passing tests in the book
-	for part in $(PARTS); do \
+passes: #: update the output of passing tests in the book
+	for part in $(patsubst book/figures/pass-%.txt,%,$(wildcard book/figures/pass-*.txt)); do \
 	    cargo test -q $$part 2>&1 > /dev/null | grep '^Test (' | LC_ALL=C sort > book/figures/pass-$$part.txt; \
 	done
 
-pictures: ## update the pictures of timelines in the book (needs node and Chromium)
+pictures: #: update the pictures of timelines in the book (needs node and Chromium)
 	cd harness/timeline/browser && npm install --no-audit --no-fund --silent
 	cargo build -q -p timeline
 	mkdir -p target/pictures
@@ -182,7 +190,7 @@ pictures: ## update the pictures of timelines in the book (needs node and Chromi
 	done
 	node harness/timeline/browser/pictures.mjs target/pictures book/figures/reading
 
-ci: ## run everything that must pass before a change lands
+ci: #: run everything that must pass before a change lands
 	.ci/run
 
 .PHONY: $(PARTS) $(shell sed -nE 's/^([a-z][a-z0-9-]*):.*/\1/p' $(firstword $(MAKEFILE_LIST)))
