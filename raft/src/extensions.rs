@@ -12,7 +12,7 @@
 //!
 //! The extensions are a layer around the rules of Figure 2. They decide when an election starts and
 //! what a majority is, and leave votes, logs and snapshots to the other files. After every event,
-//! [`State::settle`] draws the consequences. None of this runs in a server of `Raft::new`.
+//! [`Extended::settle`] draws the consequences. None of this runs in a server of `Raft::new`.
 
 mod entry;
 mod handle;
@@ -21,13 +21,15 @@ mod pre_vote;
 mod reads;
 mod transfer;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
+use std::ops::{Deref, DerefMut};
 
 use raftapi::{LogIndex, ServerId, Term};
 use raftext::{Configuration, ExtendedView, Options};
 use tracing::debug;
 
 use self::entry::Payload;
+pub(crate) use self::handle::Hooks;
 use self::membership::Membership;
 use self::pre_vote::{Poll, VoteArgs};
 use self::reads::Read;
@@ -54,10 +56,36 @@ pub(crate) struct Extensions {
     leadership: Leadership,
 }
 
+/// A server's state, with the methods of the extensions.
+///
+/// Since it is generic, these are compiled only into programs that call `Raft::with_options`. As
+/// methods of [`State`], they would double the time of every build of Lab 3.
+struct Extended<S>(S);
+
+/// Access to a server's state, such as the guard of its lock.
+trait Locked: DerefMut<Target = State> {}
+
+impl<S: DerefMut<Target = State>> Locked for S {}
+
+impl<S: Locked> Deref for Extended<S> {
+    type Target = State;
+
+    fn deref(&self) -> &State {
+        &self.0
+    }
+}
+
+impl<S: Locked> DerefMut for Extended<S> {
+    fn deref_mut(&mut self) -> &mut State {
+        &mut self.0
+    }
+}
+
 /// What only a leader has. It is reset when the leader steps down.
 #[derive(Default)]
 struct Leadership {
-    contacts: BTreeMap<ServerId, Contact>,
+    /// One for each server of the pool, by its id.
+    contacts: Vec<Contact>,
     transfer: Option<Transfer>,
     has_sent_timeout_now: bool,
     /// In the order of their arrival.
@@ -97,30 +125,34 @@ enum Errand {
 
 impl State {
     /// Turns the extensions on if there are options, in a server that has just restored its state.
-    /// Returns `true` if so.
     ///
     /// # Panics
     ///
     /// Panics if the options are not valid, or if the saved state needs the extensions.
-    pub(crate) fn extend(&mut self, options: Option<Options>) -> bool {
+    pub(crate) fn extend(&mut self, options: Option<Options>) {
         let Some(Options { max_clock_ratio, initial, .. }) = options else {
             assert!(!self.extensions.are_on, "only `Raft::with_options` opens what it has saved");
-            return false;
+            return;
         };
         assert!(max_clock_ratio.is_none_or(|ratio| ratio >= 1.0), "a clock ratio is at least 1");
-        let is_known = |&server: &ServerId| self.is_in_pool(server);
-        assert!(initial.members().iter().all(is_known), "{initial} is not among the peers");
+        let highest = initial.members().pop_last().unwrap_or(self.me);
+        assert!(highest.0 <= self.peers.len(), "{highest} is a member, but not among the peers");
 
         self.extensions.are_on = true;
         self.extensions.max_clock_ratio = max_clock_ratio;
         self.extensions.membership.begin_with(initial);
-        self.extensions.membership.update(&self.log);
-        true
+        self.update_membership();
     }
 
+    fn update_membership(&mut self) {
+        self.extensions.membership.update(&self.log);
+    }
+}
+
+impl<S: Locked> Extended<S> {
     /// Does what follows from an event, whichever it was.
     fn settle(&mut self, now: Time) {
-        self.extensions.membership.update(&self.log);
+        self.update_membership();
         if self.is_leader() {
             self.commit_by_majority(now);
             self.continue_change(now); // may step down
@@ -132,7 +164,7 @@ impl State {
         }
     }
 
-    /// When [`State::on_extended_timer`] next has something to do.
+    /// When [`Extended::on_extended_timer`] next has something to do.
     fn extended_deadline(&self) -> Time {
         if self.is_leader() {
             self.deadline().min(self.quorum_deadline()).min(self.transfer_deadline())
@@ -167,7 +199,7 @@ impl State {
         };
         let mut errands = Vec::new();
         for call in self.send_due(now) {
-            self.extensions.leadership.contacts.entry(call.to).or_default().asked_in = stamp.round;
+            self.extensions.leadership.contacts[call.to.0].asked_in = stamp.round;
             let configuration = match &call.request {
                 Request::Install(args) => {
                     Some(self.extensions.membership.as_of(args.last_included.index).clone())
@@ -186,7 +218,7 @@ impl State {
         }
         let Some(follower) = self.follower(from) else { return };
         let has_caught_up = follower.match_index >= sent.last_index;
-        let contact = self.extensions.leadership.contacts.entry(from).or_default();
+        let contact = &mut self.extensions.leadership.contacts[from.0];
         contact.answered_in = contact.answered_in.max(sent.round);
         contact.confirmed_at = contact.confirmed_at.max(Some(sent.at));
         if has_caught_up {
@@ -195,7 +227,7 @@ impl State {
     }
 
     fn contact(&self, follower: ServerId) -> Contact {
-        self.extensions.leadership.contacts.get(&follower).copied().unwrap_or_default()
+        self.extensions.leadership.contacts[follower.0]
     }
 
     /// Becomes leader, and appends a no-op: reads (§6.4) and changes of membership wait until an
@@ -203,6 +235,7 @@ impl State {
     fn take_office(&mut self, now: Time) {
         self.become_leader(now);
         self.extensions.poll = None;
+        self.extensions.leadership.contacts = vec![Contact::default(); self.peers.len() + 1];
         self.follow_configuration(now);
         self.append_payload(&Payload::Noop, now);
     }

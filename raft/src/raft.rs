@@ -14,6 +14,7 @@ use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, Persister, RaftView, Serve
 use raftext::{ApplySender, Options};
 use rand::RngExt;
 
+use crate::extensions::Hooks;
 use crate::message::{Call, InstallSnapshotArgs, Request};
 use crate::state::{State, Time};
 
@@ -41,23 +42,24 @@ impl Raft {
         persister: Arc<Persister>,
         apply: Sender<ApplyMsg>,
     ) -> Raft {
-        Raft::launch(peers, me, persister, apply.into(), None)
+        Raft::launch(peers, me, persister, apply.into(), None, None)
     }
 
-    /// Starts a server; with `options`, one that has the extensions of Lab 6.
+    /// Starts a server; with `options` and `hooks`, one that has the extensions of Lab 6.
     pub(crate) fn launch(
         peers: Vec<ClientEnd>,
         me: usize,
         persister: Arc<Persister>,
         apply: ApplySender,
         options: Option<Options>,
+        hooks: Option<Hooks>,
     ) -> Raft {
         assert!(me < peers.len(), "server {me} is not among the {} peers", peers.len());
         let seed = labrt::rand::rng().random();
         let mut state = State::new(ServerId(me), peers.len(), Arc::clone(&persister), seed);
-        let is_extended = state.extend(options);
+        state.extend(options);
         let shared = Arc::new(Shared {
-            is_extended,
+            hooks,
             peers,
             persister,
             apply,
@@ -67,16 +69,18 @@ impl Raft {
             timer: Condvar::new(),
             committed: Condvar::new(),
         });
-        let run_timer = if is_extended { Shared::run_extended_timer } else { Shared::run_timer };
-        shared.spawn("timer", run_timer);
+        match &shared.hooks {
+            Some(hooks) => shared.spawn("timer", hooks.run_timer),
+            None => shared.spawn("timer", Shared::run_timer),
+        }
         shared.spawn("applier", |shared| shared.run_applier());
         Raft { shared }
     }
 
     /// Returns the handlers of this server's RPCs. Each request runs in its own task.
     pub fn service(&self) -> Service {
-        if self.shared.is_extended {
-            return self.shared.extended_service();
+        if let Some(hooks) = &self.shared.hooks {
+            return (hooks.service)(&self.shared);
         }
         let votes = Arc::clone(&self.shared);
         let appends = Arc::clone(&self.shared);
@@ -99,8 +103,8 @@ impl Raft {
     ///
     /// [`NotLeader`] if this server does not believe it is the leader. The command is then not in any log.
     pub fn start(&self, command: Vec<u8>) -> Result<EntryId, NotLeader> {
-        if self.shared.is_extended {
-            return self.shared.start_extended(command);
+        if let Some(hooks) = &self.shared.hooks {
+            return (hooks.start)(&self.shared, command);
         }
         let command = Bytes::from(command);
         self.shared.event(|state, now| state.start(command, now))
@@ -148,7 +152,7 @@ impl fmt::Debug for Raft {
 }
 
 pub(crate) struct Shared {
-    pub(crate) is_extended: bool,
+    pub(crate) hooks: Option<Hooks>,
     pub(crate) peers: Vec<ClientEnd>,
     /// For writing a snapshot before the lock is taken: a large one would hold up heartbeats.
     pub(crate) persister: Arc<Persister>,
@@ -161,7 +165,7 @@ pub(crate) struct Shared {
     /// Notified when something is due before `timer_deadline`.
     pub(crate) timer: Condvar,
     /// Notified when there is something to apply.
-    committed: Condvar,
+    pub(crate) committed: Condvar,
 }
 
 impl Shared {
@@ -182,7 +186,7 @@ impl Shared {
     /// Runs `event` with the lock held, so it must not wait for another server; then wakes the tasks
     /// that have something to do.
     #[inline(never)] // a task with a small frame is quicker to unwind when its server crashes
-    pub(crate) fn event<T>(&self, event: impl FnOnce(&mut State, Time) -> T) -> T {
+    fn event<T>(&self, event: impl FnOnce(&mut State, Time) -> T) -> T {
         let mut state = self.state.lock();
         let result = event(&mut state, self.started_at.elapsed());
         let deliver = state.has_committed();

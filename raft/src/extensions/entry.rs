@@ -9,7 +9,8 @@ use raftapi::{ApplyMsg, EntryId};
 use raftext::{Applied, Configuration};
 use serde::{Deserialize, Serialize};
 
-use crate::state::{State, Time};
+use super::{Extended, Locked};
+use crate::state::Time;
 
 /// No text begins with the first byte, and no number of labgob but a `u8`.
 pub(super) const MARK: [u8; 8] = *b"\xFFraftext";
@@ -53,7 +54,7 @@ pub(super) fn interpret(message: ApplyMsg) -> Applied {
     }
 }
 
-impl State {
+impl<S: Locked> Extended<S> {
     /// Appends an entry of the leader's own.
     pub(super) fn append_payload(&mut self, payload: &Payload, now: Time) {
         self.start(payload.encode(), now).expect("only a leader appends");

@@ -7,7 +7,7 @@
 //!
 //! A server uses the latest configuration in its log, whether or not it is committed (§4.1).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use labgob::{Bytes, DecodeError, Decoder};
 use labrpc::Rpc;
@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use tracing::debug;
 
 use super::entry::{MARK, Payload};
+use super::{Extended, Locked};
 use crate::election::ELECTION_TIMEOUT_MIN;
 use crate::log::Log;
 use crate::message::{InstallSnapshotArgs, InstallSnapshotReply};
@@ -51,16 +52,24 @@ impl Rpc for SnapshotArgs {
 /// The configurations in a server's snapshot and log.
 #[derive(Default)]
 pub(super) struct Membership {
-    /// By the index from which each applies. The first is not after the end of the snapshot.
-    history: BTreeMap<LogIndex, Configuration>,
+    /// In the order of the log. The first is the one in the snapshot.
+    history: Vec<Step>,
     /// The last entry of the log when `history` was updated.
     scanned: EntryId,
+}
+
+/// A configuration, and the index from which it applies.
+struct Step {
+    index: LogIndex,
+    configuration: Configuration,
 }
 
 impl Membership {
     /// Sets the configuration before the log, unless one was saved.
     pub(super) fn begin_with(&mut self, initial: Configuration) {
-        self.history.entry(LogIndex(0)).or_insert(initial);
+        if self.history.is_empty() {
+            self.history.push(Step { index: LogIndex(0), configuration: initial });
+        }
     }
 
     /// Follows the changes of the log since the last call.
@@ -68,7 +77,7 @@ impl Membership {
         let included = log.last_included();
         // If entries were replaced, their configurations are void, and earlier ones apply again.
         if self.scanned.index < included.index || !log.contains(self.scanned) {
-            self.history.retain(|&index, _| index <= included.index);
+            self.history.retain(|step| step.index <= included.index);
             self.scanned = included;
         }
         let mut index = self.scanned.index;
@@ -76,27 +85,28 @@ impl Membership {
             index = index.next();
             if let Some(Payload::Configuration(configuration)) = Payload::decode(&entry.command) {
                 debug!(target: "member", "{configuration} from {index}");
-                self.history.insert(index, configuration);
+                self.history.push(Step { index, configuration });
             }
         }
         self.scanned = log.last_entry();
 
-        while self.history.keys().nth(1).is_some_and(|&second| second <= included.index) {
-            self.history.pop_first();
+        while self.history.get(1).is_some_and(|second| second.index <= included.index) {
+            self.history.remove(0);
         }
     }
 
     /// The configuration after the entry at `index`, which is not before the end of the snapshot.
     pub(super) fn as_of(&self, index: LogIndex) -> &Configuration {
-        self.history.range(..=index).next_back().expect("the history begins with the snapshot").1
+        let step = self.history.iter().rfind(|step| step.index <= index);
+        &step.expect("the history begins with the snapshot").configuration
     }
 
     pub(super) fn latest(&self) -> &Configuration {
-        self.history.last_key_value().expect("the history is never empty").1
+        &self.history.last().expect("the history is never empty").configuration
     }
 
     fn latest_index(&self) -> LogIndex {
-        *self.history.last_key_value().expect("the history is never empty").0
+        self.history.last().expect("the history is never empty").index
     }
 }
 
@@ -112,7 +122,7 @@ fn median<T: Ord + Copy + Default>(
     voters.iter().map(|&voter| value(voter)).filter(is_reached).max().unwrap_or_default()
 }
 
-impl State {
+impl<S: Locked> Extended<S> {
     /// The configuration that this server acts on.
     pub(super) fn configuration(&self) -> &Configuration {
         self.extensions.membership.latest()
@@ -141,7 +151,7 @@ impl State {
         self.reached_by_majority(true, |voter| servers.contains(&voter))
     }
 
-    /// Takes the place of [`State::advance_commit`], with the same rule.
+    /// Takes the place of `State::advance_commit`, with the same rule.
     pub(super) fn commit_by_majority(&mut self, now: Time) {
         let Role::Leader { followers } = &self.role else { return };
         let own = self.log.last_entry().index;
@@ -166,10 +176,6 @@ impl State {
         let membership = &self.extensions.membership;
         let index = membership.latest_index();
         index > self.commit_index && membership.as_of(index.prev()).is_voter(self.me)
-    }
-
-    pub(super) fn is_in_pool(&self, server: ServerId) -> bool {
-        server.0 <= self.peers.len()
     }
 
     /// Returns `true` until a configuration that is not joint is the latest, and is committed.
@@ -199,7 +205,7 @@ impl State {
         let mut next = self.configuration().clone();
         match change {
             Change::AddLearner { server, address } => {
-                if !self.is_in_pool(server) {
+                if server.0 > self.peers.len() {
                     return Err(Refused::Invalid("the server is not among the peers"));
                 }
                 if !next.is_voter(server) {
@@ -263,7 +269,7 @@ impl State {
         let members = configuration.members();
         configuration.addresses.retain(|server, _| members.contains(server));
         self.append_payload(&Payload::Configuration(configuration), now);
-        self.extensions.membership.update(&self.log);
+        self.update_membership();
         self.follow_configuration(now);
         self.commit_by_majority(now);
     }
@@ -275,7 +281,6 @@ impl State {
         let next_index = self.log.last_entry().index.next();
         let Role::Leader { followers } = &mut self.role else { return };
         followers.retain(|server, _| members.contains(server));
-        self.extensions.leadership.contacts.retain(|server, _| members.contains(server));
         for member in members {
             followers.entry(member).or_insert_with(|| Progress::new(next_index, now));
         }
@@ -287,11 +292,14 @@ impl State {
         self.hear_from_leader(term, now);
         // First, since the snapshot and its configuration are saved together.
         if term >= self.current_term && last_included.index > self.commit_index {
-            self.extensions.membership.history.insert(last_included.index, configuration);
+            let history = vec![Step { index: last_included.index, configuration }];
+            self.extensions.membership = Membership { history, scanned: last_included };
         }
         self.on_install_snapshot(&InstallSnapshotArgs { term, leader_id, last_included, data }, now)
     }
+}
 
+impl State {
     /// Puts the configuration in the snapshot before the header of the saved state.
     pub(crate) fn after_configuration(&self, header: Vec<u8>) -> Vec<u8> {
         if !self.extensions.are_on {

@@ -11,10 +11,10 @@ use raftapi::{EntryId, ServerId, Term};
 use serde::{Deserialize, Serialize};
 use tracing::debug;
 
-use super::Errand;
+use super::{Errand, Extended, Locked};
 use crate::election::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 use crate::message::{RequestVoteArgs, RequestVoteReply};
-use crate::state::{Role, State, Time};
+use crate::state::{Role, Time};
 
 /// RequestVote, with two more fields.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -43,7 +43,7 @@ pub(super) struct Poll {
     granted: BTreeSet<ServerId>,
 }
 
-impl State {
+impl<S: Locked> Extended<S> {
     /// Takes the next step towards the leadership, if one is due. Returns the requests to send.
     pub(super) fn seek_election(&mut self, now: Time) -> Vec<(ServerId, Errand)> {
         if self.is_told_to_campaign() {

@@ -11,6 +11,7 @@ use labrt::channel::{self, Receiver, Sender};
 use raftapi::{LogIndex, NotLeader};
 use serde::{Deserialize, Serialize};
 
+use super::{Extended, Locked};
 use crate::election::ELECTION_TIMEOUT_MIN;
 use crate::state::{Role, State, Time};
 
@@ -32,7 +33,7 @@ pub(super) struct Read {
     answer: Sender<LogIndex>,
 }
 
-impl State {
+impl<S: Locked> Extended<S> {
     /// Queues a read. Its index comes on the returned channel, which closes if the leader steps down.
     pub(super) fn begin_read(&mut self) -> Result<Receiver<LogIndex>, NotLeader> {
         if !self.is_leader() {
@@ -54,9 +55,10 @@ impl State {
         } else {
             self.reached_by_majority(u64::MAX, |voter| self.contact(voter).answered_in)
         };
+        let commit_index = self.commit_index;
         let reads = &mut self.extensions.leadership.reads;
         while let Some(read) = reads.pop_front_if(|read| read.round <= confirmed) {
-            let _ = read.answer.try_send(self.commit_index); // the caller may have given up
+            let _ = read.answer.try_send(commit_index); // the caller may have given up
         }
         // Only the oldest read causes heartbeats. Those that arrive meanwhile share the next ones.
         if let Some(&Read { round, .. }) = reads.front() {
@@ -66,11 +68,12 @@ impl State {
 
     /// Makes a request due for each voter that was not sent one in `round` or later.
     fn hasten_heartbeats(&mut self, round: u64, now: Time) {
-        let Role::Leader { followers } = &mut self.role else { return };
-        let contacts = &self.extensions.leadership.contacts;
-        for (id, follower) in followers {
-            let is_asked = contacts.get(id).is_some_and(|contact| contact.asked_in >= round);
-            if !is_asked && self.extensions.membership.latest().is_voter(*id) {
+        let State { role: Role::Leader { followers }, extensions, .. } = &mut *self.0 else {
+            return;
+        };
+        for (&id, follower) in followers {
+            let is_asked = extensions.leadership.contacts[id.0].asked_in >= round;
+            if !is_asked && extensions.membership.latest().is_voter(id) {
                 follower.next_send = follower.next_send.min(now);
             }
         }

@@ -15,16 +15,16 @@ fn sole_voter(disk: &Persister) -> State {
     let mut state = State::new(S0, 3, Arc::new(disk.copy()), 0);
     state.extend(Some(Options::new(1)));
     for _step in ["pre-vote", "election"] {
-        state.on_extended_timer(NOW);
-        state.settle(NOW);
+        Extended(&mut state).on_extended_timer(NOW);
+        Extended(&mut state).settle(NOW);
     }
     assert!(state.is_leader());
     state
 }
 
 fn change(state: &mut State, change: Change) -> Result<(), Refused> {
-    let result = state.begin_change(change, NOW);
-    state.settle(NOW);
+    let result = Extended(&mut *state).begin_change(change, NOW);
+    Extended(state).settle(NOW);
     result
 }
 
@@ -50,8 +50,8 @@ fn a_server_cannot_stop_using_them() {
 fn a_command_that_looks_like_a_no_op_is_delivered_as_it_is() {
     let mut state = sole_voter(&Persister::new());
     let no_op = state.log.entries_from(LogIndex(1))[0].command.clone();
-    state.start_command(no_op.clone(), NOW).expect("it leads");
-    state.settle(NOW);
+    Extended(&mut state).start_command(no_op.clone(), NOW).expect("it leads");
+    Extended(&mut state).settle(NOW);
 
     let applied: Vec<Applied> = state.take_committed().into_iter().map(entry::interpret).collect();
     let command = ApplyMsg::Command { index: LogIndex(2), term: Term(1), command: no_op.to_vec() };
@@ -67,9 +67,9 @@ fn addresses_survive_snapshots_and_restarts_until_their_servers_leave() -> Resul
     state.take_snapshot(state.commit_index, Bytes::from(b"state"));
 
     let mut state = sole_voter(&state.persister);
-    assert_eq!(state.configuration().to_string(), "{S0} with learners {S1, S2}");
+    assert_eq!(state.extensions.membership.latest().to_string(), "{S0} with learners {S1, S2}");
     change(&mut state, Change::RemoveLearner(S1))?;
-    assert_eq!(state.configuration().addresses, [(S2, "two".to_owned())].into());
+    assert_eq!(state.extensions.membership.latest().addresses, [(S2, "two".to_owned())].into());
     Ok(())
 }
 

@@ -10,10 +10,10 @@ use raftext::Refused;
 use serde::{Deserialize, Serialize};
 use tracing::debug;
 
-use super::{Errand, entry};
+use super::{Errand, Extended, Locked, entry};
 use crate::election::ELECTION_TIMEOUT_MAX;
 use crate::progress::HEARTBEAT_INTERVAL;
-use crate::state::{Role, State, Time};
+use crate::state::{Role, Time};
 
 /// Invoked by the leader of `term` to make a follower start an election.
 #[derive(Serialize, Deserialize)]
@@ -36,7 +36,7 @@ pub(super) struct Transfer {
     ends_at: Time,
 }
 
-impl State {
+impl<S: Locked> Extended<S> {
     /// Begins a transfer. The timer task continues it.
     pub(super) fn begin_transfer(&mut self, target: ServerId, now: Time) -> Result<(), Refused> {
         if !self.is_leader() {
@@ -74,7 +74,7 @@ impl State {
         self.start(entry::escape(command), now)
     }
 
-    /// When [`State::continue_transfer`] next has something to do.
+    /// When [`Extended::continue_transfer`] next has something to do.
     pub(super) fn transfer_deadline(&self) -> Time {
         let Some(transfer) = &self.extensions.leadership.transfer else { return Time::MAX };
         let Role::Leader { followers } = &self.role else { return Time::MAX };
@@ -89,6 +89,7 @@ impl State {
         if now < self.transfer_deadline() {
             return None;
         }
+        let term = self.current_term;
         let leadership = &mut self.extensions.leadership;
         let transfer = leadership.transfer.as_mut()?;
         if now >= transfer.ends_at {
@@ -98,7 +99,7 @@ impl State {
         }
         transfer.next_send = now + HEARTBEAT_INTERVAL;
         leadership.has_sent_timeout_now = true;
-        Some((transfer.target, Errand::TimeoutNow(TimeoutNowArgs { term: self.current_term })))
+        Some((transfer.target, Errand::TimeoutNow(TimeoutNowArgs { term })))
     }
 
     /// Answers TimeoutNow. The timer task starts the election.
