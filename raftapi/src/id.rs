@@ -87,10 +87,3 @@ impl From<LogIndex> for u64 {
         index.0
     }
 }
-
-/// The term, and then the index.
-impl From<EntryId> for (u64, u64) {
-    fn from(id: EntryId) -> (u64, u64) {
-        (id.term.0, id.index.0)
-    }
-}

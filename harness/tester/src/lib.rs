@@ -43,6 +43,7 @@
 pub mod adapt;
 pub mod applied;
 pub mod checker;
+pub mod choices;
 pub mod cluster;
 pub mod coverage;
 pub mod disk;
@@ -78,7 +79,7 @@ pub use coverage::Coverage;
 pub use elections::Elections;
 pub use following::Following;
 pub use kv::KvCluster;
-pub use labworld::{choices, fault, report, task, topic};
+pub use labworld::{fault, report, task, topic};
 pub use purpose::Purpose;
 pub use raftapi::harness::system;
 pub use recorder::Recorder;

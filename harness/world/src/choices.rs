@@ -19,7 +19,7 @@ use serde::de::IntoDeserializer as _;
 use serde::de::value::{self, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
-use crate::forced::{Choice, Forced, Point};
+use crate::forced::{Choice, Forced, Point, Position};
 
 /// Virtual time charged for a command that is left out, so that a story that keeps retrying comes to an end.
 pub const LEFT_OUT: Duration = Duration::from_micros(100);
@@ -128,7 +128,7 @@ pub type Events<T> = Vec<(T, Duration, String)>;
 
 /// What happened in a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Happened {
+pub struct Happened<Id = Position> {
     /// Faults.
     pub faults: Events<Step>,
     /// Commands that a server accepted, and operations of clients.
@@ -136,7 +136,7 @@ pub struct Happened {
     /// Messages that were lost, duplicated, late or held back.
     pub messages: Events<MessageId>,
     /// Points at which choices were available, in systematic exploration. These are always recorded.
-    pub points: Vec<Point>,
+    pub points: Vec<Point<Id>>,
 }
 
 /// Decides what happens in a run, and remembers what did happen if the run is recorded.
@@ -222,8 +222,8 @@ impl Choices {
     }
 
     /// Records a point at which choices were available.
-    pub fn met(&self, point: Point<impl Into<(u64, u64)>>) {
-        self.progress.lock().happened.points.push(point.with_position());
+    pub fn met(&self, point: Point) {
+        self.progress.lock().happened.points.push(point);
     }
 
     /// Returns what has happened, if the run was recorded.

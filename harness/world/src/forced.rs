@@ -114,12 +114,6 @@ pub struct Position {
     pub index: u64,
 }
 
-impl From<Position> for (u64, u64) {
-    fn from(Position { epoch, index }: Position) -> (u64, u64) {
-        (epoch, index)
-    }
-}
-
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "T{}:i{}", self.epoch, self.index)
@@ -223,15 +217,12 @@ pub struct Point<Id = Position> {
     pub cause: u32,
 }
 
-impl<Id: Into<(u64, u64)>> Point<Id> {
-    /// Returns the point without the protocol's own type for an entry.
-    pub(crate) fn with_position(self) -> Point {
+impl<Id> Point<Id> {
+    /// Returns the point with another type for the id of an entry.
+    pub fn map_id<Other>(self, map: impl FnOnce(Id) -> Other) -> Point<Other> {
         let Point { at, what, choices, chosen, state, shape, cause } = self;
         let what = match what {
-            Trigger::Applied { server, id } => {
-                let (epoch, index) = id.into();
-                Trigger::Applied { server, id: Position { epoch, index } }
-            }
+            Trigger::Applied { server, id } => Trigger::Applied { server, id: map(id) },
             Trigger::Message { kind, method, from, to } => {
                 Trigger::Message { kind, method, from, to }
             }

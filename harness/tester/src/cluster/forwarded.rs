@@ -12,7 +12,6 @@ use labworld::{Group, World};
 use raftapi::{Persister, ServerId};
 
 use super::Cluster;
-use crate::choices::Choices;
 use crate::report::Failure;
 
 macro_rules! forward {
@@ -31,7 +30,6 @@ macro_rules! forward {
 forward! {
     world: World;
     fn network() -> &Network;
-    fn choices() -> &Arc<Choices>;
     fn sleep(length: Duration);
     fn time_is_free() -> bool;
     fn dice(name: &str) -> Rng;

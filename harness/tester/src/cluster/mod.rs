@@ -90,6 +90,7 @@ struct Shared {
     view_checks: ViewChecks,
     purposes: parking_lot::Mutex<Purposes>,
     measures: Arc<Measures>,
+    choices: Arc<Choices>,
     /// Every request between servers so far, in order.
     requests: Arc<parking_lot::Mutex<Vec<Request>>>,
     /// Held while a server is asked for its state.
@@ -121,7 +122,8 @@ impl Cluster {
         choices: Arc<Choices>,
         recorder: Arc<dyn Recorder>,
     ) -> Cluster {
-        let world = World::new(Arc::clone(&measures.of_world), choices, None);
+        let world = World::new(Arc::clone(&measures.of_world), Arc::clone(&choices.0), None);
+        world.singleton(|| choices);
         world.singleton(|| measures);
         Cluster::start_in(&world, "", setup, Boot::of(setup), recorder)
     }
@@ -147,6 +149,7 @@ impl Cluster {
                 view_checks: ViewChecks::default(),
                 purposes: parking_lot::Mutex::default(),
                 measures: world.singleton(|| Arc::new(Measures::of(world))),
+                choices: world.singleton(|| Arc::new(Choices(Arc::clone(world.choices())))),
                 requests: Arc::default(),
                 looking: (0..setup.servers).map(|_| Mutex::new(())).collect(),
                 stalls: Arc::new(Stalls::default()),
@@ -224,6 +227,11 @@ impl Cluster {
 
     pub(crate) fn purposes(&self) -> parking_lot::MutexGuard<'_, Purposes> {
         self.shared.purposes.lock()
+    }
+
+    /// Returns what decides which faults and commands happen.
+    pub fn choices(&self) -> &Arc<Choices> {
+        &self.shared.choices
     }
 
     /// Returns the counters of the run.

@@ -1,0 +1,44 @@
+//! The faults, commands and message faults of a run: [`labworld::choices`], with Raft's names for entries.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+pub use labworld::choices::{Events, LEFT_OUT, Step, Subset, Verb};
+use labworld::forced::Position;
+use raftapi::{EntryId, LogIndex, Term};
+
+use crate::forced::Point;
+
+/// What happened in a run.
+pub type Happened = labworld::choices::Happened<EntryId>;
+
+/// Decides what happens in a run, and remembers what did. It dereferences to the choices of the world.
+pub struct Choices(pub(crate) Arc<labworld::choices::Choices>);
+
+impl Choices {
+    /// Creates the choices of a run of which this part is kept.
+    pub fn new(kept: Subset, record: bool) -> Choices {
+        Choices(Arc::new(labworld::choices::Choices::new(kept, record)))
+    }
+
+    /// Records a point at which choices were available.
+    pub fn met(&self, point: Point) {
+        self.0.met(point.map_id(|id| Position { epoch: id.term.0, index: id.index.0 }));
+    }
+
+    /// Returns what has happened, if the run was recorded.
+    pub fn happened(&self) -> Happened {
+        let labworld::choices::Happened { faults, commands, messages, points } = self.0.happened();
+        let entry = |at: Position| EntryId { term: Term(at.epoch), index: LogIndex(at.index) };
+        let points = points.into_iter().map(|point| point.map_id(entry)).collect();
+        Happened { faults, commands, messages, points }
+    }
+}
+
+impl Deref for Choices {
+    type Target = labworld::choices::Choices;
+
+    fn deref(&self) -> &labworld::choices::Choices {
+        &self.0
+    }
+}
