@@ -1,5 +1,8 @@
 use super::*;
 
+#[global_allocator]
+static ALLOCATOR: Cached = Cached;
+
 #[test]
 fn contents_survive_growing_and_shrinking_through_every_class() {
     let mut lists = [Vec::new(), Vec::new()];
