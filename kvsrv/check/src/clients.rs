@@ -1,0 +1,275 @@
+//! The clients of a run, and the checks of what they saw.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use kvapi::{KvClerk, PutError, Version, Versioned};
+use labrpc::{NetEvent, NetEventKind};
+use labrt::sim;
+use labworld::{Attachment, Begun, Client, Failure, World};
+use linearize::OpId;
+use linearize::model::Verdict;
+use parking_lot::Mutex;
+
+use crate::drawing;
+use crate::mistake::{self, Mistake};
+use crate::model::{Answer, History, Op, Output, Traffic, VersionedStore, describe};
+
+/// The clients of one service, who share a history. Clones are handles to the same clients.
+///
+/// The history is checked when the story ends, and before a client's missed deadline is reported.
+#[derive(Clone)]
+pub struct Clients {
+    world: World,
+    history: Arc<Mutex<History>>,
+    /// For each client, the messages since its latest operation was called.
+    traffic: Arc<Mutex<BTreeMap<String, Traffic>>>,
+    amend: Arc<OnceLock<Box<Amend>>>,
+    is_replicated: bool,
+}
+
+type Amend = dyn Fn(Failure, &History, &Mistake) -> Failure + Send + Sync;
+
+impl Clients {
+    /// Begins the history of a replicated service.
+    pub fn new(world: &World) -> Clients {
+        Clients::start(world, true)
+    }
+
+    /// Begins the history of a service on one server. Its hints speak of no log and no leader.
+    pub fn of_one_server(world: &World) -> Clients {
+        Clients::start(world, false)
+    }
+
+    fn start(world: &World, is_replicated: bool) -> Clients {
+        let clients = Clients {
+            world: world.clone(),
+            history: Arc::default(),
+            traffic: Arc::default(),
+            amend: Arc::default(),
+            is_replicated,
+        };
+
+        let traffic = Arc::clone(&clients.traffic);
+        world.network().observe(move |event| count(&traffic, event));
+        let history = Arc::clone(&clients.history);
+        world.record(move |run| drawing::add(&history.lock(), run));
+        let on_failure = clients.clone();
+        world.before_failing(move || on_failure.expect_linearizable());
+        let at_end = clients.clone();
+        world.at_end(move || at_end.expect_linearizable());
+        clients
+    }
+
+    /// Creates a client on a new node. `new_clerk` runs on that node.
+    pub fn client<C: KvClerk + 'static>(&self, new_clerk: impl FnOnce(&Client) -> C) -> KvClient {
+        let client = self.world.client();
+        let clerk = client.run(|| new_clerk(&client));
+        self.wrap(client, Arc::new(clerk))
+    }
+
+    /// Records the operations of a clerk that belongs to this client.
+    pub fn wrap(&self, client: Client, clerk: Arc<dyn KvClerk>) -> KvClient {
+        KvClient { clients: self.clone(), client, clerk }
+    }
+
+    /// Returns a copy of the history so far.
+    pub fn history(&self) -> History {
+        self.history.lock().clone()
+    }
+
+    /// Lets `amend` add to the report of a violation what only the lab knows.
+    ///
+    /// # Panics
+    ///
+    /// If this was called before.
+    pub fn amend_with(
+        &self,
+        amend: impl Fn(Failure, &History, &Mistake) -> Failure + Send + Sync + 'static,
+    ) {
+        assert!(self.amend.set(Box::new(amend)).is_ok(), "reports are amended only once");
+    }
+
+    /// Checks that the history so far is linearizable. If that cannot be decided, the test fails too.
+    pub fn expect_linearizable(&self) {
+        let history = self.history.lock();
+        let failure = match VersionedStore::check(&history) {
+            Verdict::Linearizable(_) => return,
+            Verdict::NotLinearizable(found) => {
+                self.violation(&history, &mistake::find(&history, &found))
+            }
+            Verdict::Unknown { key, used_up } => {
+                Failure::new(labworld::Verdict::Tester, "the history could not be checked")
+                    .expected("the tester can check the history. This is not a bug in your server")
+                    .observed(format!("the check of the key {key:?} used up its {used_up}"))
+                    .hint("please report this, with the attached history")
+            }
+        };
+        let lines = history.operations().iter().map(|operation| describe(operation) + "\n");
+        let text = lines.collect();
+        drop(history);
+        failure.always().attach(Attachment { what: "history", ending: "txt", text }).raise()
+    }
+
+    fn violation(&self, history: &History, mistake: &Mistake) -> Failure {
+        let mut involved: Vec<OpId> =
+            mistake.witness.into_iter().chain([mistake.culprit]).collect();
+        involved.sort();
+        let mut lines: Vec<String> = involved.iter().map(|&id| describe(&history[id])).collect();
+        lines.push(mistake.reason.clone());
+        let failure = Failure::safety(mistake.kind.title())
+            .expected(mistake.kind.rule())
+            .observed(lines.join("\n"))
+            .hint(mistake.kind.hint(self.is_replicated));
+        match self.amend.get() {
+            Some(amend) => amend(failure, history, mistake),
+            None => failure,
+        }
+    }
+}
+
+/// Adds a message to the traffic of its client, if it has one.
+fn count(traffic: &Mutex<BTreeMap<String, Traffic>>, event: &NetEvent<'_>) {
+    let add: fn(&mut Traffic) = match event.kind {
+        NetEventKind::RequestSent => |traffic| traffic.requests += 1,
+        NetEventKind::ReplyDelivered => |traffic| traffic.replies += 1,
+        NetEventKind::RequestDuplicated => |traffic| traffic.duplicated = true,
+        _ => return,
+    };
+    if let Some(traffic) = traffic.lock().get_mut(event.from) {
+        add(traffic);
+    }
+}
+
+/// A clerk whose operations are recorded, and must end in time. Clones are handles to the same
+/// client, which runs one operation at a time.
+///
+/// If shrinking leaves an operation out, a get returns `None`, and a put returns `Maybe`.
+#[derive(Clone)]
+pub struct KvClient {
+    clients: Clients,
+    client: Client,
+    clerk: Arc<dyn KvClerk>,
+}
+
+impl KvClient {
+    /// Returns the client's node and links.
+    pub fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Changes how the client's operations are limited and shrunk, as in
+    /// `with(Client::unshrinkable)`.
+    #[must_use]
+    pub fn with(self, change: impl FnOnce(Client) -> Client) -> KvClient {
+        KvClient { client: change(self.client), ..self }
+    }
+
+    /// Runs operations in a task of their own, on the client's node.
+    pub fn begin<T: Send + 'static>(
+        &self,
+        action: impl FnOnce(&KvClient) -> T + Send + 'static,
+    ) -> Begun<T> {
+        let this = self.clone();
+        self.client.begin(move || action(&this))
+    }
+
+    /// Reads a key, and puts a value at the version that it read. That takes effect unless another
+    /// client writes in between.
+    pub fn overwrite(&self, key: &str, value: &str) {
+        let read = self.get(key).unwrap_or_default();
+        // Whatever the result is, the history's check decides whether it is correct.
+        let _ = self.put(key, value, read.version);
+    }
+
+    /// Gets a key, and checks its value and version. `None` stands for an absent key.
+    pub fn expect_get(&self, key: &str, expected: Option<(&str, Version)>) {
+        let expected =
+            expected.map(|(value, version)| Versioned { value: value.to_owned(), version });
+        if self.get(key) != expected {
+            self.fail_last("a get returned the wrong result", &Output::Get(expected));
+        }
+    }
+
+    /// Puts a value, and checks the result.
+    pub fn expect_put(
+        &self,
+        key: &str,
+        value: &str,
+        version: Version,
+        expected: Result<(), PutError>,
+    ) {
+        if self.put(key, value, version) != expected {
+            self.fail_last("a put returned the wrong result", &Output::Put(expected));
+        }
+    }
+
+    fn fail_last(&self, title: &str, expected: &Output) -> ! {
+        let history = self.clients.history();
+        let last = history.operations().iter().rfind(|op| *op.client == *self.client.name());
+        let failure = Failure::safety(title)
+            .expected(format!("the result is {expected}"))
+            .observed(last.map_or_else(String::new, describe))
+            .hint("which replies the clerk passes on unchanged, and which become Maybe");
+        self.clients.world.fail(failure)
+    }
+
+    /// Runs an operation of the clerk, and records it. Returns `None` if it is left out.
+    fn perform<T: Clone>(
+        &self,
+        op: Op,
+        action: impl FnOnce() -> T,
+        as_output: fn(T) -> Output,
+    ) -> Option<T> {
+        let Clients { history, traffic, .. } = &self.clients;
+        let name = self.client.name();
+        self.client.operation(op.to_string(), || {
+            traffic.lock().insert(name.to_owned(), Traffic::default());
+            let id = history.lock().call(name, sim::elapsed(), op);
+            let result = action();
+
+            let traffic = traffic.lock()[name];
+            let answer = Answer { output: as_output(result.clone()), traffic };
+            let unfounded = unfounded(&answer);
+            let mut history = history.lock();
+            history.returned(id, sim::elapsed(), answer);
+            if let Some(failure) = unfounded {
+                failure.observed(describe(&history[id])).always().raise();
+            }
+            result
+        })
+    }
+}
+
+impl KvClerk for KvClient {
+    fn get(&self, key: &str) -> Option<Versioned> {
+        let op = Op { key: key.to_owned(), put: None };
+        self.perform(op, || self.clerk.get(key), Output::Get).flatten()
+    }
+
+    fn put(&self, key: &str, value: &str, version: Version) -> Result<(), PutError> {
+        let op =
+            Op { key: key.to_owned(), put: Some(Versioned { value: value.to_owned(), version }) };
+        let result = self.perform(op, || self.clerk.put(key, value, version), Output::Put);
+        result.unwrap_or(Err(PutError::Maybe))
+    }
+}
+
+/// Returns a failure if the messages of an operation cannot justify its answer. The history may still
+/// be linearizable: a guess can be right, and `Maybe` fits any result.
+fn unfounded(answer: &Answer) -> Option<Failure> {
+    let Traffic { requests, replies, .. } = answer.traffic;
+    if requests > 0 && replies == 0 {
+        let failure = Failure::safety("an operation returned without any reply")
+            .expected("a clerk sends a request until it is answered, however long that takes")
+            .hint("what the clerk does when a call gets no reply, even many times in a row");
+        return Some(failure);
+    }
+    if requests == 1 && answer.output == Output::Put(Err(PutError::Maybe)) {
+        let failure = Failure::safety("a put returned Maybe, but was sent only once")
+            .expected("a put returns Maybe only if it was resent, and then got WrongVersion")
+            .hint("that the clerk passes on the answer to its first attempt, and that no server answers Maybe");
+        return Some(failure);
+    }
+    None
+}

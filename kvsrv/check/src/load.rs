@@ -1,0 +1,94 @@
+//! Operations that keep a client busy.
+
+use kvapi::{KvClerk as _, Version};
+use labrt::rand::Rng;
+use labrt::time::{self, Duration};
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+
+use crate::clients::KvClient;
+
+/// Keys and values that careless encodings and comparisons get wrong.
+pub const ODD_STRINGS: [&str; 8] = ["", "a", "A", "a ", "ab", "a,b:\"c\"\n", "键\u{1f511}", "0"];
+
+/// A version that no key reaches. Its lower half is zero, like the version of an absent key.
+const NEVER_REACHED: Version = Version(1 << 40);
+
+/// A loop of gets and puts: a client reads a key, and puts a new value at the version that it read.
+#[derive(Debug, Clone)]
+pub struct Load {
+    /// The keys, of which each round uses one at random.
+    pub keys: Vec<String>,
+    /// The longest pause between a get and its put, and after the put. Half of the pauses are zero.
+    pub longest_pause: Duration,
+    /// The share of puts with an odd value, and the share with a version other than the one read.
+    pub oddness: f64,
+}
+
+impl Load {
+    /// Creates a load on the keys `k0`, `k1`, ..., with unique values and without pauses.
+    pub fn on_keys(count: usize) -> Load {
+        let keys = (0..count).map(|n| format!("k{n}")).collect();
+        Load { keys, longest_pause: Duration::ZERO, oddness: 0.0 }
+    }
+
+    /// Creates a load of odd keys, values and versions, for a generated run.
+    pub fn generate(dice: &mut Rng, longest_pause: Duration) -> Load {
+        let count = dice.random_range(1..=3);
+        let keys = ODD_STRINGS.sample(dice, count).map(|&key| key.to_owned()).collect();
+        Load { keys, longest_pause, oddness: dice.random_range(0.0..0.5) }
+    }
+
+    /// Runs rounds for as long as `goes_on` returns `true`.
+    pub fn run(&self, client: &KvClient, dice: &mut Rng, mut goes_on: impl FnMut() -> bool) {
+        for round in (0_u64..).take_while(|_| goes_on()) {
+            let key = &self.keys[dice.random_range(0..self.keys.len())];
+            let read = client.get(key).unwrap_or_default();
+            self.pause(dice);
+
+            let unique = format!("{}.{round}", client.client().name());
+            let value = if dice.random_bool(self.oddness) {
+                odd_value(dice, unique, read.value)
+            } else {
+                unique
+            };
+            let is_odd = dice.random_bool(self.oddness);
+            let version = if is_odd { odd_version(dice, read.version) } else { read.version };
+            // Whatever the result is, the history's check decides whether it is correct.
+            let _ = client.put(key, &value, version);
+            self.pause(dice);
+        }
+    }
+
+    /// Reads every key, so that the history shows the effect of the last puts.
+    pub fn read_all(&self, client: &KvClient) {
+        for key in &self.keys {
+            client.get(key);
+        }
+    }
+
+    fn pause(&self, dice: &mut Rng) {
+        if !self.longest_pause.is_zero() && dice.random_bool(0.5) {
+            time::sleep(self.longest_pause.mul_f64(dice.random()));
+        }
+    }
+}
+
+/// Returns a long value, the value that the key already has, or one of [`ODD_STRINGS`].
+fn odd_value(dice: &mut Rng, unique: String, current: String) -> String {
+    match dice.random_range(0..4) {
+        0 => unique + &".".repeat(300),
+        1 => current,
+        _ => ODD_STRINGS[dice.random_range(0..ODD_STRINGS.len())].to_owned(),
+    }
+}
+
+/// Returns a version that the key has had, or one that it will never have. At any other, a late
+/// request could take effect after its put has returned.
+fn odd_version(dice: &mut Rng, read: Version) -> Version {
+    match dice.random_range(0..3) {
+        0 => Version::ABSENT,
+        1 => Version(read.0.saturating_sub(1)),
+        _ => NEVER_REACHED,
+    }
+}

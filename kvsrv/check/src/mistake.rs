@@ -1,0 +1,289 @@
+//! Names the mistake in a history that is not linearizable.
+//!
+//! The search only finds the first operation that fits no order, the *culprit*. Versions say more:
+//! most violations are a contradiction between the culprit and one other operation, the *witness*.
+
+use kvapi::{PutError, Version, Versioned};
+use linearize::OpId;
+use linearize::model::Counterexample;
+
+use crate::model::{History, Operation, Output, Quoted, output_at};
+
+/// The kind of a violation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// A clerk resent a put that had taken effect, and reported it as rejected.
+    RejectedAfterResend,
+    /// A put was sent once and rejected, but took effect or should have.
+    WronglyRejected,
+    /// Two operations show different values for one version.
+    Fork,
+    /// An operation finds an older version than one that had returned before.
+    Stale,
+    /// A put returned `Maybe`, and afterwards the key is still at the put's version.
+    MaybeUnsent,
+    /// A put succeeded at a version that the key did not have.
+    WronglyAccepted,
+    /// A put was rejected with the wrong one of `NoKey` and `WrongVersion`.
+    WrongError,
+    /// A get returned a value and a version that no put wrote together.
+    Invented,
+    /// None of these.
+    Other,
+}
+
+/// A violation, as a report and the timeline show it.
+#[derive(Debug)]
+pub struct Mistake {
+    /// What kind of mistake it is.
+    pub kind: Kind,
+    /// The first operation that fits no order.
+    pub culprit: OpId,
+    /// An operation that the culprit contradicts, if a single one shows the mistake.
+    pub witness: Option<OpId>,
+    /// A sentence that says why they do not fit.
+    pub reason: String,
+}
+
+impl Kind {
+    pub(crate) fn title(self) -> &'static str {
+        match self {
+            Kind::RejectedAfterResend => "a resent put took effect, but returned WrongVersion",
+            Kind::WronglyRejected => "a put was wrongly rejected",
+            Kind::Fork => "one version of a key has two values",
+            Kind::Stale => "a key went back to an older version",
+            Kind::MaybeUnsent => "a put returned Maybe, but the key is still at its version",
+            Kind::WronglyAccepted => "a put succeeded at the wrong version",
+            Kind::WrongError => "a put returned the wrong error",
+            Kind::Invented => "a get returned what no put wrote",
+            Kind::Other => "what clients saw is not linearizable",
+        }
+    }
+
+    pub(crate) fn rule(self) -> &'static str {
+        match self {
+            Kind::RejectedAfterResend => {
+                "WrongVersion means that the put had no effect; if an earlier attempt may have had \
+                 one, the result is Maybe"
+            }
+            Kind::WronglyRejected | Kind::WronglyAccepted => {
+                "a put takes effect, and returns Ok, exactly if the key is at its version; an \
+                 absent key is at v0"
+            }
+            Kind::Fork => "of all puts at one version of a key, at most one takes effect",
+            Kind::Stale => "an operation sees the effect of every operation that returned before",
+            Kind::MaybeUnsent => {
+                "a clerk resends until it has an answer, so even after Maybe the key has left the \
+                 put's version"
+            }
+            Kind::WrongError => {
+                "a put at another version returns NoKey if the key is absent, and WrongVersion if \
+                 it exists"
+            }
+            Kind::Invented => {
+                "a get returns the value of the latest put that took effect, and that put's \
+                 version plus 1; or None if there was none"
+            }
+            Kind::Other => {
+                "each operation appears to take effect at one instant between its call and its \
+                 return (Herlihy and Wing 1990)"
+            }
+        }
+    }
+
+    /// Returns what to check. In a replicated service, more can go wrong than in one server.
+    pub(crate) fn hint(self, is_replicated: bool) -> &'static str {
+        match (self, is_replicated) {
+            (Kind::RejectedAfterResend, false) => {
+                "what the clerk returns if a put's first reply is lost, and the second says \
+                 WrongVersion"
+            }
+            (Kind::RejectedAfterResend, true) => {
+                "which attempts the clerk counts: one without a reply may have taken effect, and so \
+                 may one that a server gave up when it lost its leadership"
+            }
+            (Kind::MaybeUnsent, false) => "that the clerk resends until the server has answered",
+            (Kind::MaybeUnsent, true) => {
+                "that the clerk resends until a server has executed the put; and that neither a get \
+                 on an old leader nor a snapshot goes back to an older state"
+            }
+            (Kind::WrongError, _) => "the order of the cases in a put: absent key, other version",
+            (Kind::WronglyRejected | Kind::WronglyAccepted, false) => {
+                "how the server compares versions, especially if the key is absent"
+            }
+            (Kind::Fork, false) => {
+                "that the server holds its lock from the check of the version until the write, and \
+                 that every put adds 1 to the version"
+            }
+            (Kind::Stale | Kind::Invented | Kind::Other, false) => {
+                "what the server stores for a put and returns for a get, also if the key is absent \
+                 or the value is empty"
+            }
+            (Kind::Stale, true) => {
+                "what a get waits for on a leader that may have been replaced; that a put is \
+                 answered only once it is applied; and what a snapshot saves and restores"
+            }
+            (Kind::Invented, true) => {
+                "what a get of an absent key returns; that a snapshot keeps the versions; and that \
+                 a request gets the result of its own entry"
+            }
+            (Kind::WronglyRejected | Kind::WronglyAccepted | Kind::Fork | Kind::Other, true) => {
+                "that versions are compared when an entry is applied; that a request gets the \
+                 result of its own entry, not of another at the same index; and that a snapshot \
+                 keeps the versions"
+            }
+        }
+    }
+}
+
+/// Returns the most specific description of a violation that is certainly true.
+pub(crate) fn find(history: &History, found: &Counterexample<Versioned>) -> Mistake {
+    let case = Case { history, found, culprit: &history[found.operation] };
+    case.unwritten_read()
+        .or_else(|| case.fork())
+        .or_else(|| case.stale())
+        .unwrap_or_else(|| case.wrong_result())
+}
+
+struct Case<'a> {
+    history: &'a History,
+    found: &'a Counterexample<Versioned>,
+    culprit: &'a Operation,
+}
+
+impl<'a> Case<'a> {
+    /// Looks for a get whose answer no put can have written.
+    fn unwritten_read(&self) -> Option<Mistake> {
+        let Some(Output::Get(Some(read))) = output(self.culprit) else { return None };
+        let wrote_value =
+            |put: &Operation| put.op.put.as_ref().is_some_and(|p| p.value == read.value);
+        let wrote_both = |put: &Operation| written(put).as_ref() == Some(read);
+
+        let writers: Vec<_> = self.others().filter(|(_, put)| wrote_both(put)).collect();
+        let Some(&(id, writer)) = writers.last() else {
+            let witness = self.others().rfind(|(_, put)| wrote_value(put)).map(|(id, _)| id);
+            let reason = match witness {
+                _ if read.version == Version::ABSENT => "A key that exists is at least at v1.",
+                Some(_) => "That put wrote the value, but could not give it this version.",
+                None => "No put on this key had that value.",
+            };
+            return Some(self.mistake(Kind::Invented, witness, reason));
+        };
+        if !writers.iter().all(|(_, put)| is_rejected(put)) {
+            return None;
+        }
+        let reason = "So the get saw a put that its caller was told had no effect.";
+        Some(self.mistake(rejection(writer), Some(id), reason))
+    }
+
+    /// Looks for an operation that shows the culprit's version with another put's value.
+    fn fork(&self) -> Option<Mistake> {
+        let own = shown(self.culprit)?;
+        let (id, _) = self.others().find(|(_, other)| {
+            let Some(theirs) = shown(other) else { return false };
+            let are_both_puts = other.op.put.is_some() && self.culprit.op.put.is_some();
+            theirs.version == own.version && (theirs.value != own.value || are_both_puts)
+        })?;
+        let reason = format!("So {} of this key was written twice.", own.version);
+        Some(self.mistake(Kind::Fork, Some(id), &reason))
+    }
+
+    /// Looks for an earlier operation after which the key had left the version that the culprit saw.
+    fn stale(&self) -> Option<Mistake> {
+        let seen = match (output(self.culprit)?, &self.culprit.op.put) {
+            (Output::Get(entry), _) => entry.as_ref().map_or(Version::ABSENT, |e| e.version),
+            (Output::Put(Ok(())), Some(put)) => put.version,
+            (Output::Put(Err(PutError::NoKey)), _) => Version::ABSENT,
+            _ => return None,
+        };
+        let earlier = || self.others().filter(|(_, other)| other.precedes(self.culprit));
+        let state = match seen {
+            Version::ABSENT => "absent".to_owned(),
+            version => format!("at {version}"),
+        };
+
+        let is_newer = |other: &Operation| shown(other).is_some_and(|entry| entry.version > seen);
+        if let Some((id, _)) = earlier().rfind(|(_, other)| is_newer(other)) {
+            let reason = format!("So the key was found {state} after it had a newer version.");
+            return Some(self.mistake(Kind::Stale, Some(id), &reason));
+        }
+
+        let (id, _) = earlier().find(|(_, other)| {
+            let is_at_seen = other.op.put.as_ref().is_some_and(|put| put.version == seen);
+            is_at_seen && output(other) == Some(&Output::Put(Err(PutError::Maybe)))
+        })?;
+        let reason = format!("After that put the key cannot be {state}, but it still is.");
+        Some(self.mistake(Kind::MaybeUnsent, Some(id), &reason))
+    }
+
+    /// Compares the culprit's answer with the correct one after the longest valid order.
+    fn wrong_result(&self) -> Mistake {
+        let entry = &self.found.state;
+        let correct = output_at(entry, &self.culprit.op);
+        let kind = match (output(self.culprit), &correct) {
+            (Some(Output::Put(Ok(()))), _) => Kind::WronglyAccepted,
+            (Some(Output::Put(Err(_))), Output::Put(Ok(()))) => rejection(self.culprit),
+            (Some(Output::Put(Err(_))), _) => Kind::WrongError,
+            _ => Kind::Other,
+        };
+        let state = match entry.version {
+            Version::ABSENT => "absent".to_owned(),
+            version => format!("at ({}, {version})", Quoted(&entry.value)),
+        };
+        let reason = format!(
+            "The operations before it leave the key {state}, where the result is {correct}. No \
+             other order fits either."
+        );
+        let is_source = |(_, other): &(OpId, &Operation)| written(other).as_ref() == Some(entry);
+        self.mistake(kind, self.others().rfind(is_source).map(|(id, _)| id), &reason)
+    }
+
+    /// Returns the other operations on the key that were called before the culprit returned.
+    fn others(&self) -> impl DoubleEndedIterator<Item = (OpId, &'a Operation)> {
+        let all = self.history.operations().iter().enumerate();
+        all.map(|(index, other)| (OpId(index), other)).filter(|(id, other)| {
+            *id != self.found.operation
+                && other.op.key == self.culprit.op.key
+                && !self.culprit.precedes(other)
+        })
+    }
+
+    fn mistake(&self, kind: Kind, witness: Option<OpId>, reason: &str) -> Mistake {
+        Mistake { kind, culprit: self.found.operation, witness, reason: reason.to_owned() }
+    }
+}
+
+fn output(operation: &Operation) -> Option<&Output> {
+    operation.output().map(|answer| &answer.output)
+}
+
+/// Returns the entry that a put leaves if it takes effect.
+fn written(operation: &Operation) -> Option<Versioned> {
+    let put = operation.op.put.as_ref()?;
+    Some(Versioned { value: put.value.clone(), version: put.version.next() })
+}
+
+/// Returns an entry that the key certainly had, according to this operation's answer.
+fn shown(operation: &Operation) -> Option<Versioned> {
+    match output(operation)? {
+        Output::Get(entry) => entry.clone(),
+        Output::Put(Ok(())) => written(operation),
+        Output::Put(Err(_)) => None,
+    }
+}
+
+/// Returns `true` if the caller of a put was told that it had no effect.
+fn is_rejected(put: &Operation) -> bool {
+    put.output()
+        .is_some_and(|answer| answer.output != Output::Put(Ok(())) && !answer.is_ambiguous())
+}
+
+/// Returns the kind of mistake in which this put should not have been reported as rejected.
+fn rejection(put: &Operation) -> Kind {
+    let was_resent = put.output().is_some_and(|answer| answer.traffic.requests > 1);
+    if was_resent && output(put) == Some(&Output::Put(Err(PutError::WrongVersion))) {
+        Kind::RejectedAfterResend
+    } else {
+        Kind::WronglyRejected
+    }
+}

@@ -1,0 +1,192 @@
+//! What a store with versions does if it executes one operation at a time.
+
+use std::fmt;
+
+use kvapi::{PutError, Version, Versioned};
+use labworld::text::seconds;
+use linearize::model::{self, Model, Verdict};
+use linearize::{Budget, check_model};
+
+/// What the clients of a store saw.
+pub type History = model::History<Op, Answer>;
+
+/// One operation of a [`History`].
+pub type Operation = model::Operation<Op, Answer>;
+
+/// A get or a put.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Op {
+    /// The key that it reads or writes.
+    pub key: String,
+    /// For a put, the new value and the version that it replaces; `None` for a get.
+    pub put: Option<Versioned>,
+}
+
+/// What a clerk returned.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Output {
+    /// The result of a get.
+    Get(Option<Versioned>),
+    /// The result of a put.
+    Put(Result<(), PutError>),
+}
+
+/// What the network did with the requests of one operation.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Traffic {
+    /// The requests that the clerk sent.
+    pub requests: u64,
+    /// The replies that it received.
+    pub replies: u64,
+    /// `true` if the network made a second copy of a request.
+    pub duplicated: bool,
+}
+
+/// The end of an operation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Answer {
+    /// What the clerk returned.
+    pub output: Output,
+    /// How it got there.
+    pub traffic: Traffic,
+}
+
+impl Answer {
+    /// Returns `true` if this is the answer to a put, and leaves open whether it took effect.
+    pub(crate) fn is_ambiguous(&self) -> bool {
+        match self.output {
+            Output::Put(Err(PutError::Maybe)) => true,
+            // The server may have executed the network's copy first, and rejected the original.
+            // No clerk can notice that.
+            Output::Put(Err(PutError::WrongVersion)) => self.traffic.duplicated,
+            _ => false,
+        }
+    }
+}
+
+/// The model of a store with versions. Its state is the entry of one key.
+///
+/// A put that returns [`PutError::Maybe`] is executed once during its call, like any other, and
+/// only its result is unknown. Further copies of it, however late, find a newer version. This
+/// holds only if callers pass versions that the key has already reached, or will never reach.
+#[derive(Debug, Clone, Copy)]
+pub struct VersionedStore;
+
+impl VersionedStore {
+    /// Checks whether a history is linearizable.
+    pub fn check(history: &History) -> Verdict<Versioned> {
+        // Placing an operation takes a step for each one that overlaps it.
+        let steps = Budget::default().steps + 200 * history.operations().len() as u64;
+        check_model(&VersionedStore, history, Budget::of_steps(steps))
+    }
+}
+
+impl Model for VersionedStore {
+    type Op = Op;
+    type Output = Answer;
+    type State = Versioned;
+
+    fn initial(&self) -> Versioned {
+        Versioned::default()
+    }
+
+    fn step(&self, entry: &Versioned, op: &Op, answer: Option<&Answer>) -> Option<Versioned> {
+        if let Some(answer) = answer
+            && !answer.is_ambiguous()
+            && answer.output != output_at(entry, op)
+        {
+            return None;
+        }
+        match &op.put {
+            Some(put) if put.version == entry.version => {
+                Some(Versioned { value: put.value.clone(), version: put.version.next() })
+            }
+            _ => Some(entry.clone()),
+        }
+    }
+
+    fn key<'a>(&self, op: &'a Op) -> &'a str {
+        &op.key
+    }
+
+    fn is_read_only(&self, entry: &Versioned, op: &Op, answer: &Answer) -> bool {
+        let Some(put) = &op.put else { return true };
+        if answer.is_ambiguous() {
+            // Versions only grow, so one that has been replaced never matches again.
+            return put.version < entry.version;
+        }
+        answer.output != Output::Put(Ok(()))
+    }
+}
+
+/// Returns what a server answers to `op` if the key has this entry.
+pub(crate) fn output_at(entry: &Versioned, op: &Op) -> Output {
+    let exists = entry.version != Version::ABSENT;
+    match &op.put {
+        None => Output::Get(exists.then(|| entry.clone())),
+        Some(put) if put.version == entry.version => Output::Put(Ok(())),
+        Some(_) if exists => Output::Put(Err(PutError::WrongVersion)),
+        Some(_) => Output::Put(Err(PutError::NoKey)),
+    }
+}
+
+/// Describes an operation for a report: `C1: get("k") → None, from 0.010 s to 0.011 s`.
+pub fn describe(operation: &Operation) -> String {
+    let Operation { client, op, called, returned } = operation;
+    let from = seconds(called.time);
+    let Some(returned) = returned else {
+        return format!("{client}: {op}, called at {from} s and not returned");
+    };
+    let Answer { output, traffic } = &returned.output;
+    let text =
+        format!("{client}: {op} → {output}, from {from} s to {} s", seconds(returned.at.time));
+    if traffic.requests == 1 && traffic.replies == 1 {
+        return text;
+    }
+    format!("{text} ({traffic})")
+}
+
+/// Formats like `get("k")` or `put("k", "a", v3)`.
+impl fmt::Display for Op {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let key = Quoted(&self.key);
+        match &self.put {
+            None => write!(f, "get({key})"),
+            Some(put) => write!(f, "put({key}, {}, {})", Quoted(&put.value), put.version),
+        }
+    }
+}
+
+/// Formats like `("a", v4)`, `None`, `Ok` or `WrongVersion`.
+impl fmt::Display for Output {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Output::Get(Some(entry)) => write!(f, "({}, {})", Quoted(&entry.value), entry.version),
+            Output::Get(None) => f.write_str("None"),
+            Output::Put(Ok(())) => f.write_str("Ok"),
+            Output::Put(Err(error)) => write!(f, "{error:?}"),
+        }
+    }
+}
+
+/// Formats like `2 requests, 1 reply`.
+impl fmt::Display for Traffic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let requests = if self.requests == 1 { "request" } else { "requests" };
+        let replies = if self.replies == 1 { "reply" } else { "replies" };
+        write!(f, "{} {requests}, {} {replies}", self.requests, self.replies)
+    }
+}
+
+/// Formats a string in quotes, and only its beginning if it is long.
+pub(crate) struct Quoted<'a>(pub(crate) &'a str);
+
+impl fmt::Display for Quoted<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const SHOWN: usize = 24;
+        match self.0.char_indices().nth(SHOWN) {
+            None => write!(f, "{:?}", self.0),
+            Some((end, _)) => write!(f, "{:?}... ({} bytes)", &self.0[..end], self.0.len()),
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! Faults of the network and of the scheduler. The server never crashes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use labrpc::{Conditions, Decision, DelayRange, MessageKind, Outgoing};
+use labrt::rand::Rng;
+use labrt::{sim, time};
+use labworld::{Client, World};
+use parking_lot::Mutex;
+use rand::RngExt as _;
+
+/// The network of the tests that are called unreliable.
+///
+/// The second copy of a request comes well after the first. If it overtook it, a put that was sent
+/// once could take effect and return `WrongVersion`, and a lock may rely on that error.
+pub(crate) const UNRELIABLE: Conditions =
+    Conditions { duplicate_delay: DelayRange::millis(50, 5000), ..labworld::UNRELIABLE };
+
+/// Interrupts the student's tasks whenever they have released a lock and are about to take another,
+/// for about as long as a message takes. What they read under the first lock may be stale by then.
+pub(crate) fn interrupt_handlers(world: &World) {
+    let dice = Mutex::new(world.dice("interruptions"));
+    sim::at_gaps("kvsrv/src", move |_| {
+        let length = Duration::from_micros(dice.lock().random_range(0..500));
+        time::sleep(length);
+    });
+}
+
+/// Makes the network misbehave for two seconds, in ways that the seed chooses, and cuts off or
+/// pauses clients. Afterwards the network is reliable, but late requests still arrive.
+pub(crate) fn inject_for_a_while(world: &World, clients: &[Client]) {
+    let mut dice = world.dice("faults");
+    for _ in 0..4 {
+        world.set_conditions(generate_conditions(&mut dice));
+        let victim = &clients[dice.random_range(0..clients.len())];
+        match dice.random_range(0..3) {
+            0 => victim.disconnect(),
+            1 => victim.node().pause(),
+            _ => {}
+        }
+        world.sleep(Duration::from_millis(500));
+        victim.node().resume();
+        victim.connect();
+    }
+    world.set_conditions(Conditions::reliable());
+}
+
+/// Returns conditions in which each kind of fault is absent, or frequent enough to matter.
+fn generate_conditions(dice: &mut Rng) -> Conditions {
+    let mut rate = || if dice.random_bool(0.5) { dice.random_range(0.05..0.5) } else { 0.0 };
+    let soon = DelayRange::millis(50, 500);
+    Conditions {
+        request_loss: rate(),
+        reply_loss: rate(),
+        duplicate: rate(),
+        duplicate_delay: soon,
+        late_request: rate() / 2.0,
+        late_request_delay: DelayRange::millis(5, 2000),
+        late_reply: rate() / 2.0,
+        late_reply_delay: soon,
+        ..UNRELIABLE
+    }
+}
+
+/// Loses chosen messages of one client. Messages are chosen by their position, so this works with
+/// any RPCs.
+pub(crate) struct Losses(Arc<Mutex<Plan>>);
+
+#[derive(Default)]
+struct Plan {
+    /// The kind of messages that count; `None` for both.
+    kind: Option<MessageKind>,
+    /// How many still get through before the losses begin.
+    spared: u32,
+    /// How many are lost after those.
+    left: u32,
+    has_begun: bool,
+}
+
+impl Losses {
+    /// Begins to watch the messages from and to a client. Loses none yet.
+    pub(crate) fn of(world: &World, client: &Client) -> Losses {
+        let plan = Arc::new(Mutex::new(Plan::default()));
+        let shared = Arc::clone(&plan);
+        let name = client.name().to_owned();
+        world.network().intercept(move |message| {
+            if message.from != name && message.to != name {
+                return Decision::Default;
+            }
+            shared.lock().decide(message)
+        });
+        Losses(plan)
+    }
+
+    /// Loses the next `count` messages of this kind.
+    pub(crate) fn lose_next(&self, kind: MessageKind, count: u32) {
+        *self.0.lock() = Plan { kind: Some(kind), left: count, ..Plan::default() };
+    }
+
+    /// Lets `spared` messages through, and loses all later ones until [`end`](Self::end).
+    pub(crate) fn lose_all_after(&self, spared: u32) {
+        *self.0.lock() = Plan { spared, left: u32::MAX, ..Plan::default() };
+    }
+
+    /// Returns `true` once a message has been lost.
+    pub(crate) fn have_begun(&self) -> bool {
+        self.0.lock().has_begun
+    }
+
+    pub(crate) fn end(&self) {
+        *self.0.lock() = Plan::default();
+    }
+}
+
+impl Plan {
+    fn decide(&mut self, message: &Outgoing<'_>) -> Decision {
+        if self.left == 0 || self.kind.is_some_and(|kind| kind != message.kind) {
+            return Decision::Default;
+        }
+        if self.spared > 0 {
+            self.spared -= 1;
+            return Decision::Default;
+        }
+        self.left -= 1;
+        self.has_begun = true;
+        Decision::Lost
+    }
+}

@@ -1,0 +1,288 @@
+//! Who holds each lock, and who waits for it.
+//!
+//! A client holds a lock from the return of `acquire` until its call of `release`. Nothing here
+//! depends on how a lock is stored; reports only quote the puts that it made.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use kvcheck::{History, KvClient, Operation, Output, describe};
+use kvsrv::{Lock, PutError};
+use labrecord::model::{Run, micros};
+use labrt::{sim, time};
+use labworld::text::{at, span};
+use labworld::{Client, Failure, World, task};
+use parking_lot::Mutex;
+
+use crate::service::{PATIENCE, Service};
+
+/// With more operations than this in a second, clients do not pause, and no messages are lost.
+const SPINNING: u64 = 1000;
+
+/// The limit for a free lock while clients spin. Waiting for [`PATIENCE`] would take a million operations.
+const WHILE_SPINNING: Duration = Duration::from_secs(5);
+
+/// All locks of a run. Clones are handles to the same locks.
+#[derive(Clone)]
+pub(crate) struct Locks {
+    world: World,
+    service: Service,
+    by_name: Arc<Mutex<BTreeMap<String, State>>>,
+}
+
+/// What the tester knows about one lock.
+#[derive(Default)]
+struct State {
+    /// All calls of `acquire`, in order.
+    acquires: Vec<Call>,
+    /// All calls of `release`, in order.
+    releases: Vec<Call>,
+    /// The call of `acquire` by which the lock is held.
+    holder: Option<Call>,
+}
+
+/// A call of `acquire` or `release`.
+#[derive(Clone)]
+struct Call {
+    client: String,
+    began: Duration,
+    ended: Option<Duration>,
+}
+
+impl Locks {
+    /// Starts the server, and a task that looks for clients that wait for a free lock.
+    pub(crate) fn start(world: &World) -> Locks {
+        let locks =
+            Locks { world: world.clone(), service: Service::start(world), by_name: Arc::default() };
+        let by_name = Arc::clone(&locks.by_name);
+        world.record(move |run| {
+            by_name.lock().iter().for_each(|(name, state)| state.draw(name, run));
+        });
+        let watched = locks.clone();
+        task::start("locks", move || watched.watch());
+        locks
+    }
+
+    /// Creates a client. Shrinking keeps its operations, since a lock relies on each of them.
+    pub(crate) fn client(&self) -> KvClient {
+        self.service.client().with(Client::unshrinkable)
+    }
+
+    /// Creates a handle of this client on a lock.
+    pub(crate) fn handle(&self, client: &KvClient, name: &str) -> Handle {
+        let lock = client.client().run(|| Lock::new(Arc::new(client.clone()), name));
+        Handle { locks: self.clone(), client: client.client().clone(), name: name.to_owned(), lock }
+    }
+
+    fn with_state<T>(&self, name: &str, action: impl FnOnce(&mut State) -> T) -> T {
+        action(self.by_name.lock().entry(name.to_owned()).or_default())
+    }
+
+    /// Checks every second that no client waits for a free lock for too long.
+    fn watch(&self) {
+        let operations = || self.world.measures().operations.load(Ordering::Relaxed);
+        loop {
+            let before = operations();
+            time::sleep(Duration::from_secs(1));
+            let is_spinning = operations() - before > SPINNING;
+            self.expect_progress(if is_spinning { WHILE_SPINNING } else { PATIENCE });
+        }
+    }
+
+    fn expect_progress(&self, limit: Duration) {
+        let by_name = self.by_name.lock();
+        let Some((name, state)) = by_name.iter().find(|(_, state)| state.is_stuck(limit)) else {
+            return;
+        };
+        let held = by_name.iter().find(|(_, other)| other.holder.is_some());
+        let failure =
+            state.stuck(name, limit, held.map(|(name, _)| name), &self.service.clients.history());
+        drop(by_name);
+        self.world.fail(failure);
+    }
+}
+
+/// A student's lock, whose calls are checked.
+pub(crate) struct Handle {
+    locks: Locks,
+    client: Client,
+    name: String,
+    lock: Lock,
+}
+
+impl Handle {
+    /// Acquires the lock, and checks that nobody else holds it.
+    pub(crate) fn acquire(&mut self) {
+        let Handle { locks, client, name, lock } = self;
+        let number = locks.with_state(name, |state| Call::begin(&mut state.acquires, client));
+        client.run(|| lock.acquire());
+        let failure = locks.with_state(name, |state| {
+            state.acquires[number].ended = Some(sim::elapsed());
+            let second = state.acquires[number].clone();
+            let first = state.holder.replace(second.clone())?;
+            Some(state.two_holders(name, &first, &second, &locks.service.clients.history()))
+        });
+        if let Some(failure) = failure {
+            locks.world.fail(failure);
+        }
+    }
+
+    /// Releases the lock, which must not take long.
+    pub(crate) fn release(&mut self) {
+        let Handle { locks, client, name, lock } = self;
+        let number = locks.with_state(name, |state| {
+            state.holder = None;
+            Call::begin(&mut state.releases, client)
+        });
+        client.operation(format!("release of {name:?}"), || lock.release());
+        locks.with_state(name, |state| state.releases[number].ended = Some(sim::elapsed()));
+    }
+}
+
+impl Call {
+    /// Adds a call that begins now, and returns its position.
+    fn begin(calls: &mut Vec<Call>, client: &Client) -> usize {
+        calls.push(Call { client: client.name().to_owned(), began: sim::elapsed(), ended: None });
+        calls.len() - 1
+    }
+
+    /// Returns the puts that were made during this call.
+    fn puts<'a>(&self, history: &'a History) -> Vec<&'a Operation> {
+        let during = self.began..self.ended.unwrap_or(Duration::MAX);
+        let is_own_put = |operation: &&Operation| {
+            *operation.client == self.client
+                && operation.op.put.is_some()
+                && during.contains(&operation.called.time)
+        };
+        history.operations().iter().filter(is_own_put).collect()
+    }
+
+    /// Returns `true` if the last put of this call returned `Maybe`.
+    fn ended_in_doubt(&self, history: &History) -> bool {
+        let answer = self.puts(history).last().and_then(|put| put.output());
+        answer.is_some_and(|answer| answer.output == Output::Put(Err(PutError::Maybe)))
+    }
+
+    /// Returns a line with the last put of this call, which `verb` names.
+    fn quote(&self, verb: &str, history: &History) -> String {
+        match self.puts(history).last() {
+            Some(put) => format!("Last put of the {verb} by {}", describe(put)),
+            None => format!("The {verb} by {} made no put", self.client),
+        }
+    }
+}
+
+impl State {
+    fn waiters(&self) -> impl Iterator<Item = &Call> {
+        self.acquires.iter().filter(|call| call.ended.is_none())
+    }
+
+    /// Returns `true` if the lock has been free for too long while a client has waited for it.
+    fn is_stuck(&self, limit: Duration) -> bool {
+        let Some(waiter) = self.waiters().next() else { return false };
+        let free_since = match self.releases.last() {
+            None => Duration::ZERO,
+            Some(Call { ended: Some(ended), .. }) => *ended,
+            // A release that does not end has a deadline of its own.
+            Some(_) => return false,
+        };
+        self.holder.is_none() && sim::elapsed() > waiter.began.max(free_since) + limit
+    }
+
+    /// Returns the failure of a lock that [is stuck](Self::is_stuck). `held` is another that is held.
+    fn stuck(
+        &self,
+        name: &str,
+        limit: Duration,
+        held: Option<&String>,
+        history: &History,
+    ) -> Failure {
+        // Of the clients that wait, one whose put may have taken the lock is the likely cause.
+        let in_doubt = self.waiters().filter(|waiter| waiter.ended_in_doubt(history));
+        let in_doubt =
+            in_doubt.max_by_key(|waiter| waiter.puts(history).last().map(|put| put.called));
+        let waiter = in_doubt.or(self.waiters().next()).expect("a client waits");
+        let mut lines = vec![
+            format!(
+                "{} called acquire of {name:?} {}, and still waits {}",
+                waiter.client,
+                at(waiter.began),
+                at(sim::elapsed())
+            ),
+            waiter.quote("acquire", history),
+        ];
+        lines.extend(self.releases.last().map(|release| release.quote("release", history)));
+        lines.extend(held.map(|other| format!("The lock {other:?} is held")));
+
+        let hint = match (in_doubt, held) {
+            (Some(_), _) => {
+                "what acquire does after Maybe: the put may have taken the lock, and then the client \
+                 waits for itself"
+            }
+            (None, Some(_)) => "that each name has a key of its own",
+            (None, None) => {
+                "that acquire recognizes a free lock, both if its key is absent and after release"
+            }
+        };
+        Failure::liveness("nobody acquires a free lock")
+            .expected(format!(
+                "if nobody holds a lock, a waiting client acquires it within {}",
+                span(limit)
+            ))
+            .observed(lines.join("\n"))
+            .hint(hint)
+    }
+
+    fn two_holders(&self, name: &str, first: &Call, second: &Call, history: &History) -> Failure {
+        let mut lines = vec![
+            format!(
+                "{} acquired {name:?} {}, while {} held it",
+                second.client,
+                at(sim::elapsed()),
+                first.client
+            ),
+            first.quote("acquire", history),
+            second.quote("acquire", history),
+        ];
+
+        // One put frees a lock. A further one during the first holder's turn may have freed it again.
+        let first_put = first.puts(history).last().map(|put| put.called);
+        let repeated = self.releases.iter().rfind(|release| {
+            let puts = release.puts(history);
+            puts.len() > 1 && puts.last().map(|put| put.called) > first_put
+        });
+        let hint = if let Some(release) = repeated {
+            lines.push(release.quote("repeated release", history));
+            "what release does after Maybe: its put has freed the lock, and another client may hold \
+             it by now"
+        } else if first.ended_in_doubt(history) || second.ended_in_doubt(history) {
+            "what acquire does after Maybe: another client's put may have won, and only a value that \
+             is unique to this handle shows whose did"
+        } else {
+            "that acquire puts at the version at which it saw the lock free, and returns only if that \
+             put took effect"
+        };
+        Failure::safety("two clients hold one lock")
+            .expected("at most one client holds a lock at a time")
+            .observed(lines.join("\n"))
+            .hint(hint)
+            .always()
+    }
+
+    /// Adds a row to the timeline, which shows the holders.
+    fn draw(&self, name: &str, run: &mut Run) {
+        let acquired = self.acquires.iter().filter_map(|call| Some((call.ended?, Some(call))));
+        let released = self.releases.iter().map(|call| (call.began, None));
+        let mut changes: Vec<(Duration, Option<&Call>)> = acquired.chain(released).collect();
+        changes.sort_by_key(|(when, _)| *when);
+        let track = run.track(&format!("lock {name:?}"));
+        for (when, holder) in changes {
+            match holder {
+                Some(holder) => track.begin(micros(when), &holder.client),
+                None => track.end(micros(when)),
+            }
+        }
+    }
+}
