@@ -34,6 +34,3 @@ mod real;
 /// Systematic exploration of combinations of up to three faults.
 mod search;
 // staff: to here
-
-#[global_allocator]
-static ALLOCATOR: labworld::allocator::Cached = labworld::allocator::Cached;

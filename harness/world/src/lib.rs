@@ -25,7 +25,6 @@
 
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 
-pub mod allocator;
 pub mod choices;
 pub mod client;
 pub mod fault;
