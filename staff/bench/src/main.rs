@@ -29,7 +29,6 @@ use std::{fs, thread};
 
 use anyhow::{Context as _, Result};
 use clap::{Parser, Subcommand};
-use labtester as _; // for its allocator
 use nix::time::{ClockId, clock_gettime};
 
 #[derive(Debug, Parser)]
