@@ -65,6 +65,14 @@ fn a_wrong_value_is_named() {
 }
 
 #[test]
+fn the_manual_has_every_variable() {
+    let manual = include_str!("../../../docs/variables.md");
+    for variable in labrun::variables::VARIABLES {
+        assert!(manual.contains(&format!("`{}=", variable.name)), "{}", variable.name);
+    }
+}
+
+#[test]
 fn an_unknown_name_is_named() {
     let meant = [
         ("LAB_SEEDS", "LAB_SEED"),
