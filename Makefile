@@ -116,6 +116,9 @@ released-solution: #: run the graded tests on the solution of the release fc4ec3
 packages: #: pack the crates; install grade and raftd from the packages and from git, and use them (some minutes)
 	.ci/packages --install
 
+example: #: test two-phase commit with the core, outside the workspace
+	.ci/example
+
 dead-faults: #: check that tests notice when one of the tester's faults does nothing
 	.ci/dead-faults
 
