@@ -4,9 +4,9 @@
 //! request's term; one that replies is in the reply's term. That is enough for drawing and for timing, but not for
 //! other rules, because the state between two messages is unknown.
 
+use crate::messages::{Message, Method, Way, messages};
 use crate::model::{Change, Elected, Event, EventKind, Micros, Role, Run};
 use crate::replay::State;
-use crate::rules::talk::{Message, Method, Way, messages};
 
 /// Infers states from messages for all servers that have none in this run, and lists these servers in
 /// [`Run::derived`]. Must be called before anything refers to events by their index.

@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::fields::{Entry, Words, is_yes, parse, plain};
+use crate::messages::Method;
 use crate::model::{Call, EventKind, Run};
-use crate::rules::talk::Method;
 use crate::table::Table;
-use crate::words::{Entry, Words, is_yes, parse, plain};
 
 /// How many calls of each method are examined: the first ones, and as many from the rest of the run.
 const SAMPLES: usize = 60;

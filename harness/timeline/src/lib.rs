@@ -10,7 +10,7 @@
 //! - [`replay`] reconstructs each server's state at each event.
 //! - [`add_derived_states`] infers roles and terms from messages if servers have no view.
 //! - [`rules`] finds violations of the protocol.
-//! - [`words`] parses the contents of messages.
+//! - [`fields`] parses the contents of messages.
 //! - [`Diagnosis`] is the reason why a run made no progress.
 //! - [`Explanation`] selects what a report says: the violation that can have led to the failure, and the hint.
 //! - [`why`] walks back from the verdict along messages and local steps.
@@ -23,7 +23,9 @@ mod derive;
 mod diagnosis;
 mod dialect;
 mod explanation;
+pub mod fields;
 mod hints;
+mod messages;
 mod page;
 pub mod replay;
 pub mod risk;
@@ -31,11 +33,12 @@ pub mod rules;
 mod stored;
 mod table;
 pub mod why;
-pub mod words;
 
 pub use derive::add_derived_states;
 pub use diagnosis::{Diagnosis, titles};
 pub use explanation::Explanation;
+#[doc(hidden)]
+pub use fields as words;
 pub use labpage::STYLE;
 pub use labrecord::model;
 pub use model::Run;

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::fields::Entry;
 use crate::hints;
+use crate::messages::{Exchange, Method};
 use crate::model::{Event, EventKind, Micros, Role};
 use crate::rules::Act;
-use crate::rules::talk::{Exchange, Method};
-use crate::words::Entry;
 
-use super::seen::Seen;
+use super::evidence::Seen;
 use super::{Diagnosis, Hint, at, list, span};
 
 /// Other servers hear from a new leader within this time.

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::hints;
+use crate::messages::{Exchange, Method, reachable_since};
 use crate::model::{Micros, Role};
 use crate::rules::Act;
-use crate::rules::talk::{Exchange, Method, reachable_since};
 
-use super::seen::Seen;
+use super::evidence::Seen;
 use super::{Diagnosis, Hint, at, span};
 
 /// This many rejections in a row are not a part of a normal search for the last common entry.

@@ -7,10 +7,10 @@
 //! without a view. It runs after a failure, so it cannot make a correct server fail.
 
 mod elections;
+mod evidence;
 mod lagging;
 mod replication;
 mod saves;
-mod seen;
 mod slow;
 
 use labrecord::Verdict;
@@ -19,8 +19,8 @@ use crate::hints;
 pub(crate) use crate::model::seconds as at;
 use crate::model::{Extension, Micros, Role, Run};
 use crate::rules::Act;
-use seen::Seen;
-pub(crate) use seen::waiting_since;
+use evidence::Seen;
+pub(crate) use evidence::waiting_since;
 
 /// What was observed in a failed run, and where to look.
 #[derive(Debug, Clone, PartialEq, Eq)]

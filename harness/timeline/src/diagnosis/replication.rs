@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use crate::fields::Entry;
 use crate::hints;
+use crate::messages::{Exchange, Method};
 use crate::model::{Awaited, EventKind, Micros, Resource, Role, Waiting};
 use crate::rules::Act;
-use crate::rules::talk::{Exchange, Method};
-use crate::words::Entry;
 
-use super::seen::Seen;
+use super::evidence::Seen;
 use super::{Diagnosis, Hint, at, lagging, list, span};
 
 /// A pattern that occurs this often is not a coincidence.

@@ -1,11 +1,11 @@
 //! A snapshot that is saved separately from the log that it shortens (Raft 7).
 
 use crate::hints;
+use crate::messages::Method;
 use crate::model::{Event, EventKind, Role};
 use crate::rules::Act;
-use crate::rules::talk::Method;
 
-use super::seen::Seen;
+use super::evidence::Seen;
 use super::{Diagnosis, Hint, at};
 
 const ONE_SAVE: Hint = Hint::new(Role::Follower, Act::Save, hints::SNAPSHOT_SAVED);

@@ -1,11 +1,11 @@
 //! Commands that take long, though they are applied in the end.
 
 use crate::hints;
+use crate::messages::Method;
 use crate::model::{Event, EventKind, Micros, Role};
 use crate::rules::Act;
-use crate::rules::talk::Method;
 
-use super::seen::Seen;
+use super::evidence::Seen;
 use super::{Diagnosis, Hint, span};
 
 /// Number of commands that are examined, from the last one back.

@@ -6,8 +6,8 @@ use crate::replay::{Server, State};
 use crate::table::Table;
 
 use super::snapshots::Snapshots;
-use super::talk::{Message, Method, Way};
 use super::{Act, Context, Rule};
+use crate::messages::{Message, Method, Way};
 
 /// A leader that knows that a majority has an entry commits it within this time.
 const COMMIT_LIMIT: Micros = 200_000;

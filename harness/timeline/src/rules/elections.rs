@@ -7,8 +7,8 @@ use crate::model::{Micros, Role};
 use crate::replay::State;
 use crate::table::Table;
 
-use super::talk::{Message, Method, Way};
 use super::{Act, Context, Rule, SOON};
+use crate::messages::{Message, Method, Way};
 
 /// A leader that has received answers from a majority within this time has no reason to step down. Some leaders check
 /// this only once per election timeout, so it is less than the shortest election timeout.

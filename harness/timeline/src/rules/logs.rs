@@ -1,14 +1,14 @@
 //! Rules for followers that append entries, and for leaders, which only append to their logs.
 
+use crate::fields::Entry;
 use crate::hints;
 use crate::model::{Change, EventKind, Role};
 use crate::replay::State;
 use crate::table::Table;
 use crate::titles;
-use crate::words::Entry;
 
-use super::talk::{Message, Method, Way, accepts};
 use super::{Act, Context, Rule};
+use crate::messages::{Message, Method, Way, accepts};
 
 #[derive(Default)]
 pub(super) struct Logs {

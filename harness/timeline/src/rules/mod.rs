@@ -3,29 +3,28 @@
 //!
 //! The rules are the paper's properties and its rules for servers, applied to the observed states of
 //! servers and to their messages. Servers without a view are judged by their messages, saves and applied entries.
-//! Fields that have neither the usual names ([`crate::words`]) nor unambiguous values are not used.
+//! Fields that have neither the usual names ([`crate::fields`]) nor unambiguous values are not used.
 
 mod clients;
 mod commits;
 mod elections;
-mod holdings;
+mod inferred_log;
 mod logs;
+mod persistence;
 mod progress;
-mod promises;
 mod snapshots;
-mod spoken;
-pub(crate) mod talk;
 mod timers;
+mod without_view;
 
 use std::collections::BTreeSet;
 
 use serde::Serialize;
 
 use crate::hints;
+use crate::messages::{History, Message};
 use crate::model::{Change, Event, EventKind, Extension, Micros, Role, Run};
 use crate::replay::State;
 use crate::table::Table;
-use talk::{History, Message};
 
 /// A violation of the protocol.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -184,21 +183,22 @@ pub fn findings(run: &Run) -> Vec<Finding> {
     if run.servers == 0 {
         return Vec::new();
     }
-    let messages = talk::messages(run);
-    let is_understood = run.extensions.is_empty() && talk::are_understood(run, &messages);
+    let messages = crate::messages::messages(run);
+    let is_understood =
+        run.extensions.is_empty() && crate::messages::are_understood(run, &messages);
     let mut checker = RuleChecker {
         run,
         is_understood,
         past: History::new(run),
         found: Vec::new(),
         starting: BTreeSet::new(),
-        promises: promises::Promises::default(),
+        promises: persistence::Promises::default(),
         elections: elections::Elections::default(),
         logs: logs::Logs::default(),
         commits: commits::Commits::default(),
         progress: progress::Progress::default(),
         snapshots: snapshots::Snapshots::default(),
-        spoken: spoken::Spoken::new(run),
+        spoken: without_view::Spoken::new(run),
         timers: timers::Timers::new(run, is_understood),
     };
     let mut messages = messages.into_iter().peekable();
@@ -243,13 +243,13 @@ struct RuleChecker<'a> {
     found: Vec<Finding>,
     /// The servers that have started and have not been observed since.
     starting: BTreeSet<usize>,
-    promises: promises::Promises,
+    promises: persistence::Promises,
     elections: elections::Elections,
     logs: logs::Logs,
     commits: commits::Commits,
     progress: progress::Progress,
     snapshots: snapshots::Snapshots,
-    spoken: spoken::Spoken,
+    spoken: without_view::Spoken,
     timers: timers::Timers,
 }
 

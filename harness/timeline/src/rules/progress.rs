@@ -4,8 +4,8 @@ use crate::model::{Micros, Role};
 use crate::replay::State;
 use crate::table::Table;
 
-use super::talk::{Message, Method, Way};
 use super::{Act, Context, Rule};
+use crate::messages::{Message, Method, Way};
 
 /// A leader that has to send a snapshot does so within this time.
 const SNAPSHOT_LIMIT: Micros = 1_500_000;

@@ -7,8 +7,8 @@ use crate::model::{EventKind, Micros, Role};
 use crate::replay::State;
 use crate::table::Table;
 
-use super::talk::{Message, Way};
 use super::{Act, Context, Rule, SOON};
+use crate::messages::{Message, Way};
 
 /// A snapshot is saved within this time.
 const SAVE_LIMIT: Micros = 100_000;

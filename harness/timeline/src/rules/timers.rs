@@ -13,8 +13,8 @@ use crate::replay::State;
 use crate::table::Table;
 
 use super::elections::LATELY;
-use super::talk::{Message, Method, Way, reachable_since};
 use super::{Act, Context, Finding, Rule, SOON};
+use crate::messages::{Message, Method, Way, reachable_since};
 
 /// A server may campaign this long after it has decided to.
 const DECIDED: Micros = 1_000;

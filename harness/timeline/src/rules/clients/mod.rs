@@ -11,11 +11,11 @@ use std::collections::BTreeSet;
 
 use labrecord::Verdict;
 
+use crate::fields::plain;
 use crate::hints;
 use crate::model::{Call, EventKind, Micros, Operation, Run};
 use crate::replay::{Replay, Server};
 use crate::table::Table;
-use crate::words::plain;
 
 use super::{Act, Finding, Rule};
 

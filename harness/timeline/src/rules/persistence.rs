@@ -1,13 +1,13 @@
 //! Checks that servers save what their messages depend on (Figure 2, "Updated on stable storage before responding to
 //! RPCs").
 
+use crate::fields::Entry;
 use crate::hints;
 use crate::model::Role;
 use crate::table::Table;
-use crate::words::Entry;
 
-use super::talk::{Message, Method, Way};
 use super::{Act, Context, Rule};
+use crate::messages::{Message, Method, Way};
 
 /// The state of each server when it last replied or asked for votes. It may lose later changes in a crash, because no
 /// other server relies on them.

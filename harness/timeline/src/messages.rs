@@ -5,10 +5,10 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use crate::dialect::Dialect;
+use crate::fields::{Entry, Words, plain};
 use crate::model::{Call, EventKind, Leg, Micros, Role, Run};
 use crate::replay::{Replay, State};
 use crate::table::Table;
-use crate::words::{Entry, Words, plain};
 
 /// A message that leaves its sender or reaches its receiver.
 pub(crate) struct Message {
@@ -268,7 +268,7 @@ impl History {
     pub(crate) fn new(run: &Run) -> History {
         History {
             replay: Replay::new(run.servers),
-            has_service: super::has_service(run),
+            has_service: crate::rules::has_service(run),
             ..History::default()
         }
     }

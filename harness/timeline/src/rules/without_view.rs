@@ -3,16 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use crate::fields::Entry;
 use crate::hints;
 use crate::model::{EventKind, Micros, Role, Run};
 use crate::table::Table;
-use crate::words::Entry;
 
 use super::commits::miscounts;
 use super::elections::{act_of, heeds_its_leader};
-use super::holdings::Holdings;
-use super::talk::{Message, Method, Restored, Way, accepts, restored};
+use super::inferred_log::Holdings;
 use super::{Act, Context, Rule, SOON};
+use crate::messages::{Message, Method, Restored, Way, accepts, restored};
 
 /// What servers have told others.
 #[derive(Default)]

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::diagnosis::at;
+use crate::fields::{Entry, Words};
 use crate::hints;
 use crate::model::{Micros, Role};
-use crate::words::{Entry, Words};
 
 use super::{Act, Context, Rule};
 

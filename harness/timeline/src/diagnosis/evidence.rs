@@ -1,8 +1,8 @@
 //! The calls between servers before a failure, and what can be inferred from them.
 
+use crate::messages::{Exchange, calls};
 use crate::model::{Event, EventKind, Micros, Role, Run};
 use crate::replay::{Replay, State};
-use crate::rules::talk::{Exchange, calls};
 
 /// A server that has sent nothing as a leader for this long is not considered a leader.
 const SILENT: Micros = 1_500_000;
