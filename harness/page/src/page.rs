@@ -51,6 +51,10 @@ pub fn page(run: &Run) -> String {
 
 /// Returns the page of a run with its analysis, which has the fields of `timeline::why::Story`. If there is an `other`
 /// run, the page shows both, and marks the first event that differs.
+///
+/// # Panics
+///
+/// If the story cannot be written as JSON.
 pub fn page_with(run: &Run, story: &impl Serialize, other: Option<&Run>) -> String {
     // A run is repetitive, so it compresses well. Base64 needs no escaping in HTML.
     let json = serde_json::to_vec(&Data { run, story, other }).expect("plain data");

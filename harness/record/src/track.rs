@@ -99,6 +99,9 @@ fn a_span_lasts_until_another_label_begins_or_it_is_ended() {
     run.server_track(0, "shard 0").mark(5, "on another track");
 
     let spans = run.tracks[0].spans.iter().map(|span| (span.from, span.to, span.label.as_str()));
-    assert_eq!(Vec::from_iter(spans), [(1, Some(3), "G1"), (3, Some(4), "G2"), (6, None, "G2")]);
+    assert_eq!(
+        spans.collect::<Vec<_>>(),
+        [(1, Some(3), "G1"), (3, Some(4), "G2"), (6, None, "G2")]
+    );
     assert_eq!(run.tracks.len(), 2);
 }

@@ -4,7 +4,8 @@
 //! request's term; one that replies is in the reply's term. That is enough for drawing and for timing, but not for
 //! other rules, because the state between two messages is unknown.
 
-use crate::messages::{Message, Method, Way, messages};
+use crate::fields::Method;
+use crate::messages::{Message, Way, exchanges, messages};
 use crate::model::{Change, Elected, Event, EventKind, Micros, Role, Run};
 use crate::replay::State;
 
@@ -23,8 +24,9 @@ pub fn add_derived_states(run: &mut Run) {
     let mut added = Vec::new();
     let mut events = run.events.iter().peekable();
     let mut elected = run.elected.iter().peekable();
+    let exchanges = exchanges(run, Micros::MAX);
     // The last step is the end of the run.
-    for message in messages(run).into_iter().map(Some).chain([None]) {
+    for message in messages(run, &exchanges).into_iter().map(Some).chain([None]) {
         let now = message.as_ref().map_or(Micros::MAX, |message| message.at);
         // A leader may send nothing at all.
         while let Some(&Elected { at, server, term }) = elected.next_if(|elected| elected.at < now)
@@ -45,7 +47,7 @@ pub fn add_derived_states(run: &mut Run) {
                 *known = State::default();
             }
         }
-        let server = message.server;
+        let server = message.server.0;
         let change = change_by(&message, &known[server]);
         known[server].apply(&change);
         if change != Change::default() && derived.contains(&server) {
@@ -82,7 +84,7 @@ fn change_by(message: &Message, old: &State) -> Change {
                 (term, role, vote) = (newer, Role::Follower, None);
             }
             if granted {
-                vote = Some(message.other);
+                vote = Some(message.other.0);
             }
             if accepted && request == Some(term) {
                 role = Role::Follower;

@@ -4,14 +4,12 @@
 //! replies repeat, and an index and a term belong together if they name entries that exist. Names only break ties. What
 //! stays ambiguous is left unknown, so that no rule relies on it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::fields::{Entry, Words, is_yes, parse, plain};
-use crate::messages::Method;
+use crate::fields::{Entry, Fields, Method, is_yes, parse, plain};
 use crate::model::{Call, EventKind, Run};
-use crate::table::Table;
 
 /// How many calls of each method are examined: the first ones, and as many from the rest of the run.
 const SAMPLES: usize = 60;
@@ -19,9 +17,9 @@ const SAMPLES: usize = 60;
 /// How the messages of a run are read.
 pub(crate) struct Dialect {
     /// By method, and by variant if its requests are an enum.
-    layouts: Table<(usize, String), Layout>,
+    layouts: BTreeMap<(usize, String), Layout>,
     /// The role of each method whose name and fields are the usual ones.
-    usual: Table<usize, Method>,
+    usual: BTreeMap<usize, Method>,
 }
 
 /// The paths of the fields of one kind of request, and of its reply.
@@ -44,7 +42,7 @@ struct Layout {
 
 /// The values of a message, each with its path.
 #[derive(Default)]
-pub(crate) struct Fields(Vec<(String, Leaf)>);
+struct Leaves(Vec<(String, Leaf)>);
 
 #[derive(Clone, PartialEq)]
 enum Leaf {
@@ -60,22 +58,22 @@ enum Leaf {
 
 struct Sample {
     from: usize,
-    request: Fields,
-    reply: Fields,
+    request: Leaves,
+    reply: Leaves,
 }
 
-impl Fields {
-    pub(crate) fn of(text: &str) -> Fields {
-        parse(text).map(|value| Fields::of_value(&value)).unwrap_or_default()
+impl Leaves {
+    fn of(text: &str) -> Leaves {
+        parse(text).map(|value| Leaves::of_value(&value)).unwrap_or_default()
     }
 
-    fn of_value(value: &Value) -> Fields {
-        let mut fields = Fields::default();
+    fn of_value(value: &Value) -> Leaves {
+        let mut leaves = Leaves::default();
         match value {
-            Value::Array(parts) => fields.add_tuple("", parts),
-            _ => fields.add("", value),
+            Value::Array(parts) => leaves.add_tuple("", parts),
+            _ => leaves.add("", value),
         }
-        fields
+        leaves
     }
 
     fn add(&mut self, path: &str, value: &Value) {
@@ -147,11 +145,11 @@ fn is_variant(name: &str) -> bool {
 
 /// Returns the paths at which any of these messages has such a value.
 fn paths<'a>(
-    messages: impl Iterator<Item = &'a Fields>,
+    messages: impl Iterator<Item = &'a Leaves>,
     is_such: fn(&Leaf) -> bool,
 ) -> Vec<&'a str> {
     let mut paths = Vec::new();
-    for (path, leaf) in messages.flat_map(|fields| &fields.0) {
+    for (path, leaf) in messages.flat_map(|leaves| &leaves.0) {
         if is_such(leaf) && !paths.contains(&path.as_str()) {
             paths.push(path.as_str());
         }
@@ -172,7 +170,7 @@ const TERM: &str = "term epoch round ballot generation";
 
 impl Dialect {
     pub(crate) fn of(run: &Run) -> Dialect {
-        let mut dialect = Dialect { layouts: Table::default(), usual: Table::default() };
+        let mut dialect = Dialect { layouts: BTreeMap::new(), usual: BTreeMap::new() };
         let known = known_entries(run);
         for (method, name) in run.methods.iter().enumerate() {
             let calls = run.calls.iter().filter(|call| call.from.max(call.to) < run.servers);
@@ -193,12 +191,12 @@ impl Dialect {
                 dialect.usual.insert(method, named);
                 continue;
             }
-            let mut kinds: Table<String, Vec<Sample>> = Table::default();
+            let mut kinds: BTreeMap<String, Vec<Sample>> = BTreeMap::new();
             for (from, request, reply) in texts {
-                let (request, reply) = (Fields::of(request), Fields::of(reply));
-                kinds.or_default(request.variant()).push(Sample { from, request, reply });
+                let (request, reply) = (Leaves::of(request), Leaves::of(reply));
+                kinds.entry(request.variant()).or_default().push(Sample { from, request, reply });
             }
-            for (variant, samples) in kinds.iter() {
+            for (variant, samples) in &kinds {
                 let named = if variant.is_empty() { named } else { Method::named(variant) };
                 let layout = Layout::of(named, samples, &known);
                 dialect.layouts.insert((method, variant.clone()), layout);
@@ -211,34 +209,31 @@ impl Dialect {
     /// A log that begins at 0 shows only while it is empty, which it never is when a snapshot is sent.
     fn share_offset(&mut self) {
         let begins_at_zero = self.layouts.values().any(|layout| layout.offset == 1);
-        self.layouts.retain(|_, layout| {
-            if layout.method == Some(Method::Install) {
-                layout.offset = i64::from(begins_at_zero);
-            }
-            true
-        });
+        for layout in self.layouts.values_mut().filter(|it| it.method == Some(Method::Install)) {
+            layout.offset = i64::from(begins_at_zero);
+        }
     }
 
     /// Returns the role of a request to this method, and its contents.
-    pub(crate) fn request(&self, method: usize, text: &str) -> (Method, Words) {
+    pub(crate) fn request(&self, method: usize, text: &str) -> (Method, Fields) {
         if let Some(usual) = self.usual.get(&method) {
-            return (*usual, Words::of(text));
+            return (*usual, Fields::of(text));
         }
-        let fields = Fields::of(text);
-        match self.layouts.get(&(method, fields.variant())) {
-            Some(layout) => (layout.method.unwrap_or(Method::Other), layout.request(&fields)),
-            None => (Method::Other, Words::default()),
+        let leaves = Leaves::of(text);
+        match self.layouts.get(&(method, leaves.variant())) {
+            Some(layout) => (layout.method.unwrap_or(Method::Other), layout.request(&leaves)),
+            None => (Method::Other, Fields::default()),
         }
     }
 
     /// Returns the contents of the reply to a request to this method that has this role.
-    pub(crate) fn reply(&self, method: usize, role: Method, text: &str) -> Words {
+    pub(crate) fn reply(&self, method: usize, role: Method, text: &str) -> Fields {
         if self.usual.contains_key(&method) {
-            return Words::of(text);
+            return Fields::of(text);
         }
         let mut layouts = self.layouts.iter().filter(|((own, _), _)| *own == method);
         let layout = layouts.find(|(_, layout)| layout.method == Some(role));
-        layout.map(|(_, layout)| layout.reply(&Fields::of(text))).unwrap_or_default()
+        layout.map(|(_, layout)| layout.reply(&Leaves::of(text))).unwrap_or_default()
     }
 }
 
@@ -257,8 +252,8 @@ fn known_entries(run: &Run) -> BTreeSet<Entry> {
 fn is_usual(method: Method, texts: &[(usize, &str, &str)]) -> bool {
     let answered = texts.iter().find(|(.., reply)| !reply.is_empty());
     let Some((_, first, _)) = texts.first() else { return true };
-    let (request, fields) = (Words::of(first), Fields::of(first));
-    let numbers = paths([&fields].into_iter(), is_number).len();
+    let (request, leaves) = (Fields::of(first), Leaves::of(first));
+    let numbers = paths([&leaves].into_iter(), is_number).len();
     let understood = usize::from(request.term.is_some()) + usize::from(request.commit.is_some());
     let entry = match method {
         Method::Vote | Method::Other => request.last,
@@ -270,18 +265,18 @@ fn is_usual(method: Method, texts: &[(usize, &str, &str)]) -> bool {
         || (entry.is_some()
             && request.term.is_some()
             && (method != Method::Append || request.commit.is_some()));
-    let has_list = fields.0.iter().any(|(_, leaf)| matches!(leaf, Leaf::List(_)));
+    let has_list = leaves.0.iter().any(|(_, leaf)| matches!(leaf, Leaf::List(_)));
     let reads_entries = method != Method::Append || !has_list || {
         let mut loaded =
             texts.iter().filter(|(_, text, _)| !text.contains("[]") && text.ends_with('}'));
         request.entries.is_some()
-            && loaded.next().is_none_or(|(_, text, _)| Words::of(text).entries.is_some())
+            && loaded.next().is_none_or(|(_, text, _)| Fields::of(text).entries.is_some())
     };
     let reads_reply = answered.is_none_or(|(.., text)| {
-        let (reply, fields) = (Words::of(text), Fields::of(text));
+        let (reply, leaves) = (Fields::of(text), Leaves::of(text));
         let outcome = reply.granted.or(reply.accepts());
         // The first field is the struct itself.
-        let is_bare = fields.0.len() <= 2;
+        let is_bare = leaves.0.len() <= 2;
         is_bare || (reply.term.is_some() && (outcome.is_some() || method == Method::Install))
     });
     is_complete && reads_entries && reads_reply
@@ -335,45 +330,45 @@ impl Layout {
     /// Returns the outcome of the first request that follows no entry: nothing can conflict with it, and no log is better.
     fn first_answer(&self, samples: &[Sample]) -> Option<Leaf> {
         samples.iter().find_map(|Sample { request, reply, .. }| {
-            let words = self.request(request);
-            let is_current = self.reply(reply).term <= words.term;
+            let fields = self.request(request);
+            let is_current = self.reply(reply).term <= fields.term;
             let outcome = reply.get(self.outcome.as_ref()?);
-            outcome.filter(|_| words.prev == Some((0, 0)) && is_current).cloned()
+            outcome.filter(|_| fields.prev == Some((0, 0)) && is_current).cloned()
         })
     }
 
-    fn request(&self, fields: &Fields) -> Words {
-        let number = |path: &Option<String>| fields.number(path.as_ref()?);
+    fn request(&self, leaves: &Leaves) -> Fields {
+        let number = |path: &Option<String>| leaves.number(path.as_ref()?);
         let entry = self.entry.as_ref();
-        let entry = entry.and_then(|(index, term)| fields.entry((index, term), self.offset));
-        let has_flag = |wanted| fields.0.iter().any(|(_, leaf)| *leaf == Leaf::Flag(wanted));
+        let entry = entry.and_then(|(index, term)| leaves.entry((index, term), self.offset));
+        let has_flag = |wanted| leaves.0.iter().any(|(_, leaf)| *leaf == Leaf::Flag(wanted));
         let term = number(&self.term).and_then(|term| term.try_into().ok());
-        let mut words = Words { term, ..Words::default() };
+        let mut fields = Fields { term, ..Fields::default() };
         match self.method {
             Some(Method::Append) => {
-                words.prev = entry;
-                words.entries = self.terms_of_entries(fields);
+                fields.prev = entry;
+                fields.entries = self.terms_of_entries(leaves);
                 // Where a request has the next index, the commit index may be either.
                 let commit = number(&self.commit).filter(|_| self.offset >= 0);
-                words.commit = commit.and_then(|commit| (commit + self.offset).try_into().ok());
+                fields.commit = commit.and_then(|commit| (commit + self.offset).try_into().ok());
             }
             // More chunks follow.
-            Some(Method::Install) => words.snapshot = entry.filter(|_| !has_flag(false)),
-            _ => (words.last, words.pre) = (entry, has_flag(true)),
+            Some(Method::Install) => fields.snapshot = entry.filter(|_| !has_flag(false)),
+            _ => (fields.last, fields.pre) = (entry, has_flag(true)),
         }
-        words
+        fields
     }
 
-    fn terms_of_entries(&self, fields: &Fields) -> Option<Vec<u64>> {
-        let Leaf::List(entries) = fields.get(self.entries.as_ref()?)? else { return None };
+    fn terms_of_entries(&self, leaves: &Leaves) -> Option<Vec<u64>> {
+        let Leaf::List(entries) = leaves.get(self.entries.as_ref()?)? else { return None };
         let term =
-            |entry| Fields::of_value(entry).number(self.entry_term.as_ref()?)?.try_into().ok();
+            |entry| Leaves::of_value(entry).number(self.entry_term.as_ref()?)?.try_into().ok();
         entries.iter().map(term).collect()
     }
 
-    fn reply(&self, fields: &Fields) -> Words {
-        let term = self.reply_term.as_ref().and_then(|path| fields.number(path)?.try_into().ok());
-        let agrees = self.outcome.as_ref().and_then(|path| match fields.get(path)? {
+    fn reply(&self, leaves: &Leaves) -> Fields {
+        let term = self.reply_term.as_ref().and_then(|path| leaves.number(path)?.try_into().ok());
+        let agrees = self.outcome.as_ref().and_then(|path| match leaves.get(path)? {
             Leaf::Flag(flag) => Some(*flag != mentions(path, "reject refus deni fail conflict")),
             Leaf::Variant(name) => {
                 let is_first_answer = self.yes == Some(Leaf::Variant(name.clone()));
@@ -385,11 +380,11 @@ impl Layout {
         let is_empty_option = self.yes == Some(Leaf::Null);
         match self.method {
             Some(Method::Append) if is_empty_option => {
-                Words { term, no_conflict: agrees, ..Words::default() }
+                Fields { term, no_conflict: agrees, ..Fields::default() }
             }
-            Some(Method::Append) => Words { term, success: agrees, ..Words::default() },
-            Some(Method::Install) => Words { term, ..Words::default() },
-            _ => Words { term, granted: agrees, ..Words::default() },
+            Some(Method::Append) => Fields { term, success: agrees, ..Fields::default() },
+            Some(Method::Install) => Fields { term, ..Fields::default() },
+            _ => Fields { term, granted: agrees, ..Fields::default() },
         }
     }
 }
@@ -486,7 +481,7 @@ fn entry<'a>(
 /// Returns the path of the term within each entry of a list.
 fn entry_term(samples: &[Sample], list: &str) -> Option<String> {
     let first = samples.iter().find_map(|sample| match sample.request.get(list)? {
-        Leaf::List(entries) => entries.first().map(Fields::of_value),
+        Leaf::List(entries) => entries.first().map(Leaves::of_value),
         _ => None,
     })?;
     let numbers = paths([&first].into_iter(), is_number);
@@ -502,8 +497,8 @@ mod tests {
     fn the_number_of_a_sender_is_not_taken_for_its_term() {
         let sample = |reply: &str| Sample {
             from: 2,
-            request: Fields::of(r#"{"a":1,"b":2}"#),
-            reply: Fields::of(&format!(r#"{{"c":{reply}}}"#)),
+            request: Leaves::of(r#"{"a":1,"b":2}"#),
+            reply: Leaves::of(&format!(r#"{{"c":{reply}}}"#)),
         };
         // S2 leads T1, and ignores that the others are in T2.
         let samples = ["1", "2", "2"].map(sample);

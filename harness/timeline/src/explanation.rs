@@ -9,7 +9,8 @@ use labrecord::Verdict;
 use crate::diagnosis::waiting_since;
 use crate::model::{EventKind, FailureReport, Micros, Resource, Run};
 use crate::rules::{Act, Finding, Rule, findings};
-use crate::{Diagnosis, hints, titles};
+use crate::titles::Symptom;
+use crate::{Diagnosis, hints};
 
 /// A violation within this time before the failure is the step that the tester has seen.
 const SAME_STEP: Micros = 3_000;
@@ -92,17 +93,18 @@ impl Explanation {
 
         let mut hints: Vec<String> =
             self.hints.iter().map(|hint| format!("check {hint}")).collect();
+        let symptom = Symptom::of(report);
         let own = std::mem::take(&mut report.hint);
         match report.kind {
             _ if hints.is_empty() => hints.push(own),
             // The place of a panic, or the advice of a test of costs, which is more exact than a pattern in messages.
             Verdict::Panic => hints.insert(0, own),
             Verdict::Budget if self.earlier.is_none() => hints.insert(0, own),
-            Verdict::Liveness if titles::is_stall(&report.title) => {}
+            Verdict::Liveness if symptom.is_stall() => {}
             Verdict::Liveness
                 if self.earlier.is_none()
                     && self.lock.is_none()
-                    && !titles::replaces_leader(&report.title) =>
+                    && symptom != Symptom::LeaderReplaced =>
             {
                 hints.insert(0, own);
             }
@@ -163,11 +165,9 @@ impl Failure<'_> {
 
     /// Returns `true` if what was not saved can have been lost.
     fn has_crashed(&self, found: &Finding) -> bool {
-        let FailureReport { kind, at, title, .. } = self.verdict;
+        let FailureReport { kind, at, .. } = self.verdict;
         // Such a failure comes from a copy of the disk.
-        if *kind == Verdict::Safety
-            && ["crash", "disk", "saved"].iter().any(|word| title.contains(word))
-        {
+        if Symptom::of(self.verdict) == Symptom::NotSaved {
             return true;
         }
         // Some violations are noticed only after the restart.
@@ -184,7 +184,7 @@ impl Failure<'_> {
         let verdict = self.verdict;
         // Costs add up over the whole run.
         let is_recent = verdict.kind == Verdict::Budget
-            || verdict.title == titles::TOO_LONG
+            || Symptom::of(verdict) == Symptom::TimeLimit
             || found.at + LASTS >= waiting_since(self.run, verdict.at);
         match found.rule {
             _ if found.hint == hints::NEW_TERM_NEW_VOTE => self.diagnosis.is_none_or(|diagnosis| {
@@ -212,7 +212,7 @@ impl Failure<'_> {
                         verdict.kind == Verdict::Budget
                     }
                     hints::WAKES if verdict.kind == Verdict::Budget => !is_about_requests,
-                    hints::WAKES => titles::is_stall(&verdict.title),
+                    hints::WAKES => Symptom::of(verdict).is_stall(),
                     _ => true,
                 }
             }
@@ -222,7 +222,8 @@ impl Failure<'_> {
 
     /// Returns `true` if this mistake of timing affects what the test has measured.
     fn is_late_in_this_way(&self, found: &Finding) -> bool {
-        let FailureReport { kind, title, subject, .. } = self.verdict;
+        let FailureReport { kind, subject, .. } = self.verdict;
+        let symptom = Symptom::of(self.verdict);
         let is_silence = [hints::HEARTBEATS, hints::HANGING_CALL].contains(&found.hint);
         match subject.resource {
             Some(Resource::Bytes | Resource::Snapshots) => false,
@@ -233,7 +234,7 @@ impl Failure<'_> {
             Some(Resource::Terms) => true,
             None => {
                 *kind == Verdict::Liveness
-                    && (!is_silence || titles::replaces_leader(title) || titles::is_stall(title))
+                    && (!is_silence || symptom == Symptom::LeaderReplaced || symptom.is_stall())
             }
         }
     }

@@ -3,14 +3,54 @@
 
 use std::fmt;
 
+use raftapi::{EntryId, LogIndex, Term};
 use serde_json::{Map, Value};
 
 /// Index and term of an entry.
 pub type Entry = (u64, u64);
 
+#[doc(hidden)]
+pub type Words = Fields;
+
+/// Converts an entry from the order in which recordings have it.
+pub(crate) fn entry_id((index, term): Entry) -> EntryId {
+    EntryId { term: Term(term), index: LogIndex(index) }
+}
+
+/// The upper bound of an index about which nothing is known.
+pub(crate) const UNBOUNDED: LogIndex = LogIndex(u64::MAX);
+
+/// The RPC of Figure 2 or Figure 13 that a method stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Method {
+    Vote,
+    Append,
+    Install,
+    Other,
+}
+
+impl Method {
+    /// Returns the role of a method, if its name shows it.
+    pub(crate) fn named(name: &str) -> Option<Method> {
+        let name = plain(name.rsplit('.').next().unwrap_or(name));
+        match () {
+            () if name.contains("prevote") => Some(Method::Other), // it changes nothing
+            () if name.contains("append") => Some(Method::Append),
+            () if name.contains("install") || name.contains("snap") => Some(Method::Install),
+            () if name.contains("vote") => Some(Method::Vote),
+            () => None,
+        }
+    }
+
+    /// Returns `true` if only leaders make this call.
+    pub(crate) fn is_of_leader(self) -> bool {
+        matches!(self, Method::Append | Method::Install)
+    }
+}
+
 /// The fields of a request or a reply. Those that are missing, or not understood, are `None`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Words {
+pub struct Fields {
     /// The sender's term.
     pub term: Option<u64>,
     /// The entry before the new ones.
@@ -34,10 +74,10 @@ pub struct Words {
 }
 
 /// Lists what is known, as in `T3 prev T2:i5 +1 commit i5`.
-impl fmt::Display for Words {
+impl fmt::Display for Fields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let entry = |name: &str, entry: Option<Entry>| {
-            entry.map(|(index, term)| format!("{name} T{term}:i{index}"))
+            entry.map(|entry| format!("{name} {}", entry_id(entry)))
         };
         let parts = [
             self.term.map(|term| format!("T{term}")),
@@ -54,10 +94,10 @@ impl fmt::Display for Words {
     }
 }
 
-impl Words {
+impl Fields {
     /// Parses the text of a message.
-    pub fn of(text: &str) -> Words {
-        let Some(Value::Object(object)) = parse(text) else { return Words::default() };
+    pub fn of(text: &str) -> Fields {
+        let Some(Value::Object(object)) = parse(text) else { return Fields::default() };
         let fields: Map<String, Value> =
             object.into_iter().map(|(name, value)| (plain(&name), value)).collect();
         let get = |names: &[&str]| names.iter().find_map(|name| fields.get(*name));
@@ -77,7 +117,7 @@ impl Words {
         };
         let entries = get(&["entries", "log"]).and_then(Value::as_array);
         let outcome = get(&["success", "outcome"]);
-        Words {
+        Fields {
             term: number(&["term"]),
             prev: entry("prev"),
             entries: entries.and_then(|entries| entries.iter().map(term_of).collect()),
@@ -107,23 +147,47 @@ impl Words {
         self.entries.as_ref().is_none_or(|entries| !entries.is_empty())
     }
 
-    /// Returns the entries that its sender must have: the last one in its snapshot or log, or the previous and the new
-    /// ones.
-    pub(crate) fn named(&self) -> impl Iterator<Item = Entry> {
-        let new = self.prev.into_iter().zip(&self.entries);
-        let new = new.flat_map(|((prev, _), terms)| (prev + 1..).zip(terms.iter().copied()));
-        self.prev
-            .or(self.snapshot)
-            .or(self.last)
-            .into_iter()
-            .chain(new)
-            .filter(|(index, _)| *index > 0)
+    pub(crate) fn term(&self) -> Option<Term> {
+        self.term.map(Term)
     }
 
-    /// Returns the last index that a follower shares with the leader if it accepts; `u64::MAX` if that is not known,
-    /// because the message was too long to be recorded.
-    pub(crate) fn reach(&self) -> u64 {
-        self.end().or(self.snapshot.map(|(index, _)| index)).unwrap_or(u64::MAX)
+    pub(crate) fn prev(&self) -> Option<EntryId> {
+        self.prev.map(entry_id)
+    }
+
+    pub(crate) fn commit(&self) -> Option<LogIndex> {
+        self.commit.map(LogIndex)
+    }
+
+    pub(crate) fn last(&self) -> Option<EntryId> {
+        self.last.map(entry_id)
+    }
+
+    pub(crate) fn snapshot(&self) -> Option<EntryId> {
+        self.snapshot.map(entry_id)
+    }
+
+    pub(crate) fn end_index(&self) -> Option<LogIndex> {
+        self.end().map(LogIndex)
+    }
+
+    /// Returns the entries that it carries, as far as they are known.
+    pub(crate) fn new_entries(&self) -> impl Iterator<Item = EntryId> {
+        let known = self.prev.into_iter().zip(&self.entries);
+        known.flat_map(|((prev, _), terms)| (prev + 1..).zip(terms.iter().copied())).map(entry_id)
+    }
+
+    /// Returns the entries that its sender must have: the last one in its snapshot or log, or the previous and the new
+    /// ones.
+    pub(crate) fn named(&self) -> impl Iterator<Item = EntryId> {
+        let first = self.prev().or(self.snapshot()).or(self.last());
+        first.into_iter().chain(self.new_entries()).filter(|entry| entry.index.0 > 0)
+    }
+
+    /// Returns the last index that a follower shares with the leader if it accepts; [`UNBOUNDED`] if the message was too
+    /// long to be recorded.
+    pub(crate) fn reach(&self) -> LogIndex {
+        self.end_index().or(self.snapshot().map(|last| last.index)).unwrap_or(UNBOUNDED)
     }
 
     /// Returns the index of the last entry that it carries, or of the previous entry if it carries none.
@@ -180,33 +244,36 @@ mod tests {
 
     #[test]
     fn names_of_many_kinds() {
-        let words = Words::of(
+        let fields = Fields::of(
             r#"{"term":3,"leader":2,"prev":{"term":1,"index":9},"entries":[{"term":3,"command":"x"}],"leader_commit":8}"#,
         );
-        let prev = (words.prev, words.entries.clone(), words.commit, words.end());
-        assert_eq!((words.term, prev), (Some(3), (Some((9, 1)), Some(vec![3]), Some(8), Some(10))));
-        let words = Words::of(r#"{"Term":3,"PrevLogIndex":9,"PrevLogTerm":1,"Entries":[]}"#);
-        assert_eq!((words.term, words.prev, words.end()), (Some(3), Some((9, 1)), Some(9)));
-        let words = Words::of(r#"{"term":2,"last_log_index":4,"last_log_term":1}"#);
-        assert_eq!(words.last, Some((4, 1)));
-        assert_eq!(Words::of(r#"{"term":2,"vote_granted":false}"#).granted, Some(false));
-        assert_eq!(Words::of(r#"{"outcome":{"Refused":{"newest":0}}}"#).success, Some(false));
-        assert_eq!(Words::of(r#"{"outcome":"Accepted"}"#).success, Some(true));
-        assert_eq!(Words::of(r#"{"outcome":{"Accepted":{"last":7}}}"#).success, Some(true));
-        assert_eq!(Words::of(r#"{"term":1,"conflict":null}"#).accepts(), Some(true));
-        assert_eq!(Words::of(r#"{"term":1,"conflict":{"index":4}}"#).accepts(), Some(false));
-        assert!(Words::of(r#"{"term":2,"preVote":true}"#).pre);
+        let prev = (fields.prev, fields.entries.clone(), fields.commit, fields.end());
+        assert_eq!(
+            (fields.term, prev),
+            (Some(3), (Some((9, 1)), Some(vec![3]), Some(8), Some(10)))
+        );
+        let fields = Fields::of(r#"{"Term":3,"PrevLogIndex":9,"PrevLogTerm":1,"Entries":[]}"#);
+        assert_eq!((fields.term, fields.prev, fields.end()), (Some(3), Some((9, 1)), Some(9)));
+        let fields = Fields::of(r#"{"term":2,"last_log_index":4,"last_log_term":1}"#);
+        assert_eq!(fields.last, Some((4, 1)));
+        assert_eq!(Fields::of(r#"{"term":2,"vote_granted":false}"#).granted, Some(false));
+        assert_eq!(Fields::of(r#"{"outcome":{"Refused":{"newest":0}}}"#).success, Some(false));
+        assert_eq!(Fields::of(r#"{"outcome":"Accepted"}"#).success, Some(true));
+        assert_eq!(Fields::of(r#"{"outcome":{"Accepted":{"last":7}}}"#).success, Some(true));
+        assert_eq!(Fields::of(r#"{"term":1,"conflict":null}"#).accepts(), Some(true));
+        assert_eq!(Fields::of(r#"{"term":1,"conflict":{"index":4}}"#).accepts(), Some(false));
+        assert!(Fields::of(r#"{"term":2,"preVote":true}"#).pre);
         // An outcome that is not understood does not count as a refusal.
-        assert_eq!(Words::of(r#"{"outcome":{"Ahead":{"last":7}}}"#).success, None);
-        assert_eq!(Words::of(r#"{"outcome":{"last":7,"term":2}}"#).success, None);
+        assert_eq!(Fields::of(r#"{"outcome":{"Ahead":{"last":7}}}"#).success, None);
+        assert_eq!(Fields::of(r#"{"outcome":{"last":7,"term":2}}"#).success, None);
     }
 
     #[test]
     fn what_is_cut_has_the_fields_before() {
-        assert_eq!(Words::of(r#"{"term":7,"entries":[{"ter ..."#).term, Some(7));
-        let words =
-            Words::of(r#"{"term":7,"prev":{"term":1,"index":9},"entries":["a\",",{"ter ..."#);
-        assert_eq!((words.term, words.prev, words.entries), (Some(7), Some((9, 1)), None));
-        assert_eq!(Words::of("nothing"), Words::default());
+        assert_eq!(Fields::of(r#"{"term":7,"entries":[{"ter ..."#).term, Some(7));
+        let fields =
+            Fields::of(r#"{"term":7,"prev":{"term":1,"index":9},"entries":["a\",",{"ter ..."#);
+        assert_eq!((fields.term, fields.prev, fields.entries), (Some(7), Some((9, 1)), None));
+        assert_eq!(Fields::of("nothing"), Fields::default());
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! Failures with the same hint are reported together, so there is one hint for each kind of mistake.
 
+use crate::finding::{Act, Rule};
 use crate::model::Role;
-use crate::rules::{Act, Rule};
 
 /// Returns the hint for a violation of which nothing more is known. It is empty if the violation is only a consequence.
 pub(crate) fn usual(rule: Rule, act: Act, role: Role) -> &'static str {

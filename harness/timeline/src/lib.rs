@@ -24,6 +24,7 @@ mod diagnosis;
 mod dialect;
 mod explanation;
 pub mod fields;
+mod finding;
 mod hints;
 mod messages;
 mod page;
@@ -31,11 +32,11 @@ pub mod replay;
 pub mod risk;
 pub mod rules;
 mod stored;
-mod table;
+pub mod titles;
 pub mod why;
 
 pub use derive::add_derived_states;
-pub use diagnosis::{Diagnosis, titles};
+pub use diagnosis::Diagnosis;
 pub use explanation::Explanation;
 #[doc(hidden)]
 pub use fields as words;

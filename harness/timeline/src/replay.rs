@@ -1,7 +1,8 @@
 //! Reconstructs each server's state at each event from the recorded changes.
 
-use std::ops::RangeInclusive;
+use raftapi::{EntryId, LogIndex, ServerId, Term};
 
+use crate::fields::entry_id;
 use crate::model::{Change, Event, EventKind, Role};
 
 /// The state of a server in memory, or on its disk.
@@ -64,19 +65,71 @@ impl State {
         (index, self.log.last().copied().unwrap_or(self.base.1))
     }
 
-    /// Returns the indexes of the entries in the log that were committed since the state `old`.
-    pub(crate) fn committed_since(&self, old: &State) -> RangeInclusive<u64> {
-        old.commit.max(self.base.0) + 1..=self.commit.min(self.last().0)
+    /// Returns `true` if the log contains this entry, or a snapshot covers it.
+    pub fn holds(&self, index: u64, term: u64) -> bool {
+        index < self.base.0 || self.term_at(index) == Some(term)
+    }
+}
+
+/// What a leader knows about a follower.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Follower {
+    pub(crate) id: ServerId,
+    pub(crate) next: LogIndex,
+    pub(crate) matched: LogIndex,
+}
+
+/// The same with typed ids, for the rules.
+impl State {
+    pub(crate) fn term(&self) -> Term {
+        Term(self.term)
+    }
+
+    pub(crate) fn vote(&self) -> Option<ServerId> {
+        self.vote.map(ServerId)
+    }
+
+    pub(crate) fn commit(&self) -> LogIndex {
+        LogIndex(self.commit)
+    }
+
+    pub(crate) fn snapshot(&self) -> EntryId {
+        entry_id(self.base)
+    }
+
+    pub(crate) fn last_entry(&self) -> EntryId {
+        entry_id(self.last())
+    }
+
+    pub(crate) fn entry(&self, index: LogIndex) -> Option<EntryId> {
+        Some(EntryId { term: Term(self.term_at(index.0)?), index })
+    }
+
+    pub(crate) fn contains(&self, entry: EntryId) -> bool {
+        self.holds(entry.index.0, entry.term.0)
+    }
+
+    pub(crate) fn followers(&self) -> impl Iterator<Item = Follower> {
+        self.followers.iter().map(|&(id, next, matched)| Follower {
+            id: ServerId(id),
+            next: LogIndex(next),
+            matched: LogIndex(matched),
+        })
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.role == Role::Leader
     }
 
     /// Returns `true` if the server has become the leader of its term since the state `old`.
     pub(crate) fn is_elected_since(&self, old: &State) -> bool {
-        self.role == Role::Leader && (old.role != Role::Leader || old.term != self.term)
+        self.leads() && (!old.leads() || old.term != self.term)
     }
 
-    /// Returns `true` if the log contains this entry, or a snapshot covers it.
-    pub fn holds(&self, index: u64, term: u64) -> bool {
-        index < self.base.0 || self.term_at(index) == Some(term)
+    /// Returns the entries in the log that were committed since the state `old`.
+    pub(crate) fn committed_since(&self, old: &State) -> impl Iterator<Item = EntryId> {
+        let indexes = old.commit.max(self.base.0) + 1..=self.commit;
+        indexes.map_while(|index| self.entry(LogIndex(index)))
     }
 }
 

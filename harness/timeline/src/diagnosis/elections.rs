@@ -2,14 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::fields::Entry;
-use crate::hints;
-use crate::messages::{Exchange, Method};
-use crate::model::{Event, EventKind, Micros, Role};
-use crate::rules::Act;
+use raftapi::{EntryId, ServerId, Term};
 
-use super::evidence::Seen;
-use super::{Diagnosis, Hint, at, list, span};
+use super::evidence::{Claim, Evidence, Learned, Quorum};
+use super::{Diagnosis, Hint, OFTEN, list, span};
+use crate::fields::{Method, entry_id};
+use crate::finding::Act;
+use crate::hints;
+use crate::messages::Exchange;
+use crate::model::{Event, EventKind, Micros, Role, micros, seconds};
+use crate::rules::SHORTEST_TIMEOUT;
 
 /// Other servers hear from a new leader within this time.
 const HEARD: Micros = 100_000;
@@ -19,12 +21,6 @@ const LONGEST: Micros = 2_500_000;
 
 /// Requests sent within this time after a server learned of a newer term may still have the old one.
 const HANDLING: Micros = 100_000;
-
-/// A pattern that occurs this often is not a coincidence.
-const OFTEN: usize = 3;
-
-/// No election timeout is shorter than this.
-const SHORTEST: Micros = 100_000;
 
 /// Candidates that begin within this time of each other split the vote.
 const TOGETHER: Micros = 20_000;
@@ -93,396 +89,389 @@ const ALONE_COMMITS: Hint = Hint::new(
      as soon as start() has appended it, and no reply will come",
 );
 
-pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
-    if seen.run.servers == 1 {
-        return alone(seen);
+pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
+    if evidence.run.servers == 1 {
+        return lone_server(evidence);
     }
-    if seen.leader().is_some() {
-        return terms(seen);
+    if evidence.leader().is_some() {
+        return ignored_terms(evidence);
     }
-    let votes = Votes::of(seen);
-    votes
-        .elected_and_silent(seen)
-        .or_else(|| terms(seen))
-        .or_else(|| votes.stays_in_its_term(seen))
-        .or_else(|| votes.refused_without_reason(seen))
-        .or_else(|| votes.does_not_campaign(seen))
-        .or_else(|| votes.divided(seen))
+    let campaigns = Campaigns::of(evidence);
+    campaigns
+        .silent_winner()
+        .or_else(|| ignored_terms(evidence))
+        .or_else(|| campaigns.repeated_term())
+        .or_else(|| campaigns.unfounded_refusal())
+        .or_else(|| campaigns.missing_campaign())
+        .or_else(|| campaigns.split_votes())
 }
 
 /// Finds what the only server of a cluster does not do without messages.
-fn alone(seen: &Seen) -> Option<Diagnosis> {
-    let accepted = seen.events.iter().rev().find_map(|event| match event.what {
-        EventKind::Command { index, term, .. } => Some((index, term)),
+fn lone_server(evidence: &Evidence) -> Option<Diagnosis> {
+    let accepted = evidence.events.iter().rev().find_map(|event| match event.what {
+        EventKind::Command { index, term, .. } => Some(entry_id((index, term))),
         _ => None,
     });
-    if let Some((index, term)) = accepted.filter(|(index, _)| *index > seen.applied(0)) {
-        let seen = format!(
-            "S0 is the only server, and has accepted T{term}:i{index} as its leader, but has not applied it"
-        );
-        return Some(Diagnosis { seen, hint: ALONE_COMMITS });
+    if let Some(entry) = accepted.filter(|entry| entry.index > evidence.applied(ServerId(0))) {
+        return Some(ALONE_COMMITS.because(format!(
+            "S0 is the only server, and has accepted {entry} as its leader, but has not applied it"
+        )));
     }
-    let leads = |event: &Event| matches!(&event.what, EventKind::State(change) if change.role == Some(Role::Leader));
-    let has_led =
-        accepted.is_some() || !seen.run.elected.is_empty() || seen.events.iter().any(leads);
-    let seen = "S0 is the only server, and was never seen to lead".to_owned();
-    (!has_led).then_some(Diagnosis { seen, hint: ALONE_ELECTED })
+    let leads = |event: &Event| matches!(&event.what, EventKind::State(it) if it.role == Some(Role::Leader));
+    if accepted.is_some() || !evidence.run.elected.is_empty() || evidence.events.iter().any(leads) {
+        return None;
+    }
+    Some(ALONE_ELECTED.because("S0 is the only server, and was never seen to lead".to_owned()))
 }
 
 /// Finds a server that keeps answering in an older term than one that it was told of, or sends requests in it.
-pub(super) fn terms(seen: &Seen) -> Option<Diagnosis> {
-    let outdated = |server: usize| -> Vec<&Exchange> {
-        let answers = seen.calls.iter().filter(|call| call.to == server && call.sent >= seen.from);
-        let raft = answers.filter(|call| call.method != Method::Other && call.reply.term.is_some());
-        let mut raft: Vec<&Exchange> = raft.collect();
-        // A server that has been in a term, and replies with 0, has not filled in the field.
-        if seen.calls.iter().any(|call| call.to == server && call.reply.term > Some(0)) {
-            raft.retain(|call| call.reply.term > Some(0));
-        }
-        raft.sort_by_key(|call| call.replied);
-        // A server may fill in its reply before it enters the newer term, so only its next reply shows whether it has.
-        let ignored = raft.windows(2).filter(|two| {
-            two[0].reply.term < two[0].request.term
-                && two[1].arrived > two[0].replied
-                && two[1].reply.term < two[0].request.term
-        });
-        ignored.map(|two| two[0]).collect()
+pub(super) fn ignored_terms(evidence: &Evidence) -> Option<Diagnosis> {
+    let by_server = evidence.servers().rev().map(|server| ignored_requests(evidence, server));
+    let ignored = by_server.max_by_key(Vec::len)?;
+    let Some(last) = ignored.last().filter(|_| ignored.len() >= OFTEN) else {
+        return evidence.servers().find_map(|server| outdated_requests(evidence, server));
     };
-    let worst = (0..seen.run.servers).rev().map(outdated).max_by_key(Vec::len)?;
-    if worst.len() >= OFTEN {
-        let last = worst[worst.len() - 1];
-        let seen = format!(
-            "S{} received a request of T{} from S{} at {}, but replied in T{}; it ignored the newer \
-             terms of {} requests",
-            last.to,
-            last.request.term?,
-            last.from,
-            at(last.arrived.unwrap_or(last.sent)),
-            last.reply.term?,
-            worst.len()
-        );
-        return Some(Diagnosis { seen, hint: TERMS });
-    }
-    (0..seen.run.servers).find_map(|server| stays_behind(seen, server))
+    Some(TERMS.because(format!(
+        "{} received a request of {} from {} at {}, but replied in {}; it ignored the newer terms \
+         of {} requests",
+        last.to,
+        last.request.term()?,
+        last.from,
+        seconds(last.arrived.unwrap_or(last.sent)),
+        last.reply.term()?,
+        ignored.len()
+    )))
 }
 
-/// Reports a server that makes requests in its old term after it has learned of a newer one.
-fn stays_behind(seen: &Seen, server: usize) -> Option<Diagnosis> {
-    let learned = seen.learned(server).filter_map(|(at, term, call)| match call.method {
-        _ if call.from == server => Some((at, term, call.to, "reply")),
-        Method::Other => None,
-        _ => Some((at, term, call.from, "request")),
+/// Returns the requests whose newer terms a server has not entered.
+fn ignored_requests<'a>(evidence: &'a Evidence, server: ServerId) -> Vec<&'a Exchange> {
+    // A server that has been in a term, and replies with 0, has not filled in the field.
+    let least = u64::from(evidence.calls_to(server).any(|call| call.reply.term > Some(0)));
+    let mut calls: Vec<&Exchange> = evidence.calls_to(server).collect();
+    calls.retain(|call| {
+        call.sent >= evidence.from && call.method != Method::Other && call.reply.term >= Some(least)
     });
-    let mut learned: Vec<(Micros, u64, usize, &str)> = learned.collect();
-    learned.sort_unstable();
+    calls.sort_by_key(|call| call.replied);
+    // A server may fill in its reply before it enters the newer term, so only its next reply shows whether it has.
+    let ignored = calls.array_windows().filter(|[call, next]| {
+        next.arrived > call.replied && call.reply.term.max(next.reply.term) < call.request.term
+    });
+    ignored.map(|[call, _]| *call).collect()
+}
+
+/// Finds a server that makes requests in its old term after it has learned of a newer one.
+fn outdated_requests(evidence: &Evidence, server: ServerId) -> Option<Diagnosis> {
+    // The term in a pre-vote is one that nobody has entered.
+    let is_binding = |it: &Learned| it.call.from == server || it.call.method != Method::Other;
+    let mut learned: Vec<Learned> = evidence.learned(server).filter(is_binding).collect();
+    learned.sort_by_key(|learned| learned.at);
     let mut learned = learned.into_iter().peekable();
-    let mut newest = (0, 0, 0, "");
-    let (mut count, mut last) = (0, None);
-    for call in seen.calls.iter().filter(|call| call.from == server) {
-        while let Some(news) = learned.next_if(|(at, ..)| at + HANDLING < call.sent) {
-            if news.1 > newest.1 {
-                newest = news;
-            }
+    let mut newest: Option<Learned> = None;
+    let mut outdated = Vec::new();
+    for call in evidence.calls_from(server).filter(|call| call.method != Method::Other) {
+        while let Some(next) = learned.next_if(|next| next.at + HANDLING < call.sent) {
+            newest = newest.filter(|newest| newest.term >= next.term).or(Some(next));
         }
-        if let Some(term) = call.request.term
-            && call.method != Method::Other
-            && term < newest.1
-            && call.sent >= seen.from
+        if let (Some(term), Some(newest)) = (call.request.term(), newest)
+            && term < newest.term
+            && call.sent >= evidence.from
         {
-            count += 1;
-            last = Some((newest, call, term));
+            outdated.push((call, newest));
         }
     }
-    let ((learned, newer, other, how), call, term) = last.filter(|_| count >= OFTEN)?;
-    let seen = format!(
-        "S{server} learned of T{newer} from S{other}'s {how} at {}, but still sent requests in \
-         T{term} at {}",
-        at(learned),
-        at(call.sent)
-    );
-    let role = if call.method.leads() { Role::Leader } else { Role::Candidate };
-    Some(Diagnosis { seen, hint: Hint { role, ..TERMS } })
+    let (call, newest) = outdated.last().filter(|_| outdated.len() >= OFTEN)?;
+    let source = match newest.call {
+        call if call.from == server => format!("{}'s reply", call.to),
+        call => format!("{}'s request", call.from),
+    };
+    let role = if call.method.is_of_leader() { Role::Leader } else { Role::Candidate };
+    Some(Hint { role, ..TERMS }.because(format!(
+        "{server} learned of {} from {source} at {}, but still sent requests in {} at {}",
+        newest.term,
+        seconds(newest.at),
+        call.request.term()?,
+        seconds(call.sent)
+    )))
 }
 
 /// Reports which server campaigned last, and how long after it had heard from its leader.
-pub(super) fn needless(seen: &Seen) -> Option<Diagnosis> {
-    let campaigned = |call: &&Exchange| call.method == Method::Vote && call.sent >= seen.from;
-    let last = seen.calls.iter().rfind(campaigned)?;
-    let (server, term) = (last.from, last.request.term?);
-    let began = seen.calls.iter().find(|call| {
-        call.from == server && call.method == Method::Vote && call.request.term == Some(term)
-    })?;
-    let leads = |call: &&Exchange| {
-        let of = call.request.term.is_some_and(|of| of < term);
-        call.to == server && call.method.leads() && of && call.sent < began.sent
-    };
-    let sent = seen.calls.iter().rfind(leads)?;
-    let arrived = |call: &Exchange| call.arrived.filter(|at| *at < began.sent);
-    let heard = seen.calls.iter().filter(leads).max_by_key(|call| arrived(call))?;
-    let (arrived, leader) = (arrived(heard)?, heard.from);
-    let quiet = began.sent - arrived;
-    let seen = format!(
-        "S{server} campaigned in T{term} at {}, {} after it received a request from S{leader}, the \
-         leader of T{}",
-        at(began.sent),
-        span(quiet),
-        heard.request.term?
+pub(super) fn needless_campaign(evidence: &Evidence) -> Option<Diagnosis> {
+    let mut votes = evidence.calls.iter().filter(|call| call.method == Method::Vote);
+    let last = votes.clone().rfind(|call| call.sent >= evidence.from)?;
+    let claim @ Claim { term, server } = Claim::of(last)?;
+    let began = votes.find(|call| Claim::of(call) == Some(claim))?.sent;
+
+    let mut requests: Vec<&Exchange> = evidence.calls_to(server).collect();
+    requests.retain(|call| {
+        call.method.is_of_leader()
+            && call.sent < began
+            && call.request.term().is_some_and(|it| it < term)
+    });
+    let arrival = |call: &&Exchange| call.arrived.filter(|at| *at < began);
+    let heard = requests.iter().copied().max_by_key(arrival)?;
+    let arrived = arrival(&heard)?;
+    let leader = heard.from;
+    let text = format!(
+        "{server} campaigned in {term} at {}, {} after it received a request from {leader}, the \
+         leader of {}",
+        seconds(began),
+        span(began - arrived),
+        heard.request.term()?
     );
-    if quiet < SHORTEST {
-        return Some(Diagnosis { seen, hint: HEEDED });
-    }
-    let seen = if sent.sent > arrived {
-        format!("{seen}; a later request, sent at {}, had not arrived", at(sent.sent))
+    let last_sent = requests.last()?.sent;
+    Some(if began - arrived < micros(SHORTEST_TIMEOUT) {
+        HEEDED.because(text)
+    } else if last_sent > arrived {
+        let when = seconds(last_sent);
+        TIMEOUTS.because(format!("{text}; a later request, sent at {when}, had not arrived"))
     } else {
-        format!("{seen}; S{leader} sent it nothing in between")
-    };
-    Some(Diagnosis { seen, hint: TIMEOUTS })
+        TIMEOUTS.because(format!("{text}; {leader} sent it nothing in between"))
+    })
 }
 
-struct Votes<'a> {
-    /// The requests of each candidate, by term and candidate.
-    campaigns: BTreeMap<(u64, usize), Vec<&'a Exchange>>,
-    /// The terms and servers of all votes that may have been given.
-    given: BTreeSet<(u64, usize)>,
+struct Campaigns<'a> {
+    evidence: &'a Evidence<'a>,
+    requests: BTreeMap<Claim, Vec<&'a Exchange>>,
+    /// The terms and voters of all votes that may have been given.
+    given: BTreeSet<(Term, ServerId)>,
 }
 
-impl<'a> Votes<'a> {
-    fn of(seen: &'a Seen) -> Votes<'a> {
-        let mut votes = Votes { campaigns: BTreeMap::new(), given: BTreeSet::new() };
-        for call in seen.calls.iter().filter(|call| call.method == Method::Vote) {
-            let Some(term) = call.request.term else { continue };
-            votes.campaigns.entry((term, call.from)).or_default().push(call);
-            votes.given.insert((term, call.from));
+impl<'a> Campaigns<'a> {
+    fn of(evidence: &'a Evidence) -> Campaigns<'a> {
+        let mut all = Campaigns { evidence, requests: BTreeMap::new(), given: BTreeSet::new() };
+        for call in evidence.calls.iter().filter(|call| call.method == Method::Vote) {
+            let Some(claim) = Claim::of(call) else { continue };
+            all.requests.entry(claim).or_default().push(call);
+            all.given.insert((claim.term, call.from));
             if call.replied.is_some() && call.reply.granted != Some(false) {
-                votes.given.insert((term, call.to));
+                all.given.insert((claim.term, call.to));
             }
         }
-        votes
+        all
     }
 
-    /// Finds a candidate that received a majority of votes, and then sent nothing as a leader.
-    fn elected_and_silent(&self, seen: &Seen) -> Option<Diagnosis> {
-        let mut found = Vec::new();
-        for (&(term, candidate), requests) in &self.campaigns {
-            let granted = requests.iter().filter(|call| call.reply.granted == Some(true));
-            let answers = granted.filter_map(|call| Some((call.answered?, call.to)));
-            let Some((won, voters)) = seen.majority(answers) else { continue };
-            let until = won + HEARD;
-            let moves_on = seen.calls.iter().filter(|call| call.from == candidate).any(|call| {
-                let leads = call.method.leads() && call.request.term == Some(term);
-                let campaigns = call.sent < until && call.request.term > Some(term);
-                (leads && call.sent >= won) || campaigns
-            });
-            let mut learned = seen.learned(candidate);
-            let is_overtaken = learned.any(|(at, newer, _)| newer > term && at < until);
-            let crashed = seen.events_of(candidate).any(|event| {
-                event.what == EventKind::Crashed && (requests[0].sent..until).contains(&event.at)
-            });
-            if won >= seen.from && until < seen.until && !(moves_on || is_overtaken || crashed) {
-                let answered = |server: usize| {
-                    let mut own = requests.iter().filter(|call| call.to == server);
-                    own.any(|call| call.answered.is_some_and(|at| at <= until))
-                };
-                let others = (0..seen.run.servers).filter(|server| *server != candidate);
-                let silent = list(others.filter(|server| !answered(*server)));
-                found.push((won, term, candidate, voters, silent));
-            }
+    /// Returns the requests of a server for votes, campaign by campaign.
+    fn by(&self, server: ServerId) -> impl DoubleEndedIterator<Item = &Vec<&'a Exchange>> {
+        self.requests.values().filter(move |calls| calls[0].from == server)
+    }
+
+    /// Returns the votes of a candidate that received a majority, and then sent nothing as a leader.
+    fn wasted_quorum(&self, claim: Claim) -> Option<Quorum> {
+        let Claim { term, server } = claim;
+        let evidence = self.evidence;
+        let requests = &self.requests[&claim];
+        let granted = requests.iter().copied().filter(|call| call.reply.granted == Some(true));
+        let quorum = evidence.quorum(granted)?;
+        let deadline = quorum.at + HEARD;
+        if quorum.at < evidence.from || deadline >= evidence.until {
+            return None;
         }
-        let (won, term, candidate, voters, silent) = found.iter().max()?;
-        let mut requests = self.campaigns[&(*term, *candidate)].iter();
-        let is_old = |call: &&Exchange| {
-            call.reply.granted == Some(true) && call.reply.term.is_some_and(|told| told < *term)
+        let leads = |call: &Exchange| {
+            call.method.is_of_leader() && Claim::of(call) == Some(claim) && call.sent >= quorum.at
         };
-        let (silent, hint) = match silent.as_str() {
-            _ if seen.has_led(*candidate, *term) => ("; it did become leader".to_owned(), SILENT),
-            "" if requests.any(is_old) => {
-                ("; the votes came with an older term".to_owned(), OLD_TERM_IN_REPLY)
-            }
-            "" => (String::new(), COUNT),
-            silent => (format!("; {silent} had not replied"), COUNT),
+        let campaigns_again =
+            |call: &Exchange| call.sent < deadline && call.request.term() > Some(term);
+        let crashes = |it: &Event| {
+            it.what == EventKind::Crashed && (requests[0].sent..deadline).contains(&it.at)
+        };
+        let has_reason = evidence
+            .calls_from(server)
+            .any(|call| leads(call) || campaigns_again(call))
+            || evidence.learned(server).any(|learned| learned.term > term && learned.at < deadline)
+            || evidence.events_of(server).any(crashes);
+        (!has_reason).then_some(quorum)
+    }
+
+    fn silent_winner(&self) -> Option<Diagnosis> {
+        let evidence = self.evidence;
+        let found: Vec<_> =
+            self.requests.keys().filter_map(|it| Some((*it, self.wasted_quorum(*it)?))).collect();
+        let (claim @ Claim { term, server }, quorum) = found.iter().max_by_key(|(_, it)| it.at)?;
+        let requests = &self.requests[claim];
+        let in_time =
+            requests.iter().filter(|it| it.answered.is_some_and(|at| at <= quorum.at + HEARD));
+        let answered: Vec<ServerId> = in_time.map(|call| call.to).collect();
+        let silent = list(evidence.servers().filter(|it| it != server && !answered.contains(it)));
+        let has_older_term = |call: &&Exchange| {
+            call.reply.granted == Some(true) && call.reply.term().is_some_and(|it| it < *term)
+        };
+        let (hint, detail) = if evidence.has_led(*claim) {
+            (SILENT, "; it did become leader".to_owned())
+        } else if !silent.is_empty() {
+            (COUNT, format!("; {silent} had not replied"))
+        } else if requests.iter().any(has_older_term) {
+            (OLD_TERM_IN_REPLY, "; the votes came with an older term".to_owned())
+        } else {
+            (COUNT, String::new())
         };
         let again = match found.len() {
             1 => String::new(),
             count => format!("; this happened in {count} elections"),
         };
-        let seen = format!(
-            "S{candidate} had {} of {} votes in T{term} (from {}) at {}, but sent nothing as \
-             leader{silent}{again}",
-            voters.len() + 1,
-            seen.run.servers,
-            list(std::iter::once(*candidate).chain(voters.iter().copied())),
-            at(*won)
-        );
-        Some(Diagnosis { seen, hint })
+        Some(hint.because(format!(
+            "{server} had {} of {} votes in {term} (from {}) at {}, but sent nothing as \
+             leader{detail}{again}",
+            quorum.others.len() + 1,
+            evidence.run.servers,
+            list([server].into_iter().chain(&quorum.others).copied()),
+            seconds(quorum.at)
+        )))
     }
 
     /// Finds a candidate that keeps asking a server that has answered, and never begins a new term.
-    fn stays_in_its_term(&self, seen: &Seen) -> Option<Diagnosis> {
-        self.campaigns.iter().rev().find_map(|(&(term, candidate), calls)| {
-            let is_last = !self.campaigns.keys().any(|&(later, other)| other == candidate && later > term);
+    fn repeated_term(&self) -> Option<Diagnosis> {
+        self.requests.iter().rev().find_map(|(Claim { term, server }, calls)| {
+            let is_last_campaign = self.by(*server).next_back()?[0].request.term() == Some(*term);
             let first = calls.iter().find(|call| call.answered.is_some())?;
-            let again = calls.iter().filter(|call| call.to == first.to && call.sent > first.sent + SHORTEST);
-            let (count, last) = (again.clone().count(), again.clone().next_back()?);
-            let is_current = last.sent + LONGEST > seen.until && last.sent > first.sent + LONGEST / 2;
-            (is_last && is_current && count >= 2).then(|| {
-                let seen = format!(
-                    "S{candidate} asked S{} for its vote {} times in {}, always in T{term}, although it had a reply",
-                    first.to,
-                    count + 1,
-                    span(last.sent - first.sent)
-                );
-                Diagnosis { seen, hint: NEW_TERM }
-            })
+            // A request that follows sooner is a retry within the same election.
+            let timed_out = first.sent + micros(SHORTEST_TIMEOUT);
+            let again: Vec<_> = calls.iter().filter(|it| it.to == first.to && it.sent > timed_out).collect();
+            let last = again.last()?.sent;
+            let goes_on = last + LONGEST > self.evidence.until && last > first.sent + LONGEST / 2;
+            if !is_last_campaign || !goes_on || again.len() + 1 < OFTEN {
+                return None;
+            }
+            Some(NEW_TERM.because(format!(
+                "{server} asked {} for its vote {} times in {}, always in {term}, although it had a reply",
+                first.to,
+                again.len() + 1,
+                span(last - first.sent)
+            )))
         })
     }
 
     /// Finds a vote that was refused although the voter had not voted and the candidate's log is up-to-date.
-    fn refused_without_reason(&self, seen: &Seen) -> Option<Diagnosis> {
-        let campaigns = self.campaigns.iter();
-        let calls = campaigns.flat_map(|((term, _), calls)| calls.iter().map(|call| (*term, call)));
-        let unreasonable = calls.filter_map(|(term, call)| {
-            let (replied, voter) = (call.replied?, call.to);
-            let own = self.last_entry_of(seen, voter, replied)?;
-            let theirs = call.request.last?;
-            let refused = call.reply.granted == Some(false)
-                && call.reply.term.is_none_or(|told| told == term);
-            let free = !self.given.contains(&(term, voter));
-            let as_good = (theirs.1, theirs.0) >= (own.1, own.0);
-            (refused && free && as_good && call.sent >= seen.from)
-                .then_some((replied, term, call, own, theirs))
-        });
-        let (replied, term, call, own, theirs) = unreasonable.max_by_key(|found| found.0)?;
-        let seen = format!(
-            "S{} refused S{} its vote in T{term} at {}, although it had not voted in that term, and \
-             S{}'s log ({}) is at least as up-to-date as its own ({})",
-            call.to,
-            call.from,
-            at(replied),
-            call.from,
-            extent(theirs),
-            extent(own)
-        );
-        Some(Diagnosis { seen, hint: VOTES })
+    fn unfounded_refusal(&self) -> Option<Diagnosis> {
+        let mut calls: Vec<&Exchange> = self.requests.values().flatten().copied().collect();
+        calls.retain(|call| call.reply.granted == Some(false) && call.sent >= self.evidence.from);
+        calls.sort_by_key(|call| call.replied);
+        calls.into_iter().rev().find_map(|call @ &Exchange { from, to, .. }| {
+            let term = call.request.term()?;
+            let own = self.last_entry_of(to, call.replied?)?;
+            let theirs = call.request.last()?;
+            let is_in_other_term = call.reply.term().is_some_and(|replied| replied != term);
+            if is_in_other_term || self.given.contains(&(term, to)) || theirs < own {
+                return None;
+            }
+            Some(VOTES.because(format!(
+                "{to} refused {from} its vote in {term} at {}, although it had not voted in that \
+                 term, and {from}'s log ({}) is at least as up-to-date as its own ({})",
+                seconds(call.replied?),
+                extent(theirs),
+                extent(own)
+            )))
+        })
     }
 
     /// Returns the last entry of this server's log, as sent in its last campaign, if the log has probably not
     /// changed since: the server has not heard from a leader, led, crashed, or accepted a command.
-    fn last_entry_of(&self, seen: &Seen, server: usize, now: Micros) -> Option<Entry> {
-        let own = self.campaigns.iter().filter(|((_, candidate), _)| *candidate == server);
-        let asked = own.flat_map(|(_, calls)| calls).filter(|call| call.sent < now);
-        let last = asked.max_by_key(|call| call.sent)?;
-        let heard = seen.calls.iter().any(|call| {
-            call.method.leads()
+    fn last_entry_of(&self, server: ServerId, now: Micros) -> Option<EntryId> {
+        let last = self.by(server).flatten().filter(|it| it.sent < now).max_by_key(|it| it.sent)?;
+        let heard = self.evidence.calls.iter().any(|call| {
+            call.method.is_of_leader()
                 && (call.to == server || call.from == server)
                 && call.arrived.unwrap_or(call.sent) > last.sent
                 && call.sent < now
         });
-        let changed = seen.events_of(server).any(|event| {
+        let changed = self.evidence.events_of(server).any(|event| {
             matches!(event.what, EventKind::Crashed | EventKind::Command { .. })
                 && (last.sent..now).contains(&event.at)
         });
-        last.request.last.filter(|_| !heard && !changed)
+        last.request.last().filter(|_| !heard && !changed)
     }
 
-    fn divided(&self, seen: &Seen) -> Option<Diagnosis> {
-        let mut terms: BTreeMap<u64, Vec<(Micros, usize)>> = BTreeMap::new();
-        for ((term, candidate), calls) in &self.campaigns {
-            if calls[0].sent >= seen.from {
-                terms.entry(*term).or_default().push((calls[0].sent, *candidate));
-            }
-        }
-        for began in terms.values_mut() {
-            began.sort_unstable();
+    fn split_votes(&self) -> Option<Diagnosis> {
+        // The first request of each candidate, by term.
+        let mut terms: BTreeMap<Term, Vec<&Exchange>> = BTreeMap::new();
+        for (claim, calls) in
+            self.requests.iter().filter(|(_, it)| it[0].sent >= self.evidence.from)
+        {
+            terms.entry(claim.term).or_default().push(calls[0]);
         }
         let count = terms.len();
-        terms.retain(|_, began| began.len() > 1 && began[1].0 <= began[0].0 + TOGETHER);
-        let divided = terms.len();
-        if divided < OFTEN || divided * 2 < count {
-            return None;
-        }
-        let (term, began) = terms.last_key_value()?;
-        let seen = format!(
-            "in {divided} of {count} elections, two or more servers campaigned within {} of each \
-             other and split the vote, most recently {} in T{term}, at {}",
+        terms.retain(|_, began| {
+            began.sort_by_key(|call| call.sent);
+            began.len() > 1 && began[1].sent <= began[0].sent + TOGETHER
+        });
+        let split = terms.len();
+        let (term, began) =
+            terms.last_key_value().filter(|_| split >= OFTEN && 2 * split >= count)?;
+        Some(DIVIDED.because(format!(
+            "in {split} of {count} elections, two or more servers campaigned within {} of each \
+             other and split the vote, most recently {} in {term}, at {}",
             span(TOGETHER),
-            list(began.iter().map(|(_, server)| *server)),
-            at(began[0].0)
-        );
-        Some(Diagnosis { seen, hint: DIVIDED })
+            list(began.iter().map(|call| call.from)),
+            seconds(began[0].sent)
+        )))
     }
 
-    fn does_not_campaign(&self, seen: &Seen) -> Option<Diagnosis> {
-        let up = (0..seen.run.servers).filter(|server| seen.up[*server]);
-        let (since, server) = up.map(|server| (last_reason(seen, server), server)).min()?;
-        if since + LONGEST >= seen.until {
+    /// Finds the server that has had no reason to postpone its election for the longest time.
+    fn missing_campaign(&self) -> Option<Diagnosis> {
+        let evidence = self.evidence;
+        let up = evidence.servers().filter(|server| evidence.is_up(*server));
+        let (since, server) =
+            up.map(|server| (last_timer_reset(evidence, server), server)).min()?;
+        if since + LONGEST >= evidence.until {
             return None;
         }
-        let led = seen.calls.iter().rfind(|call| call.from == server && call.method.leads());
-        let asked = self.campaigns.iter().rfind(|((_, candidate), _)| *candidate == server);
-        let asked = asked.map(|(_, calls)| calls[0]);
-        let refused = seen.calls.iter().filter(|call| {
-            call.to == server
-                && call.method == Method::Vote
-                && call.replied.is_some_and(|at| at > since)
-        });
-        let refused = match refused.count() {
+        let votes = evidence.calls_to(server).filter(|call| call.method == Method::Vote);
+        let refused = match votes.filter(|call| call.replied > Some(since)).count() {
             0 => String::new(),
-            1 => format!(", and S{server} refused its vote once"),
-            n => format!(", and S{server} refused its vote {n} times"),
+            1 => format!(", and {server} refused its vote once"),
+            n => format!(", and {server} refused its vote {n} times"),
         };
+
         // The last thing that it did.
-        let (what, hint) = match (led, asked) {
-            (Some(led), asked) if asked.is_none_or(|asked| asked.sent < led.sent) => {
-                (format!(", which led T{},", led.request.term?), STEPPED_DOWN)
-            }
-            (_, Some(asked))
-                if seen.has_led(server, asked.request.term?) && asked.sent == since =>
-            {
+        let led = evidence.calls_from(server).rfind(|call| call.method.is_of_leader());
+        let asked = self.by(server).next_back().map(|calls| calls[0]);
+        let (hint, what) = if let Some(led) =
+            led.filter(|led| asked.is_none_or(|it| it.sent < led.sent))
+        {
+            (STEPPED_DOWN, format!(", which led {},", led.request.term()?))
+        } else if let Some(claim) = asked.filter(|asked| asked.sent == since).and_then(Claim::of) {
+            if evidence.has_led(claim) {
+                (SILENT, format!(", which won {} but sent nothing as leader,", claim.term))
+            } else {
                 (
-                    format!(", which won T{} but sent nothing as leader,", asked.request.term?),
-                    SILENT,
+                    CANDIDATE,
+                    format!(", which asked for votes in {} at {},", claim.term, seconds(since)),
                 )
             }
-            (_, Some(asked)) if asked.sent == since => {
-                let term = asked.request.term?;
-                (format!(", which asked for votes in T{term} at {},", at(asked.sent)), CANDIDATE)
-            }
-            _ if refused.is_empty() => (String::new(), NEVER),
-            _ => (String::new(), TIMER),
+        } else {
+            (if refused.is_empty() { NEVER } else { TIMER }, String::new())
         };
-        let campaigns = self.campaigns.iter().filter(|((_, candidate), calls)| {
-            *candidate != server && calls.iter().any(|call| call.sent > since)
-        });
-        let others: BTreeSet<usize> = campaigns.map(|((_, candidate), _)| *candidate).collect();
-        let others = match list(others).as_str() {
+
+        let later =
+            self.requests.values().flatten().filter(|it| it.from != server && it.sent > since);
+        let others = match list(later.map(|call| call.from).collect::<BTreeSet<_>>()).as_str() {
             "" => "no other server campaigned".to_owned(),
             others => format!("{others} campaigned without success"),
         };
-        let seen = format!(
-            "S{server}{what} has not campaigned for {}, although it heard from no leader in that \
+        Some(hint.because(format!(
+            "{server}{what} has not campaigned for {}, although it heard from no leader in that \
              time; {others}{refused}",
-            span(seen.until - since)
-        );
-        Some(Diagnosis { seen, hint })
+            span(evidence.until - since)
+        )))
     }
 }
 
 /// Returns when this server last had a reason to postpone an election: it started, led, campaigned, heard
 /// from the leader of its term or a later one, or granted its vote.
-fn last_reason(seen: &Seen, server: usize) -> Micros {
-    let mut term = 0;
-    let mut last = seen.started(server);
-    for call in &seen.calls {
+fn last_timer_reset(evidence: &Evidence, server: ServerId) -> Micros {
+    let mut term = Term(0);
+    let mut last = evidence.started(server);
+    for call in &evidence.calls {
         let own = call.from == server && call.method != Method::Other;
         let granted =
             call.to == server && call.method == Method::Vote && call.reply.granted != Some(false);
-        let led = call.to == server && call.method.leads() && call.request.term >= Some(term);
+        let led =
+            call.to == server && call.method.is_of_leader() && call.request.term() >= Some(term);
         if own {
             // A candidate may ask the same servers once more, which is not a new election.
-            if call.method.leads() || call.request.term > Some(term) {
+            if call.method.is_of_leader() || call.request.term() > Some(term) {
                 last = last.max(call.sent);
             }
-            term = term.max(call.request.term.unwrap_or(0));
+            term = term.max(call.request.term().unwrap_or_default());
         } else if granted {
             last = last.max(call.replied.unwrap_or(0));
         } else if led {
@@ -493,6 +482,6 @@ fn last_reason(seen: &Seen, server: usize) -> Micros {
 }
 
 /// Describes how far a log with this last entry goes.
-fn extent((index, term): Entry) -> String {
-    if index == 0 { "empty".to_owned() } else { format!("up to T{term}:i{index}") }
+fn extent(last: EntryId) -> String {
+    if last.index.0 == 0 { "empty".to_owned() } else { format!("up to {last}") }
 }

@@ -1,7 +1,11 @@
 //! The calls between servers before a failure, and what can be inferred from them.
 
-use crate::messages::{Exchange, calls};
-use crate::model::{Event, EventKind, Micros, Role, Run};
+use std::collections::BTreeSet;
+
+use raftapi::{LogIndex, ServerId, Term};
+
+use crate::messages::{Exchange, exchanges, has_service, majority};
+use crate::model::{Event, EventKind, Micros, Run};
 use crate::replay::{Replay, State};
 
 /// A server that has sent nothing as a leader for this long is not considered a leader.
@@ -17,7 +21,7 @@ pub(crate) fn waiting_since(run: &Run, until: Micros) -> Micros {
 }
 
 /// What was observed until a failure.
-pub(super) struct Seen<'a> {
+pub(super) struct Evidence<'a> {
     pub(super) run: &'a Run,
     pub(super) events: &'a [Event],
     /// The calls between servers, in the order in which they were made.
@@ -26,101 +30,121 @@ pub(super) struct Seen<'a> {
     pub(super) from: Micros,
     /// When the run failed.
     pub(super) until: Micros,
-    pub(super) up: Vec<bool>,
     pub(super) has_service: bool,
+    /// The servers when the run failed.
+    replay: Replay,
 }
 
-impl<'a> Seen<'a> {
-    pub(super) fn of(run: &'a Run, until: Micros) -> Seen<'a> {
+/// A server as the leader of a term, or as a candidate in it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Claim {
+    pub(super) term: Term,
+    pub(super) server: ServerId,
+}
+
+impl Claim {
+    /// Returns what the sender of a request claims to be.
+    pub(super) fn of(call: &Exchange) -> Option<Claim> {
+        Some(Claim { term: call.request.term()?, server: call.from })
+    }
+}
+
+/// A term in a message that a server has received.
+#[derive(Clone, Copy)]
+pub(super) struct Learned<'a> {
+    pub(super) at: Micros,
+    pub(super) term: Term,
+    pub(super) call: &'a Exchange,
+}
+
+/// The servers that had answered a caller when they first were a majority with it.
+pub(super) struct Quorum {
+    pub(super) at: Micros,
+    pub(super) others: Vec<ServerId>,
+}
+
+impl<'a> Evidence<'a> {
+    pub(super) fn of(run: &'a Run, until: Micros) -> Evidence<'a> {
         let events = &run.events[..run.events.partition_point(|event| event.at <= until)];
-        let mut calls = calls(run, until);
+        let mut calls = exchanges(run, until);
         calls.sort_by_key(|call| (call.sent, call.call));
         let from = waiting_since(run, until);
         let replay = Replay::after(run.servers, events);
-        let up = replay.servers.iter().map(|server| server.up).collect();
-        Seen { run, events, calls, from, until, up, has_service: crate::rules::has_service(run) }
+        Evidence { run, events, calls, from, until, has_service: has_service(run), replay }
     }
 
-    pub(super) fn events_of(&self, server: usize) -> impl DoubleEndedIterator<Item = &'a Event> {
-        self.events.iter().filter(move |event| event.server == Some(server))
+    pub(super) fn servers(&self) -> impl DoubleEndedIterator<Item = ServerId> {
+        (0..self.run.servers).map(ServerId)
     }
 
-    /// Returns the server that leads at the end, and its term, judging by the requests that arrived.
-    pub(super) fn leader(&self) -> Option<(usize, u64)> {
-        let late = self.until.saturating_sub(SILENT);
-        let heard = |call: &&Exchange| {
-            call.method.leads() && call.arrived.is_some() && call.sent >= late && self.up[call.from]
-        };
-        let leaders = self.calls.iter().filter(heard);
-        leaders.filter_map(|call| Some((call.request.term?, call.from))).max().map(|(t, s)| (s, t))
+    pub(super) fn is_up(&self, server: ServerId) -> bool {
+        self.replay.servers[server.0].up
     }
 
-    /// Returns the terms that other servers told this one: when it learned of each, the term, and the call.
-    pub(super) fn learned(&self, server: usize) -> impl Iterator<Item = (Micros, u64, &Exchange)> {
+    pub(super) fn events_of(&self, server: ServerId) -> impl DoubleEndedIterator<Item = &'a Event> {
+        self.events.iter().filter(move |event| event.server == Some(server.0))
+    }
+
+    pub(super) fn calls_from(
+        &self,
+        server: ServerId,
+    ) -> impl DoubleEndedIterator<Item = &Exchange> {
+        self.calls.iter().filter(move |call| call.from == server)
+    }
+
+    pub(super) fn calls_to(&self, server: ServerId) -> impl DoubleEndedIterator<Item = &Exchange> {
+        self.calls.iter().filter(move |call| call.to == server)
+    }
+
+    /// Returns the server that leads at the end, judging by the requests that arrived.
+    pub(super) fn leader(&self) -> Option<Claim> {
+        let recent = self.calls.iter().filter(|call| call.sent + SILENT >= self.until);
+        let heard = recent.filter(|call| call.method.is_of_leader() && call.arrived.is_some());
+        heard.filter(|call| self.is_up(call.from)).filter_map(Claim::of).max()
+    }
+
+    /// Returns the terms that other servers told this one.
+    pub(super) fn learned(&self, server: ServerId) -> impl Iterator<Item = Learned<'_>> {
         self.calls.iter().filter_map(move |call| match server {
-            _ if call.from == server => Some((call.answered?, call.reply.term?, call)),
-            _ if call.to == server => Some((call.arrived?, call.request.term?, call)),
+            _ if call.from == server => {
+                Some(Learned { at: call.answered?, term: call.reply.term()?, call })
+            }
+            _ if call.to == server => {
+                Some(Learned { at: call.arrived?, term: call.request.term()?, call })
+            }
             _ => None,
         })
     }
 
     /// Returns when this server last started.
-    pub(super) fn started(&self, server: usize) -> Micros {
+    pub(super) fn started(&self, server: ServerId) -> Micros {
         let start = self.events_of(server).rfind(|event| event.what == EventKind::Started);
         start.map_or(0, |event| event.at)
     }
 
-    /// Returns what `leader` sent to the server `to` as the leader of this term.
-    pub(super) fn led(&self, leader: usize, term: u64, to: usize) -> Vec<&Exchange> {
-        self.calls
-            .iter()
-            .filter(|call| (call.from, call.to) == (leader, to) && call.method.leads())
-            .filter(|call| call.request.term == Some(term))
-            .collect()
-    }
-
-    /// Returns the last command that this leader accepted in this term, at least half a second before the
-    /// end: its index, and when it was accepted.
-    pub(super) fn command(&self, leader: usize, term: u64) -> Option<(u64, Micros)> {
-        self.events_of(leader).rev().find_map(|event| match event.what {
-            EventKind::Command { index, term: of, .. }
-                if of == term && event.at + 500_000 <= self.until =>
-            {
-                Some((index, event.at))
-            }
-            _ => None,
-        })
-    }
-
-    /// Returns `true` if this server has been seen to lead this term, by its view or by `get_state`.
-    pub(super) fn has_led(&self, server: usize, term: u64) -> bool {
+    /// Returns `true` if a server has been seen to lead a term, by its view or by `get_state`.
+    pub(super) fn has_led(&self, Claim { term, server }: Claim) -> bool {
         let mut state = State::default();
         self.events_of(server).any(|event| {
             if let EventKind::State(change) = &event.what {
                 state.apply(change);
             }
-            (state.term, state.role) == (term, Role::Leader)
+            state.leads() && state.term() == term
         })
     }
 
     /// Returns when this server last saved a new snapshot.
-    pub(super) fn last_snapshot_save(&self, server: usize) -> Option<Micros> {
+    pub(super) fn last_snapshot_save(&self, server: ServerId) -> Option<Micros> {
         let is_new = |event: &&Event| {
             matches!(event.what, EventKind::Saved { snapshot: 1.., same: false, .. })
         };
         self.events_of(server).rfind(is_new).map(|event| event.at)
     }
 
-    /// Returns when this server last saved a new snapshot, and the last index that it had applied by then.
-    pub(super) fn last_snapshot(&self, server: usize) -> Option<(Micros, u64)> {
+    /// Returns the last index that this server had applied when it last saved a new snapshot.
+    pub(super) fn applied_at_last_snapshot(&self, server: ServerId) -> Option<LogIndex> {
         let saved = self.last_snapshot_save(server)?;
-        let mut own = self.events_of(server).rev().filter(|event| event.at <= saved);
-        own.find_map(|event| match event.what {
-            EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
-                Some((saved, index))
-            }
-            _ => None,
-        })
+        self.events_of(server).rev().filter(|event| event.at <= saved).find_map(delivered)
     }
 
     /// Returns `false` if nothing shows what servers apply, as in a recording of real processes.
@@ -130,45 +154,38 @@ impl<'a> Seen<'a> {
     }
 
     /// Returns the last index that this server has applied since it last started.
-    pub(super) fn applied(&self, server: usize) -> u64 {
+    pub(super) fn applied(&self, server: ServerId) -> LogIndex {
         let last = self.events_of(server).rev().find_map(|event| match event.what {
             EventKind::Started => {
-                let of_service = || self.last_snapshot(server).map(|(_, applied)| applied);
-                Some(self.snapshot_of(server).or_else(of_service).unwrap_or(0))
+                let of_service = || self.applied_at_last_snapshot(server);
+                Some(self.snapshot_of(server).or_else(of_service).unwrap_or_default())
             }
-            // In Lab 4, the student's service takes the snapshots, and they are not recorded.
-            EventKind::State(ref change) if self.has_service => change.applied,
-            EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => Some(index),
-            _ => None,
+            // The snapshots of a student's service are not recorded.
+            EventKind::State(ref change) if self.has_service => change.applied.map(LogIndex),
+            _ => delivered(event),
         });
-        last.unwrap_or(0)
+        last.unwrap_or_default()
     }
 
     /// Returns the last index of the newest snapshot that this server got from its service, or gave to it.
-    pub(super) fn snapshot_of(&self, server: usize) -> Option<u64> {
+    pub(super) fn snapshot_of(&self, server: ServerId) -> Option<LogIndex> {
         let indexes = self.events_of(server).filter_map(|event| match event.what {
             EventKind::Snapshot { index } | EventKind::Installed { index, .. } => Some(index),
             _ => None,
         });
-        indexes.max()
+        indexes.max().map(LogIndex)
     }
 
-    /// Returns when the caller and the servers that had answered it were a majority, and which servers had answered.
-    /// `answers` has the time and the server of each answer; a server may occur several times.
-    pub(super) fn majority(
-        &self,
-        answers: impl Iterator<Item = (Micros, usize)>,
-    ) -> Option<(Micros, Vec<usize>)> {
-        let mut answers: Vec<(Micros, usize)> = answers.collect();
+    /// Returns when the answers to these calls of one server were first those of a majority.
+    pub(super) fn quorum<'c>(&self, calls: impl Iterator<Item = &'c Exchange>) -> Option<Quorum> {
+        let mut answers: Vec<_> =
+            calls.filter_map(|call| Some((call.answered?, call.to))).collect();
         answers.sort_unstable();
-        let mut servers = Vec::new();
+        let mut others = BTreeSet::new();
         for (at, server) in answers {
-            if !servers.contains(&server) {
-                servers.push(server);
-            }
-            if servers.len() == self.run.servers / 2 {
-                servers.sort_unstable();
-                return Some((at, servers));
+            others.insert(server);
+            if others.len() + 1 == majority(self.run) {
+                return Some(Quorum { at, others: others.into_iter().collect() });
             }
         }
         None
@@ -178,5 +195,15 @@ impl<'a> Seen<'a> {
     pub(super) fn reply_text(&self, call: &Exchange) -> Option<&str> {
         let content = self.run.calls.get(call.call)?.reply.as_ref()?.content?;
         self.run.contents.get(content).map(String::as_str).filter(|text| text.len() <= 120)
+    }
+}
+
+/// Returns the index of the entry or the snapshot that a server gives to its service in this event.
+fn delivered(event: &Event) -> Option<LogIndex> {
+    match event.what {
+        EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
+            Some(LogIndex(index))
+        }
+        _ => None,
     }
 }

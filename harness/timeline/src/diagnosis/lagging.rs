@@ -1,15 +1,17 @@
 //! A follower that stays behind although its leader can reach it, for reasons that span several kinds of requests.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use crate::hints;
-use crate::messages::{Exchange, Method, reachable_since};
-use crate::model::{Micros, Role};
-use crate::rules::Act;
+use raftapi::LogIndex;
 
-use super::evidence::Seen;
-use super::{Diagnosis, Hint, at, span};
+use super::evidence::Evidence;
+use super::{Diagnosis, Hint, span};
+use crate::fields::Method;
+use crate::finding::Act;
+use crate::hints;
+use crate::messages::{Exchange, reachable_since};
+use crate::model::{Micros, Role, seconds};
 
 /// This many rejections in a row are not a part of a normal search for the last common entry.
 const OFTEN: usize = 6;
@@ -22,76 +24,78 @@ const HANGING_CALL: Hint = Hint::new(Role::Leader, Act::Request, hints::HANGING_
 const ONLY_MISSING: Hint = Hint::new(Role::Leader, Act::Request, hints::ONLY_MISSING);
 const CONFLICTS: Hint = Hint::new(Role::Leader, Act::Progress, hints::CONFLICTS);
 
-/// Returns the AppendEntries that were rejected since the last one that was accepted.
-fn rejected<'a>(seen: &Seen, calls: &[&'a Exchange]) -> Vec<(u64, &'a Exchange)> {
-    let appends = calls.iter().rev().filter(|call| call.method == Method::Append);
-    let last = appends.take_while(|call| !call.accepted() && call.sent + LONG >= seen.from);
-    let refused = last.filter(|call| call.refused() && call.reply.term <= call.request.term);
+/// Returns the AppendEntries that were rejected for their previous entry since the last one that was accepted.
+fn rejected<'a>(evidence: &Evidence, calls: &[&'a Exchange]) -> Vec<&'a Exchange> {
+    let appends = calls.iter().copied().rev().filter(|call| call.method == Method::Append);
+    let last = appends.take_while(|call| !call.was_accepted() && call.sent + LONG >= evidence.from);
     let mut rejected: Vec<_> =
-        refused.filter_map(|call| Some((call.request.prev?.0, *call))).collect();
+        last.filter(|it| it.was_rejected() && it.request.prev.is_some()).collect();
+    rejected.retain(|call| call.reply.term <= call.request.term);
     rejected.reverse();
     rejected
 }
 
 /// Finds a follower that keeps rejecting requests that begin before the end of its snapshot. `calls` are those of its
 /// leader.
-pub(super) fn rejects_before_snapshot(seen: &Seen, calls: &[&Exchange]) -> Option<Diagnosis> {
-    let (leader, follower) = calls.first().map(|call| (call.from, call.to))?;
+pub(super) fn rejects_before_snapshot(
+    evidence: &Evidence,
+    calls: &[&Exchange],
+) -> Option<Diagnosis> {
+    let Exchange { from: leader, to: follower, .. } = **calls.first()?;
     // Where the snapshots of a student's service end is not known exactly.
-    let (saved, applied) = seen.last_snapshot(follower).unwrap_or_default();
-    let exact = seen.snapshot_of(follower).filter(|end| *end >= applied || !seen.has_service);
-    let end = exact.unwrap_or(applied);
+    let applied = evidence.applied_at_last_snapshot(follower);
+    let saved = applied.and(evidence.last_snapshot_save(follower)).unwrap_or(0);
+    let exact =
+        evidence.snapshot_of(follower).filter(|end| Some(*end) >= applied || !evidence.has_service);
+    let end = exact.or(applied)?;
 
-    let all = rejected(seen, calls);
+    let all = rejected(evidence, calls);
     let before: Vec<_> =
-        all.iter().filter(|(prev, call)| *prev < end && call.sent >= saved).collect();
-    let (&&(_, first), &&(prev, last)) = (before.first()?, before.last()?);
-    if before.len() < OFTEN / 2 || 3 * before.len() < all.len() {
-        return None;
-    }
+        all.iter().filter(|it| it.prev_index() < Some(end) && it.sent >= saved).collect();
+    let last =
+        before.last().filter(|_| before.len() >= OFTEN / 2 && 3 * before.len() >= all.len())?;
     let snapshot = match exact {
-        Some(end) => format!("S{follower}'s snapshot ends at i{end}, after that index"),
-        None => {
-            format!("S{follower} saved a snapshot when it had applied i{applied}, after that index")
-        }
+        Some(_) => format!("{follower}'s snapshot ends at {end}"),
+        None => format!("{follower} saved a snapshot when it had applied {end}"),
     };
     let mut text = format!(
-        "S{follower} rejected {} AppendEntries from S{leader} in {}, the last with prevLogIndex {prev}; {snapshot}",
+        "{follower} rejected {} AppendEntries from {leader} in {}, the last with prevLogIndex {}; \
+         {snapshot}, after that index",
         before.len(),
-        span(last.sent - first.sent)
+        span(last.sent - before[0].sent),
+        last.prev_index()?.0
     );
-    if let Some(reply) = seen.reply_text(last) {
+    if let Some(reply) = evidence.reply_text(last) {
         let _ = write!(text, ". It replied {reply}");
     }
-    Some(Diagnosis { seen: text, hint: BEFORE_SNAPSHOT })
+    Some(BEFORE_SNAPSHOT.because(text))
 }
 
 /// Finds a leader that comes back to a previous entry that the follower has rejected before.
-pub(super) fn goes_in_circles(seen: &Seen, calls: &[&Exchange]) -> Option<Diagnosis> {
-    let rejected = rejected(seen, calls);
-    let tried: BTreeSet<u64> = rejected.iter().map(|(prev, _)| *prev).collect();
-    let (&(_, first), &(_, last)) = (rejected.first()?, rejected.last()?);
-    let goes_up = rejected.windows(2).filter(|two| two[1].0 > two[0].0).count();
-    if rejected.len() < OFTEN.max(2 * tried.len())
-        || goes_up < 2
-        || last.sent < first.sent + LONG / 2
-    {
+pub(super) fn goes_in_circles(evidence: &Evidence, calls: &[&Exchange]) -> Option<Diagnosis> {
+    let rejected = rejected(evidence, calls);
+    let last = rejected.last()?;
+    let took = last.sent - rejected[0].sent;
+    let mut indexes: Vec<LogIndex> = rejected.iter().filter_map(|call| call.prev_index()).collect();
+    let distinct = indexes.iter().collect::<BTreeSet<_>>().len();
+    let rises = indexes.array_windows().filter(|[index, next]| next > index).count();
+    if rejected.len() < OFTEN.max(2 * distinct) || rises < 2 || took < LONG / 2 {
         return None;
     }
-    let mut indexes: Vec<String> = rejected.iter().map(|(prev, _)| prev.to_string()).collect();
     indexes.dedup();
+    let shown = &indexes[indexes.len().saturating_sub(OFTEN)..];
     let mut text = format!(
-        "S{} rejected {} AppendEntries from S{} in a row, in {}; prevLogIndex went {}",
+        "{} rejected {} AppendEntries from {} in a row, in {}; prevLogIndex went {}",
         last.to,
         rejected.len(),
         last.from,
-        span(last.sent - first.sent),
-        indexes[indexes.len().saturating_sub(OFTEN)..].join(", ")
+        span(took),
+        shown.iter().map(|index| index.0.to_string()).collect::<Vec<_>>().join(", ")
     );
-    if let Some(reply) = seen.reply_text(last) {
+    if let Some(reply) = evidence.reply_text(last) {
         let _ = write!(text, ". The last reply was {reply}");
     }
-    Some(Diagnosis { seen: text, hint: CONFLICTS })
+    Some(CONFLICTS.because(text))
 }
 
 fn carries_something(call: &Exchange) -> bool {
@@ -100,64 +104,59 @@ fn carries_something(call: &Exchange) -> bool {
 
 /// Finds a leader that sends a follower neither entries nor a snapshot, although it has applied more than the follower has
 /// accepted.
-pub(super) fn is_sent_nothing(seen: &Seen, calls: &[&Exchange]) -> Option<Diagnosis> {
-    let (leader, follower) = calls.first().map(|call| (call.from, call.to))?;
-    let accepted = calls.iter().filter(|call| call.accepted()).map(|call| call.end()).max();
-    let (has, needed) = (accepted.unwrap_or(0).max(seen.applied(follower)), seen.applied(leader));
+pub(super) fn is_sent_nothing(evidence: &Evidence, calls: &[&Exchange]) -> Option<Diagnosis> {
+    let Exchange { from: leader, to: follower, sent: first_sent, .. } = **calls.first()?;
+    let accepted = calls.iter().filter(|call| call.was_accepted()).map(|call| call.request.reach());
+    let has = accepted.fold(evidence.applied(follower), Ord::max);
     let last = calls.iter().rfind(|call| carries_something(call));
-    let reachable = reachable_since(seen.run, [leader, follower], seen.until)?;
-    let since = last.map_or(calls[0].sent, |call| call.sent).max(reachable);
-    if has >= needed || since + LONG > seen.until {
+    let reachable = reachable_since(evidence.run, [leader, follower], evidence.until)?;
+    let since = last.map_or(first_sent, |call| call.sent).max(reachable);
+    if has >= evidence.applied(leader) || since + LONG > evidence.until {
         return None;
     }
     let text = format!(
-        "S{leader} has sent S{follower} neither entries nor a snapshot for {}, although it can reach it",
-        span(seen.until - since)
+        "{leader} has sent {follower} neither entries nor a snapshot for {}, although it can reach it",
+        span(evidence.until - since)
     );
-    Some(match last.filter(|call| call.answered.is_none()) {
-        Some(call) => Diagnosis {
-            seen: format!("{text}; its last such call, at {}, got no reply", at(call.sent)),
-            hint: HANGING_CALL,
-        },
-        None => Diagnosis { seen: text, hint: ONLY_MISSING },
-    })
+    let Some(lost) = last.filter(|call| call.answered.is_none()) else {
+        return Some(ONLY_MISSING.because(text));
+    };
+    let when = seconds(lost.sent);
+    Some(HANGING_CALL.because(format!("{text}; its last such call, at {when}, got no reply")))
 }
 
 /// Finds leaders that, after `from`, repeat a call that got no reply only long after the follower is back.
-pub(super) fn waits_for_a_call(seen: &Seen, from: Micros) -> Option<Diagnosis> {
-    let loaded = || seen.calls.iter().filter(|call| call.method.leads() && carries_something(call));
-    let pairs: BTreeSet<_> = loaded().map(|call| (call.from, call.to, call.request.term)).collect();
+pub(super) fn waits_for_a_call(evidence: &Evidence, from: Micros) -> Option<Diagnosis> {
+    let mut by_pair: BTreeMap<_, Vec<&Exchange>> = BTreeMap::new();
+    for call in evidence.calls.iter().filter(|it| it.method.is_of_leader() && carries_something(it))
+    {
+        by_pair.entry((call.from, call.to, call.request.term)).or_default().push(call);
+    }
     let mut waits = Vec::new();
-    for pair in pairs {
-        let calls: Vec<&Exchange> =
-            loaded().filter(|call| (call.from, call.to, call.request.term) == pair).collect();
-        for two in calls.windows(2) {
-            let (lost, next) = (two[0], two[1]);
-            let is_repeated =
-                next.method == Method::Install || next.request.prev <= lost.request.prev;
-            if lost.answered.is_some() || !is_repeated || next.sent < from.max(lost.sent + LONG) {
-                continue;
-            }
-            let back = reachable_since(seen.run, [lost.from, lost.to], next.sent);
-            let waited = back.map_or(0, |back| next.sent - back.max(lost.sent));
-            if waited >= LONG {
-                waits.push((waited, lost));
-            }
+    for [lost, next] in by_pair.values().flat_map(|calls| calls.array_windows()) {
+        let is_repeated = next.method == Method::Install || next.request.prev <= lost.request.prev;
+        if lost.answered.is_some() || !is_repeated || next.sent < from.max(lost.sent + LONG) {
+            continue;
+        }
+        let back = reachable_since(evidence.run, [lost.from, lost.to], next.sent);
+        let waited = back.map_or(0, |back| next.sent - back.max(lost.sent));
+        if waited >= LONG {
+            waits.push((waited, lost));
         }
     }
     let total: Micros = waits.iter().map(|(waited, _)| waited).sum();
-    let &(longest, lost) = waits.iter().max_by_key(|(waited, _)| waited)?;
+    let (longest, lost) = waits.into_iter().max_by_key(|(waited, _)| *waited)?;
+    // Only then do they explain the failure.
+    if 4 * total <= evidence.until - from {
+        return None;
+    }
+    let Exchange { from: leader, to: follower, .. } = lost;
     let what = if lost.method == Method::Install { "its snapshot" } else { "entries" };
-    let text = format!(
-        "S{} sent S{} {what} at {} and got no reply; when it could reach S{} again, it still waited {} before it \
-         repeated that. Such waits took {} in all",
-        lost.from,
-        lost.to,
-        at(lost.sent),
-        lost.to,
+    Some(HANGING_CALL.because(format!(
+        "{leader} sent {follower} {what} at {} and got no reply; when it could reach {follower} \
+         again, it still waited {} before it repeated that. Such waits took {} in all",
+        seconds(lost.sent),
         span(longest),
         span(total)
-    );
-    // Only then do they explain the failure.
-    (4 * total > seen.until - from).then_some(Diagnosis { seen: text, hint: HANGING_CALL })
+    )))
 }

@@ -14,13 +14,17 @@ mod saves;
 mod slow;
 
 use labrecord::Verdict;
+use raftapi::ServerId;
 
+use crate::finding::Act;
 use crate::hints;
-pub(crate) use crate::model::seconds as at;
 use crate::model::{Extension, Micros, Role, Run};
-use crate::rules::Act;
-use evidence::Seen;
+use crate::titles::Symptom;
+use evidence::Evidence;
 pub(crate) use evidence::waiting_since;
+
+/// A pattern that occurs this often is not a coincidence.
+const OFTEN: usize = 3;
 
 /// What was observed in a failed run, and where to look.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,6 +49,10 @@ pub struct Hint {
 impl Hint {
     const fn new(role: Role, act: Act, text: &'static str) -> Hint {
         Hint { role, act, text }
+    }
+
+    fn because(self, seen: String) -> Diagnosis {
+        Diagnosis { seen, hint: self }
     }
 }
 
@@ -78,74 +86,34 @@ impl Diagnosis {
     /// Returns what kept this run from making progress, if that can be inferred.
     pub fn of(run: &Run) -> Option<Diagnosis> {
         let verdict = run.verdict.as_ref()?;
-        let seen = Seen::of(run, verdict.at);
+        let evidence = &Evidence::of(run, verdict.at);
         if !run.extensions.is_empty() {
             // Every extension changes when elections are held. Only these two leave replication as it is.
             let keeps_replication =
                 |it: &Extension| matches!(it, Extension::PreVote | Extension::Transfer);
             let applies =
                 verdict.kind == Verdict::Liveness && run.extensions.iter().all(keeps_replication);
-            return if applies { replication::diagnose(&seen) } else { None };
+            return if applies { replication::diagnose(evidence) } else { None };
         }
-        match (verdict.kind, verdict.title.as_str()) {
-            (Verdict::Liveness, titles::NEEDLESS_ELECTION | titles::TERM_KEEPS_CHANGING) => {
-                elections::terms(&seen).or_else(|| elections::needless(&seen))
-            }
+        match (verdict.kind, Symptom::of(verdict)) {
+            (Verdict::Liveness, Symptom::LeaderReplaced) => elections::ignored_terms(evidence)
+                .or_else(|| elections::needless_campaign(evidence)),
             // The report is complete already.
-            (Verdict::Liveness, titles::COMMAND_REFUSED) => None,
-            (Verdict::Budget, titles::SLOW_AGREEMENT) => slow::diagnose(&seen),
+            (Verdict::Liveness, Symptom::CommandRefused) => None,
+            (Verdict::Budget, Symptom::SlowAgreement) => slow::diagnose(evidence),
             (Verdict::Budget, _) => {
-                verdict.subject.resource.and_then(|it| replication::waste(&seen, it))
+                verdict.subject.resource.and_then(|it| replication::waste(evidence, it))
             }
-            (Verdict::Liveness, titles::TOO_LONG) => lagging::waits_for_a_call(&seen, 0)
-                .or_else(|| slow::diagnose(&seen))
-                .or_else(|| replication::diagnose(&seen))
-                .or_else(|| elections::diagnose(&seen)),
+            (Verdict::Liveness, Symptom::TimeLimit) => lagging::waits_for_a_call(evidence, 0)
+                .or_else(|| slow::diagnose(evidence))
+                .or_else(|| replication::diagnose(evidence))
+                .or_else(|| elections::diagnose(evidence)),
             (Verdict::Liveness, _) => {
-                replication::diagnose(&seen).or_else(|| elections::diagnose(&seen))
+                replication::diagnose(evidence).or_else(|| elections::diagnose(evidence))
             }
-            (Verdict::Safety, titles::APPLY_OUT_OF_ORDER) => saves::diagnose(&seen),
+            (Verdict::Safety, Symptom::ApplyOutOfOrder) => saves::diagnose(evidence),
             _ => None,
         }
-    }
-}
-
-/// Titles of failures that are diagnosed in their own way.
-pub mod titles {
-    /// A leader was replaced although nothing was wrong with it.
-    pub const NEEDLESS_ELECTION: &str = "a needless election";
-    /// One election follows another.
-    pub const TERM_KEEPS_CHANGING: &str = "the term keeps changing";
-    /// `start` refused a command on the leader.
-    pub const COMMAND_REFUSED: &str = "a leader refused a command";
-    /// Commands take longer than necessary.
-    pub const SLOW_AGREEMENT: &str = "agreement is slow";
-    /// The test reached its limit of virtual time.
-    pub const TOO_LONG: &str = labpage::TOO_LONG;
-    /// A server skipped an index, or applied one twice.
-    pub const APPLY_OUT_OF_ORDER: &str = "apply out of order";
-    /// An operation of a client missed its deadline.
-    pub const SLOW_OPERATION: &str = "an operation takes too long";
-
-    /// Returns `true` if a title says that a leader was replaced without need.
-    pub(crate) fn replaces_leader(title: &str) -> bool {
-        [NEEDLESS_ELECTION, TERM_KEEPS_CHANGING].contains(&title)
-    }
-
-    /// Returns `true` if a title only says that something did not happen in time.
-    pub(crate) fn is_stall(title: &str) -> bool {
-        const OTHERS: [&str; 9] = [
-            "a follower does not catch up without a new command",
-            "no agreement",
-            "no leader",
-            "too few leaders",
-            "the only server that can win is not elected",
-            "servers disagree on the term",
-            "an accepted command was not applied",
-            "an operation does not end",
-            "a client makes little progress",
-        ];
-        [TOO_LONG, SLOW_OPERATION].contains(&title) || OTHERS.contains(&title)
     }
 }
 
@@ -161,8 +129,8 @@ fn span(time: Micros) -> String {
 }
 
 /// Formats servers as `S0, S2 and S4`.
-fn list(servers: impl IntoIterator<Item = usize>) -> String {
-    let names: Vec<String> = servers.into_iter().map(|server| format!("S{server}")).collect();
+fn list(servers: impl IntoIterator<Item = ServerId>) -> String {
+    let names: Vec<String> = servers.into_iter().map(|server| server.to_string()).collect();
     match names.split_last() {
         Some((last, rest)) if !rest.is_empty() => format!("{} and {last}", rest.join(", ")),
         _ => names.concat(),

@@ -3,17 +3,15 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use crate::fields::Entry;
+use raftapi::{EntryId, LogIndex, ServerId, Term};
+
+use super::evidence::{Claim, Evidence};
+use super::{Diagnosis, Hint, OFTEN, lagging, list, span};
+use crate::fields::{Method, UNBOUNDED, entry_id};
+use crate::finding::Act;
 use crate::hints;
-use crate::messages::{Exchange, Method};
-use crate::model::{Awaited, EventKind, Micros, Resource, Role, Waiting};
-use crate::rules::Act;
-
-use super::evidence::Seen;
-use super::{Diagnosis, Hint, at, lagging, list, span};
-
-/// A pattern that occurs this often is not a coincidence.
-const OFTEN: usize = 3;
+use crate::messages::Exchange;
+use crate::model::{Awaited, EventKind, Micros, Resource, Role, Waiting, seconds};
 
 /// A request sent within this time after a reply arrived may have been prepared before it.
 const HANDLING: Micros = 2_000;
@@ -106,69 +104,75 @@ const IN_FLIGHT: Hint = Hint::new(
 );
 
 /// Finds the requests that explain why the budget for this resource was exceeded.
-pub(super) fn waste(seen: &Seen, resource: Resource) -> Option<Diagnosis> {
-    let led = seen.calls.iter().filter(|call| call.method.leads());
-    let pairs: BTreeSet<_> =
-        led.filter_map(|call| Some((call.request.term?, call.from, call.to))).collect();
-    let mut pairs = pairs.into_iter().rev().map(|(term, leader, follower)| Pair {
-        seen,
-        leader,
-        term,
-        follower,
-        calls: seen.led(leader, term, follower),
-    });
-    if matches!(resource, Resource::Bytes | Resource::Snapshots) {
-        pairs
-            .filter_map(|pair| pair.sent_again())
-            .max_by_key(|(bytes, _)| *bytes)
-            .map(|(_, found)| found)
-    } else {
-        pairs.find_map(|pair| pair.next_jumped()).filter(|_| resource == Resource::Time)
+pub(super) fn waste(evidence: &Evidence, resource: Resource) -> Option<Diagnosis> {
+    let led = evidence.calls.iter().filter(|call| call.method.is_of_leader());
+    let pairs: BTreeSet<_> = led.filter_map(|call| Some((Claim::of(call)?, call.to))).collect();
+    let mut pairs = pairs.into_iter().rev().map(|(leader, to)| Pair::new(evidence, leader, to));
+    match resource {
+        Resource::Bytes | Resource::Snapshots => {
+            Some(pairs.filter_map(|pair| pair.repeated_bytes()).max_by_key(|(bytes, _)| *bytes)?.1)
+        }
+        Resource::Time => pairs.find_map(|pair| pair.next_index_jump()),
+        Resource::Requests | Resource::Terms => None,
     }
 }
 
-pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
-    let (leader, term) = seen.leader()?;
-    let followers = (0..seen.run.servers).filter(|server| *server != leader && seen.up[*server]);
-    let pairs: Vec<Pair> = followers
-        .map(|follower| {
-            let calls = seen.led(leader, term, follower);
-            Pair { seen, leader, term, follower, calls }
-        })
-        .collect();
+pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
+    let leader = evidence.leader()?;
+    let followers = evidence.servers().filter(|it| *it != leader.server && evidence.is_up(*it));
+    let pairs: Vec<Pair> =
+        followers.map(|follower| Pair::new(evidence, leader, follower)).collect();
     let patterns: [fn(&Pair) -> Option<Diagnosis>; _] = [
-        |pair| lagging::rejects_before_snapshot(pair.seen, &pair.calls),
-        |pair| lagging::goes_in_circles(pair.seen, &pair.calls),
-        |pair| pair.next_jumped(),
-        |pair| pair.snapshot_again(),
-        |pair| pair.same_again(),
-        |pair| pair.back_step_by_step(),
-        |pair| pair.answers_nothing(),
-        |pair| lagging::is_sent_nothing(pair.seen, &pair.calls),
+        |pair| lagging::rejects_before_snapshot(pair.evidence, &pair.calls),
+        |pair| lagging::goes_in_circles(pair.evidence, &pair.calls),
+        |pair| pair.next_index_jump(),
+        |pair| pair.repeated_snapshot(),
+        |pair| pair.repeated_request(),
+        |pair| pair.slow_backtracking(),
+        |pair| pair.silent_follower(),
+        |pair| lagging::is_sent_nothing(pair.evidence, &pair.calls),
     ];
     patterns
         .iter()
-        .find_map(|pattern| pairs.iter().find_map(|pair| Some(pair.lacking(pattern(pair)?))))
-        .or_else(|| not_committed(seen, &pairs))
+        .find_map(|pattern| pairs.iter().find_map(|pair| Some(pair.with_lag(pattern(pair)?))))
+        .or_else(|| not_committed(evidence, &pairs))
         .or_else(|| pairs.iter().find_map(Pair::not_applied))
-        .or_else(|| not_applied_by_leader(seen, &pairs))
-        .or_else(|| lagging::waits_for_a_call(seen, seen.from))
+        .or_else(|| not_applied_by_leader(evidence, &pairs))
+        .or_else(|| lagging::waits_for_a_call(evidence, evidence.from))
 }
 
 /// A leader of a term, and one of its followers.
 struct Pair<'a> {
-    seen: &'a Seen<'a>,
-    leader: usize,
-    term: u64,
-    follower: usize,
+    evidence: &'a Evidence<'a>,
+    leader: ServerId,
+    term: Term,
+    follower: ServerId,
     /// What the follower was sent in that term.
     calls: Vec<&'a Exchange>,
 }
 
+/// Requests that go back one entry at a time.
+#[derive(Clone, Copy)]
+struct Backtracking {
+    began: Micros,
+    ended: Micros,
+    from: LogIndex,
+    to: LogIndex,
+    steps: u64,
+    /// The sum of the times between a rejection and the next request.
+    waited: Micros,
+}
+
 impl<'a> Pair<'a> {
+    fn new(evidence: &'a Evidence, leader: Claim, follower: ServerId) -> Pair<'a> {
+        let led = evidence.calls_to(follower).filter(|call| call.method.is_of_leader());
+        let calls = led.filter(|call| Claim::of(call) == Some(leader)).collect();
+        Pair { evidence, leader: leader.server, term: leader.term, follower, calls }
+    }
+
     /// Returns the calls made since the test began to wait for the expectation that failed.
     fn recent(&self) -> impl Iterator<Item = &'a Exchange> {
-        self.calls.iter().copied().filter(|call| call.sent >= self.seen.from)
+        self.calls.iter().copied().filter(|call| call.sent >= self.evidence.from)
     }
 
     fn recent_of(&self, method: Method) -> Vec<&'a Exchange> {
@@ -176,101 +180,106 @@ impl<'a> Pair<'a> {
     }
 
     /// Adds which entries the follower lacks.
-    fn lacking(&self, mut diagnosis: Diagnosis) -> Diagnosis {
-        let (follower, leader) = (self.seen.applied(self.follower), self.seen.applied(self.leader));
-        if follower < leader {
+    fn with_lag(&self, mut diagnosis: Diagnosis) -> Diagnosis {
+        let Pair { evidence, leader, follower, .. } = *self;
+        let own = evidence.applied(follower);
+        let theirs = evidence.applied(leader);
+        if own < theirs {
             let _ = write!(
                 diagnosis.seen,
-                "; S{} has applied its log up to i{follower}, S{} up to i{leader}",
-                self.follower, self.leader
+                "; {follower} has applied its log up to {own}, {leader} up to {theirs}"
             );
         }
         diagnosis
     }
 
     /// Finds a request whose previous entry is beyond everything that this follower was sent.
-    fn next_jumped(&self) -> Option<Diagnosis> {
-        let Pair { seen, leader, term, follower, .. } = *self;
-        let mut sent = self.calls.iter().find(|call| call.method == Method::Append)?.end();
+    fn next_index_jump(&self) -> Option<Diagnosis> {
+        let Pair { evidence, leader, term, follower, .. } = *self;
+        let mut sent =
+            self.calls.iter().find(|call| call.method == Method::Append)?.request.reach();
         // Before a leader sends its snapshot, it may check whether the follower has the snapshot's last entry.
         let installs = self.calls.iter().any(|call| call.method == Method::Install);
         // Requests that leave at the same time may do so in any order.
-        let follows = |call: &Exchange, prev: u64| {
-            self.calls.iter().any(|other| {
-                other.sent.abs_diff(call.sent) < HANDLING
-                    && other.request.prev.is_some_and(|(before, _)| before < prev)
-                    && other.end() >= prev
+        let has_predecessor = |call: &Exchange, prev: LogIndex| {
+            let mut near = self.calls.iter().filter(|it| it.sent.abs_diff(call.sent) < HANDLING);
+            near.any(|it| {
+                it.prev_index().is_some_and(|own| own < prev) && it.request.reach() >= prev
             })
         };
-        let mut last = None;
+        let mut last_answered = None;
         for call in &self.calls {
-            let prev = call.request.prev.filter(|_| call.method == Method::Append);
-            if let Some((prev, _)) = prev.filter(|(prev, _)| *prev > sent && !follows(call, *prev))
-            {
-                let jumped = format!(
-                    "S{leader} in T{term} sent S{follower} AppendEntries with prevLogIndex {prev} at {}, \
-                     but no earlier request went beyond i{sent}",
-                    at(call.sent)
+            let prev = call.prev_index().filter(|_| call.method == Method::Append);
+            if let Some(prev) = prev.filter(|prev| *prev > sent && !has_predecessor(call, *prev)) {
+                let mut text = format!(
+                    "{leader} in {term} sent {follower} AppendEntries with prevLogIndex {} at {}, \
+                     but no earlier request went beyond {sent}",
+                    prev.0,
+                    seconds(call.sent)
                 );
-                let Some(base) = seen.snapshot_of(leader).filter(|base| *base >= prev) else {
-                    let answer = last.and_then(|last| seen.reply_text(last));
-                    let answer = answer
-                        .map_or(String::new(), |text| format!("; S{follower} had replied {text}"));
-                    let seen = format!("{jumped}{answer}");
-                    return Some(Diagnosis { seen, hint: NEXT_FROM });
+                let Some(base) = evidence.snapshot_of(leader).filter(|base| *base >= prev) else {
+                    if let Some(reply) = last_answered.and_then(|last| evidence.reply_text(last)) {
+                        let _ = write!(text, "; {follower} had replied {reply}");
+                    }
+                    return Some(NEXT_FROM.because(text));
                 };
                 // The follower needs a snapshot, and is sent what follows it.
                 if call.answered.is_some() && !installs {
-                    let seen =
-                        format!("{jumped}, and S{leader} did not send its snapshot up to i{base}");
-                    return Some(Diagnosis { seen, hint: NEEDS_SNAPSHOT });
+                    let _ = write!(text, ", and {leader} did not send its snapshot up to {base}");
+                    return Some(NEEDS_SNAPSHOT.because(text));
                 }
             } else if call.answered.is_some() {
-                last = Some(call);
+                last_answered = Some(call);
             }
-            sent = sent.max(call.end());
+            sent = sent.max(call.request.reach());
         }
         None
     }
 
     /// Finds entries or snapshots that reach the follower more than once, and returns their size in bytes as well.
-    fn sent_again(&self) -> Option<(usize, Diagnosis)> {
-        let Pair { seen, leader, term, follower, .. } = *self;
-        let start = |call: &Exchange| call.request.prev.map_or(0, |(prev, _)| prev);
-        let (mut sent, mut next, mut installed, mut again) = (0, 0, false, Vec::new());
-        for call in self
-            .calls
-            .iter()
-            .filter(|call| call.arrived.is_some() && call.reply.accepts() != Some(false))
+    fn repeated_bytes(&self) -> Option<(usize, Diagnosis)> {
+        let Pair { evidence, leader, term, follower, .. } = *self;
+        let size = |call: &Exchange| evidence.run.calls[call.call].request.bytes;
+        let mut sent = LogIndex(0);
+        // The highest previous index of a heartbeat.
+        let mut reached = LogIndex(0);
+        let mut has_snapshot = false;
+        let mut repeated = Vec::new();
+        for call in
+            self.calls.iter().filter(|it| it.arrived.is_some() && it.reply.accepts() != Some(false))
         {
+            let prev = call.prev_index().unwrap_or_default();
             let is_repeated = match call.method {
-                Method::Install => std::mem::replace(&mut installed, true),
-                _ => call.request.has_entries() && start(call) < sent,
+                Method::Install => std::mem::replace(&mut has_snapshot, true),
+                _ => call.request.has_entries() && prev < sent,
             };
             if is_repeated {
-                again.push((seen.run.calls[call.call].request.bytes, call, next));
+                repeated.push((call, reached));
             }
-            sent = sent.max(call.request.end().unwrap_or(start(call) + 1));
-            next = if call.request.has_entries() { next } else { next.max(start(call)) };
+            sent = sent.max(call.request.end_index().unwrap_or(prev.next()));
+            if !call.request.has_entries() {
+                reached = reached.max(prev);
+            }
         }
-        let bytes = again.iter().map(|(bytes, ..)| bytes).sum();
-        let &(_, largest, next) = again.iter().max_by_key(|(bytes, ..)| bytes)?;
+        let bytes = repeated.iter().map(|(call, _)| size(call)).sum();
+        let (largest, reached) = repeated.into_iter().max_by_key(|(call, _)| size(call))?;
         let text = format!(
-            "S{leader} in T{term} sent S{follower} {bytes} bytes in requests that repeat earlier ones, over the whole term; the largest, at {}, was `{}`",
-            at(largest.sent),
+            "{leader} in {term} sent {follower} {bytes} bytes in requests that repeat earlier \
+             ones, over the whole term; the largest, at {}, was `{}`",
+            seconds(largest.sent),
             largest.request
         );
-        let (seen, hint) =
-            if largest.request.snapshot.map_or(start(largest), |(index, _)| index) < next {
-                (format!("{text}, although prevLogIndex had already reached {next}"), LATE_REPLY)
-            } else {
-                (text, IN_FLIGHT)
-            };
-        Some((bytes, Diagnosis { seen, hint }))
+        let start = largest.request.snapshot().or(largest.request.prev()).unwrap_or_default();
+        if start.index >= reached {
+            return Some((bytes, IN_FLIGHT.because(text)));
+        }
+        let text = format!("{text}, although prevLogIndex had already reached {}", reached.0);
+        Some((bytes, LATE_REPLY.because(text)))
     }
 
     /// Finds a snapshot that is sent repeatedly, even after the follower has answered.
-    fn snapshot_again(&self) -> Option<Diagnosis> {
+    fn repeated_snapshot(&self) -> Option<Diagnosis> {
+        let Pair { leader, follower, .. } = *self;
         let mut same = self.recent_of(Method::Install);
         let last = *same.last()?;
         same.retain(|call| call.request.snapshot == last.request.snapshot);
@@ -279,234 +288,238 @@ impl<'a> Pair<'a> {
         if again < OFTEN {
             return None;
         }
-        let (leader, follower, index) = (self.leader, self.follower, last.end());
-        let refused = self.recent().any(|call| {
-            call.refused()
-                && call.sent > answered
-                && call.request.prev.is_some_and(|(prev, _)| prev == index)
-        });
+        let index = last.request.reach();
         let often = format!(
-            "S{leader} sent S{follower} the same snapshot, up to i{index}, {} times since {}",
+            "{leader} sent {follower} the same snapshot, up to {index}, {} times since {}",
             same.len(),
-            at(same[0].sent)
+            seconds(same[0].sent)
         );
-        let (seen, hint) = if refused {
-            let then = format!("but then rejected AppendEntries with prevLogIndex {index}");
-            (format!("{often}; S{follower} replied, {then}"), AFTER_SNAPSHOT)
+        let mut later = self.recent().filter(|call| call.sent > answered);
+        Some(if later.any(|call| call.was_rejected() && call.prev_index() == Some(index)) {
+            AFTER_SNAPSHOT.because(format!(
+                "{often}; {follower} replied, but then rejected AppendEntries with prevLogIndex {}",
+                index.0
+            ))
         } else {
-            (format!("{often}, {again} of them after S{follower} had replied"), INSTALLED)
-        };
-        Some(Diagnosis { seen, hint })
+            INSTALLED.because(format!("{often}, {again} of them after {follower} had replied"))
+        })
     }
 
-    /// Finds requests with the same previous entry that are repeated, although one was refused or accepted.
-    fn same_again(&self) -> Option<Diagnosis> {
-        let mut same = self.recent_of(Method::Append);
-        let prev = same.last()?.request.prev?;
-        same.retain(|call| call.request.prev == Some(prev));
+    /// Finds requests with the same previous entry that are repeated, although one was rejected or accepted.
+    fn repeated_request(&self) -> Option<Diagnosis> {
         let follower = self.follower;
-        // Refusals before the last success do not count.
-        let settled = same.iter().rposition(|call| call.accepted()).map_or(0, |place| place + 1);
-        let open = &same[settled..];
-        if let Some(often) = self.again(open, Exchange::refused, Exchange::refused) {
-            return Some(self.refused_again(&often, prev, open[0].sent));
+        let mut same = self.recent_of(Method::Append);
+        let prev = same.last()?.request.prev()?;
+        same.retain(|call| call.request.prev() == Some(prev));
+        // Rejections before the last success do not count.
+        let open = same.rsplit(|call| call.was_accepted()).next()?;
+        if let Some(often) = self.repetitions(open, Exchange::was_rejected, Exchange::was_rejected)
+        {
+            return Some(self.explain_rejections(&often, prev, open[0].sent));
         }
         // Entries that were accepted should not be sent again.
-        let is_loaded = |call: &Exchange| call.request.has_entries();
-        if let Some(often) = self.again(&same, |call| call.accepted() && is_loaded(call), is_loaded)
-        {
-            let after = prev.0;
-            let seen =
-                format!("{often}, although S{follower} had accepted the entries after i{after}");
-            return Some(Diagnosis { seen, hint: SUCCESS });
+        let has_entries = |call: &Exchange| call.request.has_entries();
+        let is_accepted = |call: &Exchange| call.was_accepted() && has_entries(call);
+        if let Some(often) = self.repetitions(&same, is_accepted, has_entries) {
+            let text = format!(
+                "{often}, although {follower} had accepted the entries after {}",
+                prev.index
+            );
+            return Some(SUCCESS.because(text));
         }
-        let unknown =
-            |call: &Exchange| call.reply.accepts().is_none() && call.reply.term == Some(self.term);
-        let often = self.again(&same, unknown, is_loaded)?;
-        let seen = format!("{often}, although S{follower} had replied");
-        Some(Diagnosis { seen, hint: ANSWER })
+        let is_unclear = |call: &Exchange| {
+            call.reply.accepts().is_none() && call.reply.term() == Some(self.term)
+        };
+        let often = self.repetitions(&same, is_unclear, has_entries)?;
+        Some(ANSWER.because(format!("{often}, although {follower} had replied")))
     }
 
     /// Describes how often such requests were `repeated` after one had the `answer`, if that happened often.
-    fn again(
+    fn repetitions(
         &self,
         same: &[&Exchange],
         answer: impl Fn(&Exchange) -> bool,
         repeated: impl Fn(&Exchange) -> bool,
     ) -> Option<String> {
-        let answers = same.iter().filter(|call| answer(call));
-        let answered = answers.filter_map(|call| call.answered).min()?;
-        let again = same.iter().filter(|call| call.sent > answered + HANDLING && repeated(call));
-        let again: Vec<Micros> = again.map(|call| call.sent).collect();
-        let (first, last) = (again.first()?, again.last()?);
-        let (index, term) = same[0].request.prev?;
-        (again.len() >= OFTEN).then(|| {
-            format!(
-                "S{} sent {} AppendEntries with prevLogIndex {index} and prevLogTerm {term} to S{} \
-                 in {}",
-                self.leader,
-                again.len(),
-                self.follower,
-                span(last - first)
-            )
-        })
+        let Pair { leader, follower, .. } = self;
+        let answered = same.iter().filter(|it| answer(it)).filter_map(|it| it.answered).min()?;
+        let again: Vec<_> =
+            same.iter().filter(|it| it.sent > answered + HANDLING && repeated(it)).collect();
+        let last = again.last().filter(|_| again.len() >= OFTEN)?;
+        let (index, term) = last.request.prev?;
+        Some(format!(
+            "{leader} sent {} AppendEntries with prevLogIndex {index} and prevLogTerm {term} to \
+             {follower} in {}",
+            again.len(),
+            span(last.sent - again[0].sent)
+        ))
     }
 
-    /// Explains why requests with this previous entry have been refused repeatedly from `since` on, as far as the
+    /// Explains why requests with this previous entry have been rejected repeatedly from `since` on, as far as the
     /// messages show it.
-    fn refused_again(&self, often: &str, (index, term): Entry, since: Micros) -> Diagnosis {
-        let (leader, reply_text) = (self.leader, |call| self.seen.reply_text(call));
-        let (before, _) = self.calls.split_at(self.calls.partition_point(|call| call.sent < since));
-        let installed = before.iter().any(|call| {
-            call.method == Method::Install && call.answered.is_some() && call.end() == index
+    fn explain_rejections(&self, often: &str, prev: EntryId, since: Micros) -> Diagnosis {
+        let Pair { evidence, leader, follower, .. } = *self;
+        let index = prev.index;
+        let before = &self.calls[..self.calls.partition_point(|call| call.sent < since)];
+        let has_installed = before.iter().any(|call| {
+            call.method == Method::Install
+                && call.answered.is_some()
+                && call.request.reach() == index
         });
-        let snapshot = self.seen.snapshot_of(leader).filter(|base| *base >= index);
-        let accepted = before.iter().filter(|call| call.accepted()).map(|call| call.end());
-        let accepted = accepted.filter(|end| (index..u64::MAX).contains(end)).max();
-        let (more, hint) = if index == 0 {
-            (String::new(), FIRST_ENTRY)
-        } else if term == 0 {
-            ("; no entry has term 0".to_owned(), PREV_TERM)
-        } else if installed {
-            (format!(", although it had received the snapshot up to i{index}"), AFTER_SNAPSHOT)
-        } else if let Some(base) = snapshot {
-            (format!("; S{leader} did not send its snapshot up to i{base}"), NEEDS_SNAPSHOT)
-        } else if let Some(end) = accepted {
-            (format!(", although its log had matched S{leader}'s up to i{end}"), HOLDS)
+        let accepted = before.iter().filter(|it| it.was_accepted()).map(|it| it.request.reach());
+        let (hint, more) = if index.0 == 0 {
+            (FIRST_ENTRY, String::new())
+        } else if prev.term.0 == 0 {
+            (PREV_TERM, "; no entry has term 0".to_owned())
+        } else if has_installed {
+            (AFTER_SNAPSHOT, format!(", although it had received the snapshot up to {index}"))
+        } else if let Some(base) = evidence.snapshot_of(leader).filter(|base| *base >= index) {
+            (NEEDS_SNAPSHOT, format!("; {leader} did not send its snapshot up to {base}"))
+        } else if let Some(end) = accepted.filter(|end| (index..UNBOUNDED).contains(end)).max() {
+            (HOLDS, format!(", although its log had matched {leader}'s up to {end}"))
         } else {
-            let same = self.calls.iter().filter(|call| call.request.prev == Some((index, term)));
-            let last = same.copied().rfind(|call| call.refused()).and_then(reply_text);
-            (last.map_or(String::new(), |text| format!(", the last one with {text}")), NEXT_INDEX)
+            let last =
+                self.calls.iter().rfind(|it| it.request.prev() == Some(prev) && it.was_rejected());
+            let reply = last.and_then(|last| evidence.reply_text(last));
+            (NEXT_INDEX, reply.map_or(String::new(), |text| format!(", the last one with {text}")))
         };
-        let seen = format!("{often}, and S{} rejected them{more}", self.follower);
-        Diagnosis { seen, hint }
+        hint.because(format!("{often}, and {follower} rejected them{more}"))
     }
 
     /// Finds a leader that steps back one entry for each request, and waits before each.
-    fn back_step_by_step(&self) -> Option<Diagnosis> {
-        let (mut steps, mut waited, mut began) = (0, 0, None);
-        let mut longest = None;
-        for two in self.recent_of(Method::Append).windows(2) {
-            let (Some(before), Some(after)) = (two[0].request.prev, two[1].request.prev) else {
-                continue;
-            };
-            let answered = two[0].answered.filter(|at| two[0].refused() && *at <= two[1].sent);
-            match answered {
-                Some(answered) if before.0 == after.0 + 1 => {
-                    let (since, from) = *began.get_or_insert((two[0].sent, before.0));
-                    steps += 1;
-                    waited += two[1].sent - answered;
-                    longest = Some((steps, waited / steps, two[1].sent - since, from, after.0));
-                }
-                _ if before == after && !two[0].accepted() => {}
-                _ => (steps, waited, began) = (0, 0, None),
+    fn slow_backtracking(&self) -> Option<Diagnosis> {
+        let mut current: Option<Backtracking> = None;
+        let mut last = None;
+        for [call, next] in self.recent_of(Method::Append).array_windows() {
+            let (Some(from), Some(to)) = (call.prev_index(), next.prev_index()) else { continue };
+            let rejected = call.answered.filter(|at| call.was_rejected() && *at <= next.sent);
+            if let Some(rejected) = rejected.filter(|_| from == to.next()) {
+                let first =
+                    Backtracking { began: call.sent, ended: 0, from, to, steps: 0, waited: 0 };
+                let so_far = current.unwrap_or(first);
+                let waited = so_far.waited + next.sent - rejected;
+                current = Some(Backtracking {
+                    ended: next.sent,
+                    to,
+                    steps: so_far.steps + 1,
+                    waited,
+                    ..so_far
+                });
+                last = current;
+            } else if call.request.prev != next.request.prev || call.was_accepted() {
+                current = None;
             }
         }
-        let (steps, wait, took, from, to) = longest?;
-        if steps < STEPS || wait < 20_000 {
+        let Backtracking { began, ended, from, to, steps, waited } = last?;
+        if steps < STEPS || waited / steps < 20_000 {
             return None;
         }
-        let seen = format!(
-            "S{} decreased prevLogIndex for S{} from {from} to {to} one by one, which took {}: it \
-             waited about {} after each rejection",
+        Some(SLOW.because(format!(
+            "{} decreased prevLogIndex for {} from {} to {} one by one, which took {}: it waited \
+             about {} after each rejection",
             self.leader,
             self.follower,
-            span(took),
-            span(wait)
-        );
-        Some(Diagnosis { seen, hint: SLOW })
+            from.0,
+            to.0,
+            span(ended - began),
+            span(waited / steps)
+        )))
     }
 
-    fn answers_nothing(&self) -> Option<Diagnosis> {
+    fn silent_follower(&self) -> Option<Diagnosis> {
+        let Pair { leader, term, follower, .. } = self;
         let arrived: Vec<&Exchange> = self.recent().filter(|call| call.arrived.is_some()).collect();
         if arrived.len() <= 2 * OFTEN || arrived.iter().any(|call| call.replied.is_some()) {
             return None;
         }
-        let seen = format!(
-            "S{} received {} requests from S{}, the leader of T{}, since {}, but replied to none",
-            self.follower,
+        Some(HANDLERS.because(format!(
+            "{follower} received {} requests from {leader}, the leader of {term}, since {}, but \
+             replied to none",
             arrived.len(),
-            self.leader,
-            self.term,
-            at(arrived[0].sent)
-        );
-        Some(Diagnosis { seen, hint: HANDLERS })
+            seconds(arrived[0].sent)
+        )))
     }
 
     fn not_applied(&self) -> Option<Diagnosis> {
-        let (seen, follower) = (self.seen, self.follower);
-        if !seen.knows_applied() {
-            return None;
-        }
-        let (applied, started) = (seen.applied(follower), seen.started(follower));
-        let accepted = || self.calls.iter().filter(|call| call.accepted());
-        let holds = accepted().map(|call| call.end()).max()?;
-        let commit = |call: &Exchange| call.request.commit.unwrap_or_default().min(holds);
-        let told = accepted().find(|call| {
-            commit(call) > applied && call.sent > started && call.sent + APPLIES < seen.until
-        })?;
+        let Pair { evidence, leader, follower, .. } = *self;
+        let applied = evidence.applied(follower);
+        let in_time = evidence.started(follower) + 1..evidence.until.saturating_sub(APPLIES);
+        let mut accepted = self.calls.iter().filter(|call| call.was_accepted());
+        let holds = accepted.clone().map(|call| call.request.reach()).max()?;
+        let commit = |call: &Exchange| call.request.commit().unwrap_or_default().min(holds);
+        let told = accepted.find(|call| commit(call) > applied && in_time.contains(&call.sent))?;
         let empty = if told.request.has_entries() { "" } else { ", in a request without entries" };
-        let text = format!(
-            "S{follower} has i{} in its log and was told at {} that it is committed{empty}, but has \
-             applied its log only up to i{applied}",
+        let mut diagnosis = TOLD.because(format!(
+            "{follower} has {} in its log and was told at {} that it is committed{empty}, but has \
+             applied its log only up to {applied}",
             commit(told),
-            at(told.sent)
-        );
+            seconds(told.sent)
+        ));
+        add_waiting_task(evidence, follower, &mut diagnosis);
+
         // An idle applier waits as well. If the leader's works, a notification is lost only while it is busy.
-        let was_busy = seen.events_of(follower).any(|event| {
+        let was_busy = evidence.events_of(follower).any(|event| {
             matches!(event.what, EventKind::Applied { .. }) && event.at + HANDLING > told.sent
         });
-        let diagnosis = behind(seen, follower, text, TOLD);
-        let is_idle = !seen.run.shows(follower) && !was_busy && seen.applied(self.leader) > applied;
-        Some(if is_idle { Diagnosis { hint: TOLD, ..diagnosis } } else { diagnosis })
+        if !evidence.run.shows(follower.0) && !was_busy && evidence.applied(leader) > applied {
+            diagnosis.hint = TOLD;
+        }
+        evidence.knows_applied().then_some(diagnosis)
     }
 }
 
-/// Returns the diagnosis that a server does not apply what is committed. `text` says how that is known.
-fn behind(seen: &Seen, server: usize, mut text: String, hint: Hint) -> Diagnosis {
-    let waits = |task: &&Waiting| task.server == server && task.awaited != Some(Awaited::Reply);
-    let waiting: Vec<&Waiting> = seen.run.waiting.iter().filter(waits).collect();
-    let [task] = waiting[..] else { return Diagnosis { seen: text, hint } };
-    let _ = write!(text, "; its task `{}` waits for {}, at {}", task.task, task.what, task.at);
-    let hint = if task.awaited == Some(Awaited::Condvar) { WOKEN } else { hint };
-    Diagnosis { seen: text, hint }
+/// Adds the task that probably should apply the committed entries of a server, if only one waits.
+fn add_waiting_task(evidence: &Evidence, server: ServerId, diagnosis: &mut Diagnosis) {
+    let waits = |task: &&Waiting| task.server == server.0 && task.awaited != Some(Awaited::Reply);
+    let waiting: Vec<&Waiting> = evidence.run.waiting.iter().filter(waits).collect();
+    let [Waiting { task, what, at, awaited, .. }] = waiting[..] else { return };
+    let _ = write!(diagnosis.seen, "; its task `{task}` waits for {what}, at {at}");
+    if *awaited == Some(Awaited::Condvar) {
+        diagnosis.hint = WOKEN;
+    }
 }
 
 /// Finds a commit index that the leader sends, but does not apply itself.
-fn not_applied_by_leader(seen: &Seen, pairs: &[Pair]) -> Option<Diagnosis> {
-    let Pair { leader, .. } = *pairs.first().filter(|_| seen.knows_applied())?;
-    let (applied, started) = (seen.applied(leader), seen.started(leader));
-    let calls = pairs.iter().flat_map(|pair| &pair.calls);
-    let sent = calls.filter(|call| call.sent > started && call.sent + APPLIES < seen.until);
-    let sent = sent.filter_map(|call| Some((call.sent, call.request.commit?)));
-    let (since, commit) = sent.filter(|(_, commit)| *commit > applied).min()?;
-    let text = format!(
-        "S{leader}, the leader, has sent leaderCommit {commit} since {}, but has applied its log only up to \
-         i{applied}",
-        at(since)
-    );
-    Some(behind(seen, leader, text, COMMITTED))
+fn not_applied_by_leader(evidence: &Evidence, pairs: &[Pair]) -> Option<Diagnosis> {
+    let leader = pairs.first().filter(|_| evidence.knows_applied())?.leader;
+    let applied = evidence.applied(leader);
+    let in_time = evidence.started(leader) + 1..evidence.until.saturating_sub(APPLIES);
+    let calls = pairs.iter().flat_map(|pair| &pair.calls).filter(|it| in_time.contains(&it.sent));
+    let ahead = calls.filter(|call| call.request.commit() > Some(applied));
+    let first = ahead.min_by_key(|call| (call.sent, call.request.commit))?;
+    let mut diagnosis = COMMITTED.because(format!(
+        "{leader}, the leader, has sent leaderCommit {} since {}, but has applied its log only up \
+         to {applied}",
+        first.request.commit?,
+        seconds(first.sent)
+    ));
+    add_waiting_task(evidence, leader, &mut diagnosis);
+    Some(diagnosis)
 }
 
-fn not_committed(seen: &Seen, pairs: &[Pair]) -> Option<Diagnosis> {
+/// Finds the leader's last command, if a majority has long had it and it is not committed.
+fn not_committed(evidence: &Evidence, pairs: &[Pair]) -> Option<Diagnosis> {
     let Pair { leader, term, .. } = *pairs.first()?;
-    let (index, _) = seen.command(leader, term)?;
-    let calls = || pairs.iter().flat_map(|pair| &pair.calls);
-    let holders = calls().filter(|call| call.accepted() && (index..u64::MAX).contains(&call.end()));
-    let (since, holders) =
-        seen.majority(holders.filter_map(|call| Some((call.answered?, call.to))))?;
-    let later = calls().filter(|call| call.sent > since + APPLIES);
-    let later: Vec<u64> = later.filter_map(|call| call.request.commit).collect();
-    let commit = *later.iter().max()?;
-    (later.len() >= OFTEN && commit < index).then(|| {
-        let seen = format!(
-            "{} had accepted T{term}:i{index} by {}, so {} of {} servers have it, including S{leader}; \
-             but S{leader} still sends leaderCommit {commit}",
-            list(holders.iter().copied()),
-            at(since),
-            holders.len() + 1,
-            seen.run.servers
-        );
-        Diagnosis { seen, hint: COMMIT }
-    })
+    let mut early = evidence.events_of(leader).rev().filter(|it| it.at + APPLIES <= evidence.until);
+    let entry = early.find_map(|event| match event.what {
+        EventKind::Command { index, term: of, .. } if of == term.0 => Some(entry_id((index, of))),
+        _ => None,
+    })?;
+    let calls = pairs.iter().flat_map(|pair| &pair.calls).copied();
+    let has_it = |it: &&Exchange| {
+        it.was_accepted() && (entry.index..UNBOUNDED).contains(&it.request.reach())
+    };
+    let quorum = evidence.quorum(calls.clone().filter(has_it))?;
+    let later = calls.filter(|call| call.sent > quorum.at + APPLIES);
+    let commits: Vec<LogIndex> = later.filter_map(|call| call.request.commit()).collect();
+    let commit = commits.iter().max().filter(|it| **it < entry.index && commits.len() >= OFTEN)?;
+    Some(COMMIT.because(format!(
+        "{} had accepted {entry} by {}, so {} of {} servers have it, including {leader}; but \
+         {leader} still sends leaderCommit {}",
+        list(quorum.others.iter().copied()),
+        seconds(quorum.at),
+        quorum.others.len() + 1,
+        evidence.run.servers,
+        commit.0
+    )))
 }

@@ -1,12 +1,13 @@
 //! A snapshot that is saved separately from the log that it shortens (Raft 7).
 
-use crate::hints;
-use crate::messages::Method;
-use crate::model::{Event, EventKind, Role};
-use crate::rules::Act;
+use raftapi::{LogIndex, ServerId};
 
-use super::evidence::Seen;
-use super::{Diagnosis, Hint, at};
+use super::evidence::Evidence;
+use super::{Diagnosis, Hint};
+use crate::fields::Method;
+use crate::finding::Act;
+use crate::hints;
+use crate::model::{EventKind, Micros, Role, seconds};
 
 const ONE_SAVE: Hint = Hint::new(Role::Follower, Act::Save, hints::SNAPSHOT_SAVED);
 const DISCARDS: Hint = Hint::new(
@@ -15,85 +16,90 @@ const DISCARDS: Hint = Hint::new(
     "what snapshot() saves (7): lastIncludedIndex, lastIncludedTerm, and only the entries after them",
 );
 
-/// Finds a server that crashed after it had saved the shorter log, and before it saved the new snapshot.
-pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
-    (0..seen.run.servers)
-        .find_map(|server| torn(seen, server))
-        .or_else(|| never_saved(seen))
-        .or_else(|| never_shortened(seen))
+struct Save {
+    at: Micros,
+    /// The size of the Raft state.
+    bytes: usize,
+    has_new_snapshot: bool,
 }
 
-/// Finds a server that continues after a leader's snapshot when it restarts, although it has never saved that snapshot.
-fn never_saved(seen: &Seen) -> Option<Diagnosis> {
-    let server = *seen.run.verdict.as_ref()?.subject.servers.first()?;
-    let (started, index) = (seen.started(server), seen.applied(server).checked_sub(1)?);
-    let offers =
-        seen.calls.iter().filter(|call| call.to == server && call.method == Method::Install);
-    let arrived =
-        offers.filter(|call| call.end() == index).filter_map(|call| call.arrived).min()?;
-    let is_saved = seen.last_snapshot_save(server) >= Some(arrived);
-    (arrived < started && !is_saved).then(|| {
-        let seen = format!(
-            "S{server} received a snapshot up to i{index} at {} and did not save it, but continues after it since \
-             its restart at {}",
-            at(arrived),
-            at(started)
-        );
-        Diagnosis { seen, hint: ONE_SAVE }
+pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
+    evidence.servers().find_map(|server| torn_save(evidence, server)).or_else(|| {
+        let server = ServerId(*evidence.run.verdict.as_ref()?.subject.servers.first()?);
+        never_saved(evidence, server).or_else(|| never_shortened(evidence, server))
     })
 }
 
-/// Finds a server that saves snapshots, but whose Raft state does not get shorter with any of them.
-fn never_shortened(seen: &Seen) -> Option<Diagnosis> {
-    let server = *seen.run.verdict.as_ref()?.subject.servers.first()?;
-    let (mut before, mut found) = (0, None);
-    for event in seen.events_of(server) {
-        let EventKind::Saved { bytes, same, .. } = event.what else { continue };
-        if !same && bytes != before {
-            return None;
+/// Returns the saves among the first events of a server.
+fn saves(evidence: &Evidence, server: ServerId, events: usize) -> Vec<Save> {
+    let saves = evidence.events_of(server).take(events).filter_map(|event| match event.what {
+        EventKind::Saved { bytes, same, .. } => {
+            Some(Save { at: event.at, bytes, has_new_snapshot: !same })
         }
-        (before, found) = (bytes, if same { found } else { Some((at(event.at), bytes)) });
-    }
-    let (when, bytes) = found?;
-    let seen =
-        format!("S{server} saved a snapshot at {when}, but its Raft state stayed at {bytes} bytes");
-    Some(Diagnosis { seen, hint: DISCARDS })
+        _ => None,
+    });
+    saves.collect()
 }
 
-fn torn(seen: &Seen, server: usize) -> Option<Diagnosis> {
-    let events: Vec<&Event> = seen.events_of(server).collect();
-    let crash = events.iter().rposition(|event| event.what == EventKind::Crashed)?;
-    let mut saves = events[..crash].iter().rev().filter_map(|event| match event.what {
-        EventKind::Saved { bytes, same, .. } => Some((event.at, bytes, same)),
-        _ => None,
-    });
-    let ((when, bytes, same), (before, longer, _)) = (saves.next()?, saves.next()?);
-    if !same || bytes >= longer {
+/// Finds a server that continues after a leader's snapshot when it restarts, although it has never saved that snapshot.
+fn never_saved(evidence: &Evidence, server: ServerId) -> Option<Diagnosis> {
+    let started = evidence.started(server);
+    let index = LogIndex(evidence.applied(server).0.checked_sub(1)?);
+    let offers = evidence.calls_to(server).filter(|call| call.method == Method::Install);
+    let arrived =
+        offers.filter(|it| it.request.reach() == index).filter_map(|it| it.arrived).min()?;
+    if arrived >= started || evidence.last_snapshot_save(server) >= Some(arrived) {
         return None;
     }
-    let between = before..=when;
-    let handed = events[..crash].iter().rev().find_map(|event| match event.what {
-        EventKind::Snapshot { index } if between.contains(&event.at) => {
-            Some((index, "its service"))
-        }
+    Some(ONE_SAVE.because(format!(
+        "{server} received a snapshot up to {index} at {} and did not save it, but continues \
+         after it since its restart at {}",
+        seconds(arrived),
+        seconds(started)
+    )))
+}
+
+/// Finds a server that saves snapshots, but whose Raft state does not get shorter with any of them.
+fn never_shortened(evidence: &Evidence, server: ServerId) -> Option<Diagnosis> {
+    let saves = saves(evidence, server, usize::MAX);
+    let Save { at, bytes, .. } = saves.iter().rfind(|save| save.has_new_snapshot)?;
+    let sizes_before = [0].into_iter().chain(saves.iter().map(|save| save.bytes));
+    if saves.iter().zip(sizes_before).any(|(it, before)| it.has_new_snapshot && it.bytes != before)
+    {
+        return None;
+    }
+    let when = seconds(*at);
+    let text =
+        format!("{server} saved a snapshot at {when}, but its Raft state stayed at {bytes} bytes");
+    Some(DISCARDS.because(text))
+}
+
+/// Finds a server that crashed after it had saved the shorter log, and before it saved the new snapshot.
+fn torn_save(evidence: &Evidence, server: ServerId) -> Option<Diagnosis> {
+    let events: Vec<_> = evidence.events_of(server).collect();
+    let crash = events.iter().rposition(|event| event.what == EventKind::Crashed)?;
+    let [.., before, last] = &saves(evidence, server, crash)[..] else { return None };
+    if last.has_new_snapshot || last.bytes >= before.bytes {
+        return None;
+    }
+    let between = before.at..=last.at;
+    let own = events[..crash].iter().rev().find_map(|event| match event.what {
+        EventKind::Snapshot { index } if between.contains(&event.at) => Some(LogIndex(index)),
         _ => None,
     });
-    let sent = || {
-        let last = seen.calls.iter().rfind(|call| {
-            call.to == server
-                && call.method == Method::Install
-                && call.request.snapshot.is_some()
-                && call.arrived.is_some_and(|at| between.contains(&at))
-        });
-        Some((last?.request.snapshot?.0, "its leader"))
+    let calls = evidence.calls_to(server).rev().filter(|call| call.method == Method::Install);
+    let mut arrived = calls.filter(|call| call.arrived.is_some_and(|at| between.contains(&at)));
+    let (index, whose) = match own {
+        Some(index) => (index, "its service"),
+        None => (arrived.find_map(|call| call.request.snapshot())?.index, "its leader"),
     };
-    let (index, whose) = handed.or_else(sent)?;
-    let seen = format!(
-        "S{server} received a snapshot up to i{index} from {whose}; at {} it saved a shorter Raft state \
-         ({bytes} bytes instead of {longer}) without that snapshot, and crashed at {}, before the \
-         next save",
-        at(when),
-        at(events[crash].at)
-    );
-    Some(Diagnosis { seen, hint: ONE_SAVE })
+    Some(ONE_SAVE.because(format!(
+        "{server} received a snapshot up to {index} from {whose}; at {} it saved a shorter Raft \
+         state ({} bytes instead of {}) without that snapshot, and crashed at {}, before the next \
+         save",
+        seconds(last.at),
+        last.bytes,
+        before.bytes,
+        seconds(events[crash].at)
+    )))
 }

@@ -1,12 +1,13 @@
 //! Commands that take long, though they are applied in the end.
 
-use crate::hints;
-use crate::messages::Method;
-use crate::model::{Event, EventKind, Micros, Role};
-use crate::rules::Act;
+use raftapi::{EntryId, ServerId};
 
-use super::evidence::Seen;
+use super::evidence::Evidence;
 use super::{Diagnosis, Hint, span};
+use crate::fields::{Method, entry_id};
+use crate::finding::Act;
+use crate::hints;
+use crate::model::{EventKind, Micros, Role};
 
 /// Number of commands that are examined, from the last one back.
 const LAST: usize = 100;
@@ -28,54 +29,61 @@ const APPLIED: Hint = Hint::new(
      applied immediately, not when a polling loop wakes up the next time",
 );
 
-/// Reports how long commands took, and where that time went, if they were slow.
-pub(super) fn diagnose(seen: &Seen) -> Option<Diagnosis> {
-    let commands = seen.run.events.iter().rev().filter_map(|event| match event.what {
-        EventKind::Command { index, term, .. } => times_of(seen, event, (index, term)),
-        _ => None,
-    });
-    let times: Vec<[Micros; 3]> = commands.take(LAST).collect();
-    let count = times.len() as u64;
-    let parts = [0, 1, 2].map(|part| times.iter().map(|t| t[part]).sum::<u64>() / count.max(1));
-    let all = parts.iter().sum();
-    if count == 0 || all < SLOW {
-        return None;
-    }
-    let [sent, held, applied] = parts;
-    let hint = match sent.max(held).max(applied) {
-        most if most == sent => SENT,
-        most if most == held => HELD,
-        _ => APPLIED,
-    };
-    let [all, sent, held, applied] = [all, sent, held, applied].map(span);
-    let seen = format!(
-        "the last {count} commands took {all} on average, from start() until the leader applied them: {sent} \
-         until they were sent, then {held} until a majority had acknowledged them, then {applied} until they \
-         were applied"
-    );
-    Some(Diagnosis { seen, hint })
+/// Where the time of a command went.
+struct Phases {
+    /// From `start` until the leader sent it.
+    sending: Micros,
+    /// From then until a majority had acknowledged it.
+    replicating: Micros,
+    /// From then until the leader applied it.
+    applying: Micros,
 }
 
-/// Returns how long it took until the leader sent a command that it accepted at `start`, then until a majority had
-/// acknowledged it, and then until the leader applied it; `None` if it never did.
-fn times_of(seen: &Seen, start: &Event, (index, term): (u64, u64)) -> Option<[Micros; 3]> {
-    let began = start.at;
-    let later = &seen.run.events[seen.run.events.partition_point(|event| event.at < began)..];
-    let applied = later.iter().find(|event| {
-        event.server == start.server
-            && matches!(event.what, EventKind::Applied { index: i, term: t, .. } if (i, t) == (index, term))
-    })?;
-    let first = seen.calls.partition_point(|call| call.sent < began);
-    let until = seen.calls.partition_point(|call| call.sent <= applied.at);
-    let calls = seen.calls[first..until].iter().filter(|call| {
-        Some(call.from) == start.server
-            && call.method == Method::Append
-            && call.request.term == Some(term)
-            && call.request.prev.is_some_and(|(prev, _)| prev < index)
-            && call.end() >= index
+/// Reports how long commands took, and where that time went, if they were slow.
+pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
+    let commands = evidence.run.events.iter().rev().filter_map(|event| match event.what {
+        EventKind::Command { index, term, .. } => {
+            phases(evidence, ServerId(event.server?), event.at, entry_id((index, term)))
+        }
+        _ => None,
+    });
+    let commands: Vec<Phases> = commands.take(LAST).collect();
+    let count = commands.len() as u64;
+    let average =
+        |of: fn(&Phases) -> Micros| commands.iter().map(of).sum::<u64>().checked_div(count);
+    let sending = average(|phases| phases.sending)?;
+    let replicating = average(|phases| phases.replicating)?;
+    let applying = average(|phases| phases.applying)?;
+    let all = sending + replicating + applying;
+    let hint = match sending.max(replicating).max(applying) {
+        _ if all < SLOW => return None,
+        most if most == sending => SENT,
+        most if most == replicating => HELD,
+        _ => APPLIED,
+    };
+    let [all, sending, replicating, applying] = [all, sending, replicating, applying].map(span);
+    Some(hint.because(format!(
+        "the last {count} commands took {all} on average, from start() until the leader applied \
+         them: {sending} until they were sent, then {replicating} until a majority had \
+         acknowledged them, then {applying} until they were applied"
+    )))
+}
+
+/// Returns the phases of a command that a leader accepted when it `began`; `None` if it never applied it.
+fn phases(evidence: &Evidence, leader: ServerId, began: Micros, entry: EntryId) -> Option<Phases> {
+    let events = &evidence.run.events;
+    let later = events[events.partition_point(|event| event.at < began)..].iter();
+    let applied = later.filter(|event| event.server == Some(leader.0)).find(|event| {
+        matches!(event.what, EventKind::Applied { index, term, .. } if entry_id((index, term)) == entry)
+    })?.at;
+    let first = evidence.calls.partition_point(|call| call.sent < began);
+    let until = evidence.calls.partition_point(|call| call.sent <= applied);
+    let calls = evidence.calls[first..until].iter().filter(|call| {
+        (call.from, call.method, call.request.term()) == (leader, Method::Append, Some(entry.term))
+            && call.prev_index().is_some_and(|prev| prev < entry.index)
+            && call.request.reach() >= entry.index
     });
     let sent = calls.clone().next()?.sent;
-    let (held, _) = seen.majority(calls.filter_map(|call| Some((call.answered?, call.to))))?;
-    let held = held.min(applied.at);
-    Some([sent - began, held - sent, applied.at - held])
+    let stored = evidence.quorum(calls)?.at.min(applied);
+    Some(Phases { sending: sent - began, replicating: stored - sent, applying: applied - stored })
 }

@@ -1,256 +1,313 @@
 //! Rules for servers that commit and apply entries.
 
-use crate::hints;
-use crate::model::{Extension, Micros, Role};
-use crate::replay::{Server, State};
-use crate::table::Table;
+use std::collections::BTreeMap;
 
+use raftapi::{EntryId, LogIndex, ServerId};
+
+use super::persistence::report_unsaved_own_copy;
 use super::snapshots::Snapshots;
-use super::{Act, Context, Rule};
-use crate::messages::{Message, Method, Way};
+use super::{Act, Context, Moment, Rule};
+use crate::fields::Method;
+use crate::hints;
+use crate::messages::{Message, Way, majority};
+use crate::model::{Extension, Micros};
+use crate::replay::{Server, State};
 
 /// A leader that knows that a majority has an entry commits it within this time.
 const COMMIT_LIMIT: Micros = 200_000;
 
 #[derive(Default)]
 pub(super) struct Commits {
-    /// For each applied index: the entry's term, the command, and the first server that applied it.
-    applied: Table<u64, (u64, String, usize)>,
+    /// What was first applied at each index.
+    applied: BTreeMap<LogIndex, Applied>,
     /// The index that each server applied last since it started.
-    last_applied: Table<usize, u64>,
+    last_applied: BTreeMap<ServerId, LogIndex>,
     /// The last index of the snapshot that each server delivered last.
-    last_installed: Table<usize, u64>,
+    last_installed: BTreeMap<ServerId, LogIndex>,
     /// The highest index that a leader has committed.
-    by_leaders: u64,
-    /// For each leader, an index that it could commit but has not: the index, since when, and at which event.
-    idle: Table<usize, (u64, Micros, usize)>,
+    by_leaders: LogIndex,
+    committable: BTreeMap<ServerId, Committable>,
+}
+
+struct Applied {
+    entry: EntryId,
+    command: String,
+    by: ServerId,
+}
+
+/// An entry that a leader could commit, but has not.
+#[derive(Clone, Copy)]
+struct Committable {
+    index: LogIndex,
+    since: Moment,
 }
 
 impl Commits {
-    pub(super) fn started(&mut self, server: usize) {
+    pub(super) fn on_start(&mut self, server: ServerId) {
         self.last_applied.remove(&server);
-        self.idle.remove(&server);
+        self.committable.remove(&server);
     }
 
-    /// Returns the term of the entry that was applied at this index.
-    pub(super) fn term_at(&self, index: u64) -> Option<u64> {
-        self.applied.get(&index).map(|(term, ..)| *term)
+    pub(super) fn applied_at(&self, index: LogIndex) -> Option<EntryId> {
+        self.applied.get(&index).map(|applied| applied.entry)
     }
 
-    pub(super) fn installed(&mut self, context: &mut Context, index: u64) {
+    pub(super) fn on_install(&mut self, context: &mut Context, index: LogIndex) {
         let server = context.server;
         self.last_installed.insert(server, index);
         if let Some(last) = self.last_applied.insert(server, index).filter(|last| *last > index) {
             let text = format!(
-                "S{server} installs a snapshot up to i{index}, but has already applied i{last}"
+                "{server} installs a snapshot up to {index}, but has already applied {last}"
             );
-            context.report(Rule::InOrder, Act::Install, Some(index), text);
+            context.report(Rule::InOrder, Act::Install, text).index(index);
         }
     }
 
-    pub(super) fn applied(&mut self, context: &mut Context, index: u64, term: u64, command: &str) {
+    pub(super) fn on_apply(&mut self, context: &mut Context, entry: EntryId, command: &str) {
         let server = context.server;
-        if let Some(last) = self.last_applied.insert(server, index)
-            && index != last + 1
+        let EntryId { term, index } = entry;
+        if let Some(last) = self.last_applied.insert(server, index).filter(|it| it.next() != index)
         {
-            let text = format!("S{server} applies i{index} after i{last}");
-            let found = context.report(Rule::InOrder, Act::Apply, Some(index), text);
-            found.term = term;
-            if self.last_installed.get(&server) == Some(&last) {
-                found.hint = hints::SNAPSHOT_ORDER;
-            }
+            let text = format!("{server} applies {index} after {last}");
+            let follows_snapshot = self.last_installed.get(&server) == Some(&last);
+            let hint = if follows_snapshot { hints::SNAPSHOT_ORDER } else { hints::APPLIES };
+            context.report(Rule::InOrder, Act::Apply, text).index(index).term(term).hint(hint);
         }
-        let (of, other, by) = self.applied.or_insert(index, (term, command.to_owned(), server));
-        if (*of, other.as_str()) != (term, command) {
+        let own = || Applied { entry, command: command.to_owned(), by: server };
+        let first = self.applied.entry(index).or_insert_with(own);
+        if first.entry != entry || first.command != command {
             let text = format!(
-                "S{server} applies {command} of T{term} at i{index}, where S{by} applied {other} of T{of}"
+                "{server} applies {command} of {term} at {index}, where {} applied {} of {}",
+                first.by, first.command, first.entry.term
             );
-            context.report(Rule::StateMachineSafety, Act::Apply, Some(index), text).term = term;
+            context.report(Rule::StateMachineSafety, Act::Apply, text).index(index).term(term);
         }
     }
 
-    /// Checks the term with which a leader names an entry that it has applied. A wrong one is harmless if it is meant to
-    /// be rejected, so this applies only to runs that failed.
-    pub(super) fn previous(&self, context: &mut Context, message: &Message, snapshots: &Snapshots) {
-        let Message { server, other, way, ref request, .. } = *message;
-        if way == Way::RequestLeaves
-            && context.run.verdict.is_some()
-            && let Some((index, sent)) = request.prev
-            && self.last_applied.get(&server) >= Some(&index)
-            && context.past.newest.get(&server) <= request.term.as_ref()
-            && let Some(term) = self.term_at(index).filter(|term| *term != sent)
-        {
-            let is_base = snapshots.one_ends_at(index);
-            let which = if is_base { ", the last one in a snapshot," } else { "" };
-            let text = format!(
-                "S{server} sends S{other} prevLogIndex {index} with prevLogTerm {sent}, but that entry{which} has T{term}"
-            );
-            // Only a view shows whether the snapshot was labelled correctly.
-            let act =
-                if is_base && !context.run.shows(server) { Act::Snapshot } else { Act::Request };
-            context.report(Rule::Consistency, act, Some(index), text);
-        }
-    }
-
-    pub(super) fn state(&mut self, context: &mut Context, old: &State) {
-        let (server, new) = (context.server, context.memory());
-        let (commit, last) = (new.commit, new.last().0);
-        if new.role == Role::Leader {
-            self.could(context);
-        } else {
-            self.idle.remove(&server);
-        }
-        if commit <= old.commit {
+    /// Checks the term with which a leader names an entry that it has applied.
+    pub(super) fn check_prev_term(
+        &self,
+        context: &mut Context,
+        message: &Message,
+        snapshots: &Snapshots,
+    ) {
+        let Message { server, other, .. } = *message;
+        let (Way::RequestLeaves, Some(prev)) = (message.way, message.request.prev()) else {
+            return;
+        };
+        // A wrong term is harmless if the request is meant to be rejected.
+        if context.run.verdict.is_none() {
             return;
         }
-        if commit > last {
-            let text = format!("S{server} commits up to i{commit}, but its log ends at i{last}");
-            context.report(Rule::Stored, Act::Commit, Some(last + 1), text);
+        // A deposed leader, or one that has not applied that far, may have another entry there.
+        if Some(context.history().newest_term) > message.request.term()
+            || self.last_applied.get(&server) < Some(&prev.index)
+        {
+            return;
         }
-        let restarted = old.term == 0;
-        // Installing a snapshot may also raise the commit index.
-        let own = commit > new.base.0 || old.base == new.base;
-        if new.role == Role::Leader && own {
-            counts(context);
+        let Some(applied) = self.applied_at(prev.index).filter(|it| *it != prev) else { return };
+        let ends_snapshot = snapshots.one_ends_at(prev.index);
+        let which = if ends_snapshot { ", the last one in a snapshot," } else { "" };
+        let text = format!(
+            "{server} sends {other} prevLogIndex {} with prevLogTerm {}, but that entry{which} has {}",
+            prev.index.0, prev.term.0, applied.term
+        );
+        // Only a view shows whether the snapshot was labelled correctly.
+        let act = if ends_snapshot && !context.has_view() { Act::Snapshot } else { Act::Request };
+        context.report(Rule::Consistency, act, text).index(prev.index);
+    }
+
+    pub(super) fn on_state(&mut self, context: &mut Context, old: &State) {
+        let server = context.server;
+        let new = context.memory();
+        let commit = new.commit();
+        self.note_committable(context);
+        if commit <= old.commit() {
+            return;
+        }
+        let last = new.last_entry().index;
+        if commit > last {
+            let text = format!("{server} commits up to {commit}, but its log ends at {last}");
+            context.report(Rule::Stored, Act::Commit, text).index(last.next());
+        }
+
+        // Installing a snapshot may also raise the commit index, and a restart may restore it.
+        let installs = commit <= new.snapshot().index && old.base != new.base;
+        let restarts = old.term == 0;
+        if new.leads() && !installs {
+            check_replicas(context);
             self.by_leaders = self.by_leaders.max(commit);
-        } else if old.role == Role::Leader {
+        } else if old.leads() {
             // It may have committed before it stepped down.
             self.by_leaders = self.by_leaders.max(commit);
-        } else if own && new.role != Role::Leader && commit > self.by_leaders && !restarted {
+        } else if commit > self.by_leaders && !installs && !restarts {
+            let most = self.by_leaders;
             let text = format!(
-                "S{server} commits up to i{commit}, but no leader has committed more than i{}",
-                self.by_leaders
+                "{server} commits up to {commit}, but no leader has committed more than {most}"
             );
-            context.report(Rule::Stored, Act::Commit, Some(commit), text);
+            context.report(Rule::Stored, Act::Commit, text).index(commit);
         }
-        agrees(context, old);
+        check_same_entries(context, old);
     }
 
-    /// Notes whether this leader could commit more than it has.
-    fn could(&mut self, context: &Context) {
-        let (server, new) = (context.server, context.memory());
-        let mut stored: Vec<u64> = new.followers.iter().map(|(.., matched)| *matched).collect();
-        stored.push(new.last().0);
-        stored.sort_unstable();
-        let Some(place) = stored.len().checked_sub(context.majority()) else { return };
-        let index = stored[place];
-        if index <= new.commit || new.term_at(index) != Some(new.term) {
-            self.idle.remove(&server);
-        } else if self.idle.get(&server).is_none_or(|(since, ..)| *since <= new.commit) {
-            self.idle.insert(server, (index, context.at, context.event));
+    /// Notes whether this server leads, and could commit more than it has.
+    fn note_committable(&mut self, context: &Context) {
+        let server = context.server;
+        let new = context.memory();
+        let copies = new.followers().map(|it| it.matched).chain([new.last_entry().index]);
+        let index = highest_index_on(majority(context.run), copies);
+        let is_of_own_term = new.entry(index).is_some_and(|entry| entry.term == new.term());
+        if !new.leads() || index <= new.commit() || !is_of_own_term {
+            self.committable.remove(&server);
+        } else if self.committable.get(&server).is_none_or(|it| it.index <= new.commit()) {
+            self.committable.insert(server, Committable { index, since: context.now() });
         }
     }
 
-    pub(super) fn message(&mut self, context: &mut Context, message: &Message) {
-        let (server, memory) = (context.server, context.memory());
-        let term = memory.term;
-        if let Some((index, since, event)) = self.idle.get(&server).copied()
-            && since + COMMIT_LIMIT < context.at
-            && memory.role == Role::Leader
-        {
-            self.idle.remove(&server);
-            let holders = memory.followers.iter().filter(|(.., matched)| *matched >= index);
-            let holders: Vec<String> = holders.map(|(peer, ..)| format!("S{peer}")).collect();
-            let text = format!(
-                "S{server} leads T{term} and knows that T{term}:i{index} is on {} and itself, a majority, but does not commit it",
-                holders.join(", ")
-            );
-            let place = (since, event, server);
-            context.report_at(place, Rule::Progress, Act::Commit, Some(index), text);
+    pub(super) fn on_message(&mut self, context: &mut Context, message: &Message) {
+        self.check_leader_commits(context);
+        match (message.method, message.way, message.request.commit()) {
+            (Method::Append, Way::RequestLeaves, Some(commit)) => {
+                self.by_leaders = self.by_leaders.max(commit);
+            }
+            (Method::Append, Way::ReplyLeaves, Some(commit)) => {
+                check_follower_commits(context, message, commit);
+            }
+            _ => {}
         }
-        let request = &message.request;
-        if message.way == Way::RequestLeaves && message.method == Method::Append {
-            self.by_leaders = self.by_leaders.max(request.commit.unwrap_or(0));
+    }
+
+    fn check_leader_commits(&mut self, context: &mut Context) {
+        let server = context.server;
+        let memory = context.memory();
+        let term = memory.term();
+        let Some(&Committable { index, since }) = self.committable.get(&server) else { return };
+        if context.at <= since.at + COMMIT_LIMIT {
+            return;
         }
-        if let (Some(commit), Some(end)) = (request.commit, request.end())
-            && message.way == Way::ReplyLeaves
-            && message.method == Method::Append
-            && message.reply.success == Some(true)
-            && request.term == Some(term)
-            && memory.commit < commit.min(end)
-            && !context.past.unobserved.contains_key(&server)
-            && !context.turns_out(|change| change.commit >= Some(commit.min(end)))
-        {
-            let text = format!(
-                "S{server} learns from S{0} that i{commit} is committed, and its log equals S{0}'s up to i{end}, but it commits only up to i{1}",
-                message.other, memory.commit
-            );
-            context.report(Rule::Progress, Act::Commit, Some(commit.min(end)), text);
-        }
+        self.committable.remove(&server);
+        let holders = memory.followers().filter(|follower| follower.matched >= index);
+        let holders =
+            holders.map(|follower| follower.id.to_string()).collect::<Vec<_>>().join(", ");
+        let text = format!(
+            "{server} leads {term} and knows that {term}:{index} is on {holders} and itself, a \
+             majority, but does not commit it"
+        );
+        context.report_at(since, Rule::Progress, Act::Commit, text).index(index);
+    }
+}
+
+/// Returns the highest index that `count` of the logs with these last indexes have.
+pub(super) fn highest_index_on(count: usize, ends: impl Iterator<Item = LogIndex>) -> LogIndex {
+    let mut ends: Vec<LogIndex> = ends.collect();
+    ends.sort_unstable();
+    ends.len().checked_sub(count).map(|place| ends[place]).unwrap_or_default()
+}
+
+/// Checks that a follower that accepts a request commits what the request allows.
+fn check_follower_commits(context: &mut Context, message: &Message, leader_commit: LogIndex) {
+    let Message { server, other, .. } = *message;
+    let memory = context.memory();
+    let Some(end) = message.request.end_index() else { return };
+    let due = leader_commit.min(end);
+    let accepts = message.reply.success == Some(true) && message.request.term == Some(memory.term);
+    if !accepts || memory.commit() >= due {
+        return;
+    }
+    if context.history().unobserved_since.is_some()
+        || context.change_may_be_hidden_by_lock(|change| change.commit >= Some(due.0))
+    {
+        return;
+    }
+    let text = format!(
+        "{server} learns from {other} that {leader_commit} is committed, and its log equals \
+         {other}'s up to {end}, but it commits only up to {}",
+        memory.commit()
+    );
+    context.report(Rule::Progress, Act::Commit, text).index(due);
+}
+
+pub(super) fn check_commit_is_kept(context: &mut Context, old: &State) {
+    let new = context.memory();
+    let before = old.commit();
+    if new.commit() < before {
+        let act = if new.base == old.base { Act::Commit } else { Act::Install };
+        let text = format!(
+            "{} moves its commit index back from {before} to {}",
+            context.server,
+            new.commit()
+        );
+        context.report(Rule::OnlyForward, act, text).index(before);
     }
 }
 
 /// Checks that a server commits the entries that its leader has, and that others have committed.
-fn agrees(context: &mut Context, old: &State) {
-    let (server, new) = (context.server, context.memory());
-    let leader = context.leader();
-    let clash = new.committed_since(old).find_map(|index| {
-        let (own, theirs) = (new.term_at(index)?, leader?.1.term_at(index)?);
-        (own != theirs).then_some((index, own, theirs))
-    });
-    if let (Some((index, own, theirs)), Some((leader, _))) = (clash, leader) {
-        let text = format!(
-            "S{server} commits T{own}:i{index}, where S{leader}, the leader of T{}, has an entry of T{theirs}",
-            new.term
-        );
-        context.report(Rule::StateMachineSafety, Act::Commit, Some(index), text);
+fn check_same_entries(context: &mut Context, old: &State) {
+    let server = context.server;
+    let new = context.memory();
+    for own in new.committed_since(old) {
+        if let Some((leader, leaders_state)) = context.leader()
+            && let Some(theirs) = leaders_state.entry(own.index).filter(|theirs| *theirs != own)
+        {
+            let text = format!(
+                "{server} commits {own}, where {leader}, the leader of {}, has an entry of {}",
+                new.term(),
+                theirs.term
+            );
+            context.report(Rule::StateMachineSafety, Act::Commit, text).index(own.index);
+            break;
+        }
     }
-    let clash = new.committed_since(old).find_map(|index| {
-        let (own, (term, by, _)) = (new.term_at(index)?, *context.past.committed.get(&index)?);
-        (own != term).then_some((index, own, term, by))
-    });
-    if let Some((index, own, term, by)) = clash {
-        let text = format!(
-            "S{server} commits T{own}:i{index}, but S{by} had committed an entry of T{term} there"
-        );
-        context.report(Rule::StateMachineSafety, Act::Commit, Some(index), text);
+    for own in new.committed_since(old) {
+        if let Some(first) = context.past.committed.get(&own.index).filter(|it| it.entry != own) {
+            let text = format!(
+                "{server} commits {own}, but {} had committed an entry of {} there",
+                first.by, first.entry.term
+            );
+            context.report(Rule::StateMachineSafety, Act::Commit, text).index(own.index);
+            break;
+        }
     }
 }
 
 /// Checks that a leader commits an entry of its own term that is on a majority.
-fn counts(context: &mut Context) {
-    let (server, new) = (context.server, context.memory());
-    let index = new.commit;
-    let Some(term) = new.term_at(index) else { return };
-    if term != new.term {
-        let text = format!(
-            "S{server} leads T{} and commits up to i{index}, an entry of T{term}",
-            new.term
-        );
-        context.report(Rule::OwnTerm, Act::Commit, Some(index), text);
+fn check_replicas(context: &mut Context) {
+    let Context { run, past, server, .. } = *context;
+    let new = context.memory();
+    let Some(entry @ EntryId { term, index }) = new.entry(new.commit()) else { return };
+    if term != new.term() {
+        let text =
+            format!("{server} leads {} and commits up to {index}, an entry of {term}", new.term());
+        context.report(Rule::OwnTerm, Act::Commit, text).index(index);
     }
-    let servers = &context.past.replay.servers;
-    let saves = |peer: &Server| peer.disk.as_ref().map(|disk| disk.holds(index, term));
-    let stores = |peer: &&Server| peer.memory.holds(index, term) || saves(peer) == Some(true);
-    let copies = servers.iter().filter(stores).count();
-    if copies < context.majority() {
+    let copies = past.replay.servers.iter().filter(|peer| stores(peer, entry)).count();
+    let needs_own_copy =
+        copies == majority(run) && !run.extensions.contains(&Extension::Membership);
+    if copies < majority(run) {
         let text = format!(
-            "S{server} commits T{term}:i{index}, which only {copies} of {} servers hold",
-            servers.len()
+            "{server} commits {entry}, which only {copies} of {} servers hold",
+            run.servers
         );
-        miscounts(context, index, text);
-    } else if copies == context.majority()
-        && !context.run.extensions.contains(&Extension::Membership)
-        && saves(&servers[server]) == Some(false)
-    {
-        let text = format!(
-            "S{server} commits T{term}:i{index} and counts its own copy, which it has not saved"
-        );
-        context.report(Rule::Persistence, Act::Save, Some(index), text);
+        report_miscount(context, index, text);
+    } else if needs_own_copy && context.disk().is_some_and(|disk| !disk.contains(entry)) {
+        report_unsaved_own_copy(context, entry);
     }
 }
 
+/// Returns `true` if a server has an entry. While its lock is held, only its disk may show that.
+pub(super) fn stores(server: &Server, entry: EntryId) -> bool {
+    server.memory.contains(entry) || server.disk.as_ref().is_some_and(|disk| disk.contains(entry))
+}
+
 /// Reports a commit without a majority, and the outdated reply that explains it, if there is one.
-pub(super) fn miscounts(context: &mut Context, index: u64, text: String) {
-    let outdated = context.past.outdated.get(&(context.server, context.memory().term));
-    let (act, text) = match outdated
-        .filter(|request| request.end() >= Some(index))
-        .and_then(|request| request.term)
+pub(super) fn report_miscount(context: &mut Context, index: LogIndex, text: String) {
+    if let Some(request) = context.history().outdated_successes.get(&context.memory().term())
+        && request.end_index() >= Some(index)
+        && let Some(term) = request.term()
     {
-        Some(term) => {
-            (Act::Progress, format!("{text}; a reply to its request of T{term} does not count"))
-        }
-        None => (Act::Commit, text),
-    };
-    context.report(Rule::Stored, act, Some(index), text);
+        let text = format!("{text}; a reply to its request of {term} does not count");
+        context.report(Rule::Stored, Act::Progress, text).index(index);
+    } else {
+        context.report(Rule::Stored, Act::Commit, text).index(index);
+    }
 }

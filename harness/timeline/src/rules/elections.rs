@@ -1,14 +1,15 @@
 //! Rules for voters, candidates and new leaders.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use raftapi::{EntryId, ServerId, Term};
+
+use super::{Act, Context, Leaders, Moment, Rule, SOON};
+use crate::fields::Method;
 use crate::hints;
+use crate::messages::{Message, Way, majority};
 use crate::model::{Micros, Role};
 use crate::replay::State;
-use crate::table::Table;
-
-use super::{Act, Context, Rule, SOON};
-use crate::messages::{Message, Method, Way};
 
 /// A leader that has received answers from a majority within this time has no reason to step down. Some leaders check
 /// this only once per election timeout, so it is less than the shortest election timeout.
@@ -20,156 +21,207 @@ const LED: Micros = 1_000_000;
 #[derive(Default)]
 pub(super) struct Elections {
     /// For each term and candidate, the servers that were seen to vote for it.
-    votes: Table<(u64, usize), BTreeSet<usize>>,
-    /// Servers that have learned of a newer term and have not entered it: the term, when, at which event, and the
-    /// text to report.
-    owes: Table<usize, (u64, Micros, usize, String)>,
+    voters: BTreeMap<(Term, ServerId), BTreeSet<ServerId>>,
+    unadopted_terms: BTreeMap<ServerId, NewerTerm>,
     /// When each server was last elected.
-    elected: Table<usize, Micros>,
+    elected: BTreeMap<ServerId, Micros>,
+}
+
+/// A term of which a server has learned from a reply, and which it has not entered yet.
+struct NewerTerm {
+    term: Term,
+    learned: Moment,
+    /// What to report if it never does.
+    text: String,
 }
 
 impl Elections {
-    pub(super) fn state(&mut self, context: &mut Context, old: &State) {
-        let (server, new) = (context.server, context.memory());
+    pub(super) fn on_state(&mut self, context: &mut Context, old: &State) {
+        let server = context.server;
+        let new = context.memory();
         if new.term > old.term || new.role != old.role {
-            self.owes.retain(|debtor, owed| *debtor != server || owed.0 > new.term);
+            self.unadopted_terms.retain(|of, newer| *of != server || newer.term > new.term());
         }
-        self.voting(context, old);
+        self.check_vote(context, old);
         if new.is_elected_since(old) {
             self.elected.insert(server, context.at);
-            self.elected(context);
+            check_only_leader(context, &context.past.leaders, new.term());
+            let votes = self.voters.get(&(new.term(), server)).map_or(0, BTreeSet::len);
+            check_enough_votes(context, new.term(), votes);
+            check_leader_is_complete(context);
         }
-        if old.role == Role::Leader && new.role != Role::Leader && old.term == new.term {
-            self.steps_down(context);
+        if old.leads() && !new.leads() && old.term == new.term {
+            self.check_stepdown(context);
         }
     }
 
     /// Reports a leader that steps down in its own term without a reason.
-    fn steps_down(&self, context: &mut Context) {
-        let (server, at, term) = (context.server, context.at, context.memory().term);
+    fn check_stepdown(&self, context: &mut Context) {
+        let Context { run, server, at, .. } = *context;
         // A reply that has just arrived may not have been handled yet.
         let lately = at.saturating_sub(LATELY)..at.saturating_sub(SOON);
-        let answers =
-            |peer: &usize| *peer != server && context.past.answered(server, *peer, lately.clone());
+        let others = (0..run.servers).map(ServerId).filter(|peer| *peer != server);
+        let answers = others.filter(|peer| context.history().was_answered(*peer, &lately)).count();
         let why = if self.elected.get(&server).is_some_and(|elected| elected + LATELY > at) {
             "it has just been elected"
-        } else if (0..context.run.servers).filter(answers).count() + 1 >= context.majority() {
+        } else if answers + 1 >= majority(run) {
             "a majority answers it"
         } else {
             return;
         };
+        let term = context.memory().term();
         let text = format!(
-            "S{server} leads T{term} and steps down, although no server leads a newer term and {why}"
+            "{server} leads {term} and steps down, although no server leads a newer term and {why}"
         );
-        context.report(Rule::Elections, Act::Stepdown, None, text);
+        context.report(Rule::Elections, Act::Stepdown, text);
     }
 
-    fn voting(&mut self, context: &mut Context, old: &State) {
-        let (server, new) = (context.server, context.memory());
-        let term = new.term;
-        if new.role == Role::Candidate && term > old.term && new.vote != Some(server) {
-            let whom = new.vote.map_or("has not voted for itself".to_owned(), |vote| {
-                format!("has voted for S{vote}")
-            });
-            let text = format!("S{server} asks for votes in T{term}, but {whom}");
-            context.report(Rule::OneVote, Act::Campaign, None, text);
+    fn check_vote(&mut self, context: &mut Context, old: &State) {
+        let server = context.server;
+        let new = context.memory();
+        let term = new.term();
+        if new.role == Role::Candidate && term > old.term() && new.vote() != Some(server) {
+            let but = match new.vote() {
+                Some(vote) => format!("has voted for {vote}"),
+                None => "has not voted for itself".to_owned(),
+            };
+            let text = format!("{server} asks for votes in {term}, but {but}");
+            context.report(Rule::OneVote, Act::Campaign, text);
         }
-        let Some(candidate) = new.vote else { return };
-        let kept = old.vote == new.vote && old.term < term && old.term > 0;
-        if kept && candidate != server && !context.past.asked.contains(&(term, candidate)) {
-            let text = format!(
-                "S{server} enters T{term} and keeps its vote for S{candidate} from T{}",
-                old.term
-            );
-            context.report(Rule::OneVote, Act::Term, None, text);
+        let Some(candidate) = new.vote() else { return };
+        let is_new_vote = self.voters.entry((term, candidate)).or_default().insert(server);
+        if candidate == server {
+            return;
         }
-        let first = self.votes.or_default((term, candidate)).insert(server);
-        let Some(rival) = context.past.replay.servers.get(candidate) else { return };
-        let ((index, own), (last, theirs)) = (new.last(), rival.memory.last());
-        if first
-            && candidate != server
-            && (rival.memory.term, rival.memory.role) == (term, Role::Candidate)
-            && (own, index) > (theirs, last)
+
+        // It may vote for the same candidate in two terms, but only if that one asks again.
+        let was_asked =
+            context.past.servers.get(candidate.0).is_some_and(|it| it.campaigns.contains(&term));
+        if old.vote == new.vote && (1..new.term).contains(&old.term) && !was_asked {
+            let before = old.term();
+            let text =
+                format!("{server} enters {term} and keeps its vote for {candidate} from {before}");
+            context.report(Rule::OneVote, Act::Term, text);
+        }
+        // Once the candidate has moved on, its log may differ from the one in its request.
+        if let Some(theirs) = context.past.replay.servers.get(candidate.0).map(|it| &it.memory)
+            && (theirs.term(), theirs.role) == (term, Role::Candidate)
+            && is_new_vote
         {
-            let text = format!(
-                "S{server} votes in T{term} for S{candidate}, whose log ends with T{theirs}:i{last}; its own ends with T{own}:i{index}"
-            );
-            context.report(Rule::BetterLog, Act::Vote, None, text);
+            let own = new.last_entry();
+            let vote = Vote { term, candidate, last_entry: theirs.last_entry() };
+            vote.check_up_to_date(context, own, || format!("its own ends with {own}"));
         }
     }
 
-    fn elected(&self, context: &mut Context) {
-        let (server, majority, new) = (context.server, context.majority(), context.memory());
-        let term = new.term;
-        let first = context.past.leaders[&term];
-        if first != server {
-            let text = format!("S{server} leads T{term}, which S{first} led");
-            context.report(Rule::ElectionSafety, Act::Elected, None, text);
-        }
-        let voters = self.votes.get(&(term, server)).map_or(0, BTreeSet::len);
-        if voters < majority {
-            let text = format!(
-                "S{server} leads T{term} with {voters} of the {majority} votes that it needs"
-            );
-            context.report(Rule::Majority, Act::Elected, None, text);
-        }
-        let mut committed = context.past.committed.iter();
-        let lost = committed.find(|(i, (of, _, when))| *when < term && !new.holds(**i, *of));
-        if let Some((index, (of, by, when))) = lost {
-            let text = format!(
-                "S{server} leads T{term} without T{of}:i{index}, which S{by} had committed in T{when}"
-            );
-            context.report(Rule::LeaderCompleteness, Act::Elected, Some(*index), text);
-        }
-    }
-
-    pub(super) fn message(&mut self, context: &mut Context, message: &Message) {
-        let (server, other, term) = (context.server, message.other, context.memory().term);
+    pub(super) fn on_message(&mut self, context: &mut Context, message: &Message) {
+        let Message { server, other, .. } = *message;
+        let term = context.memory().term();
         match message.way {
             Way::RequestLeaves => {
-                let late = |owed: &(u64, Micros, usize, String)| {
-                    owed.0 > term && context.at > owed.1 + SOON
-                };
-                if self.owes.get(&server).is_some_and(late)
-                    && let Some((_, at, event, text)) = self.owes.remove(&server)
+                // A request may have been prepared before the reply was handled.
+                let is_late = |it: &NewerTerm| it.term > term && context.at > it.learned.at + SOON;
+                if self.unadopted_terms.get(&server).is_some_and(is_late)
+                    && let Some(newer) = self.unadopted_terms.remove(&server)
                 {
-                    let place = (at, event, server);
-                    context.report_at(place, Rule::NewerTerm, Act::Term, None, text);
+                    context.report_at(newer.learned, Rule::NewerTerm, Act::Term, newer.text);
                 }
             }
             _ if message.method == Method::Other => {}
+            Way::RequestArrives => {}
             Way::ReplyLeaves => {
-                // If its lock was held, its term was last observed before it learned of the newer one.
-                let answers = message.reply.term.unwrap_or(term);
-                if let Some(asked) = message.request.term.filter(|asked| *asked > term.max(answers))
-                    && !heeds_its_leader(context, message)
-                {
-                    let text = format!(
-                        "S{server} receives a request from S{other}, which is in T{asked}, but stays in T{term}"
-                    );
-                    context.report(Rule::NewerTerm, act_of(message.method), None, text);
-                }
-                if answers < term && message.method.leads() && context.was_in_term(message) {
-                    let text = format!(
-                        "S{server} is in T{term}, but tells S{other} that it is in T{answers}"
-                    );
-                    context.report(Rule::NewerTerm, Act::Term, None, text).hint(hints::REPLY_TERM);
-                }
-                refusal(context, message);
+                check_term_of_reply(context, message);
+                check_refused_vote(context, message);
             }
             Way::ReplyArrives => {
-                if let Some(told) = message.reply.term.filter(|told| *told > term) {
-                    let text =
-                        format!("S{server} learns from S{other} of T{told}, but stays in T{term}");
-                    let owed = (told, context.at, context.event, text);
-                    self.owes.or_insert(server, owed);
-                }
+                let Some(newer) = message.reply.term().filter(|it| *it > term) else { return };
+                let text = format!("{server} learns from {other} of {newer}, but stays in {term}");
+                let newer = NewerTerm { term: newer, learned: context.now(), text };
+                self.unadopted_terms.entry(server).or_insert(newer);
             }
-            Way::RequestArrives => {}
         }
     }
 }
 
+/// A vote that a server has granted.
+pub(super) struct Vote {
+    pub(super) term: Term,
+    pub(super) candidate: ServerId,
+    /// The last entry of the candidate.
+    pub(super) last_entry: EntryId,
+}
+
+impl Vote {
+    /// The election restriction (Raft 5.4.1). `evidence` says how it is known that the voter has the entry `own`.
+    pub(super) fn check_up_to_date(
+        self,
+        context: &mut Context,
+        own: EntryId,
+        evidence: impl Fn() -> String,
+    ) {
+        let Vote { term, candidate, last_entry } = self;
+        if own > last_entry {
+            let vote = format!("{} votes in {term} for {candidate}", context.server);
+            let text = format!("{vote}, whose log ends with {last_entry}; {}", evidence());
+            context.report(Rule::BetterLog, Act::Vote, text).term(term);
+        }
+    }
+}
+
+/// Election Safety (Raft 5.2), for a server that leads this term.
+pub(super) fn check_only_leader(context: &mut Context, leaders: &Leaders, term: Term) {
+    if let Some(first) = leaders.rival(term, context.server) {
+        let text = format!("{} leads {term}, which {} led", context.server, first.server);
+        context.report(Rule::ElectionSafety, Act::Elected, text).term(term);
+    }
+}
+
+pub(super) fn check_enough_votes(context: &mut Context, term: Term, votes: usize) {
+    let server = context.server;
+    let needed = majority(context.run);
+    if votes < needed {
+        let text =
+            format!("{server} leads {term} with {votes} of the {needed} votes that it needs");
+        context.report(Rule::Majority, Act::Elected, text).term(term);
+    }
+}
+
+/// Leader Completeness (Raft 5.4).
+fn check_leader_is_complete(context: &mut Context) {
+    let server = context.server;
+    let new = context.memory();
+    let term = new.term();
+    let mut earlier = context.past.committed.values().filter(|commit| commit.term < term);
+    if let Some(lost) = earlier.find(|commit| !new.contains(commit.entry)) {
+        let text = format!(
+            "{server} leads {term} without {}, which {} had committed in {}",
+            lost.entry, lost.by, lost.term
+        );
+        context.report(Rule::LeaderCompleteness, Act::Elected, text).index(lost.entry.index);
+    }
+}
+
+/// Checks that a term does not decrease, in memory or on the disk.
+pub(super) fn check_term_is_kept(context: &mut Context, old: Term, new: Term) {
+    if new < old {
+        let text = format!("{} goes back from {old} to {new}", context.server);
+        context.report(Rule::OnlyForward, Act::Term, text).term(new);
+    }
+}
+
+pub(super) fn check_term_and_vote_are_kept(context: &mut Context, old: &State) {
+    let new = context.memory();
+    let term = new.term();
+    check_term_is_kept(context, old.term(), term);
+    if let Some(vote) = old.vote().filter(|_| term == old.term() && new.vote != old.vote) {
+        let now = new.vote().map_or("nobody".to_owned(), |vote| vote.to_string());
+        let text =
+            format!("{} voted for {vote} in {term}; now its vote is for {now}", context.server);
+        context.report(Rule::OneVote, Act::Vote, text);
+    }
+}
+
+/// Returns the step in which a server should enter the term of a request with this method.
 pub(super) fn act_of(method: Method) -> Act {
     match method {
         Method::Vote => Act::Term,
@@ -180,34 +232,59 @@ pub(super) fn act_of(method: Method) -> Act {
 
 /// Returns `true` if a server may ignore a candidate and its term: some implementations do while they hear from a
 /// leader, or lead themselves.
-pub(super) fn heeds_its_leader(context: &Context, message: &Message) -> bool {
-    message.method == Method::Vote
-        && message.reply.granted == Some(false)
-        && (hears_a_leader(context) || context.memory().role == Role::Leader)
+pub(super) fn may_ignore_candidate(context: &Context, message: &Message) -> bool {
+    is_refused_vote(message) && (hears_a_leader(context) || context.memory().leads())
+}
+
+fn is_refused_vote(message: &Message) -> bool {
+    message.method == Method::Vote && message.reply.granted == Some(false)
 }
 
 fn hears_a_leader(context: &Context) -> bool {
-    context.past.led.get(&context.server).is_some_and(|(at, _)| at + LED > context.at)
+    context.history().heard_leader.is_some_and(|last| last.at + LED > context.at)
+}
+
+fn check_term_of_reply(context: &mut Context, message: &Message) {
+    let Message { server, other, .. } = *message;
+    let term = context.memory().term();
+    // If its lock was held, its term was last observed before it learned of the newer one.
+    let replied = message.reply.term().unwrap_or(term);
+    if let Some(asked) = message.request.term().filter(|asked| *asked > term.max(replied))
+        && !may_ignore_candidate(context, message)
+    {
+        let text = format!(
+            "{server} receives a request from {other}, which is in {asked}, but stays in {term}"
+        );
+        context.report(Rule::NewerTerm, act_of(message.method), text);
+    }
+    if replied < term && message.method.is_of_leader() && context.was_in_term(message) {
+        let text = format!("{server} is in {term}, but tells {other} that it is in {replied}");
+        context.report(Rule::NewerTerm, Act::Term, text).hint(hints::REPLY_TERM);
+    }
 }
 
 /// Reports a vote that was refused without a reason.
-fn refusal(context: &mut Context, message: &Message) {
-    let (server, memory, other) = (context.server, context.memory(), message.other);
-    let ((index, own), term) = (memory.last(), memory.term);
-    if let Some((last, theirs)) = message.request.last
-        && message.method == Method::Vote
-        && message.reply.granted == Some(false)
-        && message.request.term == Some(term)
-        && memory.vote.is_none()
-        && memory.role == Role::Follower
-        && (theirs, last) >= (own, index)
-        && !hears_a_leader(context)
-        // A learner refuses, and so does a server that may have promised a lease before it restarted.
-        && context.run.extensions.is_empty()
-    {
-        let text = format!(
-            "S{server} refuses S{other} its vote in T{term}, although it has not voted, and S{other}'s log, up to T{theirs}:i{last}, is at least as up-to-date as its own, up to T{own}:i{index}"
-        );
-        context.report(Rule::BetterLog, Act::Vote, None, text);
+fn check_refused_vote(context: &mut Context, message: &Message) {
+    let Message { server, other, .. } = *message;
+    let memory = context.memory();
+    let term = memory.term();
+    let own = memory.last_entry();
+    let Some(theirs) = message.request.last().filter(|_| is_refused_vote(message)) else { return };
+    // The reasons of Figure 2.
+    if message.request.term() != Some(term) || memory.vote.is_some() || theirs < own {
+        return;
     }
+    // It may be loyal to a leader, or lead itself.
+    if memory.role != Role::Follower || hears_a_leader(context) {
+        return;
+    }
+    // A learner refuses, and so does a server that may have promised a lease before it restarted.
+    if !context.run.extensions.is_empty() {
+        return;
+    }
+    let text = format!(
+        "{server} refuses {other} its vote in {term}, although it has not voted, and {other}'s \
+         log, up to {theirs}, is at least as up-to-date as its own, up to {own}"
+    );
+    context.report(Rule::BetterLog, Act::Vote, text);
 }

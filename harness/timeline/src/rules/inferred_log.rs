@@ -2,25 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use crate::diagnosis::at;
-use crate::fields::{Entry, Words};
-use crate::hints;
-use crate::model::{Micros, Role};
+use raftapi::{EntryId, LogIndex};
 
-use super::{Act, Context, Rule};
+use super::{Act, Context, Moment, Rule};
+use crate::fields::Fields;
+use crate::hints;
+use crate::model::{Micros, Role, seconds};
 
 #[derive(Default)]
-pub(super) struct Holdings {
-    entries: BTreeMap<u64, Held>,
-    /// The steps in which the server rebuilt its log.
-    steps: Vec<Step>,
+pub(super) struct InferredLog {
+    entries: BTreeMap<LogIndex, Held>,
+    rebuilds: Vec<Rebuild>,
     /// When a restart last showed that the log was complete.
     complete: Micros,
 }
 
 #[derive(Clone, Copy)]
 struct Held {
-    term: u64,
+    entry: EntryId,
     /// When the server last showed that it has the entry.
     shown: Micros,
     /// When it first let another server rely on the entry.
@@ -29,164 +28,154 @@ struct Held {
     is_counted: bool,
 }
 
-struct Step {
-    place: (Micros, usize, usize),
+impl Held {
+    /// Returns what the server did that shows that it had the entry, and when.
+    fn evidence(&self) -> (&'static str, String) {
+        match self.acknowledged {
+            Some(at) if self.is_counted => ("committed", seconds(at)),
+            Some(at) => ("acknowledged", seconds(at)),
+            None => ("still had", seconds(self.shown)),
+        }
+    }
+}
+
+/// A step in which the server rebuilds its log, and so may damage it: a restart, or something with a snapshot.
+struct Rebuild {
+    when: Moment,
     role: Role,
     act: Act,
     does: String,
 }
 
-impl Holdings {
-    pub(super) fn term_at(&self, index: u64) -> Option<u64> {
-        self.entries.get(&index).map(|held| held.term)
+impl InferredLog {
+    pub(super) fn entry(&self, index: LogIndex) -> Option<EntryId> {
+        self.entries.get(&index).map(|held| held.entry)
     }
 
-    /// Returns `true` if the server had this entry before that time.
-    pub(super) fn had(&self, before: Micros, (index, term): Entry) -> bool {
-        self.entries.get(&index).is_some_and(|held| held.term == term && held.shown < before)
+    pub(super) fn had_before(&self, time: Micros, entry: EntryId) -> bool {
+        self.entries.get(&entry.index).is_some_and(|held| held.entry == entry && held.shown < time)
     }
 
-    pub(super) fn last(&self) -> Entry {
-        self.entries.last_key_value().map_or((0, 0), |(index, held)| (*index, held.term))
+    pub(super) fn last_entry(&self) -> EntryId {
+        self.entries.values().next_back().map(|held| held.entry).unwrap_or_default()
     }
 
     /// Adds the entries of a request that the server sends or acknowledges.
-    pub(super) fn learn(&mut self, now: Micros, request: &Words, acknowledges: bool) {
-        for (index, term) in request.named() {
-            let old = self.entries.get(&index).filter(|old| old.term == term);
+    pub(super) fn learn(&mut self, now: Micros, request: &Fields, acknowledges: bool) {
+        for entry in request.named() {
+            let old = self.entries.get(&entry.index).filter(|old| old.entry == entry);
             let acknowledged = old.and_then(|old| old.acknowledged).or(acknowledges.then_some(now));
             let is_counted = old.is_some_and(|old| old.is_counted);
-            self.entries.insert(index, Held { term, shown: now, acknowledged, is_counted });
+            self.entries.insert(entry.index, Held { entry, shown: now, acknowledged, is_counted });
         }
     }
 
     /// Notes that a leader has counted its own copy of this entry.
-    pub(super) fn count(&mut self, now: Micros, index: u64) {
-        if let Some(held) = self.entries.get_mut(&index).filter(|held| held.acknowledged.is_none())
-        {
-            (held.acknowledged, held.is_counted) = (Some(now), true);
+    pub(super) fn count(&mut self, now: Micros, index: LogIndex) {
+        if let Some(held) = self.entries.get_mut(&index).filter(|it| it.acknowledged.is_none()) {
+            held.acknowledged = Some(now);
+            held.is_counted = true;
         }
     }
 
     /// Removes the entries that a request may replace, whether or not the server answers it.
-    pub(super) fn doubt(&mut self, request: &Words) {
-        if request.term <= Some(self.last().1) {
+    pub(super) fn forget_conflicts(&mut self, request: &Fields) {
+        if request.term() <= Some(self.last_entry().term) {
             return;
         }
-        let same = request.named().take_while(|(index, term)| self.term_at(*index) == Some(*term));
-        let first = request.prev.map_or(0, |(prev, _)| prev);
-        let differs = same.last().map_or(first, |(index, _)| index + 1);
+        let same = request.named().take_while(|entry| self.entry(entry.index) == Some(*entry));
+        let first = request.prev().unwrap_or_default().index;
+        let differs = same.last().map_or(first, |entry| entry.index.next());
         if differs <= request.reach() {
             self.entries.split_off(&differs);
         }
     }
 
-    /// Records a step that rebuilds the log.
-    pub(super) fn step(&mut self, context: &Context, act: Act, does: String) {
-        if act == Act::Restart {
-            // Leaders may send entries before they save them (section 10.2.1 of Ongaro's thesis).
-            self.entries.retain(|_, held| held.acknowledged.is_some());
-        }
-        let place = (context.at, context.event, context.server);
-        self.steps.push(Step { place, role: context.memory().role, act, does });
+    /// Leaders may send entries before they save them (section 10.2.1 of Ongaro's thesis).
+    pub(super) fn forget_unacknowledged(&mut self) {
+        self.entries.retain(|_, held| held.acknowledged.is_some());
+    }
+
+    pub(super) fn note_rebuild(&mut self, context: &Context, act: Act, does: impl Into<String>) {
+        let role = context.memory().role;
+        self.rebuilds.push(Rebuild { when: context.now(), role, act, does: does.into() });
     }
 
     /// Checks the last entry with which the server has just restarted.
-    pub(super) fn restored(&mut self, context: &mut Context, last: Entry) {
-        if self.is_lost(context, last, Act::Restart, "restarts") {
-            self.entries.clear();
-        } else {
+    pub(super) fn check_restored(&mut self, context: &mut Context, last: EntryId) {
+        if self.check_saved(context, last, Act::Restart) {
             self.complete = context.at + 1;
+        } else {
+            self.entries.clear();
         }
     }
 
-    /// Checks the last entry with which the server would restart now.
-    pub(super) fn would_restore(&mut self, context: &mut Context, last: Entry) {
-        self.entries.retain(|_, held| held.acknowledged.is_some());
-        self.is_lost(context, last, Act::Save, "would restart");
-    }
-
-    /// Reports an acknowledged entry that a log with this last entry lacks. Returns `true` if there is one.
-    fn is_lost(&self, context: &mut Context, (index, term): Entry, act: Act, does: &str) -> bool {
-        let (last, own) = self.last();
-        if (term, index) >= (own, last) {
-            return false;
-        }
-        let held = self.entries[&last];
-        let log = match index {
-            0 => "an empty log".to_owned(),
-            _ => format!("a log that ends with T{term}:i{index}"),
+    /// Checks that a saved log with this last entry has all that was acknowledged. Returns `true` if it does.
+    pub(super) fn check_saved(&self, context: &mut Context, last: EntryId, act: Act) -> bool {
+        let Some(lost) = self.entries.values().next_back().filter(|held| held.entry > last) else {
+            return true;
         };
-        let text = format!(
-            "S{} {does} with {log}, although it {} T{own}:i{last} at {}",
-            context.server,
-            held.verb(),
-            at(held.acknowledged.unwrap_or(held.shown))
-        );
-        let found = context.report(Rule::Persistence, act, Some(last), text);
+        let server = context.server;
+        let does = if act == Act::Restart { "restarts" } else { "would restart" };
+        let log = match last.index {
+            LogIndex(0) => "an empty log".to_owned(),
+            _ => format!("a log that ends with {last}"),
+        };
+        let (had, when) = lost.evidence();
+        let text =
+            format!("{server} {does} with {log}, although it {had} {} at {when}", lost.entry);
         // A snapshot may have replaced too much, or what follows it may not have been restored.
-        if self.steps_since(held.shown).any(|step| step.act != Act::Restart) {
-            found.hint = hints::COMPACTED_LOG_SAVED;
-        }
-        true
+        let is_compacted = self.rebuilds_since(lost).any(|rebuild| rebuild.act != Act::Restart);
+        let hint = if is_compacted { hints::COMPACTED_LOG_SAVED } else { hints::LOG_SAVED };
+        context.report(Rule::Persistence, act, text).index(lost.entry.index).hint(hint);
+        false
     }
 
-    /// Returns the steps that may have damaged what the log contained at this time.
-    fn steps_since(&self, since: Micros) -> impl Iterator<Item = &Step> {
-        self.steps.iter().filter(move |step| step.place.0 >= since.max(self.complete))
+    /// Returns the steps that may have damaged an entry since it was last seen.
+    fn rebuilds_since(&self, held: &Held) -> impl Iterator<Item = &Rebuild> {
+        let since = held.shown.max(self.complete);
+        self.rebuilds.iter().filter(move |rebuild| rebuild.when.at >= since)
     }
 
     /// Returns `true` if the log was rebuilt since the entry at this index was last seen.
-    pub(super) fn was_rebuilt(&self, index: u64) -> bool {
-        self.steps_since(self.entries[&index].shown).next().is_some()
+    pub(super) fn was_rebuilt(&self, index: LogIndex) -> bool {
+        self.rebuilds_since(&self.entries[&index]).next().is_some()
     }
 
     /// Returns when the server acknowledged the entry at this index, if it may have lost it in a restart since.
-    pub(super) fn acknowledged_before_restart(&self, index: u64) -> Option<Micros> {
-        let held = self.entries[&index];
-        held.acknowledged
-            .filter(|_| !held.is_counted)
-            .filter(|_| self.steps_since(held.shown).any(|step| step.act == Act::Restart))
+    pub(super) fn acknowledged_before_restart(&self, index: LogIndex) -> Option<Micros> {
+        let held = &self.entries[&index];
+        let has_restarted = self.rebuilds_since(held).any(|rebuild| rebuild.act == Act::Restart);
+        held.acknowledged.filter(|_| has_restarted && !held.is_counted)
     }
 
     /// Reports that the entry at this index is gone, as shown by what the server `does`.
-    pub(super) fn lacks(&mut self, context: &mut Context, index: u64, does: &str) {
+    pub(super) fn report_lost(&mut self, context: &mut Context, index: LogIndex, does: &str) {
         let held = self.entries[&index];
-        let (term, had, when) =
-            (held.term, held.verb(), at(held.acknowledged.unwrap_or(held.shown)));
-        let what = format!("lacks T{term}:i{index}, which it {had} at {when}: it {does}");
-        let step = self.steps_since(held.shown).next();
-        report(context, step, index, &what);
+        let (had, when) = held.evidence();
+        let what = format!("lacks {}, which it {had} at {when}: it {does}", held.entry);
+        self.report_damage(context, held.shown.max(self.complete), index, &what);
         self.entries.clear();
     }
 
     /// Reports `what` is wrong with the log, at the first step that has rebuilt it `since` it was correct.
-    pub(super) fn report(&self, context: &mut Context, since: Micros, index: u64, what: &str) {
-        report(context, self.steps.iter().find(|step| step.place.0 >= since), index, what);
+    pub(super) fn report_damage(
+        &self,
+        context: &mut Context,
+        since: Micros,
+        index: LogIndex,
+        what: &str,
+    ) {
+        let server = context.server;
+        let Some(rebuild) = self.rebuilds.iter().find(|rebuild| rebuild.when.at >= since) else {
+            context.report(Rule::Consistency, Act::Append, format!("{server} {what}")).index(index);
+            return;
+        };
+        let (rule, act) = match rebuild.act {
+            Act::Restart => (Rule::Persistence, Act::Save),
+            act => (Rule::Compaction, act),
+        };
+        let text = format!("{server} {}, and then {what}", rebuild.does);
+        context.report_at(rebuild.when, rule, act, text).index(index).role = rebuild.role;
     }
-}
-
-impl Held {
-    fn verb(&self) -> &'static str {
-        match self.acknowledged {
-            Some(_) if self.is_counted => "committed",
-            Some(_) => "acknowledged",
-            None => "still had",
-        }
-    }
-}
-
-/// Reports `what` is wrong with a log, at the step that has rebuilt it, if there is one.
-fn report(context: &mut Context, step: Option<&Step>, index: u64, what: &str) {
-    let server = context.server;
-    let Some(step) = step else {
-        context.report(Rule::Consistency, Act::Append, Some(index), format!("S{server} {what}"));
-        return;
-    };
-    let (rule, act) = match step.act {
-        Act::Restart => (Rule::Persistence, Act::Save),
-        act => (Rule::Compaction, act),
-    };
-    let text = format!("S{server} {}, and then {what}", step.does);
-    context.report_at(step.place, rule, act, Some(index), text).role = step.role;
 }

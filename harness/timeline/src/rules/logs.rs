@@ -1,262 +1,290 @@
 //! Rules for followers that append entries, and for leaders, which only append to their logs.
 
-use crate::fields::Entry;
-use crate::hints;
-use crate::model::{Change, EventKind, Role};
-use crate::replay::State;
-use crate::table::Table;
-use crate::titles;
+use std::collections::BTreeMap;
+
+use raftapi::{EntryId, LogIndex, ServerId, Term};
 
 use super::{Act, Context, Rule};
-use crate::messages::{Message, Method, Way, accepts};
+use crate::fields::{Method, UNBOUNDED, entry_id};
+use crate::hints;
+use crate::messages::{Message, Way};
+use crate::model::{Change, EventKind, Role};
+use crate::replay::State;
+use crate::titles::Symptom;
 
 #[derive(Default)]
 pub(super) struct Logs {
     /// For each entry, the term of the one before it.
-    before: Table<Entry, u64>,
+    predecessors: BTreeMap<EntryId, Term>,
     /// The last index that was sent to each server in each term; at first, the end of its own log.
-    sent: Table<(usize, u64), u64>,
+    sent: BTreeMap<(ServerId, Term), LogIndex>,
     /// What was on each server's disk when it started, if that is known.
-    booted: Table<usize, State>,
-    /// The previous entry of the request that each server rejected last, and how many times in a row it did.
-    refused: Table<usize, (Entry, u32)>,
+    booted: BTreeMap<ServerId, State>,
+    rejections: BTreeMap<ServerId, Rejections>,
+}
+
+/// How often in a row a server has rejected requests with the same previous entry.
+#[derive(Default)]
+struct Rejections {
+    prev: EntryId,
+    times: u32,
 }
 
 impl Logs {
-    pub(super) fn started(&mut self, context: &Context) {
+    pub(super) fn on_start(&mut self, context: &Context) {
         let server = context.server;
-        let disk = context.past.replay.servers[server].disk.clone();
-        let saved = context.run.events[..context.event].iter().any(|event| {
-            event.server == Some(server) && matches!(event.what, EventKind::Saved { .. })
+        let has_saved = context.run.events[..context.event].iter().any(|event| {
+            event.server == Some(server.0) && matches!(event.what, EventKind::Saved { .. })
         });
-        if disk.is_some() || !saved {
-            self.booted.insert(server, disk.unwrap_or_default());
-        } else {
-            self.booted.remove(&server);
-        }
+        match context.disk() {
+            None if has_saved => self.booted.remove(&server),
+            disk => self.booted.insert(server, disk.cloned().unwrap_or_default()),
+        };
     }
 
-    pub(super) fn state(
+    pub(super) fn on_state(
         &mut self,
         context: &mut Context,
         old: &State,
         change: &Change,
         starts: bool,
     ) {
-        let (server, new) = (context.server, context.memory());
+        let server = context.server;
+        let new = context.memory();
         let Some((kept, terms)) = &change.log else { return };
-        let leads = old.role == Role::Leader && new.role == Role::Leader && old.term == new.term;
-        if leads && *kept < old.last().0 && new.base == old.base {
-            let text = format!("S{server} leads T{} and deletes its log after i{kept}", new.term);
-            context.report(Rule::LeaderAppendOnly, Act::Append, Some(kept + 1), text);
+        let kept = LogIndex(*kept);
+        let installs = new.base != old.base;
+        let still_leads = old.leads() && new.leads() && old.term == new.term;
+        if still_leads && kept < old.last_entry().index && !installs {
+            let text = format!("{server} leads {} and deletes its log after {kept}", new.term());
+            context.report(Rule::LeaderAppendOnly, Act::Append, text).index(kept.next());
         }
-        let act = if new.base == old.base { Act::Append } else { Act::Install };
-        self.matching(context, *kept, terms, act);
+
+        let act = if installs { Act::Install } else { Act::Append };
+        for entry in (kept.0 + 1..).zip(terms.iter().copied()).map(entry_id) {
+            if let Some(prev) = new.entry(entry.index.prev()) {
+                self.check_log_matching(context, prev, entry, act);
+            }
+        }
         if starts {
             // Its log comes from its disk.
             if let Some(disk) = self.booted.remove(&server) {
-                alone(context, &disk);
+                check_origin_of_entries(context, &disk);
             }
-        } else if new.base == old.base {
-            deletes(context, old);
-            alone(context, old);
+        } else if !installs {
+            check_deletion(context, old);
+            check_origin_of_entries(context, old);
         }
     }
 
-    fn matching(&mut self, context: &mut Context, kept: u64, terms: &[u64], act: Act) {
+    /// Log Matching (Raft 5.3), for an entry that a server has just put after `prev`.
+    fn check_log_matching(
+        &mut self,
+        context: &mut Context,
+        prev: EntryId,
+        entry: EntryId,
+        act: Act,
+    ) {
         let server = context.server;
-        let mut previous = context.memory().term_at(kept);
-        for (index, &term) in (kept + 1..).zip(terms) {
-            let Some(last) = previous.replace(term) else { continue };
-            let before = *self.before.or_insert((index, term), last);
-            let text = if last > term {
-                format!(
-                    "S{server} holds T{term}:i{index} after T{last}:i{}: terms decrease along its log",
-                    index - 1
-                )
-            } else if before != last {
-                format!(
-                    "S{server} holds T{term}:i{index} after an entry of T{last}, but on another server it follows one of T{before}"
-                )
-            } else {
-                continue;
-            };
-            context.report(Rule::LogMatching, act, Some(index), text).term = term;
+        let elsewhere = *self.predecessors.entry(entry).or_insert(prev.term);
+        let text = if prev.term > entry.term {
+            format!("{server} holds {entry} after {prev}: terms decrease along its log")
+        } else if elsewhere != prev.term {
+            format!(
+                "{server} holds {entry} after an entry of {}, but on another server it follows \
+                 one of {elsewhere}",
+                prev.term
+            )
+        } else {
+            return;
+        };
+        context.report(Rule::LogMatching, act, text).index(entry.index).term(entry.term);
+    }
+
+    pub(super) fn on_message(&mut self, context: &mut Context, message: &Message) {
+        let (Method::Append, Some(term)) = (message.method, message.request.term()) else { return };
+        if message.way == Way::RequestArrives {
+            let own_end = context.memory().last_entry().index;
+            let sent = self.sent.entry((context.server, term)).or_insert(own_end);
+            *sent = message.request.end_index().unwrap_or(UNBOUNDED).max(*sent);
+        } else if message.way == Way::ReplyLeaves {
+            self.check_reply(context, message, term);
         }
     }
 
-    pub(super) fn message(&mut self, context: &mut Context, message: &Message) {
-        let (server, memory, other) = (context.server, context.memory(), message.other);
-        let Some(term) = message.request.term.filter(|_| message.method == Method::Append) else {
+    /// Checks the reply to an AppendEntries of this term.
+    fn check_reply(&mut self, context: &mut Context, message: &Message, term: Term) {
+        let Message { server, other, .. } = *message;
+        let memory = context.memory();
+        let own = memory.term();
+        let (Some(prev), Some(accepts)) = (message.request.prev(), message.accepts()) else {
             return;
         };
-        if message.way == Way::RequestArrives {
-            // A long request is not recorded completely, so it may contain any number of entries.
-            let end = message.request.end().unwrap_or(u64::MAX);
-            let sent = self.sent.or_insert((server, term), memory.last().0);
-            *sent = (*sent).max(end);
-        }
-        let (Some(prev), Some(success)) =
-            (message.request.prev, accepts(&message.request, &message.reply))
-        else {
-            return;
-        };
-        if message.way != Way::ReplyLeaves
-            || term > memory.term
-            || context.past.unobserved.contains_key(&server)
-        {
+        // What the request has changed has not been observed yet.
+        if term > own || context.history().unobserved_since.is_some() {
             return;
         }
-        if term < memory.term {
-            if success && context.was_in_term(message) {
+        if term < own {
+            if accepts && context.was_in_term(message) {
                 let text = format!(
-                    "S{server}, in T{}, accepts a request from S{other}, which leads T{term}",
-                    memory.term
+                    "{server}, in {own}, accepts a request from {other}, which leads {term}"
                 );
-                context.report(Rule::OldLeader, Act::Append, None, text);
+                context.report(Rule::OldLeader, Act::Append, text);
             }
             return;
         }
         if memory.role == Role::Candidate
-            && !context.turns_out(|change| change.role == Some(Role::Follower))
+            && !context.change_may_be_hidden_by_lock(|change| change.role == Some(Role::Follower))
         {
             let text = format!(
-                "S{server} receives a request from S{other}, which leads T{term}, but remains a candidate in that term"
+                "{server} receives a request from {other}, which leads {term}, but remains a \
+                 candidate in that term"
             );
-            context.report(Rule::OldLeader, Act::Append, None, text).hint(hints::CANDIDATE_YIELDS);
+            context.report(Rule::OldLeader, Act::Append, text).hint(hints::CANDIDATE_YIELDS);
         }
-        if success {
-            // Without saves, only later events show that its lock has hidden a change.
-            let saves = context.past.replay.servers[server].disk.is_some();
-            if saves || !context.turns_out(|change| change.log.is_some()) {
-                self.accepted(context, message, prev);
-            }
-        } else if memory.holds(prev.0, prev.1) {
-            let (last, times) = self.refused.or_insert(server, (prev, 0));
-            *times = if *last == prev { *times + 1 } else { 1 };
-            *last = prev;
-            let covered = prev.0 < memory.base.0;
-            // It may reject entries that follow one in its snapshot, and say what to send instead.
-            if !covered || *times == 3 {
-                let has = if covered { "its snapshot includes" } else { "it has" };
-                let text = format!(
-                    "S{server} rejects AppendEntries from S{other} that follow T{}:i{}, although {has} that entry",
-                    prev.1, prev.0
-                );
-                let hint = if covered { hints::BEFORE_SNAPSHOT } else { hints::REJECTS };
-                context.report(Rule::Consistency, Act::Append, Some(prev.0), text).hint(hint);
-            }
+        // Without saves, only later events show that its lock has hidden a change.
+        let is_observed = || {
+            context.disk().is_some()
+                || !context.change_may_be_hidden_by_lock(|change| change.log.is_some())
+        };
+        if accepts && is_observed() {
+            self.check_acceptance(context, message, prev);
+        } else if !accepts && memory.contains(prev) {
+            self.check_rejection(context, other, prev);
         }
     }
 
-    fn accepted(&self, context: &mut Context, message: &Message, (prev, prev_term): Entry) {
-        let (server, memory, other) = (context.server, context.memory(), message.other);
-        let term = memory.term;
-        let (last, last_term) = memory.last();
-        let has = |index: u64| match memory.term_at(index) {
-            Some(term) => format!("T{term}:i{index} there"),
-            None => format!("a log up to i{last}"),
+    /// Reports a server that rejects the entries after `prev`, although it has that entry.
+    fn check_rejection(&mut self, context: &mut Context, leader: ServerId, prev: EntryId) {
+        let server = context.server;
+        let rejections = self.rejections.entry(server).or_default();
+        let times = if rejections.prev == prev { rejections.times + 1 } else { 1 };
+        *rejections = Rejections { prev, times };
+        let (has, hint) = if prev.index >= context.memory().snapshot().index {
+            ("it has", hints::REJECTS)
+        } else if times == 3 {
+            ("its snapshot includes", hints::BEFORE_SNAPSHOT)
+        } else {
+            // It may reject entries that follow one in its snapshot, and say what to send instead.
+            return;
         };
-        if !memory.holds(prev, prev_term) && prev >= memory.base.0 {
+        let text = format!(
+            "{server} rejects AppendEntries from {leader} that follow {prev}, although {has} that entry"
+        );
+        context.report(Rule::Consistency, Act::Append, text).index(prev.index).hint(hint);
+    }
+
+    fn check_acceptance(&self, context: &mut Context, message: &Message, prev: EntryId) {
+        let Message { server, other, .. } = *message;
+        let memory = context.memory();
+        let term = memory.term();
+        let last = memory.last_entry();
+        let snapshot = memory.snapshot().index;
+        let has = |index| match memory.entry(index) {
+            Some(entry) => format!("{entry} there"),
+            None => format!("a log up to {}", last.index),
+        };
+        if !memory.contains(prev) {
+            let has = has(prev.index);
             let text = format!(
-                "S{server} accepts AppendEntries from S{other} that follow T{prev_term}:i{prev}, but has {}",
-                has(prev)
+                "{server} accepts AppendEntries from {other} that follow {prev}, but has {has}"
             );
-            context.report(Rule::Consistency, Act::Append, Some(prev), text).hint(hints::PREVIOUS);
+            context
+                .report(Rule::Consistency, Act::Append, text)
+                .index(prev.index)
+                .hint(hints::PREVIOUS);
             return;
         }
-        let Some(entries) = &message.request.entries else { return };
-        let mut sent = (prev + 1..).zip(entries);
-        if let Some((index, sent)) = sent.find(|(index, sent)| !memory.holds(*index, **sent)) {
-            let text =
-                format!("S{server} accepts T{sent}:i{index} from S{other}, but has {}", has(index));
-            let found = context.report(Rule::Consistency, Act::Append, Some(index), text);
-            if prev < memory.base.0 {
-                found.hint = hints::BEFORE_SNAPSHOT;
-            }
+        if message.request.entries.is_none() {
             return;
         }
-        let most = self.sent.get(&(server, term)).copied().unwrap_or(u64::MAX);
+        if let Some(lost) = message.request.new_entries().find(|entry| !memory.contains(*entry)) {
+            let text = format!("{server} accepts {lost} from {other}, but has {}", has(lost.index));
+            let hint = if prev.index < snapshot { hints::BEFORE_SNAPSHOT } else { hints::STORES };
+            context.report(Rule::Consistency, Act::Append, text).index(lost.index).hint(hint);
+            return;
+        }
+
+        let sent = self.sent.get(&(server, term)).copied().unwrap_or(UNBOUNDED);
+        // A snapshot may end later than what was sent.
+        if memory.role != Role::Follower || last.index <= sent.max(snapshot) {
+            return;
+        }
         // Later entries that do not conflict with what was sent may stay. But this term's entries all come from
         // its leader, and terms never decrease along a log.
-        let wrong = last_term == term || memory.term_at(most).is_some_and(|sent| last_term < sent);
-        // (A snapshot may end later than what was sent.)
-        if memory.role == Role::Follower && last > most.max(memory.base.0) && wrong {
+        if last.term == term || memory.entry(sent).is_some_and(|sent| last.term < sent.term) {
             let text = format!(
-                "S{server} has been sent entries up to i{most} in T{term}, but its log ends with T{last_term}:i{last}"
+                "{server} has been sent entries up to {sent} in {term}, but its log ends with {last}"
             );
-            context.report(Rule::Consistency, Act::Append, Some(last), text);
+            context.report(Rule::Consistency, Act::Append, text).index(last.index);
         }
     }
 }
 
 /// Reports a follower that deletes an entry that its leader has.
-fn deletes(context: &mut Context, old: &State) {
-    let (server, new) = (context.server, context.memory());
-    let index = new.last().0 + 1;
-    if let Some((leader, leads)) = context.leader()
-        && let Some(term) = old.term_at(index)
-        && leads.term_at(index) == Some(term)
-    {
+fn check_deletion(context: &mut Context, old: &State) {
+    let server = context.server;
+    let new = context.memory();
+    let Some(deleted) = old.entry(new.last_entry().index.next()) else { return };
+    let Some((leader, leaders_state)) = context.leader() else { return };
+    if leaders_state.entry(deleted.index) == Some(deleted) {
+        let term = new.term();
         let text = format!(
-            "S{server} deletes T{term}:i{index}, which S{leader}, the leader of T{}, has as well",
-            new.term
+            "{server} deletes {deleted}, which {leader}, the leader of {term}, has as well"
         );
-        context.report(Rule::Consistency, Act::Append, Some(index), text).hint(hints::DELETES);
+        context
+            .report(Rule::Consistency, Act::Append, text)
+            .index(deleted.index)
+            .hint(hints::DELETES);
     }
 }
 
 /// Reports a server that adds entries that it got neither from a leader nor from its service.
-fn alone(context: &mut Context, old: &State) {
-    let (server, new) = (context.server, context.memory());
-    let (index, term) = new.last();
-    if index <= old.last().0 {
+fn check_origin_of_entries(context: &mut Context, old: &State) {
+    let server = context.server;
+    let new = context.memory();
+    let last = new.last_entry();
+    if last.index <= old.last_entry().index {
         return;
     }
-    if new.role == Role::Leader {
-        // Only in Lab 3 is it certain that the test makes all calls of `start`.
-        let is_lab_3 = context.run.test.starts_with("raft_");
-        if new.is_elected_since(old)
-            && is_lab_3
-            && !context.may_append_unrecorded()
-            && !context.is_commanded()
-        {
-            let text = format!(
-                "S{server} begins to lead T{} and adds T{term}:i{index}, a command that no client has sent",
-                new.term
-            );
-            context.report(Rule::Consistency, Act::Elected, Some(index), text);
-        }
-    } else if !context.is_fed() && old.role != Role::Leader {
+    // Only in Lab 3 is it certain that the test makes all calls of `start`.
+    let knows_commands = context.run.test.starts_with("raft_") && !context.may_append_unrecorded();
+    if new.is_elected_since(old) && knows_commands && !context.is_accepting_command() {
         let text = format!(
-            "S{server} does not lead, but appends T{term}:i{index}, which no leader has sent it"
+            "{server} begins to lead {} and adds {last}, a command that no client has sent",
+            new.term()
         );
-        context.report(Rule::Consistency, Act::Start, Some(index), text);
+        context.report(Rule::Consistency, Act::Elected, text).index(last.index);
+    } else if !new.leads() && !old.leads() && !context.just_received_entries() {
+        let text =
+            format!("{server} does not lead, but appends {last}, which no leader has sent it");
+        context.report(Rule::Consistency, Act::Start, text).index(last.index);
     }
 }
 
 /// Checks the entry that `start` returns.
-pub(super) fn accepts_command(context: &mut Context, (index, term): Entry) {
+pub(super) fn check_accepted_command(context: &mut Context, entry: EntryId) {
     let server = context.server;
-    if let Some(leader) = context.past.leaders.get(&term).filter(|leader| **leader != server) {
-        let text =
-            format!("S{server} accepts a command as T{term}:i{index}, but S{leader} leads T{term}");
+    if let Some(leader) = context.past.leaders.rival(entry.term, server) {
+        let text = format!(
+            "{server} accepts a command as {entry}, but {} leads {}",
+            leader.server, entry.term
+        );
         // Only leaders accept commands.
-        context.report(Rule::ElectionSafety, Act::Start, Some(index), text).role = Role::Leader;
+        context.report(Rule::ElectionSafety, Act::Start, text).index(entry.index).role =
+            Role::Leader;
     }
 }
 
 /// Reports a leader that refuses a command and never accepts one again, if that is why the run failed.
-pub(super) fn refuses_command(context: &mut Context) {
-    let (server, run) = (context.server, context.run);
-    let mut later = run.events[context.event..].iter().filter(|event| event.server == Some(server));
-    if run.verdict.as_ref().is_some_and(|verdict| verdict.title == titles::COMMAND_REFUSED)
+pub(super) fn check_refused_command(context: &mut Context) {
+    let Context { run, server, event, .. } = *context;
+    let mut later = run.events[event..].iter().filter(|event| event.server == Some(server.0));
+    if context.symptom() == Symptom::CommandRefused
         && !later.any(|event| matches!(event.what, EventKind::Command { .. }))
     {
-        let text = format!(
-            "S{server} leads T{}, but its start() refuses a command",
-            context.memory().term
-        );
-        context.report(Rule::Progress, Act::Start, None, text);
+        let term = context.memory().term();
+        let text = format!("{server} leads {term}, but its start() refuses a command");
+        context.report(Rule::Progress, Act::Start, text);
     }
 }

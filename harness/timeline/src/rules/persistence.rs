@@ -1,103 +1,117 @@
 //! Checks that servers save what their messages depend on (Figure 2, "Updated on stable storage before responding to
 //! RPCs").
 
-use crate::fields::Entry;
+use std::collections::BTreeMap;
+
+use raftapi::{EntryId, ServerId, Term};
+
+use super::{Act, Context, Finding, Rule};
+use crate::fields::Method;
 use crate::hints;
+use crate::messages::{Message, Way};
 use crate::model::Role;
-use crate::table::Table;
 
-use super::{Act, Context, Rule};
-use crate::messages::{Message, Method, Way};
-
-/// The state of each server when it last replied or asked for votes. It may lose later changes in a crash, because no
-/// other server relies on them.
 #[derive(Default)]
-pub(super) struct Promises(Table<usize, Promised>);
+pub(super) struct Persistence(BTreeMap<ServerId, Promised>);
 
+/// The state of a server when it last replied or asked for votes. It may lose later changes in a crash, because no
+/// other server relies on them.
 struct Promised {
-    term: u64,
-    vote: Option<usize>,
-    committed: Option<Entry>,
+    term: Term,
+    vote: Option<ServerId>,
+    committed: Option<EntryId>,
 }
 
-impl Promises {
+impl Persistence {
     /// Checks the first state that is observed after a crash.
-    pub(super) fn remembers(&mut self, context: &mut Context) {
-        let (server, new) = (context.server, context.memory());
+    pub(super) fn check_restart(&mut self, context: &mut Context) {
+        let server = context.server;
+        let new = context.memory();
+        let term = new.term();
         let Some(old) = self.0.remove(&server) else { return };
-        let term = new.term;
-        if term < old.term {
-            let text = format!("S{server} restarts in T{term}; before, it was in T{}", old.term);
-            context
-                .report(Rule::Persistence, Act::Restart, None, text)
-                .hint(hints::TERM_SAVED)
-                .term = old.term;
+        check_restored_term(context, old.term, term);
+        if let Some(vote) = old.vote.filter(|_| term == old.term && new.vote() != old.vote) {
+            let text = format!("{server} restarts without its vote for {vote} in {term}");
+            context.report(Rule::Persistence, Act::Restart, text).hint(hints::VOTE_SAVED);
         }
-        if let Some(vote) = old.vote.filter(|_| term == old.term && new.vote != old.vote) {
-            let text = format!("S{server} restarts without its vote for S{vote} in T{term}");
-            context.report(Rule::Persistence, Act::Restart, None, text).hint(hints::VOTE_SAVED);
-        }
-        if let Some((index, term)) = old.committed.filter(|&(index, term)| !new.holds(index, term))
-        {
-            let last = new.last().0;
-            let text = format!(
-                "S{server} restarts with a log up to i{last}, but had committed T{term}:i{index}"
-            );
-            context.report(Rule::Persistence, Act::Restart, Some(index), text);
+        if let Some(lost) = old.committed.filter(|entry| !new.contains(*entry)) {
+            let last = new.last_entry().index;
+            let text =
+                format!("{server} restarts with a log up to {last}, but had committed {lost}");
+            context.report(Rule::Persistence, Act::Restart, text).index(lost.index);
         }
     }
 
-    pub(super) fn message(&mut self, context: &mut Context, message: &Message) {
+    pub(super) fn on_message(&mut self, context: &mut Context, message: &Message) {
         let memory = context.memory();
-        let asks = message.way == Way::RequestLeaves
+        let campaigns = message.way == Way::RequestLeaves
             && message.method == Method::Vote
             && memory.role == Role::Candidate
             && message.request.term.is_none_or(|asked| asked == memory.term);
-        if asks || (message.way == Way::ReplyLeaves && message.method != Method::Other) {
+        if campaigns || (message.way == Way::ReplyLeaves && message.method != Method::Other) {
             // A leader may commit an entry that only its followers have saved.
-            let term =
-                memory.term_at(memory.commit).filter(|_| message.reply.success == Some(true));
-            let committed = term.map(|term| (memory.commit, term));
-            self.0.insert(
-                context.server,
-                Promised { term: memory.term, vote: memory.vote, committed },
-            );
-            check_disk(context, message, asks);
+            let is_follower = message.reply.success == Some(true);
+            let committed = memory.entry(memory.commit()).filter(|_| is_follower);
+            let promised = Promised { term: memory.term(), vote: memory.vote(), committed };
+            self.0.insert(context.server, promised);
+            check_disk(context, message);
         }
     }
 }
 
+/// Checks that a server restarts in the term that others have seen it in. Returns `true` if it does.
+pub(super) fn check_restored_term(context: &mut Context, before: Term, term: Term) -> bool {
+    if term < before {
+        let text = format!("{} restarts in {term}; before, it was in {before}", context.server);
+        context.report(Rule::Persistence, Act::Restart, text).hint(hints::TERM_SAVED).term(before);
+    }
+    term >= before
+}
+
+/// Reports a message that leaves before `what` it depends on is saved.
+pub(super) fn report_unsaved<'a>(
+    context: &'a mut Context,
+    message: &Message,
+    what: &str,
+) -> &'a mut Finding {
+    let does = if message.way == Way::RequestLeaves { "sends a request to" } else { "replies to" };
+    let text = format!("{} {does} {} before it has saved {what}", message.server, message.other);
+    context.report(Rule::Persistence, Act::Save, text)
+}
+
+/// Reports a leader for whose commit a majority depends on a copy that only its memory has.
+pub(super) fn report_unsaved_own_copy(context: &mut Context, entry: EntryId) {
+    let server = context.server;
+    let text = format!("{server} commits {entry} and counts its own copy, which it has not saved");
+    context.report(Rule::Persistence, Act::Save, text).index(entry.index);
+}
+
 /// Checks that the state on which a message depends is on the disk when the message leaves.
-fn check_disk(context: &mut Context, message: &Message, asks: bool) {
-    let (server, other) = (context.server, message.other);
-    let peer = &context.past.replay.servers[server];
-    let (memory, Some(disk)) = (&peer.memory, &peer.disk) else { return };
-    let term = memory.term;
-    // If the disk is newer than the observed memory, the memory was last observed before the save, because its lock
-    // was held.
-    let ((index, last), (on_disk, disk_last)) = (memory.last(), disk.last());
-    let is_stale = disk.term > term || (disk_last, on_disk) > (last, index);
-    if is_stale {
+fn check_disk(context: &mut Context, message: &Message) {
+    let Some(disk) = context.disk() else { return };
+    let memory = context.memory();
+    let term = memory.term();
+    let last = memory.last_entry();
+    // The memory was last observed before the save, because its lock was held.
+    if disk.term() > term || disk.last_entry() > last {
         return;
     }
-    let of_log = message.method == Method::Append && memory.role == Role::Follower;
-    let (unsaved, hint) = if term != disk.term {
-        (format!("its term, T{term} (on disk: T{})", disk.term), hints::TERM_SAVED)
-    } else if let (Some(vote), true) = (memory.vote, memory.vote != disk.vote) {
-        let there = disk.vote.map_or("none".to_owned(), |vote| format!("for S{vote}"));
-        let whom = if vote == server { "itself".to_owned() } else { format!("S{vote}") };
-        (format!("its vote for {whom} in T{term} (on disk: {there})"), hints::VOTE_SAVED)
-    } else if message.method == Method::Install && disk.base.0 < memory.base.0 {
-        let (own, saved) = (memory.base.0, disk.base.0);
-        (format!("the snapshot up to i{own} (on disk: up to i{saved})"), hints::SNAPSHOT_SAVED)
-    } else if of_log && (index, last) != (on_disk, disk_last) {
-        let log =
-            format!("its log up to T{last}:i{index} (on disk: up to T{disk_last}:i{on_disk})");
-        (log, hints::LOG_SAVED)
+    let snapshot = memory.snapshot().index;
+    let saved_snapshot = disk.snapshot().index;
+    let acknowledges_log = message.method == Method::Append && memory.role == Role::Follower;
+    let (unsaved, hint) = if term != disk.term() {
+        (format!("its term, {term} (on disk: {})", disk.term()), hints::TERM_SAVED)
+    } else if let Some(vote) = memory.vote().filter(|_| memory.vote != disk.vote) {
+        let saved = disk.vote().map_or("none".to_owned(), |vote| format!("for {vote}"));
+        let whom = if vote == context.server { "itself".to_owned() } else { vote.to_string() };
+        (format!("its vote for {whom} in {term} (on disk: {saved})"), hints::VOTE_SAVED)
+    } else if message.method == Method::Install && saved_snapshot < snapshot {
+        let what = format!("the snapshot up to {snapshot} (on disk: up to {saved_snapshot})");
+        (what, hints::SNAPSHOT_SAVED)
+    } else if acknowledges_log && last != disk.last_entry() {
+        (format!("its log up to {last} (on disk: up to {})", disk.last_entry()), hints::LOG_SAVED)
     } else {
         return;
     };
-    let does = if asks { "sends a request to" } else { "replies to" };
-    let text = format!("S{server} {does} S{other} before it has saved {unsaved}");
-    context.report(Rule::Persistence, Act::Save, None, text).hint(hint);
+    report_unsaved(context, message, &unsaved).hint(hint);
 }

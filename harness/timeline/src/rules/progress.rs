@@ -1,154 +1,176 @@
 //! Rules for what leaders know about their followers.
 
-use crate::model::{Micros, Role};
-use crate::replay::State;
-use crate::table::Table;
+use std::collections::BTreeMap;
 
-use super::{Act, Context, Rule};
-use crate::messages::{Message, Method, Way};
+use raftapi::{EntryId, LogIndex, ServerId};
+
+use super::commits::stores;
+use super::{Act, Context, Moment, Rule};
+use crate::fields::Method;
+use crate::messages::{Message, Way};
+use crate::model::Micros;
+use crate::replay::{Follower, State};
 
 /// A leader that has to send a snapshot does so within this time.
 const SNAPSHOT_LIMIT: Micros = 1_500_000;
 
+/// A request that leaves within this time after the leader's indexes changed may have been prepared before.
+const PREPARED: Micros = 1_000;
+
 /// The keys are a leader and one of its followers.
 #[derive(Default)]
-pub(super) struct Progress {
-    /// Since when the follower has needed a snapshot and has not been sent one, and at which event.
-    starving: Table<(usize, usize), (Micros, usize)>,
+pub(super) struct Progress(BTreeMap<(ServerId, ServerId), Replication>);
+
+#[derive(Default)]
+struct Replication {
+    /// Since when the follower has needed a snapshot and has not been sent one.
+    needs_snapshot: Option<Moment>,
     /// When the leader's indexes for the follower last changed.
-    changed: Table<(usize, usize), Micros>,
-    /// The term in which the follower last acknowledged a snapshot, and its last index.
-    installed: Table<(usize, usize), (u64, u64)>,
+    changed: Option<Micros>,
+    /// The last index of the snapshot that the follower acknowledged last, with the term of that request.
+    installed: Option<EntryId>,
 }
 
 impl Progress {
-    pub(super) fn state(&mut self, context: &mut Context, old: &State) {
-        let (server, new) = (context.server, context.memory());
-        if new.role != Role::Leader {
-            return;
-        }
-        let elected = new.is_elected_since(old);
-        for &(follower, next, matched) in &new.followers {
-            let pair = (server, follower);
-            let before = old.followers.iter().find(|(peer, ..)| *peer == follower && !elected);
-            if before != Some(&(follower, next, matched)) {
-                self.changed.insert(pair, context.at);
+    pub(super) fn on_state(&mut self, context: &mut Context, old: &State) {
+        let new = context.memory();
+        let is_elected = new.is_elected_since(old);
+        for follower in new.followers().filter(|_| new.leads()) {
+            let before = old.followers().find(|it| it.id == follower.id && !is_elected);
+            if before != Some(follower) {
+                self.0.entry((context.server, follower.id)).or_default().changed = Some(context.at);
             }
-            if elected {
-                begins(context, old, (follower, next, matched));
-            } else if let Some(&(_, _, before)) = before {
-                moves(context, before, (follower, next, matched));
+            if is_elected {
+                check_initial_indexes(context, old, follower);
+            } else if let Some(before) = before {
+                check_new_indexes(context, before.matched, follower);
             }
         }
     }
 
-    pub(super) fn message(&mut self, context: &mut Context, message: &Message) {
-        let (server, memory, other) = (context.server, context.memory(), message.other);
-        if let (Way::ReplyArrives, Some(term), Some((index, _))) =
-            (message.way, message.request.term, message.request.snapshot)
+    pub(super) fn on_message(&mut self, context: &mut Context, message: &Message) {
+        let replication = self.0.entry((message.server, message.other)).or_default();
+        if message.way == Way::ReplyArrives
+            && let (Some(term), Some(last)) = (message.request.term(), message.request.snapshot())
         {
-            self.installed.insert((server, other), (term, index));
+            replication.installed = Some(EntryId { term, index: last.index });
         }
-        if message.way != Way::RequestLeaves || memory.role != Role::Leader {
+        let memory = context.memory();
+        if message.way != Way::RequestLeaves || !memory.leads() {
             return;
         }
-        let follower = memory.followers.iter().find(|(follower, ..)| *follower == other);
-        let Some(&(_, next, matched)) = follower else { return };
-        let (pair, term, base) = ((server, other), memory.term, memory.base.0);
+        let Some(follower) = memory.followers().find(|it| it.id == message.other) else { return };
         if message.method == Method::Install {
-            self.starving.remove(&pair);
+            replication.needs_snapshot = None;
+        } else if message.method == Method::Append {
+            replication.check_snapshot_is_sent(context, follower);
+            replication.check_entries_are_new(context, message, follower);
         }
-        if message.method != Method::Append {
-            return;
-        }
+    }
+}
+
+impl Replication {
+    fn check_snapshot_is_sent(
+        &mut self,
+        context: &mut Context,
+        Follower { id, next, .. }: Follower,
+    ) {
+        let server = context.server;
+        let term = context.memory().term();
+        let base = context.memory().snapshot().index;
         // A leader need not send a snapshot to a follower that does not answer.
         let lately = context.at.saturating_sub(SNAPSHOT_LIMIT / 3)..context.at;
-        let answers = context.past.answered(server, other, lately);
-        if next <= base && base > 0 && answers {
-            let now = (context.at, context.event);
-            let (since, event) = *self.starving.or_insert(pair, now);
-            if since + SNAPSHOT_LIMIT < context.at {
-                let text = format!(
-                    "S{server} leads T{term} but does not send its snapshot to S{other}, which lacks i{next}, although S{server}'s log begins after i{base}"
-                );
-                let place = (since, event, server);
-                let found = context.report_at(place, Rule::Followers, Act::Request, None, text);
-                if let Some((_, index)) =
-                    self.installed.get(&pair).filter(|got| **got >= (term, next))
-                {
-                    found.act = Act::Progress;
-                    found.text = format!(
-                        "S{server} leaves nextIndex of S{other} at i{next}, although S{other} has acknowledged its snapshot up to i{index}"
-                    );
-                }
-            }
-        } else {
-            self.starving.remove(&pair);
-        }
-        let (Some((prev, _)), Some(end)) = (message.request.prev, message.request.end()) else {
-            return;
-        };
-        if message.request.term != Some(term) {
+        if next > base || base.0 == 0 || !context.history().was_answered(id, &lately) {
+            self.needs_snapshot = None;
             return;
         }
-        let settled = self.changed.get(&pair).is_none_or(|at| at + 1_000 < context.at);
-        if end > prev && prev < matched && settled {
-            let text = format!(
-                "S{server} sends S{other} its log from i{} on, although S{other} has acknowledged everything up to i{matched}",
-                prev + 1
+        let since = *self.needs_snapshot.get_or_insert(context.now());
+        if context.at <= since.at + SNAPSHOT_LIMIT {
+            return;
+        }
+        let text = format!(
+            "{server} leads {term} but does not send its snapshot to {id}, which lacks {next}, \
+             although {server}'s log begins after {base}"
+        );
+        let found = context.report_at(since, Rule::Followers, Act::Request, text);
+        if let Some(installed) = self.installed.filter(|it| *it >= EntryId { term, index: next }) {
+            found.act = Act::Progress;
+            found.text = format!(
+                "{server} leaves nextIndex of {id} at {next}, although {id} has acknowledged its \
+                 snapshot up to {}",
+                installed.index
             );
-            context.report(Rule::Followers, Act::Request, Some(matched), text);
+        }
+    }
+
+    fn check_entries_are_new(&self, context: &mut Context, message: &Message, follower: Follower) {
+        let Follower { id, matched, .. } = follower;
+        let Some(first) = message.request.new_entries().next() else { return };
+        let is_current = message.request.term == Some(context.memory().term)
+            && self.changed.is_none_or(|at| at + PREPARED < context.at);
+        if first.index <= matched && is_current {
+            let text = format!(
+                "{} sends {id} its log from {} on, although {id} has acknowledged everything up \
+                 to {matched}",
+                context.server, first.index
+            );
+            context.report(Rule::Followers, Act::Request, text).index(matched);
         }
     }
 }
 
 /// Checks what a new leader assumes about a follower.
-fn begins(context: &mut Context, old: &State, (follower, next, matched): (usize, u64, u64)) {
-    let (server, new) = (context.server, context.memory());
-    let (term, last) = (new.term, new.last().0);
-    if matched > 0 {
+fn check_initial_indexes(
+    context: &mut Context,
+    old: &State,
+    Follower { id, next, matched }: Follower,
+) {
+    let server = context.server;
+    let term = context.memory().term();
+    let last = context.memory().last_entry().index;
+    if matched.0 > 0 {
         let text = format!(
-            "S{server} begins to lead T{term} and assumes that S{follower} has its log up to i{matched}, before it has acknowledged anything"
+            "{server} begins to lead {term} and assumes that {id} has its log up to {matched}, \
+             before it has acknowledged anything"
         );
-        context.report(Rule::Followers, Act::Elected, Some(matched), text);
-    } else if next > last + 1 || next <= old.last().0.min(last) {
+        context.report(Rule::Followers, Act::Elected, text).index(matched);
+    } else if next > last.next() || next <= old.last_entry().index.min(last) {
         let text = format!(
-            "S{server} begins to lead T{term} with nextIndex i{next} for S{follower}, but S{server}'s log ends at i{last}"
+            "{server} begins to lead {term} with nextIndex {next} for {id}, but {server}'s log \
+             ends at {last}"
         );
-        context.report(Rule::Followers, Act::Elected, Some(next), text);
+        context.report(Rule::Followers, Act::Elected, text).index(next);
     }
 }
 
 /// Checks what a leader knows about a follower whose match index was `before`.
-fn moves(context: &mut Context, before: u64, (follower, next, matched): (usize, u64, u64)) {
-    let (server, new) = (context.server, context.memory());
-    let peer = &context.past.replay.servers[follower];
-    let holds = new.term_at(matched).is_none_or(|term| {
-        // It may have followed another leader since then.
-        !context.run.shows(follower)
-            || peer.memory.term != new.term
-            || peer.memory.holds(matched, term)
-            || peer.disk.as_ref().is_some_and(|disk| disk.holds(matched, term))
-    });
+fn check_new_indexes(
+    context: &mut Context,
+    before: LogIndex,
+    Follower { id, next, matched }: Follower,
+) {
+    let server = context.server;
+    let new = context.memory();
+    let peer = &context.past.replay.servers[id.0];
+    // In a later term, it may have followed another leader.
+    let is_comparable = context.run.shows(id.0) && peer.memory.term == new.term;
+    let lacked = new.entry(matched).filter(|entry| is_comparable && !stores(peer, *entry));
     let text = if matched < before {
-        format!("S{server} moves matchIndex of S{follower} back from i{before} to i{matched}")
-    } else if !holds {
-        if let (Some(own), Some(other)) = (new.term_at(matched), peer.memory.term_at(matched)) {
-            format!(
-                "S{server} assumes that S{follower} has T{own}:i{matched}, but S{follower} has T{other}:i{matched}"
-            )
-        } else {
-            let (last, term) = peer.memory.last();
-            format!(
-                "S{server} assumes that S{follower} has its log up to i{matched}, but S{follower}'s log ends with T{term}:i{last}"
-            )
-        }
+        format!("{server} moves matchIndex of {id} back from {before} to {matched}")
+    } else if let (Some(own), Some(other)) = (lacked, peer.memory.entry(matched)) {
+        format!("{server} assumes that {id} has {own}, but {id} has {other}")
+    } else if lacked.is_some() {
+        let last = peer.memory.last_entry();
+        format!(
+            "{server} assumes that {id} has its log up to {matched}, but {id}'s log ends with {last}"
+        )
     } else if next <= matched {
         format!(
-            "S{server} moves nextIndex of S{follower} back to i{next}, although S{follower} has acknowledged everything up to i{matched}"
+            "{server} moves nextIndex of {id} back to {next}, although {id} has acknowledged \
+             everything up to {matched}"
         )
     } else {
         return;
     };
-    context.report(Rule::Followers, Act::Progress, Some(matched.max(before)), text);
+    context.report(Rule::Followers, Act::Progress, text).index(matched.max(before));
 }

@@ -1,582 +1,702 @@
-//! Rules for servers without a view. They apply only to the messages of these servers, because their states are
-//! unknown.
+//! Rules for servers without a view. Their states are unknown, so these rules infer what they can from messages, saves
+//! and applied entries.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use crate::fields::Entry;
+use raftapi::{EntryId, LogIndex, ServerId, Term};
+
+use super::commits::{highest_index_on, report_miscount};
+use super::elections::{Vote, act_of, check_enough_votes, check_only_leader, may_ignore_candidate};
+use super::inferred_log::InferredLog;
+use super::persistence::{check_restored_term, report_unsaved, report_unsaved_own_copy};
+use super::{Act, Context, Leaders, Moment, Rule, SOON};
+use crate::dialect::Dialect;
+use crate::fields::{Method, UNBOUNDED, entry_id};
 use crate::hints;
-use crate::model::{EventKind, Micros, Role, Run};
-use crate::table::Table;
+use crate::messages::{Message, Way, majority};
+use crate::model::{EventKind, Micros, Role, Run, seconds};
 
-use super::commits::miscounts;
-use super::elections::{act_of, heeds_its_leader};
-use super::inferred_log::Holdings;
-use super::{Act, Context, Rule, SOON};
-use crate::messages::{Message, Method, Restored, Way, accepts, restored};
+/// Returns `true` if the servers use only the RPCs of the paper and pre-votes, with terms that can be read. Otherwise
+/// they may have told each other anything.
+pub(super) fn can_judge(run: &Run, messages: &[Message]) -> bool {
+    let is_understood = |message: &Message| match (message.method, message.way) {
+        (Method::Other, _) => message.request.last.is_some(),
+        (_, Way::ReplyLeaves) => message.reply.term.is_some(),
+        _ => message.request.term.is_some(),
+    };
+    run.servers > 1 && run.extensions.is_empty() && messages.iter().all(is_understood)
+}
 
-/// What servers have told others.
 #[derive(Default)]
-pub(super) struct Spoken {
-    servers: Table<usize, Told>,
-    /// The first server that sent entries or heartbeats as the leader of a term.
-    leaders: Table<u64, usize>,
+pub(super) struct WithoutView {
+    servers: BTreeMap<ServerId, InferredServer>,
+    /// The first server that sent entries or heartbeats as the leader of each term.
+    leaders: Leaders,
     /// The highest index that a majority has acknowledged to any leader.
-    stored: u64,
-    /// The term of the entry that was first applied at each index.
-    applied: Table<u64, u64>,
-    /// The command for which `start` returned each entry, and when.
-    commands: Table<Entry, (String, Micros)>,
+    stored: LogIndex,
+    /// The entry that was first applied at each index.
+    applied: BTreeMap<LogIndex, EntryId>,
+    /// The entries that `start` has returned.
+    commands: BTreeMap<EntryId, Command>,
     /// What servers restart with, by the time and the server.
-    restored: Table<(Micros, usize), Restored>,
+    disks: BTreeMap<(Micros, ServerId), Disk>,
 }
 
-/// What a server has told others.
+struct Command {
+    text: String,
+    at: Micros,
+}
+
+struct Disk {
+    term: Term,
+    last_entry: Option<EntryId>,
+}
+
+/// What the messages of a server have revealed.
 #[derive(Default)]
-struct Told {
+struct InferredServer {
     /// How often it was started.
-    starts: u32,
-    /// The newest term, when it was first sent, and the value of `starts` when it was last sent.
-    term: (u64, Micros, u32),
-    /// The newest vote: its term, the candidate, and the value of `starts` when it was sent.
-    vote: Option<(u64, usize, u32)>,
-    /// The last index that its snapshot may include. It may reject entries that follow an earlier one.
-    snapshot: u64,
-    /// The last index that it has delivered to its service.
-    applied: u64,
-    /// The size of its saved Raft state.
-    bytes: usize,
-    /// When the last request arrived and where it ends, if that is before entries acknowledged in the same term.
-    short_request: Option<(Micros, u64)>,
+    life: u32,
+    announced_term: Announcement,
+    /// Its vote in the newest term in which it has announced one.
+    announced_vote: Option<AnnouncedVote>,
     /// A reply in an older term than that of the request, until it is known whether the server has entered the newer one.
-    old_reply: Option<OldReply>,
-    log: Holdings,
-    /// When it last accepted entries that begin within its snapshot, and the index of the first one.
-    overlap: (Micros, u64),
-    /// Term and index of the newest entry that it can have, now and when it last saved its state.
-    newest: (u64, u64),
-    newest_saved: (u64, u64),
-    /// When it last saved its state (0 if never, as before part 3C), and when the last request arrived that it answered.
-    saved: Micros,
-    asked: Micros,
+    outdated_reply: Option<OutdatedReply>,
+    /// When the last request arrived that it has answered.
+    last_asked: Micros,
+    last_save: Option<Save>,
     /// The servers whose votes for it have arrived, by term.
-    voters: Table<u64, BTreeSet<usize>>,
-    /// What it knows as the leader of its newest term.
-    leads: Option<Leadership>,
-    /// The highest index that it was told is committed, has applied, or may have committed as a leader.
-    commit: u64,
+    voters: BTreeMap<Term, BTreeSet<ServerId>>,
+    leadership: Option<Leadership>,
+
+    log: InferredLog,
+    /// The newest entry that it can have.
+    newest_entry: EntryId,
     /// The newest term in which it has accepted a request, and up to which index its log matches that leader's.
-    matches: (u64, u64),
+    matches_leader: EntryId,
+    /// The last request, if it ends before entries that were acknowledged in the same term.
+    short_request: Option<Arrival>,
+    /// The last request that it accepted and that begins within its snapshot, with the index of its first entry.
+    overlap: Arrival,
+    /// The last index that its snapshot may include. It may reject entries that follow an earlier one.
+    snapshot: LogIndex,
+    /// The highest index that it was told is committed, has applied, or may have committed as a leader.
+    commit: LogIndex,
+    /// The last index that it has delivered to its service.
+    applied: LogIndex,
 }
 
-struct OldReply {
-    place: (Micros, usize, usize),
+/// The newest term in the replies of a server.
+#[derive(Clone, Copy, Default)]
+struct Announcement {
+    term: Term,
+    first_sent: Micros,
+    /// The life in which it was last sent.
+    life: u32,
+}
+
+#[derive(Clone, Copy)]
+struct AnnouncedVote {
+    term: Term,
+    candidate: ServerId,
+    life: u32,
+}
+
+#[derive(Clone, Copy)]
+struct Save {
+    at: Micros,
+    /// The size of the Raft state.
+    bytes: usize,
+    /// The newest entry that it can contain.
+    newest_entry: EntryId,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Arrival {
+    at: Micros,
+    index: LogIndex,
+}
+
+struct OutdatedReply {
+    sent: Moment,
     act: Act,
-    asked: u64,
+    request_term: Term,
     text: String,
 }
 
+/// What a server knows as the leader of its newest term.
 struct Leadership {
-    term: u64,
+    term: Term,
     /// The commit index that it may announce.
-    commit: u64,
+    commit: LogIndex,
     /// The last index that each follower has acknowledged.
-    matched: Table<usize, u64>,
+    matched: BTreeMap<ServerId, LogIndex>,
 }
 
 impl Leadership {
     /// Returns the highest index that this number of followers has acknowledged.
-    fn stored_on(&self, followers: usize) -> u64 {
-        let mut matched: Vec<u64> = self.matched.values().copied().collect();
-        matched.sort_unstable_by(|a, b| b.cmp(a));
-        matched.get(followers - 1).copied().unwrap_or(0)
+    fn stored_on(&self, followers: usize) -> LogIndex {
+        highest_index_on(followers, self.matched.values().copied())
     }
 }
 
-impl Spoken {
-    pub(super) fn new(run: &Run) -> Spoken {
-        Spoken { restored: restored(run), ..Spoken::default() }
+impl WithoutView {
+    pub(super) fn new(run: &Run) -> WithoutView {
+        let mut disks = BTreeMap::new();
+        let mut dialect = None;
+        for restart in &run.restarts {
+            let dialect = dialect.get_or_insert_with(|| Dialect::of(run));
+            let method = run.methods.iter().position(|name| *name == restart.method);
+            let last_entry = method.and_then(|it| dialect.request(it, &restart.request).1.last());
+            let disk = Disk { term: Term(restart.term), last_entry };
+            disks.insert((restart.at, ServerId(restart.server)), disk);
+        }
+        WithoutView { disks, ..WithoutView::default() }
     }
 
-    pub(super) fn event(&mut self, context: &mut Context, what: &EventKind) {
-        let told = self.servers.or_default(context.server);
+    pub(super) fn on_event(&mut self, context: &mut Context, what: &EventKind) {
+        let own = self.servers.entry(context.server).or_default();
         match *what {
             EventKind::Started => {
-                told.starts += 1;
-                (told.leads, told.old_reply, told.short_request) = (None, None, None);
-                told.log.step(context, Act::Restart, "restarts".to_owned());
-                if let Some(restored) = self.restored.get(&(context.at, context.server)) {
-                    restarts(told, context, restored);
-                }
+                own.on_start(context, self.disks.get(&(context.at, context.server)));
             }
             EventKind::Saved { bytes, snapshot, same, .. } => {
-                // An empty snapshot looks the same as none.
-                if same && bytes < told.bytes && (snapshot > 0 || told.snapshot == 0) {
-                    truncates(told, context, bytes);
-                }
-                // In Lab 4, only a save shows that the service has taken a snapshot.
-                let has_service = context.past.has_service;
-                if has_service && !same && snapshot > 0 && told.applied > told.snapshot {
-                    told.snapshot = told.applied;
-                    told.log.step(context, Act::Snapshot, "saves a snapshot".to_owned());
-                }
-                (told.saved, told.newest_saved, told.bytes) = (context.at, told.newest, bytes);
+                own.on_save(context, bytes, snapshot, same);
             }
             EventKind::Command { index, term, ref command } => {
-                self.commands.insert((index, term), (command.clone(), context.at));
+                let command = Command { text: command.clone(), at: context.at };
+                self.commands.insert(entry_id((index, term)), command);
             }
             EventKind::Applied { index, term, ref command } => {
-                (told.commit, told.applied) = (told.commit.max(index), index);
-                self.commits(context, (index, term));
-                self.applies(context, (index, term), command);
+                let entry = entry_id((index, term));
+                own.commit = own.commit.max(entry.index);
+                own.applied = entry.index;
+                self.check_is_committed(context, entry);
+                self.check_origin_of_command(context, entry, command);
             }
-            EventKind::Installed { index, .. } => told.commit = told.commit.max(index),
+            EventKind::Installed { index, .. } => own.commit = own.commit.max(LogIndex(index)),
             EventKind::Snapshot { index } => {
-                told.snapshot = told.snapshot.max(index);
-                told.log.step(context, Act::Snapshot, format!("takes a snapshot up to i{index}"));
+                own.snapshot = own.snapshot.max(LogIndex(index));
+                own.log.note_rebuild(
+                    context,
+                    Act::Snapshot,
+                    format!("takes a snapshot up to i{index}"),
+                );
             }
             _ => {}
         }
     }
 
-    /// Checks what a server would restart with at the end of a failed run, if that is known.
-    pub(super) fn end(&mut self, context: &mut Context) {
-        let Some(restored) = self.restored.get(&(context.at, context.server)) else { return };
-        if let Some(last) = restored.last {
-            self.servers.or_default(context.server).log.would_restore(context, last);
+    /// Checks what the servers would restart with when the run fails, as far as that is known.
+    pub(super) fn check_disks(&mut self, context: &mut Context) {
+        for (&server, own) in &mut self.servers {
+            if let Some(last) = self.disks.get(&(context.at, server)).and_then(|it| it.last_entry) {
+                own.log.forget_unacknowledged();
+                own.log.check_saved(&mut context.of(server), last, Act::Save);
+            }
         }
     }
 
     /// Checks that a server that applies an entry can know that it is committed.
-    fn commits(&mut self, context: &mut Context, (index, term): Entry) {
-        let (server, majority) = (context.server, context.majority());
-        let told = self.servers.or_default(server);
-        let first = *self.applied.or_insert(index, term);
-        let leads = told.leads.as_ref().filter(|leads| leads.term == term);
-        let commits = format!("S{server} commits T{term}:i{index}");
+    fn check_is_committed(&mut self, context: &mut Context, entry: EntryId) {
+        let Context { run, server, .. } = *context;
+        let EntryId { term, index } = entry;
+        let memory = context.memory();
+        let own = self.servers.entry(server).or_default();
+        let first = *self.applied.entry(index).or_insert(entry);
+        let leadership = own.leadership.as_ref().filter(|leadership| leadership.term == term);
+        let is_confirmed = own.matches_leader >= EntryId { term: memory.term(), index };
         if index > self.stored {
-            miscounts(
-                context,
-                index,
-                format!("{commits}, which no leader knows to be on a majority"),
-            );
-        } else if first != term && told.log.term_at(index) == Some(first) {
-            told.log.lacks(context, index, &format!("applies T{term}:i{index}"));
-        } else if first != term
-            && context.memory().role != Role::Leader
-            && told.matches < (context.memory().term, index)
-        {
+            let text =
+                format!("{server} commits {entry}, which no leader knows to be on a majority");
+            report_miscount(context, index, text);
+        } else if first != entry && own.log.entry(index) == Some(first) {
+            own.log.report_lost(context, index, &format!("applies {entry}"));
+        } else if first != entry && !memory.leads() && !is_confirmed {
             let text = format!(
-                "{commits}, but no request has shown that its log matches its leader's that far"
+                "{server} commits {entry}, but no request has shown that its log matches its \
+                 leader's that far"
             );
-            context.report(Rule::StateMachineSafety, Act::Commit, Some(index), text);
-        } else if leads.is_some_and(|leads| leads.stored_on(majority) < index) {
-            let started = self.commands.get(&(index, term));
-            let is_unsaved = started.is_some_and(|(_, at)| told.saved + SOON < *at);
-            if is_unsaved && told.saved > 0 && context.is_unsafe() {
-                let text = format!("{commits} and counts its own copy, which it has not saved");
-                context.report(Rule::Persistence, Act::Save, Some(index), text);
+            context.report(Rule::StateMachineSafety, Act::Commit, text).index(index);
+        } else if leadership.is_some_and(|it| it.stored_on(majority(run)) < index) {
+            // The followers alone are no majority.
+            if let (Some(save), Some(command)) = (own.last_save, self.commands.get(&entry))
+                && save.at + SOON < command.at
+                && context.run_violated_safety()
+            {
+                report_unsaved_own_copy(context, entry);
             }
-            told.log.count(context.at, index);
+            own.log.count(context.at, index);
         }
     }
 
     /// Looks for the origin of the command with which a run fails, if `start` did not return this entry for it.
-    fn applies(&self, context: &mut Context, (index, term): Entry, command: &str) {
-        let (server, told) = (context.server, &self.servers[&context.server]);
+    fn check_origin_of_command(&self, context: &mut Context, entry: EntryId, command: &str) {
+        let server = context.server;
+        let EntryId { term, index } = entry;
         let is_subject = context.run.verdict.as_ref().is_some_and(|verdict| {
-            verdict.subject.index == Some(index) && verdict.at < context.at + SOON
+            verdict.subject.index == Some(index.0) && verdict.at < context.at + SOON
         });
-        let started = self.commands.get(&(index, term));
-        // In Lab 4, it is not known what `start` returns.
-        let has_service = context.past.has_service;
-        if !is_subject || has_service || started.is_some_and(|(own, _)| own == command) {
+        let started = self.commands.get(&entry);
+        if !is_subject || context.past.has_service || started.is_some_and(|it| it.text == command) {
             return;
         }
-        if let Some((&(place, _), &(_, since))) = self
-            .commands
-            .iter()
-            .find(|((place, _), (other, _))| other == command && *place <= told.snapshot)
-        {
-            let since = if told.overlap.1 <= place { since.max(told.overlap.0) } else { since };
+        let own = &self.servers[&server];
+        let same =
+            self.commands.iter().filter(|(at, it)| it.text == command && at.index <= own.snapshot);
+        if let Some((original, started)) = same.min_by_key(|(entry, _)| entry.index) {
+            let overlapped = if own.overlap.index <= original.index { own.overlap.at } else { 0 };
             let what = format!(
-                "has its entries at the wrong indexes: it applies the command of i{place} at i{index}"
+                "has its entries at the wrong indexes: it applies the command of {} at {index}",
+                original.index
             );
-            told.log.report(context, since, index, &what);
+            own.log.report_damage(context, started.at.max(overlapped), index, &what);
         } else if started.is_none() {
-            let (act, role, by) = match self.leaders.get(&term) {
+            let (act, role, origin) = match self.leaders.of(term).map(|leader| leader.server) {
                 Some(leader) => {
-                    (Act::Append, Role::Leader, format!("start() on S{leader} never returned"))
+                    (Act::Append, Role::Leader, format!("start() on {leader} never returned"))
                 }
                 None => (
                     Act::Start,
                     Role::Follower,
-                    format!("was appended although no server led T{term}"),
+                    format!("was appended although no server led {term}"),
                 ),
             };
-            let text = format!("S{server} applies T{term}:i{index}, which {by}");
-            context
-                .report(Rule::Consistency, act, Some(index), text)
-                .hint(hints::ONLY_START)
-                .role = role;
+            let text = format!("{server} applies {entry}, which {origin}");
+            let found = context.report(Rule::Consistency, act, text);
+            found.index(index).hint(hints::ONLY_START).role = role;
         }
     }
 
-    pub(super) fn message(&mut self, context: &mut Context, message: &Message) {
-        let told = self.servers.or_default(message.server);
-        let request = &message.request;
-        let Some(term) = request.term else { return };
-        stays_behind(told, context, message);
-        // An outcome that is not understood may be a success.
-        let may_accept = accepts(request, &message.reply) != Some(false);
+    pub(super) fn on_message(&mut self, context: &mut Context, message: &Message) {
+        let own = self.servers.entry(message.server).or_default();
+        let Some(term) = message.request.term() else { return };
+        own.check_term_was_adopted(context, message);
         match (message.way, message.method) {
             (_, Method::Other) | (Way::RequestArrives, Method::Vote) => {}
-            (Way::RequestArrives, method) => {
-                follows(told, context, message);
-                told.log.doubt(request);
-                let reach = request.reach();
-                let (end, newest) = told.log.last();
-                let is_current = context.past.newest.get(&message.server) <= Some(&term);
-                let is_short = method == Method::Append && newest == term && reach < end;
-                told.short_request = (is_short && is_current).then_some((message.at, reach));
-                let last = request.named().last().filter(|_| reach < u64::MAX);
-                told.newest = told.newest.max((last.map_or(term, |(_, of)| of), reach));
-                told.commit = told.commit.max(request.commit.unwrap_or(self.stored.min(reach)));
-                if may_accept {
-                    told.matches = told.matches.max((term, reach));
-                }
-                if method == Method::Install {
-                    told.snapshot = told.snapshot.max(reach);
-                    told.log.step(context, Act::Install, "receives a snapshot".to_owned());
-                } else if let Some((prev, _)) =
-                    request.prev.filter(|(prev, _)| *prev < told.snapshot.min(reach) && may_accept)
-                {
-                    told.overlap = (message.at, prev + 1);
-                    let does = "accepts entries that begin before the end of its snapshot";
-                    told.log.step(context, Act::Append, does.to_owned());
-                }
-            }
-            (Way::ReplyArrives, Method::Vote) => {
-                if message.reply.granted != Some(false) {
-                    told.voters.or_default(term).insert(message.other);
-                    told.newest = told.newest.max((term, u64::MAX));
-                }
-            }
-            (Way::ReplyArrives, _) => {
-                if let Some(leads) =
-                    told.leads.as_mut().filter(|leads| may_accept && leads.term == term)
-                {
-                    let matched = leads.matched.or_default(message.other);
-                    *matched = request.reach().max(*matched);
-                    let stored = leads.stored_on(context.majority() - 1);
-                    (self.stored, told.commit) = (self.stored.max(stored), told.commit.max(stored));
-                }
-            }
-            (Way::ReplyLeaves, _) => {
-                told.short_request = None;
-                replies(told, context, message);
-                acknowledges(told, context, message);
-            }
-            (Way::RequestLeaves, Method::Vote) => {
-                announces(told, context, term, "sends a request to", message.other);
-                votes(told, context, term, message.server);
-                let (index, own) = told.log.last();
-                if let Some((last, of)) =
-                    request.last.filter(|&(last, of)| (of, last) < (own, index))
-                    && told.log.was_rebuilt(index)
-                    && told.matches.0 < term
-                    && told.leads.as_ref().is_none_or(|leads| leads.term < term)
-                {
-                    told.log.lacks(
-                        context,
-                        index,
-                        &format!("asks for votes with a log up to T{of}:i{last}"),
-                    );
-                }
-            }
+            (Way::RequestLeaves, Method::Vote) => own.on_campaign(context, message, term),
             (Way::RequestLeaves, _) => {
-                leads(told, &mut self.leaders, context, message);
-                if context.past.newest.get(&message.server) <= Some(&term) {
-                    told.log.learn(message.at, request, false);
-                }
+                own.on_leaders_request_sent(context, message, term, &mut self.leaders);
             }
+            (Way::RequestArrives, _) => own.on_leaders_request(context, message, term, self.stored),
+            (Way::ReplyLeaves, _) => own.on_reply_sent(context, message, term),
+            // An outcome that is not understood may be a success.
+            (Way::ReplyArrives, Method::Vote) if message.reply.granted != Some(false) => {
+                own.voters.entry(term).or_default().insert(message.other);
+                // As the leader, it may append anything.
+                own.newest_entry = own.newest_entry.max(EntryId { term, index: UNBOUNDED });
+            }
+            (Way::ReplyArrives, Method::Append | Method::Install)
+                if message.accepts() != Some(false) =>
+            {
+                let Some(leadership) = own.leadership.as_mut().filter(|it| it.term == term) else {
+                    return;
+                };
+                let matched = leadership.matched.entry(message.other).or_default();
+                *matched = message.request.reach().max(*matched);
+                let stored = leadership.stored_on(majority(context.run) - 1);
+                self.stored = self.stored.max(stored);
+                own.commit = own.commit.max(stored);
+            }
+            (Way::ReplyArrives, _) => {}
         }
     }
 }
 
-/// Checks what a server has just restarted with.
-fn restarts(told: &mut Told, context: &mut Context, restored: &Restored) {
-    let before = told.term.0.max(told.vote.map_or(0, |(term, ..)| term));
-    if restored.term < before {
-        let (server, term) = (context.server, restored.term);
-        let text = format!("S{server} restarts in T{term}; before, it was in T{before}");
-        context.report(Rule::Persistence, Act::Restart, None, text).hint(hints::TERM_SAVED).term =
-            before;
-        told.term = (term, context.at, told.starts);
-    }
-    if let Some(last) = restored.last {
-        told.log.restored(context, last);
-    }
-}
+impl InferredServer {
+    fn on_start(&mut self, context: &mut Context, disk: Option<&Disk>) {
+        self.life += 1;
+        self.leadership = None;
+        self.outdated_reply = None;
+        self.short_request = None;
+        self.log.forget_unacknowledged();
+        self.log.note_rebuild(context, Act::Restart, "restarts");
 
-/// Checks a save that makes the Raft state shorter, without a new snapshot.
-fn truncates(told: &mut Told, context: &mut Context, bytes: usize) {
-    let Some((came, end)) = told.short_request.take() else { return };
-    // A vote that is cleared saves a byte; an entry takes at least two.
-    if came + SOON < context.at || bytes + 2 > told.bytes {
-        return;
-    }
-    let (index, term) = told.log.last();
-    let text = format!(
-        "S{} receives an AppendEntries of T{term} that ends at i{end}, and saves a shorter Raft state ({bytes} bytes instead of {}), although it has acknowledged T{term}:i{index} and nothing conflicts",
-        context.server, told.bytes
-    );
-    context.report(Rule::Consistency, Act::Append, Some(index), text).hint(hints::DELETES);
-}
-
-/// Reports a reply in an old term if this message shows that the server has stayed in it. Otherwise it has only filled in
-/// its reply before it entered the newer term, which does no harm.
-fn stays_behind(told: &mut Told, context: &mut Context, message: &Message) {
-    let Some(old) = &told.old_reply else { return };
-    let term = match (message.way, message.method) {
-        (Way::ReplyLeaves, _) if message.came > old.place.0 => {
-            message.reply.term.filter(|term| *term > 0 || told.term.0 == 0)
+        let Some(disk) = disk else { return };
+        let voted_in = self.announced_vote.map(|vote| vote.term).unwrap_or_default();
+        if !check_restored_term(context, self.announced_term.term.max(voted_in), disk.term) {
+            self.announce(disk.term, context.at);
         }
-        // A request may have been prepared before.
-        (Way::RequestLeaves, _) if message.at < old.place.0 + SOON => None,
-        (Way::RequestLeaves, method) if method.leads() => message.request.term,
-        _ => None,
-    };
-    if let Some(term) = term
-        && let Some(old) = told.old_reply.take().filter(|old| term < old.asked)
-    {
+        if let Some(last) = disk.last_entry {
+            self.log.check_restored(context, last);
+        }
+    }
+
+    fn announce(&mut self, term: Term, now: Micros) {
+        self.announced_term = Announcement { term, first_sent: now, life: self.life };
+    }
+
+    fn on_save(
+        &mut self,
+        context: &mut Context,
+        bytes: usize,
+        snapshot: usize,
+        is_same_snapshot: bool,
+    ) {
+        let before = self.last_save.map_or(0, |save| save.bytes);
+        // An empty snapshot looks the same as none.
+        if is_same_snapshot && bytes < before && (snapshot > 0 || self.snapshot.0 == 0) {
+            self.check_truncation(context, before, bytes);
+        }
+        // Only a save shows that a student's service has taken a snapshot.
+        if context.past.has_service
+            && !is_same_snapshot
+            && snapshot > 0
+            && self.applied > self.snapshot
+        {
+            self.snapshot = self.applied;
+            self.log.note_rebuild(context, Act::Snapshot, "saves a snapshot");
+        }
+        self.last_save = Some(Save { at: context.at, bytes, newest_entry: self.newest_entry });
+    }
+
+    /// Checks a save that makes the Raft state shorter, without a new snapshot.
+    fn check_truncation(&mut self, context: &mut Context, before: usize, bytes: usize) {
+        let Some(request) = self.short_request.take() else { return };
+        // A vote that is cleared saves a byte; an entry takes at least two.
+        if request.at + SOON < context.at || bytes + 2 > before {
+            return;
+        }
+        let last = self.log.last_entry();
         let text = format!(
-            "{}, and is still in T{term} at {}",
-            old.text,
-            crate::diagnosis::at(message.at)
+            "{} receives an AppendEntries of {} that ends at {}, and saves a shorter Raft state \
+             ({bytes} bytes instead of {before}), although it has acknowledged {last} and nothing \
+             conflicts",
+            context.server, last.term, request.index
         );
-        context.report_at(old.place, Rule::NewerTerm, old.act, None, text).term = term;
+        context.report(Rule::Consistency, Act::Append, text).index(last.index).hint(hints::DELETES);
     }
-}
 
-/// Checks the previous entry of a request that has just arrived, if the server is going to accept it.
-fn follows(told: &Told, context: &mut Context, message: &Message) {
-    let Message { server, at, ref request, ref reply, .. } = *message;
-    let Some((prev, of)) = request.prev.filter(|(prev, _)| *prev >= told.snapshot.max(1)) else {
-        return;
-    };
-    let has = match told.log.term_at(prev) {
-        _ if accepts(request, reply) != Some(true) => return,
-        Some(known) if known != of => format!("has T{known}:i{prev}"),
-        None if of > 0 && (of, prev) > told.newest => "was never sent that entry".to_owned(),
-        _ => return,
-    };
-    // A request that arrives later may get the lock first.
-    let calls = &context.run.calls;
-    let handled = at..=calls[message.call].reply.as_ref().map_or(at, |reply| reply.sent);
-    let arrivals = calls
-        .iter()
-        .filter(|call| call.to == server)
-        .flat_map(|call| call.request.arrived.iter().chain(&call.copies));
-    if arrivals.filter(|at| handled.contains(at)).count() == 1 {
-        let text = format!("S{server} accepts entries that follow T{of}:i{prev}, but {has}");
-        context.report(Rule::Consistency, Act::Append, Some(prev), text).hint(hints::PREVIOUS);
+    /// Reports a reply in an old term if this message shows that the server has stayed in it. Otherwise it has only
+    /// filled in its reply before it entered the newer term, which does no harm.
+    fn check_term_was_adopted(&mut self, context: &mut Context, message: &Message) {
+        let Some(old) = &self.outdated_reply else { return };
+        let term = match message.way {
+            // Term 0 in a reply means that the field was not filled in.
+            Way::ReplyLeaves if message.came() > old.sent.at => {
+                message.reply.term().filter(|term| term.0 > 0 || self.announced_term.term.0 == 0)
+            }
+            // An earlier request may have been prepared before.
+            Way::RequestLeaves
+                if message.method.is_of_leader() && message.at >= old.sent.at + SOON =>
+            {
+                message.request.term()
+            }
+            _ => None,
+        };
+        if let Some(term) = term
+            && let Some(old) = self.outdated_reply.take().filter(|old| term < old.request_term)
+        {
+            let text = format!("{}, and is still in {term} at {}", old.text, seconds(message.at));
+            context.report_at(old.sent, Rule::NewerTerm, old.act, text).term(term);
+        }
     }
-}
 
-/// Checks that a server that sends a new term has saved something since it answered in the old one.
-fn announces(told: &Told, context: &mut Context, term: u64, does: &str, other: usize) {
-    if term > told.term.0 && told.saved < told.asked && told.saved > 0 {
-        let text =
-            format!("S{} {does} S{other} before it has saved its term, T{term}", context.server);
-        context.report(Rule::Persistence, Act::Save, None, text).hint(hints::TERM_SAVED).term =
-            term;
+    fn on_campaign(&mut self, context: &mut Context, message: &Message, term: Term) {
+        self.check_term_is_saved(context, message, term);
+        self.check_one_vote(context, term, message.server);
+
+        let own = self.log.last_entry();
+        let Some(last) = message.request.last().filter(|last| *last < own) else { return };
+        // The request may have been prepared before it followed or became the leader of that term.
+        if self.matches_leader.term >= term
+            || self.leadership.as_ref().is_some_and(|it| it.term >= term)
+        {
+            return;
+        }
+        if self.log.was_rebuilt(own.index) {
+            self.log.report_lost(
+                context,
+                own.index,
+                &format!("asks for votes with a log up to {last}"),
+            );
+        }
     }
-}
 
-/// Checks a vote by a server: one that it grants, or the one for itself, which it announces by asking for votes.
-fn votes(told: &mut Told, context: &mut Context, term: u64, candidate: usize) {
-    let server = context.server;
-    if let Some((_, first, start)) = told.vote.filter(|vote| vote.0 == term && vote.1 != candidate)
-    {
-        let (rule, act, when) = if start != told.starts {
-            // Its first vote was announced, but not saved.
-            (Rule::Persistence, Act::Save, "; it was restarted in between")
-        } else if candidate == server {
-            (Rule::OneVote, Act::Campaign, "")
-        } else if told.matches.0 == term {
-            (Rule::OneVote, Act::Vote, "; it has heard from the leader of that term")
-        } else {
-            (Rule::OneVote, Act::Vote, "")
+    /// Checks that a server that sends a new term has saved something since it answered in the old one.
+    fn check_term_is_saved(&self, context: &mut Context, message: &Message, term: Term) {
+        // Before part 3C, nothing is ever saved.
+        let Some(save) = self.last_save else { return };
+        if term > self.announced_term.term && save.at < self.last_asked {
+            report_unsaved(context, message, &format!("its term, {term}"))
+                .hint(hints::TERM_SAVED)
+                .term(term);
+        }
+    }
+
+    /// Checks a vote by a server: one that it grants, or the one for itself, which it announces by asking for votes.
+    fn check_one_vote(&mut self, context: &mut Context, term: Term, candidate: ServerId) {
+        let server = context.server;
+        let earlier = self.announced_vote;
+        if earlier.is_none_or(|vote| vote.term <= term) {
+            self.announced_vote = Some(AnnouncedVote { term, candidate, life: self.life });
+        }
+        let Some(first) = earlier.filter(|it| it.term == term && it.candidate != candidate) else {
+            return;
         };
         let text = format!(
-            "S{server} votes for S{candidate} in T{term}, but had already voted for S{first} in that term{when}"
+            "{server} votes for {candidate} in {term}, but had already voted for {} in that term",
+            first.candidate
         );
-        let found = context.report(rule, act, None, text);
-        found.term = term;
-        if rule == Rule::Persistence {
-            found.hint = hints::VOTE_SAVED;
-        }
+        let found = if first.life != self.life {
+            // Its first vote was announced, but not saved.
+            let text = format!("{text}; it was restarted in between");
+            context.report(Rule::Persistence, Act::Save, text).hint(hints::VOTE_SAVED)
+        } else if candidate == server {
+            context.report(Rule::OneVote, Act::Campaign, text)
+        } else if self.matches_leader.term == term {
+            let text = format!("{text}; it has heard from the leader of that term");
+            context.report(Rule::OneVote, Act::Vote, text)
+        } else {
+            context.report(Rule::OneVote, Act::Vote, text)
+        };
+        found.term(term);
     }
-    if told.vote.is_none_or(|vote| vote.0 <= term) {
-        told.vote = Some((term, candidate, told.starts));
-    }
-}
 
-fn replies(told: &mut Told, context: &mut Context, message: &Message) {
-    let (server, other) = (context.server, message.other);
-    let (request, reply) = (&message.request, &message.reply);
-    let (Some(asked), Some(term)) = (request.term, reply.term) else { return };
-    let (newest, when, start) = told.term;
-    // It has not filled in the term. That matters only to a sender that should learn of a newer one.
-    if term == 0 && newest > 0 {
-        if asked < newest && when < message.came && start == told.starts {
-            let text = format!(
-                "S{server} is in T{newest}, but tells S{other}, which is in T{asked}, that it is in T0"
-            );
-            context.report(Rule::NewerTerm, Act::Term, None, text).hint(hints::REPLY_TERM);
+    fn on_leaders_request_sent(
+        &mut self,
+        context: &mut Context,
+        message: &Message,
+        term: Term,
+        leaders: &mut Leaders,
+    ) {
+        let server = context.server;
+        if self.leadership.as_ref().is_none_or(|leadership| leadership.term < term) {
+            leaders.record(term, server, Duration::from_micros(context.at));
+            check_only_leader(context, leaders, term);
+            let votes = self.voters.get(&term).map_or(0, BTreeSet::len) + 1;
+            if votes < majority(context.run) && !context.history().campaigns.contains(&term) {
+                let text = format!(
+                    "{server} sends requests as the leader of {term}, in which it has not asked for votes"
+                );
+                context
+                    .report(Rule::Majority, Act::Elected, text)
+                    .hint(hints::STILL_LEADS)
+                    .term(term);
+            } else {
+                check_enough_votes(context, term, votes);
+            }
+            self.leadership =
+                Some(Leadership { term, commit: self.commit, matched: BTreeMap::new() });
         }
-        return;
+        if let Some(commit) = message.request.commit() {
+            self.check_announced_commit(context, term, commit);
+        }
+        // A deposed leader may send what it has replaced since.
+        if context.history().newest_term <= term {
+            self.log.learn(message.at, &message.request, false);
+        }
     }
-    let does = if message.method == Method::Vote { Act::Vote } else { Act::Append };
-    let agrees = reply.granted == Some(true) || accepts(request, reply) == Some(true);
-    announces(told, context, term, "replies to", other);
-    told.asked = message.came;
-    if term < asked && !heeds_its_leader(context, message) {
-        let text = format!(
-            "S{server} receives a request from S{other}, which is in T{asked}, but answers in T{term}"
-        );
-        let (place, act) = ((context.at, context.event, server), act_of(message.method));
-        told.old_reply = Some(OldReply { place, act, asked, text });
+
+    fn check_announced_commit(&mut self, context: &mut Context, term: Term, commit: LogIndex) {
+        let Context { run, server, .. } = *context;
+        let leadership =
+            self.leadership.as_mut().filter(|it| it.term == term && it.commit < commit);
+        let Some(leadership) = leadership else { return };
+        leadership.commit = commit;
+        let holders = leadership.matched.values().filter(|index| **index >= commit).count() + 1;
+        // The leader may announce a lower index than it has committed, but an entry of its own term must be on a
+        // majority.
+        let newest = self.log.entry(leadership.stored_on(majority(run) - 1));
+        if holders < majority(run) {
+            let text = format!(
+                "{server} commits {commit}, which only {holders} of {} servers are known to hold",
+                run.servers
+            );
+            report_miscount(context, commit, text);
+        } else if let Some(EntryId { term: older, .. }) = newest.filter(|it| it.term < term) {
+            let text =
+                format!("{server} commits {older}:{commit} in {term} by counting its replicas");
+            context.report(Rule::OwnTerm, Act::Commit, text).index(commit).term(term);
+        }
     }
-    if term < newest && start != told.starts {
-        let text = format!("S{server} restarts in T{term}; before, it was in T{newest}");
-        context.report(Rule::Persistence, Act::Restart, None, text).hint(hints::TERM_SAVED).term =
-            newest;
-        told.term = (term, message.at, told.starts);
-    } else if term < newest && when < message.came {
-        let text = format!("S{server} replies with T{term}, although it was in T{newest} before");
-        context.report(Rule::OnlyForward, Act::Term, None, text).term = newest;
-    }
-    if agrees && asked < newest && when < message.came {
-        let text = format!(
-            "S{server} is in T{newest}, but accepts a request from S{other}, which is in T{asked}"
-        );
-        context.report(Rule::OldLeader, does, None, text).term = newest;
-    }
-    if term > told.term.0 {
-        told.term = (term, message.at, told.starts);
-    } else if term == told.term.0 {
-        told.term.2 = told.starts;
-    }
-    if reply.granted == Some(true) {
-        let (end, own) = told.log.last();
-        if let Some((index, theirs)) =
-            request.last.filter(|&(index, theirs)| (own, end) > (theirs, index))
-            && told.log.had(message.came, (end, own))
+
+    /// Takes in an AppendEntries or an InstallSnapshot. A majority has all entries up to `stored`.
+    fn on_leaders_request(
+        &mut self,
+        context: &mut Context,
+        message: &Message,
+        term: Term,
+        stored: LogIndex,
+    ) {
+        let request = &message.request;
+        let reach = request.reach();
+        self.check_previous_entry(context, message);
+        self.log.forget_conflicts(request);
+
+        let last = self.log.last_entry();
+        let is_short = message.method == Method::Append && last.term == term && reach < last.index;
+        let is_current = context.history().newest_term <= term;
+        self.short_request =
+            (is_short && is_current).then_some(Arrival { at: message.at, index: reach });
+        let newest = request.named().last().filter(|_| reach < UNBOUNDED);
+        self.newest_entry = self.newest_entry.max(newest.unwrap_or(EntryId { term, index: reach }));
+        self.commit = self.commit.max(request.commit().unwrap_or(stored.min(reach)));
+
+        // An outcome that is not understood may be a success.
+        let may_accept = message.accepts() != Some(false);
+        if may_accept {
+            self.matches_leader = self.matches_leader.max(EntryId { term, index: reach });
+        }
+        if message.method == Method::Install {
+            self.snapshot = self.snapshot.max(reach);
+            self.log.note_rebuild(context, Act::Install, "receives a snapshot");
+        } else if let Some(prev) = request.prev().filter(|it| it.index < self.snapshot.min(reach))
+            && may_accept
         {
-            let but = match told.log.acknowledged_before_restart(end).map(crate::diagnosis::at) {
-                Some(when) => format!(
-                    "it acknowledged T{own}:i{end} at {when}, so it has lost that entry in its restart, or does not compare logs correctly"
-                ),
-                None => format!("its own has T{own}:i{end}"),
-            };
-            let text = format!(
-                "S{server} votes in T{asked} for S{other}, whose log ends with T{theirs}:i{index}; {but}"
-            );
-            context.report(Rule::BetterLog, Act::Vote, None, text).term = asked;
+            self.overlap = Arrival { at: message.at, index: prev.index.next() };
+            let does = "accepts entries that begin before the end of its snapshot";
+            self.log.note_rebuild(context, Act::Append, does);
         }
-        votes(told, context, asked, other);
     }
-}
 
-/// Checks a reply to the leader of the newest term that the server knows of.
-fn acknowledges(told: &mut Told, context: &mut Context, message: &Message) {
-    let Message { server, other, ref request, ref reply, .. } = *message;
-    if request.term < reply.term
-        || reply.term.is_none()
-        || request.term < context.past.newest.get(&server).copied()
-    {
-        return;
+    /// Checks the previous entry of a request that has just arrived, if the server is going to accept it.
+    fn check_previous_entry(&self, context: &mut Context, message: &Message) {
+        let Message { server, at, .. } = *message;
+        let (Some(prev), Some(true)) = (message.request.prev(), message.accepts()) else { return };
+        // It need not compare what its snapshot includes.
+        if prev.index < self.snapshot.max(LogIndex(1)) {
+            return;
+        }
+        let has = match self.log.entry(prev.index) {
+            Some(own) if own != prev => format!("has {own}"),
+            None if prev.term.0 > 0 && prev > self.newest_entry => {
+                "was never sent that entry".to_owned()
+            }
+            _ => return,
+        };
+        // A request that arrives later may get the lock first.
+        let handled = at..=message.replied.unwrap_or(at);
+        let calls = context.run.calls.iter().filter(|call| call.to == server.0);
+        let arrivals = calls.flat_map(|call| call.request.arrived.iter().chain(&call.copies));
+        if arrivals.filter(|at| handled.contains(at)).count() == 1 {
+            let text = format!("{server} accepts entries that follow {prev}, but {has}");
+            context
+                .report(Rule::Consistency, Act::Append, text)
+                .index(prev.index)
+                .hint(hints::PREVIOUS);
+        }
     }
-    let outcome = accepts(request, reply).or(request.snapshot.map(|_| true));
-    if outcome == Some(true) && message.method.leads() {
-        let overlaps = request.prev.is_some_and(|(prev, _)| prev < told.snapshot)
-            && told.overlap.0 >= message.came;
-        if let Some((index, term)) =
-            request.named().last().filter(|&(index, term)| (term, index) > told.newest_saved)
-            && told.saved > 0
+
+    /// Checks the reply to a request of the term `asked`.
+    fn on_reply_sent(&mut self, context: &mut Context, message: &Message, asked: Term) {
+        let Message { server, other, .. } = *message;
+        self.short_request = None;
+        let Some(term) = message.reply.term() else { return };
+        let Announcement { term: newest, first_sent, life } = self.announced_term;
+        if term.0 > 0 || newest.0 == 0 {
+            self.check_term_of_reply(context, message, asked, term);
+            self.check_granted_vote(context, message, asked);
+        } else if asked < newest && first_sent < message.came() && life == self.life {
+            // It has not filled in the term. That matters only to a sender that should learn of a newer one.
+            let text = format!(
+                "{server} is in {newest}, but tells {other}, which is in {asked}, that it is in T0"
+            );
+            context.report(Rule::NewerTerm, Act::Term, text).hint(hints::REPLY_TERM);
+        }
+        // Only a reply to the leader of the newest term that it knows of says something about its log.
+        if asked >= term.max(context.history().newest_term) {
+            self.check_acknowledgement(context, message);
+        }
+    }
+
+    fn check_term_of_reply(
+        &mut self,
+        context: &mut Context,
+        message: &Message,
+        asked: Term,
+        term: Term,
+    ) {
+        let Message { server, other, .. } = *message;
+        let Announcement { term: newest, first_sent, life } = self.announced_term;
+        self.check_term_is_saved(context, message, term);
+        self.last_asked = message.came();
+        if term < asked && !may_ignore_candidate(context, message) {
+            let text = format!(
+                "{server} receives a request from {other}, which is in {asked}, but answers in {term}"
+            );
+            let act = act_of(message.method);
+            self.outdated_reply =
+                Some(OutdatedReply { sent: context.now(), act, request_term: asked, text });
+        }
+
+        // A request that arrived earlier may have been handled before the server entered its newest term.
+        let was_in_newest = first_sent < message.came();
+        if life != self.life && !check_restored_term(context, newest, term) {
+            self.announce(term, message.at);
+        } else if term < newest && was_in_newest {
+            let text = format!("{server} replies with {term}, although it was in {newest} before");
+            context.report(Rule::OnlyForward, Act::Term, text).term(newest);
+        } else if term > newest {
+            self.announce(term, message.at);
+        } else if term == newest {
+            self.announced_term.life = self.life;
+        }
+        let agrees = message.reply.granted == Some(true) || message.accepts() == Some(true);
+        if agrees && asked < newest && was_in_newest {
+            let text = format!(
+                "{server} is in {newest}, but accepts a request from {other}, which is in {asked}"
+            );
+            let act = if message.method == Method::Vote { Act::Vote } else { Act::Append };
+            context.report(Rule::OldLeader, act, text).term(newest);
+        }
+    }
+
+    fn check_granted_vote(&mut self, context: &mut Context, message: &Message, term: Term) {
+        if message.reply.granted != Some(true) {
+            return;
+        }
+        let own = self.log.last_entry();
+        if let Some(last_entry) = message.request.last()
+            && self.log.had_before(message.came(), own)
+        {
+            let evidence = || match self.log.acknowledged_before_restart(own.index).map(seconds) {
+                Some(when) => format!(
+                    "it acknowledged {own} at {when}, so it has lost that entry in its restart, \
+                     or does not compare logs correctly"
+                ),
+                None => format!("its own has {own}"),
+            };
+            let vote = Vote { term, candidate: message.other, last_entry };
+            vote.check_up_to_date(context, own, evidence);
+        }
+        self.check_one_vote(context, term, message.other);
+    }
+
+    /// Checks that a server has saved the entries that it accepts, and lacks the one after which it rejects any.
+    fn check_acknowledgement(&mut self, context: &mut Context, message: &Message) {
+        let Message { server, other, .. } = *message;
+        let request = &message.request;
+        let accepts = message.accepts().or(request.snapshot.map(|_| true));
+        if let Some(prev) = request.prev().filter(|prev| prev.index >= self.snapshot)
+            && accepts == Some(false)
+            && self.log.had_before(message.came(), prev)
+        {
+            self.log.report_lost(context, prev.index, "rejects the entries that follow it");
+        }
+        if accepts != Some(true) || !message.method.is_of_leader() {
+            return;
+        }
+
+        let overlaps = request.prev().is_some_and(|prev| prev.index < self.snapshot)
+            && self.overlap.at >= message.came();
+        if let (Some(last), Some(save)) = (request.named().last(), self.last_save)
+            && last > save.newest_entry
             && request.has_entries()
         {
             let text = format!(
-                "S{server} acknowledges T{term}:i{index} to S{other}, but has saved nothing since it received that entry"
+                "{server} acknowledges {last} to {other}, but has saved nothing since it received that entry"
             );
             if overlaps {
                 let text =
                     format!("{text}, in a request that begins before the end of its snapshot");
-                context.report(Rule::Compaction, Act::Append, Some(index), text);
+                context.report(Rule::Compaction, Act::Append, text).index(last.index);
             } else {
-                context.report(Rule::Persistence, Act::Save, Some(index), text);
+                context.report(Rule::Persistence, Act::Save, text).index(last.index);
             }
         }
         // What a request that overlaps the snapshot does to the log comes after its arrival.
-        told.log.learn(if overlaps { message.came } else { message.at }, request, true);
-    } else if let Some((prev, of)) = request.prev.filter(|(prev, _)| *prev >= told.snapshot)
-        && outcome == Some(false)
-        && told.log.had(message.came, (prev, of))
-    {
-        told.log.lacks(context, prev, "rejects the entries that follow it");
-    }
-}
-
-fn leads(
-    told: &mut Told,
-    leaders: &mut Table<u64, usize>,
-    context: &mut Context,
-    message: &Message,
-) {
-    let Some(term) = message.request.term else { return };
-    let (server, majority) = (context.server, context.majority());
-    if told.leads.as_ref().is_none_or(|leads| leads.term < term) {
-        let first = *leaders.or_insert(term, server);
-        if first != server {
-            let text = format!("S{server} leads T{term}, which S{first} led");
-            context.report(Rule::ElectionSafety, Act::Elected, None, text).term = term;
-        }
-        let votes = told.voters.get(&term).map_or(0, BTreeSet::len) + 1;
-        if !context.past.asked.contains(&(term, server)) && votes < majority {
-            let text = format!(
-                "S{server} sends requests as the leader of T{term}, in which it has not asked for votes"
-            );
-            context
-                .report(Rule::Majority, Act::Elected, None, text)
-                .hint(hints::STILL_LEADS)
-                .term = term;
-        } else if votes < majority {
-            let text = format!(
-                "S{server} leads T{term} with {votes} of the {majority} votes that it needs"
-            );
-            context.report(Rule::Majority, Act::Elected, None, text).term = term;
-        }
-        told.leads = Some(Leadership { term, commit: told.commit, matched: Table::default() });
-    }
-    let Some(leads) = told.leads.as_mut().filter(|leads| leads.term == term) else { return };
-    let Some(commit) = message.request.commit.filter(|commit| *commit > leads.commit) else {
-        return;
-    };
-    leads.commit = commit;
-    let holders = leads.matched.values().filter(|index| **index >= commit).count() + 1;
-    // The leader may announce a lower index than it has committed, but an entry of its own term must be on a
-    // majority.
-    let newest = told.log.term_at(leads.stored_on(majority - 1));
-    if holders < majority {
-        let text = format!(
-            "S{server} commits i{commit}, which only {holders} of {} servers are known to hold",
-            context.run.servers
-        );
-        miscounts(context, commit, text);
-    } else if let Some(newest) = newest.filter(|newest| *newest < term) {
-        let text =
-            format!("S{server} commits T{newest}:i{commit} in T{term} by counting its replicas");
-        context.report(Rule::OwnTerm, Act::Commit, Some(commit), text).term = term;
+        self.log.learn(if overlaps { message.came() } else { message.at }, request, true);
     }
 }

@@ -2,38 +2,57 @@
 
 use std::collections::BTreeSet;
 
+use raftapi::{EntryId, LogIndex};
+
+use crate::fields::entry_id;
 use crate::hints;
-use crate::model::{Event, EventKind, Mark, Micros, Operation};
+use crate::messages::majority;
+use crate::model::{Event, EventKind, Mark, Micros, Operation, seconds};
 
 use super::super::{Act, SOON};
 use super::{Answer, Clients};
 
+/// A snapshot that replaces the state of a server's service.
+#[derive(Clone, Copy)]
+struct Restored {
+    at: Micros,
+    /// `Restart` or `Install`.
+    act: Act,
+    last: LogIndex,
+}
+
+impl Restored {
+    fn describe(self, server: usize) -> String {
+        let does = if self.act == Act::Restart { "starts from" } else { "installs" };
+        format!("S{server} {does} a snapshot up to {}", self.last)
+    }
+}
+
 impl<'a> Clients<'a> {
     /// Looks for the violation that explains why the history is not linearizable.
-    pub(super) fn contradiction(&mut self) {
+    pub(super) fn explain_contradiction(&mut self) {
         let marked = |mark| self.run.operations.iter().filter(move |op| op.mark == Some(mark));
         let Some(culprit) = marked(Mark::Culprit).next() else {
             let mut returned = self.run.operations.iter().filter(|op| op.to.is_some());
             if let Some(early) = returned.find(|op| self.is_answered_early(op)) {
-                self.returns(early);
+                self.check_return(early);
                 if self.found.is_empty() {
-                    self.early(early);
+                    self.report_early_answer(early);
                 }
             }
             return;
         };
-        let (mut missing, mut twice): (Vec<_>, Vec<_>) =
-            (marked(Mark::Missing).collect(), marked(Mark::Twice).collect());
+        let mut missing: Vec<_> = marked(Mark::Missing).collect();
+        let mut twice: Vec<_> = marked(Mark::Twice).collect();
         for operation in missing.iter().chain([&culprit]) {
-            self.returns(operation);
+            self.check_return(operation);
         }
-        let Some(answer) = self
-            .answer(culprit)
-            .filter(|_| self.found.iter().all(|found| found.act != Act::Return))
-        else {
+        // A clerk that returns without a success explains everything.
+        if self.found.iter().any(|found| found.act == Act::Return) {
             return;
-        };
-        self.local(culprit, answer);
+        }
+        let Some(answer) = self.answer(culprit) else { return };
+        self.check_majority_was_heard(culprit, answer);
         if missing.is_empty() && twice.is_empty() && self.found.is_empty() {
             // A write that had returned, and is missing from the answer.
             let over = |op: &&Operation| op.to.is_some_and(|to| to <= culprit.from) && !op.reads;
@@ -44,27 +63,27 @@ impl<'a> Clients<'a> {
                 (missing, twice) = self.compare(culprit, answer);
             }
             if let Some(operation) = missing.first() {
-                self.returns(operation);
+                self.check_return(operation);
             }
             if !self.found.is_empty() {
                 return;
             }
         }
         for operation in twice.iter().take(1) {
-            if self.retries(operation).is_none() {
-                self.twice(operation, answer);
+            if self.check_retry(operation).is_none() {
+                self.explain_duplicate(operation, answer);
             }
         }
         if let Some(operation) = missing.first() {
-            self.missing(operation, culprit, answer);
+            self.explain_missing_write(operation, culprit, answer);
         }
         if self.found.is_empty() {
             let what = culprit.answer.clone().unwrap_or_else(|| "done".to_owned());
             let text = format!(
-                "S{} answers \u{201c}{}\u{201d} of {} with {what}, which nothing explains",
+                "S{} answers “{}” of {} with {what}, which nothing explains",
                 answer.server, culprit.call, culprit.client
             );
-            self.add(answer.left, answer.server, Act::Answer, None, text).hint("");
+            self.report(answer.left, answer.server, Act::Answer, text).hint("");
         }
     }
 
@@ -102,27 +121,25 @@ impl<'a> Clients<'a> {
     }
 
     /// Reports an operation that returned although no server had answered it, or one had refused it.
-    fn returns(&mut self, operation: &Operation) {
+    fn check_return(&mut self, operation: &Operation) {
         let (Some(to), Some(peer)) = (operation.to, self.peer(operation)) else { return };
         let Operation { client, call, .. } = operation;
         let text = match self.answer(operation).map(|answer| (answer, self.reply(answer.call))) {
-            None => format!(
-                "{client} returns from \u{201c}{call}\u{201d}, which no server has answered"
-            ),
+            None => format!("{client} returns from “{call}”, which no server has answered"),
             Some((answer, Some(text))) if self.refusals.contains(text) || is_error(text) => {
                 format!(
-                    "{client} returns from \u{201c}{call}\u{201d}, which S{} has refused: {text}",
+                    "{client} returns from “{call}”, which S{} has refused: {text}",
                     answer.server
                 )
             }
             _ => return,
         };
-        self.add(to, peer, Act::Return, None, text);
+        self.report(to, peer, Act::Return, text);
     }
 
     /// Reports an operation that a server answered without having heard from a majority.
-    fn local(&mut self, operation: &Operation, answer: Answer<'_>) {
-        if self.of(operation).len() != 1 && !operation.reads {
+    fn check_majority_was_heard(&mut self, operation: &Operation, answer: Answer<'_>) {
+        if self.calls_of(operation).len() != 1 && !operation.reads {
             return; // the retry of a write that was done before
         }
         if !self.run.extensions.is_empty() {
@@ -130,7 +147,7 @@ impl<'a> Clients<'a> {
         }
         let Answer { server, came, left, .. } = answer;
         // A retry may be answered from the entry of an earlier attempt.
-        let attempts = self.of(operation).into_iter().filter(|call| call.to == server);
+        let attempts = self.calls_of(operation).into_iter().filter(|call| call.to == server);
         let came = attempts.filter_map(|call| call.request.arrived).min().unwrap_or(came);
         let others = self.run.calls.iter().filter(|call| {
             let back = call.reply.as_ref().and_then(|reply| reply.arrived);
@@ -140,47 +157,47 @@ impl<'a> Clients<'a> {
                 && back.is_some_and(|at| at <= left)
         });
         let heard: BTreeSet<usize> = others.map(|call| call.to).collect();
-        if heard.len() + 1 > self.run.servers / 2 {
+        if heard.len() + 1 >= majority(self.run) {
             return;
         }
         let text = format!(
-            "S{server} answers \u{201c}{}\u{201d} of {} without having heard from a majority since the request arrived: other servers may have committed more by then",
+            "S{server} answers “{}” of {} without having heard from a majority since the request \
+             arrived: other servers may have committed more by then",
             operation.call, operation.client
         );
-        self.add(left, server, Act::Answer, None, text).hint(if operation.reads {
-            hints::READS
-        } else {
-            hints::ANSWERS
-        });
+        let hint = if operation.reads { hints::READS } else { hints::ANSWERS };
+        self.report(left, server, Act::Answer, text).hint(hint);
     }
 
     /// Returns the events at which servers applied this entry.
-    fn applied(&self, entry: (u64, u64)) -> impl DoubleEndedIterator<Item = &Event> {
+    fn applied(&self, entry: EntryId) -> impl DoubleEndedIterator<Item = &Event> {
         self.run.events.iter().filter(move |event| {
-            matches!(event.what, EventKind::Applied { index, term, .. } if (index, term) == entry)
+            matches!(event.what, EventKind::Applied { index, term, .. } if entry_id((index, term)) == entry)
         })
     }
 
-    fn applied_by(&self, server: usize, entry: (u64, u64), until: Micros) -> Option<Micros> {
+    fn applied_by(&self, server: usize, entry: EntryId, until: Micros) -> Option<Micros> {
         let own = |event: &&Event| event.server == Some(server) && event.at <= until;
         self.applied(entry).rfind(own).map(|event| event.at)
     }
 
-    fn committed(&self, operation: &Operation) -> Vec<(u64, u64)> {
-        let entries = operation.entries.iter().copied();
+    fn committed(&self, operation: &Operation) -> Vec<EntryId> {
         // An earlier command may contain a short value by chance.
-        entries
-            .filter(|entry| {
-                self.applied(*entry).next().is_some_and(|event| event.at >= operation.from)
-            })
+        let is_after_call = |event: &Event| event.at >= operation.from;
+        entries(operation)
+            .filter(|it| self.applied(*it).next().is_some_and(is_after_call))
             .collect()
     }
 
-    /// Returns when and how a server got a snapshot that includes this entry, before `until`, and where it ends.
-    fn covered(&self, server: usize, index: u64, until: Micros) -> Option<(Micros, Act, u64)> {
+    /// Returns the last snapshot that includes this index and from which a server restored its state, before `until`.
+    fn restored(&self, server: usize, index: LogIndex, until: Micros) -> Option<Restored> {
+        let including =
+            |at, act, last| (last >= index.0).then_some(Restored { at, act, last: LogIndex(last) });
+        let mut applied = 0;
         // What it had applied when it saved its snapshot; the snapshot may end earlier.
-        let (mut applied, mut saved) = (0, 0);
-        let (mut restart, mut covered) = (None, None);
+        let mut saved = 0;
+        let mut restart = None;
+        let mut restored = None;
         let own = self.run.events.iter().filter(|event| event.server == Some(server));
         for event in own.take_while(|event| event.at <= until) {
             match event.what {
@@ -189,69 +206,61 @@ impl<'a> Clients<'a> {
                 }
                 EventKind::Started => {
                     restart = Some(event.at);
-                    covered = (saved >= index).then_some((event.at, Act::Restart, saved));
+                    restored = including(event.at, Act::Restart, saved);
                 }
                 EventKind::Applied { index: next, .. } => {
                     applied = next;
                     // The first entry after a restart shows where the snapshot ends.
                     if let Some(at) = restart.take() {
-                        covered = (next > index).then_some((at, Act::Restart, next - 1));
+                        restored = including(at, Act::Restart, next.saturating_sub(1));
                     }
                 }
-                EventKind::Installed { index: base, .. } => {
-                    applied = base;
+                EventKind::Installed { index: last, .. } => {
+                    applied = last;
                     let is_own = restart.take().is_some_and(|at| event.at < at + SOON);
                     let act = if is_own { Act::Restart } else { Act::Install };
-                    covered = (base >= index).then_some((event.at, act, base)).or(covered);
+                    restored = including(event.at, act, last).or(restored);
                 }
                 _ => {}
             }
         }
-        covered
+        restored
     }
 
     /// Returns the first server that took a snapshot that ends with this entry, and when.
-    fn taken_at(&self, index: u64) -> Option<(Micros, usize)> {
+    fn taken_at(&self, index: LogIndex) -> Option<(Micros, usize)> {
         self.run.events.iter().find_map(|event| match &event.what {
-            EventKind::State(change) if change.base.is_some_and(|base| base.0 == index) => {
+            EventKind::State(change) if change.base.is_some_and(|base| base.0 == index.0) => {
                 Some((event.at, event.server?))
             }
             _ => None,
         })
     }
 
-    fn twice(&mut self, operation: &Operation, answer: Answer<'_>) {
+    fn explain_duplicate(&mut self, operation: &Operation, answer: Answer<'_>) {
         let mut entries = self.committed(operation);
         entries.retain(|entry| self.applied(*entry).any(|event| event.at <= answer.left));
         let [first, .., second] = entries[..] else { return };
         let Answer { server, left, .. } = answer;
         let Operation { client, call, .. } = operation;
-        let [done, again] = [first, second].map(name);
         // A snapshot is not to blame if the server has executed a later operation of that client since.
-        let later = self
-            .run
-            .operations
-            .iter()
-            .filter(|op| op.client == *client && op.from > operation.from);
-        let later: Vec<_> = later.flat_map(|op| self.committed(op)).collect();
-        let covered = self.covered(server, first.0, left).filter(|&(.., base)| {
-            base < second.0 && !later.iter().any(|(index, _)| (base + 1..second.0).contains(index))
-        });
-        match (covered, self.applied_by(server, second, left)) {
-            (Some((at, act, base)), _) => {
-                let does = if act == Act::Restart { "starts from" } else { "installs" };
-                let text = format!(
-                    "S{server} {does} a snapshot up to i{base}, which includes \u{201c}{call}\u{201d} of {client} as {done}, but executes it again as {again}"
-                );
-                self.add(at, server, act, Some(second.0), text);
-            }
-            (None, Some(at)) => {
-                let text = format!(
-                    "S{server} executes {again}, \u{201c}{call}\u{201d} of {client}, which it had executed as {done}"
-                );
-                self.add(at, server, Act::Execute, Some(second.0), text).hint(hints::DUPLICATES);
-            }
-            _ => {}
+        let own = self.run.operations.iter().filter(|op| op.client == *client);
+        let later = own.filter(|op| op.from > operation.from).flat_map(|op| self.committed(op));
+        let before_second = later.map(|it| it.index).filter(|index| *index < second.index).max();
+        if let Some(snapshot) = self.restored(server, first.index, left)
+            && snapshot.last < second.index
+            && before_second <= Some(snapshot.last)
+        {
+            let text = format!(
+                "{}, which includes “{call}” of {client} as {first}, but executes it again as {second}",
+                snapshot.describe(server)
+            );
+            self.report(snapshot.at, server, snapshot.act, text).index(second.index);
+        } else if let Some(at) = self.applied_by(server, second, left) {
+            let text = format!(
+                "S{server} executes {second}, “{call}” of {client}, which it had executed as {first}"
+            );
+            self.report(at, server, Act::Execute, text).index(second.index).hint(hints::DUPLICATES);
         }
     }
 
@@ -264,7 +273,7 @@ impl<'a> Clients<'a> {
                 && operations.iter().filter(|op| op.value.as_ref() == Some(value)).count() == 1
         };
         let is_applied = |to: Micros| {
-            let mut events = operation.entries.iter().flat_map(|entry| self.applied(*entry));
+            let mut events = entries(operation).flat_map(|entry| self.applied(entry));
             events.any(|event| event.at <= to)
         };
         operation.to.is_some_and(|to| !is_applied(to))
@@ -272,17 +281,17 @@ impl<'a> Clients<'a> {
             && operations.iter().any(|op| !op.entries.is_empty())
     }
 
-    fn early(&mut self, operation: &Operation) {
+    fn report_early_answer(&mut self, operation: &Operation) {
         let Some(Answer { server, left, .. }) = self.answer(operation) else { return };
         let Operation { client, call, .. } = operation;
         let text = format!(
-            "S{server} answers {client} that \u{201c}{call}\u{201d} is done, but no server has applied it"
+            "S{server} answers {client} that “{call}” is done, but no server has applied it"
         );
-        self.add(left, server, Act::Answer, None, text);
+        self.report(left, server, Act::Answer, text);
     }
 
     /// Returns `true` if a put may have come between a write, which has this entry, and a get.
-    fn may_be_replaced(&self, write: &Operation, entry: (u64, u64), get: &Operation) -> bool {
+    fn may_be_replaced(&self, write: &Operation, entry: EntryId, get: &Operation) -> bool {
         let puts = self
             .run
             .operations
@@ -296,21 +305,26 @@ impl<'a> Clients<'a> {
     }
 
     /// Returns `true` if the answer to a get may be the value from just before this entry.
-    fn may_be_stale(&self, entry: (u64, u64), get: &Operation, answer: Answer<'_>) -> bool {
+    fn may_be_stale(&self, entry: EntryId, get: &Operation, answer: Answer<'_>) -> bool {
         let is_whole = get.answer.as_ref().is_some_and(|value| value.ends_with('"'));
         let writes = self.run.operations.iter().filter(|op| !op.reads && op.key == get.key);
         let mut later = writes.filter(|op| {
-            op.entries.first().is_some_and(|own| {
-                *own > entry && self.applied_by(answer.server, *own, answer.left).is_some()
+            entries(op).next().is_some_and(|own| {
+                own > entry && self.applied_by(answer.server, own, answer.left).is_some()
             })
         });
         !later.any(|op| !is_whole || shows(get, op))
     }
 
     /// Looks for the reason why the answer to a get lacks a write.
-    fn missing(&mut self, operation: &Operation, get: &Operation, answer: Answer<'_>) {
+    fn explain_missing_write(
+        &mut self,
+        operation: &Operation,
+        get: &Operation,
+        answer: Answer<'_>,
+    ) {
         if self.is_answered_early(operation) {
-            return self.early(operation);
+            return self.report_early_answer(operation);
         }
         let Operation { client, call, .. } = operation;
         let Some(&entry) = self.committed(operation).first() else { return };
@@ -318,59 +332,50 @@ impl<'a> Clients<'a> {
             return;
         }
         let Answer { server, left, .. } = answer;
-        let name = name(entry);
-        if let Some((at, act, base)) = self.covered(server, entry.0, left) {
-            let does = if act == Act::Restart { "starts from" } else { "installs" };
-            let text = format!(
-                "S{server} {does} a snapshot up to i{base}, but lacks the effect of {name}: \u{201c}{call}\u{201d} of {client}"
-            );
-            self.add(at, server, act, Some(entry.0), text);
+        let write = format!("“{call}” of {client}");
+        let read = format!("“{}” of {}", get.call, get.client);
+        if let Some(snapshot) = self.restored(server, entry.index, left) {
+            let text =
+                format!("{}, but lacks the effect of {entry}: {write}", snapshot.describe(server));
+            self.report(snapshot.at, server, snapshot.act, text).index(entry.index);
             return;
         }
         let Some(at) = self.applied_by(server, entry, left) else {
             let text = format!(
-                "S{server} answers \u{201c}{}\u{201d} of {} before it has applied {name}, \u{201c}{call}\u{201d} of {client}, which had returned",
-                get.call, get.client
+                "S{server} answers {read} before it has applied {entry}, {write}, which had returned"
             );
-            self.add(left, server, Act::Answer, Some(entry.0), text).hint(hints::READS);
+            self.report(left, server, Act::Answer, text).index(entry.index).hint(hints::READS);
             return;
         };
         // A snapshot that is saved after later entries were applied may contain a part of their effects.
-        if let Some((.., base)) = self.covered(server, 1, at)
-            && let Some((saved, taker)) = self.taken_at(base)
+        if let Some(Restored { last, .. }) = self.restored(server, LogIndex(1), at)
+            && let Some((saved, taker)) = self.taken_at(last)
             && self.applied_by(taker, entry, saved).is_some()
         {
             let text = format!(
-                "S{taker} completes a snapshot up to i{base} after it has applied {name}, \u{201c}{call}\u{201d} of {client}; restored from such a snapshot, S{server} skips that entry"
+                "S{taker} completes a snapshot up to {last} after it has applied {entry}, {write}; \
+                 restored from such a snapshot, S{server} skips that entry"
             );
-            self.add(saved, taker, Act::Snapshot, Some(entry.0), text);
-        } else {
-            let lacks = format!(
-                "S{server} receives {name}, \u{201c}{call}\u{201d} of {client}, from Raft, but its answer to \u{201c}{}\u{201d} of {} at {} lacks it",
-                get.call,
-                get.client,
-                crate::diagnosis::at(left)
-            );
-            let is_seen = |op: &Operation| {
-                op.reads && op.key == get.key && op.answer.is_some() && shows(op, operation)
-            };
-            let is_seen_here = |op: &&Operation| {
-                is_seen(op)
-                    && self
-                        .answer(op)
-                        .is_some_and(|answer| answer.server == server && answer.left > left)
-            };
-            if self.run.operations.iter().any(|op| is_seen_here(&op)) {
-                let text = format!("{lacks}; a later answer of S{server} has it");
-                self.add(at, server, Act::Answer, Some(entry.0), text).hint(hints::READS);
-            } else if at + SOON > answer.came && self.may_be_stale(entry, get, answer) {
-                let text =
-                    format!("{lacks}; it received that entry and the get at about the same time");
-                self.add(at, server, Act::Answer, Some(entry.0), text).hint(hints::READS);
-            } else {
-                self.add(at, server, Act::Execute, Some(entry.0), lacks);
-            }
+            self.report(saved, taker, Act::Snapshot, text).index(entry.index);
+            return;
         }
+
+        let lacks = format!(
+            "S{server} receives {entry}, {write}, from Raft, but its answer to {read} at {} lacks it",
+            seconds(left)
+        );
+        let reads = self.run.operations.iter().filter(|op| op.reads && op.key == get.key);
+        let showing = reads.filter(|op| op.answer.is_some() && shows(op, operation));
+        let mut answers = showing.filter_map(|op| self.answer(op));
+        let text = if answers.any(|later| later.server == server && later.left > left) {
+            format!("{lacks}; a later answer of S{server} has it")
+        } else if at + SOON > answer.came && self.may_be_stale(entry, get, answer) {
+            format!("{lacks}; it received that entry and the get at about the same time")
+        } else {
+            self.report(at, server, Act::Execute, lacks).index(entry.index);
+            return;
+        };
+        self.report(at, server, Act::Answer, text).index(entry.index).hint(hints::READS);
     }
 }
 
@@ -380,8 +385,8 @@ fn shows(get: &Operation, write: &Operation) -> bool {
     write.value.as_ref().is_none_or(|part| value.contains(part.trim_matches('"')))
 }
 
-fn name((index, term): (u64, u64)) -> String {
-    format!("T{term}:i{index}")
+fn entries(operation: &Operation) -> impl Iterator<Item = EntryId> {
+    operation.entries.iter().copied().map(entry_id)
 }
 
 /// Returns `true` if a reply is an `Err`, other than one for an absent key.

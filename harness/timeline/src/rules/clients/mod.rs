@@ -7,15 +7,14 @@
 mod contradiction;
 mod slow;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use labrecord::Verdict;
 
 use crate::fields::plain;
 use crate::hints;
 use crate::model::{Call, EventKind, Micros, Operation, Run};
-use crate::replay::{Replay, Server};
-use crate::table::Table;
+use crate::replay::{Replay, State};
 
 use super::{Act, Finding, Rule};
 
@@ -25,13 +24,13 @@ pub(super) fn findings(run: &Run) -> Vec<Finding> {
         return Vec::new();
     };
     let mut clients = Clients::new(run);
-    clients.identities();
+    clients.check_client_ids();
     match (verdict.kind, verdict.subject.servers.first()) {
-        (Verdict::Budget, Some(&server)) => clients.sizes(server, verdict.at),
-        (Verdict::Safety, _) => clients.contradiction(),
+        (Verdict::Budget, Some(&server)) => clients.report_last_save(server, verdict.at),
+        (Verdict::Safety, _) => clients.explain_contradiction(),
         _ => {
-            clients.slow();
-            clients.wasteful();
+            clients.check_answers();
+            clients.check_clerks();
         }
     }
     clients.found
@@ -50,7 +49,7 @@ struct Answer<'a> {
 struct Clients<'a> {
     run: &'a Run,
     /// The calls of each client, in the order of their requests.
-    calls: Table<usize, Vec<&'a Call>>,
+    calls: BTreeMap<usize, Vec<&'a Call>>,
     /// The contents of replies after which clients asked again.
     refusals: BTreeSet<&'a str>,
     found: Vec<Finding>,
@@ -58,13 +57,13 @@ struct Clients<'a> {
 
 impl<'a> Clients<'a> {
     fn new(run: &'a Run) -> Clients<'a> {
-        let mut calls: Table<usize, Vec<&Call>> = Table::default();
+        let mut calls: BTreeMap<usize, Vec<&Call>> = BTreeMap::new();
         for call in run.calls.iter().filter(|c| c.from >= run.servers && c.to < run.servers) {
-            calls.or_default(call.from).push(call);
+            calls.entry(call.from).or_default().push(call);
         }
         let mut clients = Clients { run, calls, refusals: BTreeSet::new(), found: Vec::new() };
         let repeated = run.operations.iter().flat_map(|operation| {
-            let mut calls = clients.of(operation);
+            let mut calls = clients.calls_of(operation);
             let last = calls.pop().map(|call| call.request.sent);
             calls.retain(|call| call.reply.as_ref().is_some_and(|reply| reply.arrived <= last));
             calls
@@ -86,7 +85,7 @@ impl<'a> Clients<'a> {
     }
 
     /// Returns the calls of an operation.
-    fn of(&self, operation: &Operation) -> Vec<&'a Call> {
+    fn calls_of(&self, operation: &Operation) -> Vec<&'a Call> {
         let calls = self.peer(operation).and_then(|peer| self.calls.get(&peer));
         let time = operation.from..operation.to.unwrap_or(self.run.end);
         let calls = calls.into_iter().flatten().copied();
@@ -103,32 +102,27 @@ impl<'a> Clients<'a> {
     fn answer(&self, operation: &Operation) -> Option<Answer<'a>> {
         let end = operation.to?;
         let arrived = |call: &&Call| call.reply.as_ref()?.arrived.filter(|at| *at <= end);
-        let calls = self.of(operation).into_iter();
+        let calls = self.calls_of(operation).into_iter();
         let call = calls.filter(|call| arrived(call).is_some()).max_by_key(arrived)?;
         let (came, left) = (call.request.arrived?, call.reply.as_ref()?.sent);
         Some(Answer { server: call.to, came, left, call })
     }
 
     /// Adds a violation by a server, or by a client.
-    fn add(
-        &mut self,
-        at: Micros,
-        server: usize,
-        act: Act,
-        index: Option<u64>,
-        text: String,
-    ) -> &mut Finding {
+    fn report(&mut self, at: Micros, server: usize, act: Act, text: String) -> &mut Finding {
         let event = self.run.events.partition_point(|event| event.at <= at).saturating_sub(1);
-        let before = Replay::after(self.run.servers, &self.run.events[..=event]);
-        let role_and_term = |known: &Server| (known.memory.role, known.memory.term);
-        let (role, term) = before.servers.get(server).map(role_and_term).unwrap_or_default();
+        let before = Replay::after(self.run.servers, self.run.events.iter().take(event + 1));
+        // A client has no state.
+        let State { role, term, .. } =
+            before.servers.get(server).cloned().unwrap_or_default().memory;
         let rule = Rule::Clients;
         let hint = hints::usual(rule, act, role);
-        self.found.push_mut(Finding { at, event, server, role, act, rule, text, term, index, hint })
+        let finding = Finding { at, event, server, role, act, rule, text, term, index: None, hint };
+        self.found.push_mut(finding)
     }
 
     /// Reports the last save of the server whose log or snapshots exceed a limit.
-    fn sizes(&mut self, server: usize, until: Micros) {
+    fn report_last_save(&mut self, server: usize, until: Micros) {
         let saves = self.run.events.iter().filter(|event| event.at <= until);
         let last = saves.rev().find_map(|event| match event.what {
             EventKind::Saved { bytes, snapshot, .. } if event.server == Some(server) => {
@@ -143,37 +137,36 @@ impl<'a> Clients<'a> {
         };
         let text = format!("S{server} saves {bytes} bytes of Raft state, and {snapshot}");
         // It only shows where the limit was exceeded.
-        self.add(at, server, Act::Snapshot, None, text).hint("").rule = Rule::Compaction;
+        self.report(at, server, Act::Snapshot, text).hint("").rule = Rule::Compaction;
     }
 
     /// Reports clients that have the same id.
-    fn identities(&mut self) {
-        let mut known: Table<String, usize> = Table::default();
+    fn check_client_ids(&mut self) {
+        let mut known: BTreeMap<String, usize> = BTreeMap::new();
         let doubles = self.calls.iter().filter_map(|(client, calls)| {
             calls.iter().find_map(|call| {
                 let id = self.text(call.request.content).and_then(identity)?;
-                let first = *known.or_insert(id.clone(), *client);
+                let first = *known.entry(id.clone()).or_insert(*client);
                 (first != *client).then_some((call.request.sent, *client, first, id))
             })
         });
         if let Some((at, client, other, id)) = doubles.min() {
             let [name, other] = [client, other].map(|peer| &self.run.peers[peer]);
             let text = format!("{name} uses the same client id as {other}: {id}");
-            self.add(at, client, Act::Request, None, text);
+            self.report(at, client, Act::Request, text);
         }
     }
 
     /// Reports a retry that differs from the first attempt, for an operation that was executed twice.
-    fn retries(&mut self, operation: &Operation) -> Option<()> {
-        let calls = self.of(operation);
+    fn check_retry(&mut self, operation: &Operation) -> Option<()> {
+        let calls = self.calls_of(operation);
         let first = self.text(calls.first()?.request.content)?;
         let (retry, other) = calls.into_iter().find_map(|call| {
             Some((call, self.text(call.request.content).filter(|text| *text != first)?))
         })?;
         let Operation { client, call, .. } = operation;
-        let text =
-            format!("{client} sends \u{201c}{call}\u{201d} as {first}, and retries it as {other}");
-        self.add(retry.request.sent, retry.from, Act::Request, None, text);
+        let text = format!("{client} sends “{call}” as {first}, and retries it as {other}");
+        self.report(retry.request.sent, retry.from, Act::Request, text);
         Some(())
     }
 }

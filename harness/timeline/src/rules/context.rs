@@ -1,0 +1,147 @@
+//! What a rule knows when it checks a step, and how it reports a violation.
+
+use labrecord::Verdict;
+use raftapi::ServerId;
+
+use super::history::{History, ServerHistory};
+use super::{Act, Finding, Rule};
+use crate::hints;
+use crate::messages::Message;
+use crate::model::{Change, Event, EventKind, Extension, Micros, Run};
+use crate::replay::State;
+use crate::titles::Symptom;
+
+/// An action of a server within this time after an event is considered an effect of the event.
+pub(super) const SOON: Micros = 3_000;
+
+/// A step of a server.
+#[derive(Clone, Copy)]
+pub(super) struct Moment {
+    pub(super) at: Micros,
+    /// The last event of the run until then.
+    pub(super) event: usize,
+    pub(super) server: ServerId,
+}
+
+/// The step that is being checked, and what is known when the server takes it.
+pub(super) struct Context<'a> {
+    pub(super) run: &'a Run,
+    pub(super) past: &'a History,
+    pub(super) at: Micros,
+    pub(super) event: usize,
+    pub(super) server: ServerId,
+    found: &'a mut Vec<Finding>,
+}
+
+impl<'a> Context<'a> {
+    pub(super) fn new(
+        run: &'a Run,
+        past: &'a History,
+        found: &'a mut Vec<Finding>,
+        now: Moment,
+    ) -> Self {
+        Context { run, past, at: now.at, event: now.event, server: now.server, found }
+    }
+
+    /// Returns the context of another server at the same instant.
+    pub(super) fn of(&mut self, server: ServerId) -> Context<'_> {
+        Context { server, found: self.found, ..*self }
+    }
+
+    pub(super) fn now(&self) -> Moment {
+        Moment { at: self.at, event: self.event, server: self.server }
+    }
+
+    pub(super) fn has_view(&self) -> bool {
+        self.run.shows(self.server.0)
+    }
+
+    pub(super) fn is_up(&self) -> bool {
+        self.past.replay.servers[self.server.0].up
+    }
+
+    pub(super) fn memory(&self) -> &'a State {
+        &self.past.replay.servers[self.server.0].memory
+    }
+
+    pub(super) fn disk(&self) -> Option<&'a State> {
+        self.past.replay.servers[self.server.0].disk.as_ref()
+    }
+
+    pub(super) fn history(&self) -> &'a ServerHistory {
+        &self.past.servers[self.server.0]
+    }
+
+    /// Returns the leader of this server's term and its state, if that is another server and still in that term.
+    pub(super) fn leader(&self) -> Option<(ServerId, &'a State)> {
+        let term = self.memory().term();
+        let leader = self.past.leaders.rival(term, self.server)?.server;
+        let state = &self.past.replay.servers[leader.0].memory;
+        (state.term() == term).then_some((leader, state))
+    }
+
+    /// Returns the events of this server from the current one on, until `SOON` has passed.
+    fn next_events(&self) -> impl Iterator<Item = &'a Event> {
+        let soon = self.run.events[self.event..].iter().take_while(|it| it.at <= self.at + SOON);
+        soon.filter(|event| event.server == Some(self.server.0))
+    }
+
+    /// Returns `true` if such a change may have happened already, and was hidden by the server's lock.
+    pub(super) fn change_may_be_hidden_by_lock(&self, is_such: impl Fn(&Change) -> bool) -> bool {
+        let mut later = self.next_events().filter(|it| (self.at..self.at + SOON).contains(&it.at));
+        later.any(|event| match &event.what {
+            EventKind::State(change) => is_such(change),
+            what => matches!(what, EventKind::Closed { .. } | EventKind::Applied { .. }),
+        })
+    }
+
+    /// Returns `true` if this server accepts a command of the test at this instant.
+    pub(super) fn is_accepting_command(&self) -> bool {
+        self.next_events().any(|event| matches!(event.what, EventKind::Command { .. }))
+    }
+
+    /// Returns `true` if this server may just have received entries or a snapshot.
+    pub(super) fn just_received_entries(&self) -> bool {
+        let history = self.history();
+        history.got_entries.is_some_and(|at| at + SOON > self.at) || !history.unanswered.is_empty()
+    }
+
+    /// Returns `true` if a leader may append entries for which no call of `start` is recorded.
+    pub(super) fn may_append_unrecorded(&self) -> bool {
+        self.past.has_service || self.run.extensions.contains(&Extension::OtherEntries)
+    }
+
+    /// Returns `true` if this server was in its present term before it can have handled the request.
+    pub(super) fn was_in_term(&self, message: &Message) -> bool {
+        self.history().entered_term.is_some_and(|at| at < message.came())
+    }
+
+    /// Rules that an unusual design might break apply only if this returns `true`.
+    pub(super) fn run_violated_safety(&self) -> bool {
+        self.run.verdict.as_ref().is_some_and(|verdict| verdict.kind == Verdict::Safety)
+    }
+
+    pub(super) fn symptom(&self) -> Symptom {
+        self.run.verdict.as_ref().map_or(Symptom::Other, Symptom::of)
+    }
+
+    /// Adds a violation by this server at this instant, in its present term.
+    pub(super) fn report(&mut self, rule: Rule, act: Act, text: String) -> &mut Finding {
+        self.report_at(self.now(), rule, act, text)
+    }
+
+    /// Adds something that a server did at another instant, and that is only now known to be a violation.
+    pub(super) fn report_at(
+        &mut self,
+        then: Moment,
+        rule: Rule,
+        act: Act,
+        text: String,
+    ) -> &mut Finding {
+        let Moment { at, event, server: ServerId(server) } = then;
+        let State { role, term, .. } = self.past.replay.servers[server].memory;
+        let hint = hints::usual(rule, act, role);
+        let finding = Finding { at, event, server, role, act, rule, text, term, index: None, hint };
+        self.found.push_mut(finding)
+    }
+}

@@ -1,0 +1,88 @@
+//! The titles of failures that are explained in their own way. The tester raises them by these names.
+
+use crate::model::FailureReport;
+
+/// A leader was replaced although nothing was wrong with it.
+pub const NEEDLESS_ELECTION: &str = "a needless election";
+/// One election follows another.
+pub const TERM_KEEPS_CHANGING: &str = "the term keeps changing";
+/// `start` refused a command on the leader.
+pub const COMMAND_REFUSED: &str = "a leader refused a command";
+/// Commands take longer than necessary.
+pub const SLOW_AGREEMENT: &str = "agreement is slow";
+/// The test reached its limit of virtual time.
+pub const TOO_LONG: &str = labpage::TOO_LONG;
+/// A server skipped an index, or applied one twice.
+pub const APPLY_OUT_OF_ORDER: &str = "apply out of order";
+/// An operation of a client missed its deadline.
+pub const SLOW_OPERATION: &str = "an operation takes too long";
+/// No server was elected in time.
+pub const NO_LEADER: &str = "no leader";
+/// The server with the best log was not elected in time.
+pub const ONLY_CANDIDATE_LOSES: &str = "the only server that can win is not elected";
+/// Connected servers stay in different terms.
+pub const TERMS_DIFFER: &str = "servers disagree on the term";
+/// A command was not committed in time.
+pub const NO_AGREEMENT: &str = "no agreement";
+/// A command was not applied, although its leader stayed.
+pub const NOT_APPLIED: &str = "an accepted command was not applied";
+/// Heartbeats do not repair a log.
+pub const FOLLOWER_BEHIND: &str = "a follower does not catch up without a new command";
+/// An operation of a client never returned.
+pub const ENDLESS_OPERATION: &str = "an operation does not end";
+/// A client completed too few operations.
+pub const LITTLE_PROGRESS: &str = "a client makes little progress";
+/// A server restarted in an older term.
+pub const TERM_FORGOTTEN: &str = "a term was forgotten in a crash";
+/// A server restarted without its vote.
+pub const VOTE_FORGOTTEN: &str = "a vote was forgotten in a crash";
+/// A server restarted with an older snapshot.
+pub const SNAPSHOT_LOST: &str = "a snapshot was lost in a crash";
+/// A service's snapshot did not reach the disk.
+pub const SNAPSHOT_NOT_SAVED: &str = "a snapshot was not saved";
+/// A crash of all servers could lose an applied entry.
+pub const ENTRY_NOT_ON_DISKS: &str = "an applied entry is not on the disks of a majority";
+/// Only stored runs have this title.
+const TOO_FEW_LEADERS: &str = "too few leaders";
+
+/// What a failure shows, as far as that matters to its explanation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Symptom {
+    LeaderReplaced,
+    CommandRefused,
+    SlowAgreement,
+    TimeLimit,
+    SlowOperation,
+    /// Something else did not happen in time.
+    Stall,
+    ApplyOutOfOrder,
+    /// A disk lacks something. The tester may have found that in a copy, without a crash.
+    NotSaved,
+    Other,
+}
+
+impl Symptom {
+    /// The title is all that identifies a failure, also in stored runs. Nothing but this function reads it.
+    pub(crate) fn of(report: &FailureReport) -> Symptom {
+        match report.title.as_str() {
+            NEEDLESS_ELECTION | TERM_KEEPS_CHANGING => Symptom::LeaderReplaced,
+            COMMAND_REFUSED => Symptom::CommandRefused,
+            SLOW_AGREEMENT => Symptom::SlowAgreement,
+            TOO_LONG => Symptom::TimeLimit,
+            SLOW_OPERATION => Symptom::SlowOperation,
+            NO_LEADER | ONLY_CANDIDATE_LOSES | TERMS_DIFFER | NO_AGREEMENT | NOT_APPLIED
+            | FOLLOWER_BEHIND | ENDLESS_OPERATION | LITTLE_PROGRESS | TOO_FEW_LEADERS => {
+                Symptom::Stall
+            }
+            APPLY_OUT_OF_ORDER => Symptom::ApplyOutOfOrder,
+            TERM_FORGOTTEN | VOTE_FORGOTTEN | SNAPSHOT_LOST | SNAPSHOT_NOT_SAVED
+            | ENTRY_NOT_ON_DISKS => Symptom::NotSaved,
+            _ => Symptom::Other,
+        }
+    }
+
+    /// Returns `true` if all that is known is that something did not happen in time.
+    pub(crate) fn is_stall(self) -> bool {
+        matches!(self, Symptom::Stall | Symptom::TimeLimit | Symptom::SlowOperation)
+    }
+}
