@@ -139,7 +139,7 @@ impl Checker {
         let now = sim::elapsed();
         let check = || {
             let History { views, elections, applied } = &mut *self.history.lock();
-            observed.check(server, views, (elections, applied), now)
+            views.check(server, observed, elections, applied, now)
         };
         if sim::active() { sim::observe(check).unwrap_or(Ok(())) } else { check() }
     }

@@ -27,15 +27,30 @@ pub struct Following {
 
 #[derive(Debug, Clone, Default)]
 struct Server {
-    /// The term that it leads, the first call that it surely made as leader, and when it was last
-    /// seen to lead.
-    leads: Option<(Term, u64, Duration)>,
+    leadership: Option<Leadership>,
     /// When it last received or finished handling a request, even one whose caller no longer waits.
-    busy: Option<Duration>,
-    /// Its last answer that surely went to the leader of its own term: the term, the leader, and when.
-    followed: Option<(Term, ServerId, Duration)>,
+    last_request_at: Option<Duration>,
+    /// Its last answer that surely went to the leader of its own term.
+    last_answer: Option<Answer>,
     /// The newest term in which it asked for votes.
-    campaigned: Option<Term>,
+    campaigned_in: Option<Term>,
+}
+
+/// A term that a server was seen to lead.
+#[derive(Debug, Clone, Copy)]
+struct Leadership {
+    term: Term,
+    /// The first call that it surely made as leader.
+    first_call: u64,
+    last_seen_at: Duration,
+}
+
+/// An answer to the leader of a term.
+#[derive(Debug, Clone, Copy)]
+struct Answer {
+    term: Term,
+    leader: ServerId,
+    at: Duration,
 }
 
 impl Following {
@@ -46,6 +61,99 @@ impl Following {
 
     /// Records that a server sends AppendEntries. `state` returns a server's term and whether it leads, or
     /// `None` if it cannot be observed.
+    pub fn on_append_sent(
+        &mut self,
+        server: ServerId,
+        call: u64,
+        state: impl FnOnce(ServerId) -> Option<(Term, bool)>,
+        now: Duration,
+    ) {
+        let leadership = &mut self.servers[server.0].leadership;
+        if leadership.is_some_and(|known| now < known.last_seen_at + AGAIN) {
+            return;
+        }
+        let Some((term, leads)) = state(server) else { return };
+        let first_call = match *leadership {
+            Some(known) if known.term == term => known.first_call,
+            _ => call,
+        };
+        *leadership = leads.then_some(Leadership { term, first_call, last_seen_at: now });
+    }
+
+    /// Records that a server receives or has handled another server's request.
+    pub fn on_request_handled(&mut self, server: ServerId, now: Duration) {
+        self.servers[server.0].last_request_at = Some(now);
+    }
+
+    /// Records that a server sends its reply to the AppendEntries of `leader` with the number `call`.
+    pub fn on_append_answered(
+        &mut self,
+        server: ServerId,
+        leader: ServerId,
+        call: u64,
+        state: impl Fn(ServerId) -> Option<(Term, bool)>,
+        now: Duration,
+    ) {
+        self.on_request_handled(server, now);
+        let Some(Leadership { term, first_call, .. }) = self.servers[leader.0].leadership else {
+            return;
+        };
+        // The caller may not have led yet.
+        if call < first_call {
+            return;
+        }
+        let follower = &mut self.servers[server.0];
+        let is_recent =
+            |last: Answer| last.term == term && last.leader == leader && now < last.at + AGAIN;
+        if follower.last_answer.is_some_and(is_recent) {
+            return;
+        }
+        // A leader leads until its term is over. So if it leads this term now, it also led it when it made the call.
+        if state(server) == Some((term, false)) && state(leader) == Some((term, true)) {
+            follower.last_answer = Some(Answer { term, leader, at: now });
+        }
+    }
+
+    /// Records that a server asks for votes while it is in this term; `None` if it cannot be observed. Returns a
+    /// failure if it has just followed a leader of this term, or of the one before.
+    pub fn on_vote_requested(
+        &mut self,
+        server: ServerId,
+        term: Option<Term>,
+        now: Duration,
+    ) -> Result<(), Failure> {
+        let candidate = &mut self.servers[server.0];
+        let Some(term) = term else {
+            // If it asks again later, it may have decided to campaign long before, so its earlier answers no
+            // longer count.
+            candidate.last_answer = None;
+            return Ok(());
+        };
+        // Only its first request in a term shows when it decided to campaign.
+        if candidate.campaigned_in.replace(term) == Some(term) {
+            return Ok(());
+        }
+        let Some(answer) = candidate.last_answer else { return Ok(()) };
+        // It may have decided before its last request, and waited for the lock meanwhile.
+        if candidate.last_request_at.is_some_and(|at| now < at + DECIDED) {
+            return Ok(());
+        }
+        // It has moved on since that leader. (A pre-vote keeps the term, and an election takes the next.)
+        if term != answer.term && term.0.checked_sub(1) != Some(answer.term.0) {
+            return Ok(());
+        }
+        // Its election timeout may have passed.
+        if now >= answer.at + SHORTEST_TIMEOUT {
+            return Ok(());
+        }
+        Err(campaigned_too_early(server, term, answer, now))
+    }
+}
+
+/// The former names.
+impl Following {
+    /// Records that a server sends AppendEntries.
+    #[deprecated = "use `on_append_sent`"]
     pub fn calls(
         &mut self,
         server: ServerId,
@@ -53,24 +161,17 @@ impl Following {
         state: impl FnOnce(ServerId) -> Option<(Term, bool)>,
         now: Duration,
     ) {
-        let leads = &mut self.servers[server.0].leads;
-        if leads.is_some_and(|(_, _, seen)| now < seen + AGAIN) {
-            return;
-        }
-        *leads = match (state(server), *leads) {
-            (Some((term, true)), Some((led, first, _))) if led == term => Some((term, first, now)),
-            (Some((term, true)), _) => Some((term, call, now)),
-            (Some((_, false)), _) => None,
-            (None, known) => known,
-        };
+        self.on_append_sent(server, call, state, now);
     }
 
     /// Records that a server receives or has handled another server's request.
+    #[deprecated = "use `on_request_handled`"]
     pub fn is_busy(&mut self, server: ServerId, now: Duration) {
-        self.servers[server.0].busy = Some(now);
+        self.on_request_handled(server, now);
     }
 
     /// Records that a server sends its reply to AppendEntries.
+    #[deprecated = "use `on_append_answered`"]
     pub fn answers(
         &mut self,
         server: ServerId,
@@ -78,55 +179,38 @@ impl Following {
         state: impl Fn(ServerId) -> Option<(Term, bool)>,
         now: Duration,
     ) {
-        let leads = self.servers[leader.0].leads;
-        let follower = &mut self.servers[server.0];
-        follower.busy = Some(now);
-        let Some((term, first, _)) = leads else { return };
-        let is_known = follower
-            .followed
-            .is_some_and(|(of, whom, when)| (of, whom) == (term, leader) && now < when + AGAIN);
-        // A leader leads until its term is over. So if it leads this term now, it also led it when it made the call.
-        if call >= first
-            && !is_known
-            && state(server) == Some((term, false))
-            && state(leader) == Some((term, true))
-        {
-            follower.followed = Some((term, leader, now));
-        }
+        self.on_append_answered(server, leader, call, state, now);
     }
 
-    /// Records that a server asks for votes while it is in this term; `None` if it cannot be observed. Returns a
-    /// failure if it has just followed a leader of this term, or of the one before.
+    /// Records that a server asks for votes.
+    #[deprecated = "use `on_vote_requested`"]
     pub fn campaigns(
         &mut self,
         server: ServerId,
         term: Option<Term>,
         now: Duration,
     ) -> Result<(), Failure> {
-        let it = &mut self.servers[server.0];
-        let Some(term) = term else {
-            // If it asks again later, it may have decided to campaign long before, so its earlier answers no
-            // longer count.
-            it.followed = None;
-            return Ok(());
-        };
-        let again = it.campaigned.replace(term) == Some(term);
-        let Some((followed, leader, when)) = it.followed else { return Ok(()) };
-        let at_once = it.busy.is_some_and(|when| now < when + DECIDED);
-        let of_this_term = term == followed || term.0.checked_sub(1) == Some(followed.0);
-        if again || at_once || !of_this_term || now >= when + SHORTEST_TIMEOUT {
-            return Ok(());
-        }
-        let [when, now] = [when, now].map(at);
-        Err(Failure::liveness("a server started an election although it heard from its leader")
-            .expected(format!(
-                "a server starts no election within {} of an AppendEntries from the current leader \
-                 (Raft 5.2, Figure 2, Followers)",
-                span(SHORTEST_TIMEOUT)
-            ))
-            .observed(format!("{server} answered {leader}, which leads {followed}, {when}; it asked for votes in {term}, {now}"))
-            .hint("what resets the election timer: any AppendEntries of the current term, no matter whom this server voted for, and even if the entries are rejected"))
+        self.on_vote_requested(server, term, now)
     }
+}
+
+fn campaigned_too_early(server: ServerId, term: Term, answer: Answer, now: Duration) -> Failure {
+    let Answer { term: followed, leader, at: answered } = answer;
+    Failure::liveness("a server started an election although it heard from its leader")
+        .expected(format!(
+            "a server starts no election within {} of an AppendEntries from the current leader \
+             (Raft 5.2, Figure 2, Followers)",
+            span(SHORTEST_TIMEOUT)
+        ))
+        .observed(format!(
+            "{server} answered {leader}, which leads {followed}, {}; it asked for votes in {term}, {}",
+            at(answered),
+            at(now)
+        ))
+        .hint(
+            "what resets the election timer: any AppendEntries of the current term, no matter whom \
+             this server voted for, and even if the entries are rejected",
+        )
 }
 
 #[cfg(test)]
@@ -150,18 +234,18 @@ mod tests {
     fn followed() -> Following {
         let mut following = Following::new(2);
         for (call, when) in [(7, 1000), (8, 1100)] {
-            following.calls(S0, call, in_t4, ms(when));
-            following.answers(S1, (call, S0), in_t4, ms(when));
+            following.on_append_sent(S0, call, in_t4, ms(when));
+            following.on_append_answered(S1, S0, call, in_t4, ms(when));
         }
         following
     }
 
     #[test]
     fn a_follower_does_not_campaign() {
-        let failure = followed().campaigns(S1, Some(Term(5)), ms(1150)).unwrap_err();
+        let failure = followed().on_vote_requested(S1, Some(Term(5)), ms(1150)).unwrap_err();
         assert_eq!(failure.title, "a server started an election although it heard from its leader");
         // It must not ask for pre-votes either.
-        assert!(followed().campaigns(S1, Some(Term(4)), ms(1150)).is_err());
+        assert!(followed().on_vote_requested(S1, Some(Term(4)), ms(1150)).is_err());
     }
 
     #[test]
@@ -171,15 +255,15 @@ mod tests {
             (|_| {}, 1200),
             (|_| {}, 1101),
             // It has asked before.
-            (|following| following.campaigns(S1, Some(Term(5)), ms(1101)).unwrap(), 1121),
-            (|following| following.campaigns(S1, None, ms(1101)).unwrap(), 1121),
+            (|following| following.on_vote_requested(S1, Some(Term(5)), ms(1101)).unwrap(), 1121),
+            (|following| following.on_vote_requested(S1, None, ms(1101)).unwrap(), 1121),
             // It handles a second copy of a request.
-            (|following| following.is_busy(S1, ms(1140)), 1141),
+            (|following| following.on_request_handled(S1, ms(1140)), 1141),
         ];
         for (event, when) in allowed {
             let mut following = followed();
             event(&mut following);
-            following.campaigns(S1, Some(Term(5)), ms(when)).unwrap();
+            following.on_vote_requested(S1, Some(Term(5)), ms(when)).unwrap();
         }
     }
 
@@ -188,11 +272,11 @@ mod tests {
         // An answer to a call that S0 made before it led, and one that S1 gives in a newer term.
         for (call, term_of_s1) in [(6, 4), (7, 5)] {
             let mut following = Following::new(2);
-            following.calls(S0, 7, in_t4, ms(1000));
+            following.on_append_sent(S0, 7, in_t4, ms(1000));
             let state =
                 |server| if server == S1 { Some((Term(term_of_s1), false)) } else { in_t4(S0) };
-            following.answers(S1, (call, S0), state, ms(1000));
-            following.campaigns(S1, Some(Term(term_of_s1 + 1)), ms(1050)).unwrap();
+            following.on_append_answered(S1, S0, call, state, ms(1000));
+            following.on_vote_requested(S1, Some(Term(term_of_s1 + 1)), ms(1050)).unwrap();
         }
     }
 }

@@ -13,10 +13,8 @@ use labrt::time::Duration;
 use parking_lot::Mutex;
 use raftapi::{RaftView, RoleView, ServerId, Term};
 
-use crate::applied::Applied;
 use crate::checker::History;
 use crate::cluster::Cluster;
-use crate::elections::Elections;
 use crate::following::{Following, SHORTEST_TIMEOUT};
 use crate::nemesis::server;
 use crate::purpose::Purpose;
@@ -39,7 +37,7 @@ pub struct Observation {
 const EVENTS_PER_LOOK: u64 = 64;
 
 /// What is known of the servers from their messages.
-struct Known {
+struct Inspector {
     views: Views,
     votes: Votes,
     following: Following,
@@ -53,7 +51,7 @@ pub(crate) fn observer(
     cluster: &Cluster,
 ) -> impl Fn(&NetEvent<'_>) -> Purpose + Send + Sync + use<> {
     let servers = cluster.len();
-    let known = Mutex::new(Known {
+    let inspector = Mutex::new(Inspector {
         views: Views::new(servers),
         votes: Votes::new(servers),
         following: Following::new(servers),
@@ -62,39 +60,41 @@ pub(crate) fn observer(
     // The network must not own the cluster, which owns the network.
     let cluster = cluster.downgrade();
     move |event| {
-        let known = &mut *known.lock();
-        let is_due = known.pause == 0;
-        known.pause = known.pause.saturating_sub(1);
+        let inspector = &mut *inspector.lock();
+        let is_due = inspector.pause == 0;
+        inspector.pause = inspector.pause.saturating_sub(1);
         let (Some(who), Some(cluster)) = (place(event), cluster.upgrade()) else {
             return Purpose::Other;
         };
         let purpose = cluster.purpose_at(event);
         if is_due && cluster.checks_views() {
-            cluster.view_shows(shown(known, &cluster, who, event.at));
+            cluster.view_shows(check_view(inspector, &cluster, who, event.at));
         }
         if event.kind == NetEventKind::ReplyDelivered {
             return purpose;
         }
-        if let Err(failure) = followed(&mut known.following, &cluster, event, purpose) {
+        if let Err(failure) =
+            check_election_timer(&mut inspector.following, &cluster, event, purpose)
+        {
             cluster.checker().violated(failure)
         }
         let is_vote = purpose == Purpose::Vote;
-        if (is_vote || cluster.is_new(who) && acts(event)) && cluster.checks_views() {
-            cluster.view_shows(voted(&mut known.votes, &cluster, who, event, is_vote));
+        if (is_vote || cluster.is_new(who) && is_sending(event)) && cluster.checks_views() {
+            cluster.view_shows(check_votes(&mut inspector.votes, &cluster, who, event, is_vote));
         }
         purpose
     }
 }
 
 /// Returns `true` if a server sends something at this event.
-fn acts(event: &NetEvent<'_>) -> bool {
+fn is_sending(event: &NetEvent<'_>) -> bool {
     matches!(event.kind, NetEventKind::RequestSent | NetEventKind::ReplySent)
 }
 
 /// Checks a server's view, and sets the pause until the next one.
 #[cold]
-fn shown(
-    known: &mut Known,
+fn check_view(
+    inspector: &mut Inspector,
     cluster: &Cluster,
     who: ServerId,
     now: Duration,
@@ -102,13 +102,13 @@ fn shown(
     let Some(observed) = cluster.observe(who) else { return Ok(()) };
     cluster.view_checks().have_begun.store(true, Ordering::Relaxed);
     let length = observed.view.as_ref().map_or(0, |view| view.entries.len() as u64);
-    known.pause = EVENTS_PER_LOOK + length;
+    inspector.pause = EVENTS_PER_LOOK + length;
     let outcome = sim::observe(|| {
         cluster.checker().ask(|History { elections, applied, .. }| {
-            observed.check(who, &mut known.views, (elections, applied), now)
+            inspector.views.check(who, observed, elections, applied, now)
         })
     });
-    *cluster.measures().remarks.lock() = known.views.remarks();
+    *cluster.measures().remarks.lock() = inspector.views.remarks();
     outcome.unwrap_or(Ok(())) // `None` if the history is locked at this instant
 }
 
@@ -123,7 +123,8 @@ pub(crate) fn place(event: &NetEvent<'_>) -> Option<ServerId> {
     })
 }
 
-fn followed(
+/// Checks that a server does not campaign right after it has answered its leader.
+fn check_election_timer(
     following: &mut Following,
     cluster: &Cluster,
     event: &NetEvent<'_>,
@@ -133,22 +134,22 @@ fn followed(
     let state = |server| cluster.observe_state(server);
     match (event.kind, purpose) {
         (NetEventKind::RequestSent, Purpose::Append) => {
-            following.calls(from, event.call, state, event.at);
+            following.on_append_sent(from, event.call, state, event.at);
         }
         (NetEventKind::ReplySent, Purpose::Append) => {
-            following.answers(to, (event.call, from), state, event.at);
+            following.on_append_answered(to, from, event.call, state, event.at);
         }
         // Requests for votes count as well: some designs send the answer as a request of their own.
         (
             NetEventKind::RequestDelivered | NetEventKind::ReplySent | NetEventKind::ReplyDiscarded,
             _,
-        ) => following.is_busy(to, event.at),
+        ) => following.on_request_handled(to, event.at),
         (NetEventKind::RequestSent, Purpose::Vote) => {
             // If the tester has held the server up, it may have decided to campaign before it answered its leader.
             let was_paused =
                 Node::current().resumed_at().is_some_and(|at| event.at < at + SHORTEST_TIMEOUT);
             let state = state(from).filter(|_| !was_paused && !cluster.relaxes_deadlines());
-            return following.campaigns(from, state.map(|(term, _)| term), event.at);
+            return following.on_vote_requested(from, state.map(|(term, _)| term), event.at);
         }
         _ => {}
     }
@@ -156,7 +157,7 @@ fn followed(
 }
 
 /// Checks that a server keeps a vote that it has announced, even across a crash.
-fn voted(
+fn check_votes(
     votes: &mut Votes,
     cluster: &Cluster,
     who: ServerId,
@@ -173,7 +174,7 @@ fn voted(
         let view = view.filter(|it| (it.current_term, it.role == RoleView::Leader) == state)?;
         Some(Seen { server: who, incarnation, view, when: event.at })
     });
-    if acts(event)
+    if is_sending(event)
         && let Some(seen) = &seen
     {
         cluster.clear_new(who);
@@ -192,23 +193,6 @@ fn voted(
         _ => {}
     }
     Ok(())
-}
-
-impl Observation {
-    pub(crate) fn check(
-        self,
-        server: ServerId,
-        views: &mut Views,
-        (elections, applied): (&Elections, &Applied),
-        now: Duration,
-    ) -> Result<(), Failure> {
-        let Observation { incarnation, state, view } = self;
-        let Some(view) = view else {
-            views.nothing();
-            return Ok(());
-        };
-        views.saw((server, incarnation), state, view, (elections.began(state.0), applied), now)
-    }
 }
 
 impl Cluster {

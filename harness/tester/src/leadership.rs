@@ -218,30 +218,27 @@ impl Cluster {
     /// server's lock. So only answers count, and a campaign right after an answer is allowed. A server that
     /// ignores its leader has answered several requests by the time it campaigns.
     pub fn expect_to_follow(&self, follower: ServerId, leader: ServerId, length: Duration) {
-        // When the follower answered, and the first campaign that came too early: after which answer, and when.
-        let seen = Arc::new(Mutex::new((Vec::new(), None)));
-        let (watched, cluster) = (Arc::clone(&seen), self.downgrade());
+        let watch = Arc::new(Mutex::new(Watch::default()));
+        let shared = Arc::clone(&watch);
+        let cluster = self.downgrade();
         self.network().observe(move |event| {
             let [from, to] = [event.from, event.to].map(nemesis::server);
             let Some(cluster) = cluster.upgrade() else { return };
             let is_vote = cluster.purpose(event.method) == Purpose::Vote;
             let is_answer = !is_vote && (from, to) == (Some(leader), Some(follower));
-            let (answers, too_early) = &mut *watched.lock();
             match event.kind {
-                NetEventKind::ReplySent if is_answer => answers.push(event.at),
+                NetEventKind::ReplySent if is_answer => shared.lock().answered_at.push(event.at),
                 NetEventKind::RequestSent if is_vote && from == Some(follower) => {
-                    let heard = answers.iter().copied().find(|heard| {
-                        *heard + DECIDED < event.at && event.at < *heard + SHORTEST_TIMEOUT
-                    });
-                    *too_early = too_early.or(heard.map(|heard| (heard, event.at)));
+                    shared.lock().on_vote_requested(event.at);
                 }
                 _ => {}
             }
         });
         self.sleep(length);
-        let found = seen.lock().1;
-        if let Some((heard, when)) = found {
-            let [heard, when] = [heard, when].map(at);
+
+        let early_campaign = watch.lock().early_campaign;
+        if let Some(EarlyCampaign { answered_at, campaigned_at }) = early_campaign {
+            let [heard, when] = [answered_at, campaigned_at].map(at);
             Failure::liveness("a server started an election although it heard from its leader")
                 .expected(format!(
                     "a server starts no election within {} of an AppendEntries or InstallSnapshot \
@@ -251,6 +248,31 @@ impl Cluster {
                 .observed(format!("{follower} answered a request of {leader} {heard}, and campaigned {when}"))
                 .hint("what resets the election timer: AppendEntries and InstallSnapshot of the current leader")
                 .raise();
+        }
+    }
+}
+
+/// What [`Cluster::expect_to_follow`] has seen of its follower.
+#[derive(Default)]
+struct Watch {
+    /// When it answered its leader.
+    answered_at: Vec<Duration>,
+    /// The first campaign that came too soon after an answer.
+    early_campaign: Option<EarlyCampaign>,
+}
+
+#[derive(Clone, Copy)]
+struct EarlyCampaign {
+    answered_at: Duration,
+    campaigned_at: Duration,
+}
+
+impl Watch {
+    fn on_vote_requested(&mut self, now: Duration) {
+        // It may have decided to campaign before its most recent answers.
+        let forbids = |at: &&Duration| **at + DECIDED < now && now < **at + SHORTEST_TIMEOUT;
+        if let Some(&answered_at) = self.answered_at.iter().find(forbids) {
+            self.early_campaign.get_or_insert(EarlyCampaign { answered_at, campaigned_at: now });
         }
     }
 }

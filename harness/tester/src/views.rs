@@ -14,6 +14,8 @@ pub use labworld::view::{USED, ViewUse};
 use raftapi::{EntryId, LogIndex, RaftView, RoleView, ServerId, Term};
 
 use crate::applied::Applied;
+use crate::elections::Elections;
+use crate::inspect::Observation;
 use crate::log_matching::Logs;
 use crate::report::Failure;
 use crate::system::RaftServer;
@@ -85,9 +87,27 @@ impl Views {
         Views { servers: vec![Shown::default(); servers], ..Views::default() }
     }
 
-    /// Records a server's view, and the term and role that `get_state` returned at the same instant.
-    /// `began` is when a server was first seen in that term. Returns a failure if this view, together with earlier
-    /// ones, violates one of Raft's properties.
+    /// Records what a server shows. Returns a failure if its view, together with earlier ones and with the history of
+    /// elections and applies, violates one of Raft's properties.
+    pub fn check(
+        &mut self,
+        server: ServerId,
+        observation: Observation,
+        elections: &Elections,
+        applied: &Applied,
+        now: Duration,
+    ) -> Result<(), Failure> {
+        let Observation { incarnation, state, view } = observation;
+        let Some(view) = view else {
+            self.nothing();
+            return Ok(());
+        };
+        let seen = Seen { server, incarnation, view, when: now };
+        self.check_seen(seen, state, elections.began(state.0), applied)
+    }
+
+    /// Records a server's view, and what `get_state` returned at the same instant.
+    #[deprecated = "use `check`"]
     pub fn saw(
         &mut self,
         (server, incarnation): (ServerId, u32),
@@ -96,7 +116,19 @@ impl Views {
         (began, applied): (Option<Duration>, &Applied),
         now: Duration,
     ) -> Result<(), Failure> {
-        let seen = Seen { server, incarnation, view, when: now };
+        self.check_seen(Seen { server, incarnation, view, when: now }, state, began, applied)
+    }
+
+    /// `state` is what `get_state` returned at the instant of the view, and `began` when a server was first seen in
+    /// that term.
+    fn check_seen(
+        &mut self,
+        seen: Seen,
+        state: (Term, bool),
+        began: Option<Duration>,
+        applied: &Applied,
+    ) -> Result<(), Failure> {
+        let Seen { server, incarnation, when: now, .. } = seen;
         // The task that took this view may have been preempted, while another one recorded a newer view.
         let is_stale = self.servers[server.0].last.as_ref().is_some_and(|last| now < last.when);
         if is_stale || !self.believes(&seen, state) {

@@ -1,6 +1,7 @@
 //! Tests of the checks of views.
 
-use labtester::{Applied, Failure, Views};
+use labtester::inspect::Observation;
+use labtester::{Applied, Elections, Failure, Views};
 use raftapi::{EntryId, LogIndex, RaftView, RoleView, ServerId, Term};
 
 use super::{S0, S1, ms};
@@ -24,15 +25,28 @@ fn leader(terms: &[u64], commit: u64) -> RaftView {
     RaftView { role: RoleView::Leader, ..view(terms, commit) }
 }
 
+/// Checks a view, with which `get_state` returns `state`, in a term that begins at this millisecond.
+fn check(
+    history: &mut Views,
+    server: ServerId,
+    state: (Term, bool),
+    view: RaftView,
+    millis: u64,
+) -> Result<(), Failure> {
+    let mut elections = Elections::new(2);
+    elections.saw(server, 0, state, ms(millis)).unwrap();
+    let observation = Observation { incarnation: 0, state, view: Some(view) };
+    history.check(server, observation, &elections, &Applied::new(2), ms(millis))
+}
+
 /// Checks these views one after the other, a second apart. Returns the failure of the last one.
 fn shows(views: &[(ServerId, RaftView)]) -> Option<Failure> {
     let mut history = Views::new(2);
     let mut outcome = Ok(());
     for (n, (server, view)) in (0..).zip(views) {
         let state = (view.current_term, view.role == RoleView::Leader);
-        let known = (Some(ms(1000 * n)), &Applied::new(2));
         outcome.unwrap();
-        outcome = history.saw((*server, 0), state, view.clone(), known, ms(1000 * n + 1));
+        outcome = check(&mut history, *server, state, view.clone(), 1000 * n + 1);
     }
     outcome.err()
 }
@@ -84,9 +98,8 @@ fn a_leader_that_lacks_an_entry_is_named_with_it() {
 #[test]
 fn a_view_that_is_recorded_after_a_newer_one_is_ignored() {
     let mut history = Views::new(2);
-    let mut saw = |terms: &[u64], at| {
-        history.saw((S0, 0), (Term(2), true), leader(terms, 0), (None, &Applied::new(2)), ms(at))
-    };
+    let mut saw =
+        |terms: &[u64], at| check(&mut history, S0, (Term(2), true), leader(terms, 0), at);
     saw(&[2, 2], 2).unwrap();
     saw(&[2], 1).unwrap();
     assert_eq!(saw(&[2], 3).unwrap_err().title, "a leader changed its own log");
@@ -98,7 +111,7 @@ fn a_log_that_is_never_shown_is_not_checked() {
     let mut history = Views::new(2);
     let mut saw = |server, view: RaftView| {
         let state = (view.current_term, view.role == RoleView::Leader);
-        history.saw((server, 0), state, view, (None, &Applied::new(2)), ms(1))
+        check(&mut history, server, state, view, 1)
     };
     saw(S1, view(&[], 3)).unwrap();
     saw(S0, leader(&[], 3)).unwrap();
@@ -111,11 +124,10 @@ fn a_log_that_is_never_shown_is_not_checked() {
 #[test]
 fn a_wrong_view_is_not_held_against_a_right_server() {
     let mut history = Views::new(2);
-    let applied = Applied::new(2);
     for n in 0..20 {
         // The server leads T3, but shows a follower in T2 whose log keeps changing.
         let view = view(if n % 2 == 0 { &[1, 1] } else { &[2, 2] }, 2);
-        history.saw((S0, 0), (Term(3), true), view, (None, &applied), ms(10 * n)).unwrap();
+        check(&mut history, S0, (Term(3), true), view, 10 * n).unwrap();
     }
     let remarks = history.remarks();
     assert_eq!(

@@ -21,7 +21,7 @@ use raftapi::{EntryId, LogIndex, Persister, ServerId};
 
 use super::scope::{self, Scope};
 use super::shape;
-use super::state::{Message, Now, Server, hash_of};
+use super::state::{Message, RunState, Sent, Server, hash_of};
 use crate::torture::durability::try_disks;
 
 /// The cluster is quiet if nothing new has happened for this long.
@@ -30,9 +30,6 @@ const QUIET: Duration = Duration::from_millis(250);
 /// How long to wait for quiet. Recovery is checked at the end of the story.
 const PATIENCE: Duration = Duration::from_secs(8);
 
-/// A deaf server that has not campaigned receives requests again after this time.
-const DEAF: Duration = Duration::from_secs(3);
-
 /// How long a preempted task sleeps: several round trips on a fast network.
 const PREEMPTED: Duration = Duration::from_millis(3);
 
@@ -40,7 +37,7 @@ const PREEMPTED: Duration = Duration::from_millis(3);
 pub(super) struct Explorer {
     scope: Scope,
     cluster: WeakCluster,
-    now: Arc<Mutex<Now>>,
+    run: Arc<Mutex<RunState>>,
     /// The servers that have crashed, and whether each restarts immediately.
     crashed: Sender<(ServerId, Choice)>,
 }
@@ -50,11 +47,12 @@ impl Explorer {
     pub(super) fn begin(cluster: &Cluster, scope: Scope) -> Explorer {
         cluster.fail_on_views();
         let (crashed, next) = channel::unbounded();
-        let now = Now { servers: vec![Server::default(); cluster.len()], ..Now::default() };
+        let run =
+            RunState { servers: vec![Server::default(); cluster.len()], ..RunState::default() };
         let explorer = Explorer {
             scope,
             cluster: cluster.downgrade(),
-            now: Arc::new(Mutex::new(now)),
+            run: Arc::new(Mutex::new(run)),
             crashed,
         };
         let (acting, on) = (explorer.clone(), cluster.clone());
@@ -81,19 +79,19 @@ impl Explorer {
 
     /// Stops offering choices, and lets all servers receive again.
     pub(super) fn end(&self) {
-        let mut now = self.now.lock();
-        now.over = true;
-        now.servers.iter_mut().for_each(|server| server.deaf = None);
+        let mut run = self.run.lock();
+        run.over = true;
+        run.servers.iter_mut().for_each(|server| server.deaf = None);
     }
 
     /// Returns when the last choice was forced, or when the last outage ends if that is later.
     pub(super) fn disturbed_until(&self) -> Duration {
-        let now = self.now.lock();
-        now.outages.end().unwrap_or_default().max(now.forced_at)
+        let run = self.run.lock();
+        run.outages.end().unwrap_or_default().max(run.forced_at)
     }
 
     pub(super) fn gives(&self) {
-        self.now.lock().given += 1;
+        self.run.lock().given += 1;
     }
 
     /// Waits, at most [`PATIENCE`], until there is a leader and nothing new happens.
@@ -103,9 +101,9 @@ impl Explorer {
         while sim::elapsed() < deadline {
             time::sleep(LOOK);
             let is_quiet = {
-                let now = self.now.lock();
-                now.news + QUIET <= sim::elapsed()
-                    && now.servers.iter().all(|server| server.deaf.is_none())
+                let run = self.run.lock();
+                run.last_change_at + QUIET <= sim::elapsed()
+                    && run.servers.iter().all(|server| server.deaf.is_none())
             };
             if is_quiet && cluster.leader_now().is_some() {
                 return;
@@ -114,7 +112,7 @@ impl Explorer {
     }
 
     pub(super) fn bring_back(&self, cluster: &Cluster) {
-        let down = self.now.lock().down.take();
+        let down = self.run.lock().down.take();
         if let Some(server) = down {
             cluster.revive(server);
             cluster.connect(server);
@@ -130,7 +128,7 @@ impl Explorer {
         }
         cluster.crash(victim);
         self.bring_back(cluster);
-        self.now.lock().down = Some(victim);
+        self.run.lock().down = Some(victim);
     }
 
     /// Decides what happens to a message that is about to leave. Offers a choice if the message is new.
@@ -139,60 +137,48 @@ impl Explorer {
         let (Some(from), Some(to)) = (server(message.from), server(message.to)) else {
             return self.sends_for_client(message);
         };
-        let hash = hash_of(bytes);
         let purpose = self.cluster.upgrade().map(|cluster| cluster.purpose(method));
-        let campaigns = kind == MessageKind::Request && purpose == Some(Purpose::Vote);
-        let (news, blocked) = {
-            let mut now = self.now.lock();
-            now.leaving = None;
-            if now.over {
-                return Decision::Default;
-            }
-            if campaigns {
-                now.servers[from.0].deaf = None;
-            }
-            let at = sim::elapsed();
-            now.servers[to.0].deaf.take_if(|since| *since + DEAF < at);
-            let differs = now.last.insert((from, to, kind, method), hash) != Some(hash);
-            let news = match kind {
-                MessageKind::Request => {
-                    if differs {
-                        now.unanswered.insert((from, to, method));
-                    }
-                    differs
-                }
-                MessageKind::Reply => now.unanswered.remove(&(to, from, method)) || differs,
-            };
-            let is_deaf = kind == MessageKind::Request && now.servers[to.0].deaf.is_some();
-            let blocked =
-                if is_deaf { Some(Decision::Lost) } else { now.outages.decide(from, to, at) };
-            (news && now.down != Some(to), blocked)
-        };
-        if !news {
+        let sent = Sent { from, to, kind, method, hash: hash_of(bytes) };
+
+        let mut run = self.run.lock();
+        run.leaving = None;
+        if run.over {
+            return Decision::Default;
+        }
+        // A server is deaf only until it campaigns.
+        if kind == MessageKind::Request && purpose == Some(Purpose::Vote) {
+            run.servers[from.0].deaf = None;
+        }
+        let is_new = run.record_message(&sent) && run.down != Some(to);
+        let blocked = run.blocking_fault(&sent, sim::elapsed());
+        if !is_new {
             return blocked.unwrap_or(Decision::Default);
         }
+
         let what = Trigger::Message { kind, method, from, to };
-        let decision = if let Some(decision) = blocked {
+        // A message that an earlier choice blocks offers no choice of its own.
+        if let Some(decision) = blocked {
             if let Some(cluster) = self.cluster.upgrade().filter(|_| self.scope.is_hunt()) {
-                self.scope.observe(&cluster, what, &mut self.now.lock());
+                self.scope.observe(&cluster, what, &mut run);
             }
-            if decision == Decision::Lost {
-                return decision;
+            if decision != Decision::Lost {
+                let cause = run.servers[from.0].cause;
+                run.track_in_flight(&sent, cause, decision);
             }
-            decision
-        } else {
-            decide(what, self.offer(what))
-        };
-        let now = &mut *self.now.lock();
-        let (term, is_late) = (now.servers[from.0].term, matches!(decision, Decision::Late(_)));
-        let point = if blocked.is_some() { now.servers[from.0].cause } else { now.points };
-        now.leaving = Some(Message { hash, kind, to, point, term, is_late });
+            return decision;
+        }
+        drop(run);
+
+        let decision = decide(what, self.offer(what));
+        let mut run = self.run.lock();
+        let point = run.points;
+        run.track_in_flight(&sent, point, decision);
         decision
     }
 
     /// Like [`sends`](Self::sends), between a client and a server. Only messages to and from leaders matter.
     fn sends_for_client(&self, message: &Outgoing<'_>) -> Decision {
-        let leads = |server: &ServerId| self.now.lock().servers[server.0].leads;
+        let leads = |server: &ServerId| self.run.lock().servers[server.0].leads;
         let Some(server) = server(message.from).or(server(message.to)).filter(leads) else {
             return Decision::Default;
         };
@@ -203,23 +189,23 @@ impl Explorer {
     /// Keeps track of new messages in flight, and offers a choice when a new reply has arrived.
     fn sees(&self, event: &NetEvent<'_>) {
         let message = {
-            let mut now = self.now.lock();
+            let mut run = self.run.lock();
             match event.kind {
                 NetEventKind::RequestDuplicated
                 | NetEventKind::RequestLate
                 | NetEventKind::ReplyLate => return,
                 NetEventKind::RequestSent | NetEventKind::ReplySent => {
-                    if let Some(message) = now.leaving.take() {
-                        now.flying.insert(event.call, message);
+                    if let Some(message) = run.leaving.take() {
+                        run.flying.insert(event.call, message);
                     }
                     return;
                 }
-                _ => now.flying.remove(&event.call),
+                _ => run.flying.remove(&event.call),
             }
         };
         let Some(message) = message else { return };
         if let NetEventKind::RequestDelivered | NetEventKind::ReplyDelivered = event.kind {
-            let receiver = &mut self.now.lock().servers[message.to.0];
+            let receiver = &mut self.run.lock().servers[message.to.0];
             (receiver.cause, receiver.received) = (message.point, Some(message));
         }
         if event.kind == NetEventKind::ReplyDelivered
@@ -234,12 +220,12 @@ impl Explorer {
 
     /// Offers a choice if a server has changed its disk. Runs in the task that saves.
     fn saves(&self, server: ServerId, disk: &Persister) {
-        if self.now.lock().over {
+        if self.run.lock().over {
             return;
         }
         let hash = hash_of(&disk.read_raft_state()) ^ hash_of(&disk.read_snapshot()).rotate_left(1);
         let times = {
-            let server = &mut self.now.lock().servers[server.0];
+            let server = &mut self.run.lock().servers[server.0];
             if server.disk == hash {
                 return;
             }
@@ -256,18 +242,18 @@ impl Explorer {
 
     /// Offers to preempt the running task, if something could happen to its server meanwhile.
     fn is_at(&self, gap: Gap) {
-        let mut now = self.now.lock();
-        if now.over || now.news + PREEMPTED < sim::elapsed() {
+        let mut run = self.run.lock();
+        if run.over || run.last_change_at + PREEMPTED < sim::elapsed() {
             return;
         }
         let Some(server) = server(&Node::current().name()) else { return };
         let is_pending = |message: &Message| {
             (message.to, message.kind, message.is_late) == (server, MessageKind::Request, false)
         };
-        let matters = self.scope.is_hunt() || now.flying.values().any(is_pending);
-        if matters && !now.gaps.contains(&(server, gap)) {
-            now.gaps.push((server, gap));
-            drop(now);
+        let matters = self.scope.is_hunt() || run.flying.values().any(is_pending);
+        if matters && !run.gaps.contains(&(server, gap)) {
+            run.gaps.push((server, gap));
+            drop(run);
             if self.offer(Trigger::Gap { server, gap }).is_some() {
                 time::sleep(PREEMPTED);
             }
@@ -278,26 +264,26 @@ impl Explorer {
     /// running task or the message.
     fn offer(&self, what: Trigger) -> Option<Choice> {
         let cluster = self.cluster.upgrade()?;
-        let mut now = self.now.lock();
-        if now.over {
+        let mut run = self.run.lock();
+        if run.over {
             return None;
         }
-        self.scope.observe(&cluster, what, &mut now);
+        self.scope.observe(&cluster, what, &mut run);
         let at = sim::elapsed();
-        now.outages.expire(at);
-        now.points += 1;
+        run.outages.expire(at);
+        run.points += 1;
         if !matches!(what, Trigger::Gap { .. }) {
-            now.news = at;
-            now.gaps.clear();
+            run.last_change_at = at;
+            run.gaps.clear();
         }
-        let choices = self.scope.choices(what, &now);
-        let chosen = cluster.choices().forced(now.points).filter(|choice| choices.contains(choice));
-        let state = if self.scope.is_hunt() { now.outline(what) } else { now.exact(what) };
+        let choices = self.scope.choices(what, &run);
+        let chosen = cluster.choices().forced(run.points).filter(|choice| choices.contains(choice));
+        let state = if self.scope.is_hunt() { run.outline(what) } else { run.exact(what) };
         if let Some(choice) = chosen.filter(|choice| *choice != Choice::CheckDisks) {
-            now.forced_at = at;
-            now.outages.choose(choice, what, at);
+            run.forced_at = at;
+            run.outages.choose(choice, what, at);
         }
-        let Now { servers, points, shape, .. } = &mut *now;
+        let RunState { servers, points, shape, .. } = &mut *run;
         let shape = *shape.get_or_insert_with(|| shape::of(servers));
         let cause = match what {
             Trigger::Saved { server, .. } | Trigger::Answered { caller: server, .. } => {
@@ -310,7 +296,7 @@ impl Explorer {
             (Some(Choice::Propose), _) => self.scope.propose(),
             _ => {}
         }
-        drop(now);
+        drop(run);
         let point = Point { at, what, choices, chosen, state, shape, cause };
         if chosen.is_some() {
             tracing::info!(target: topic::FAULT, "{point}");
@@ -339,16 +325,16 @@ impl Explorer {
     }
 
     fn forget(&self, victim: ServerId) {
-        let now = &mut *self.now.lock();
-        let Server { disk, changes, log, .. } = std::mem::take(&mut now.servers[victim.0]);
-        now.servers[victim.0] = Server { disk, changes, log, ..Server::default() };
-        now.shape = None;
+        let run = &mut *self.run.lock();
+        let Server { disk, changes, log, .. } = std::mem::take(&mut run.servers[victim.0]);
+        run.servers[victim.0] = Server { disk, changes, log, ..Server::default() };
+        run.shape = None;
     }
 }
 
 impl Hooks for Explorer {
     fn on_apply(&self, server: ServerId, id: EntryId, command: &Bytes) {
-        self.now.lock().servers[server.0].applied = id;
+        self.run.lock().servers[server.0].applied = id;
         let what = Trigger::Applied { server, id };
         match self.offer(what) {
             Some(choice @ (Choice::Crash | Choice::Restart)) => self.crash_here(server, choice),
@@ -357,7 +343,7 @@ impl Hooks for Explorer {
                 let Some(cluster) = self.cluster.upgrade() else { return };
                 try_disks(&cluster, &Coverage::of(&[]), server, id, command, stream("hunt/disks"));
             }
-            None if self.scope.is_hunt() && !self.now.lock().over => {
+            None if self.scope.is_hunt() && !self.run.lock().over => {
                 scope::execute(server, id.index);
             }
             _ => {}

@@ -17,7 +17,7 @@ use rand::RngExt as _;
 
 use super::checks;
 use super::shape::Log;
-use super::state::{Now, hash_of};
+use super::state::{RunState, hash_of};
 
 #[derive(Clone)]
 pub(super) enum Scope {
@@ -33,17 +33,17 @@ impl Scope {
     }
 
     /// Returns the choices at an event, except the default that nothing happens.
-    pub(super) fn choices(&self, what: Trigger, now: &Now) -> &'static [Choice] {
+    pub(super) fn choices(&self, what: Trigger, run: &RunState) -> &'static [Choice] {
         let (search, hunt): (&[Choice], &[Choice]) = match what {
             // A leader has no election timer that could fire before a request arrives.
-            Trigger::Message { kind: Request, to, .. } if !now.servers[to.0].leads => {
+            Trigger::Message { kind: Request, to, .. } if !run.servers[to.0].leads => {
                 (&[Deafen, Lose, Delay], &[Deafen, Lose, Delay, Lag, Isolate, Cut, Hold, Propose])
             }
             Trigger::Message { .. } => {
                 (&[Lose, Delay], &[Lose, Delay, Lag, Isolate, Cut, Hold, Propose])
             }
             Trigger::Client { server, .. } | Trigger::Saved { server, .. }
-                if now.is_left_behind(server) =>
+                if run.is_left_behind(server) =>
             {
                 (&[], &[Rejoin])
             }
@@ -60,8 +60,8 @@ impl Scope {
     }
 
     /// Updates what is known of the servers. A hunt observes only the one that acts, and checks what it shows.
-    pub(super) fn observe(&self, cluster: &Cluster, what: Trigger, now: &mut Now) {
-        for (server, known) in cluster.servers().zip(&mut now.servers) {
+    pub(super) fn observe(&self, cluster: &Cluster, what: Trigger, run: &mut RunState) {
+        for (server, known) in cluster.servers().zip(&mut run.servers) {
             let is_wanted = match what {
                 // A server that saves holds its lock, and a failed observation is expensive.
                 Trigger::Saved { server: saver, .. } => !self.is_hunt() && server != saver,
@@ -73,7 +73,7 @@ impl Scope {
             let Some(seen) = is_wanted.then(|| cluster.observe(server)).flatten() else { continue };
             let still_leads = known.leads && seen.state == (known.term, true);
             if known.leads != seen.state.1 {
-                now.shape = None;
+                run.shape = None;
             }
             (known.term, known.leads) = seen.state;
             if self.is_hunt() && known.leads && !still_leads {
@@ -93,7 +93,7 @@ impl Scope {
             let Some(view) = known.view.as_ref().filter(|_| self.is_hunt()) else { continue };
             let bounds = |view: &RaftView| (view.last_included, view.last());
             if before.as_ref().map(bounds) != Some(bounds(view)) {
-                (known.log, now.shape) = (Log::of(view), None);
+                (known.log, run.shape) = (Log::of(view), None);
             }
             if let Some(before) = before.filter(|_| still_leads)
                 && let Err(failure) = checks::progress(server, &before, view, sim::elapsed())

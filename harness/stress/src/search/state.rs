@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher as _};
 
-use labrpc::MessageKind;
+use labrpc::{Decision, MessageKind};
 use labrt::collections::FixedHasher;
 use labrt::sim::Gap;
 use labrt::time::Duration;
@@ -13,13 +13,16 @@ use raftapi::{EntryId, FollowerView, RaftView, RoleView, ServerId, Term};
 use super::outages::Outages;
 use super::shape::Log;
 
+/// A deaf server that has not campaigned receives requests again after this time.
+const DEAF: Duration = Duration::from_secs(3);
+
 /// The current state of the run. Its lock is held only briefly, and never while a task waits.
 #[derive(Default)]
-pub(super) struct Now {
+pub(super) struct RunState {
     pub(super) over: bool,
     pub(super) points: u32,
     /// When something new last happened.
-    pub(super) news: Duration,
+    pub(super) last_change_at: Duration,
     /// The gaps at which a choice has been offered since then.
     pub(super) gaps: Vec<(ServerId, Gap)>,
     /// The last message of each kind on each link, as a hash.
@@ -39,6 +42,15 @@ pub(super) struct Now {
     /// The number of commands that the story has given.
     pub(super) given: u32,
     pub(super) servers: Vec<Server>,
+}
+
+/// A message between two servers, as it leaves.
+pub(super) struct Sent {
+    pub(super) from: ServerId,
+    pub(super) to: ServerId,
+    pub(super) kind: MessageKind,
+    pub(super) method: &'static str,
+    pub(super) hash: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -74,7 +86,39 @@ pub(super) struct Server {
     pub(super) received: Option<Message>,
 }
 
-impl Now {
+impl RunState {
+    /// Records a message. Returns `true` if it is new: it differs from the last of its kind on its link, or it is the
+    /// reply to a new request.
+    pub(super) fn record_message(&mut self, sent: &Sent) -> bool {
+        let Sent { from, to, kind, method, hash } = *sent;
+        let differs = self.last.insert((from, to, kind, method), hash) != Some(hash);
+        if kind == MessageKind::Reply {
+            return self.unanswered.remove(&(to, from, method)) || differs;
+        }
+        if differs {
+            self.unanswered.insert((from, to, method));
+        }
+        differs
+    }
+
+    /// Returns what an earlier choice does to this message, if any: its receiver is deaf, or its link is out.
+    pub(super) fn blocking_fault(&mut self, sent: &Sent, now: Duration) -> Option<Decision> {
+        let deaf = &mut self.servers[sent.to.0].deaf;
+        deaf.take_if(|since| *since + DEAF < now);
+        if sent.kind == MessageKind::Request && deaf.is_some() {
+            return Some(Decision::Lost);
+        }
+        self.outages.decide(sent.from, sent.to, now)
+    }
+
+    /// Records that a new message, which follows from `point`, is leaving.
+    pub(super) fn track_in_flight(&mut self, sent: &Sent, point: u32, decision: Decision) {
+        let Sent { from, to, kind, hash, .. } = *sent;
+        let term = self.servers[from.0].term;
+        let is_late = matches!(decision, Decision::Late(_));
+        self.leaving = Some(Message { hash, kind, to, point, term, is_late });
+    }
+
     /// Returns `true` if a server is isolated, and another has applied an entry of a newer term than any in its log.
     pub(super) fn is_left_behind(&self, server: ServerId) -> bool {
         let last = self.servers[server.0].last();
