@@ -12,6 +12,7 @@
 //! - [`Seed`] is the number that determines a run.
 //! - [`Order`] and [`Message`] are the protocol between a supervisor and a test process.
 //! - [`model`] is the format of a recorded run: every event and message, for the timeline.
+//! - [`Quorum`] decides what a majority is, for the tests of all labs and for their analysis.
 //! - [`read_text`] reads a file about a run that somebody may have edited.
 //! - Out of scope: how a verdict is reached (labtester), and what it is worth (grade).
 //!
@@ -21,6 +22,7 @@ mod layout;
 pub mod model;
 mod order;
 mod passes;
+mod quorum;
 mod record;
 mod report;
 mod risk;
@@ -31,6 +33,7 @@ mod track;
 pub use layout::{WIDTH, command_line, labelled_line, wrap};
 pub use order::{About, Message, Order};
 pub use passes::Passes;
+pub use quorum::Quorum;
 pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, Seed, effort_line, fail_line};
 pub use report::{Report, Verdict};
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};

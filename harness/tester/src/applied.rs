@@ -14,6 +14,20 @@ use timeline::titles;
 use crate::report::Failure;
 use crate::text::{at, command as show};
 
+/// The first bytes of an entry that Raft has created itself. No command of a test begins with them.
+const OWN_ENTRY: &[u8] = b"\xfe\0Raft\0";
+
+/// Returns the command that stands for an entry that Raft has created itself, such as `a no-op`. It is checked like
+/// any other, but needs no call of `start`.
+pub fn own_entry(description: &str) -> Vec<u8> {
+    [OWN_ENTRY, description.as_bytes()].concat()
+}
+
+/// Returns the description of an [`own_entry`], or `None` for a command of the test.
+pub fn as_own_entry(command: &[u8]) -> Option<&str> {
+    str::from_utf8(command.strip_prefix(OWN_ENTRY)?).ok()
+}
+
 /// Which commands were given to which servers, and what every server applied.
 #[derive(Debug, Clone, Default)]
 pub struct Applied {
@@ -245,6 +259,7 @@ impl Applied {
         match self.promises.get(&id) {
             Some((promised, _)) if *promised == entry.command => {}
             Some((promised, server)) => return Err(promise_broken(id, promised, *server, entry)),
+            None if as_own_entry(&entry.command).is_some() => {}
             None if self.unanswered.contains(&entry.command) => {}
             None if self.in_progress.iter().any(|(_, started)| *started == entry.command) => {
                 self.unexplained.push(id);

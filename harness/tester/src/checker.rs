@@ -1,7 +1,7 @@
 //! Collects everything that is observed of the cluster, and checks it immediately.
 
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use labrt::sim;
 use labrt::sync::{Condvar, Mutex};
@@ -64,8 +64,12 @@ pub struct Checker {
     history: Mutex<History>,
     changed: Condvar,
     /// Adds the name of the group to a failure.
-    accuse: Box<dyn Fn(Failure) -> Failure + Send + Sync>,
+    accuse: Box<Amend>,
+    /// Adds what only a lab knows.
+    explain: OnceLock<Box<Amend>>,
 }
+
+type Amend = dyn Fn(Failure) -> Failure + Send + Sync;
 
 /// What has happened so far.
 pub struct History {
@@ -89,6 +93,7 @@ impl Checker {
             history: Mutex::new(history),
             changed: Condvar::new(),
             accuse: Box::new(|failure| failure),
+            explain: OnceLock::new(),
         }
     }
 
@@ -96,8 +101,16 @@ impl Checker {
         Checker { accuse: Box::new(group.accuser()), ..Checker::new(group.len()) }
     }
 
+    /// Passes any violation of a rule through this function, which must not wait. Must be called at most once.
+    pub fn explain_with(&self, explain: impl Fn(Failure) -> Failure + Send + Sync + 'static) {
+        assert!(self.explain.set(Box::new(explain)).is_ok(), "a checker has one explanation");
+    }
+
     /// Ends the run, because a server has broken a rule that holds in every run.
-    pub(crate) fn violated(&self, failure: Failure) -> ! {
+    pub fn violated(&self, mut failure: Failure) -> ! {
+        if let Some(explain) = self.explain.get() {
+            failure = explain(failure);
+        }
         (self.accuse)(failure).always().raise()
     }
 

@@ -6,6 +6,7 @@
 
 use std::sync::atomic::Ordering;
 
+use labrecord::model::Extension;
 use labrpc::{NetEvent, NetEventKind};
 use labrt::node::Node;
 use labrt::sim;
@@ -148,7 +149,10 @@ fn check_election_timer(
             // If the tester has held the server up, it may have decided to campaign before it answered its leader.
             let was_paused =
                 Node::current().resumed_at().is_some_and(|at| event.at < at + SHORTEST_TIMEOUT);
-            let state = state(from).filter(|_| !was_paused && !cluster.relaxes_deadlines());
+            let is_held_up = was_paused || cluster.relaxes_deadlines();
+            // Its leader may have told it to campaign.
+            let is_exempt = is_held_up || cluster.allows(Extension::Transfer);
+            let state = state(from).filter(|_| !is_exempt);
             return following.on_vote_requested(from, state.map(|(term, _)| term), event.at);
         }
         _ => {}

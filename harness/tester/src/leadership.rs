@@ -176,7 +176,7 @@ impl Cluster {
         const TERMS_LATER: DelayRange = DelayRange::millis(6000, 6000);
         let others: Vec<ServerId> =
             (1..self.len()).map(|steps| self.after(candidate, steps)).collect();
-        let (one_by_one, late) = others.split_at(self.len() / 2);
+        let (one_by_one, late) = others.split_at(self.quorum().needed() - 1);
         let _no_rivals = self.lose_requests_to(candidate);
         self.partition(|server| usize::from(server == candidate));
         if !one_by_one.chunks(1).all(|voter| self.vote_in_a_new_term(voter, candidate)) {

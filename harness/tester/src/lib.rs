@@ -79,6 +79,8 @@ pub use coverage::Coverage;
 pub use elections::Elections;
 pub use following::Following;
 pub use kv::KvCluster;
+pub use labrecord::Quorum;
+pub use labrecord::model::Extension;
 pub use labworld::{fault, report, task, topic};
 pub use purpose::Purpose;
 pub use raftapi::harness::system;

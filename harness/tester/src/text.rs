@@ -6,6 +6,9 @@ pub use labworld::text::{at, list, seconds, span};
 /// Formats a command of the tester, shortened if it is long.
 pub fn command(bytes: &Bytes) -> String {
     const SHOWN: usize = 16;
+    if let Some(description) = crate::applied::as_own_entry(bytes) {
+        return description.to_owned();
+    }
     let text = bytes[..bytes.len().min(SHOWN)].escape_ascii();
     let more = if bytes.len() > SHOWN { "..." } else { "" };
     format!("\"{text}{more}\"")

@@ -10,6 +10,7 @@
 //! take another way, and expects nothing. The faults at saves, messages and locks are those of the
 //! [stress tests](crate::torture), limited to what a [`Part`] has taught.
 
+mod background;
 mod clients;
 mod commands;
 mod ending;
@@ -22,10 +23,11 @@ use labrt::time::Duration;
 use labrunner::Lab;
 use labtester::{Cluster, KvCluster, topic};
 
+pub use self::background::Background;
 use self::clients::Clients;
 use self::commands::Commands;
-pub use self::setting::Part;
 use self::setting::Setting;
+pub use self::setting::{Part, pick};
 use self::stage::{Load, Stage};
 use crate::torture::injector::FaultInjector;
 

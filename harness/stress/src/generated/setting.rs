@@ -83,7 +83,11 @@ pub(super) struct Setting {
 }
 
 /// Returns one of the values, with a probability proportional to its weight.
-pub(super) fn pick<T: Copy>(dice: &mut impl rand::Rng, weighted: &[(u32, T)]) -> T {
+///
+/// # Panics
+///
+/// If all weights are zero.
+pub fn pick<T: Copy>(dice: &mut impl rand::Rng, weighted: &[(u32, T)]) -> T {
     let mut left = dice.random_range(0..weighted.iter().map(|(weight, _)| weight).sum());
     for &(weight, value) in weighted {
         if left < weight {
@@ -160,6 +164,23 @@ impl Setting {
             has_empty_snapshots: false,
         }
     }
+}
+
+/// Draws the environment of a [`Background`](super::Background).
+pub(super) fn background(seed: u64, servers: usize, is_storm: bool) -> Environment {
+    let dice = &mut Stream::new(seed, "generated/background").fixed_rng();
+    let part = Part::Snapshots;
+    let mut environment = Environment::draw(seed, RAFT);
+    environment.servers = servers;
+    environment.clocks = vec![1.0; servers];
+    environment.conditions = network(part, false, dice);
+    environment.has_pauses = true;
+    limit_faults(&mut environment, part, is_storm, dice);
+    choose_snapshots(&mut environment, part, dice);
+    choose_delays(&mut environment, part, dice);
+    // Copies of the servers would not know how the lab has set these up.
+    environment.tried_on_disks = 0.0;
+    environment
 }
 
 fn payload(part: Part, dice: &mut Rng) -> Payload {

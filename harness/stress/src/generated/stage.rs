@@ -60,7 +60,7 @@ impl Stage {
     }
 
     pub(super) fn majority(&self) -> usize {
-        self.cluster.len() / 2 + 1
+        self.cluster.quorum().needed()
     }
 
     /// Returns the longest round trip of a message that is not late.

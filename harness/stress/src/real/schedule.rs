@@ -135,7 +135,8 @@ impl Kind {
 /// Returns the steps that begin a fault, and its average duration.
 fn fault(kind: Kind, servers: usize, dice: &mut impl RngExt) -> (Vec<Step>, u64) {
     let all: Vec<Rank> = (0..servers).collect();
-    let (minority, majority) = all.split_at(dice.random_range(1..=(servers - 1) / 2));
+    let (minority, majority) =
+        all.split_at(dice.random_range(1..=servers - labtester::Quorum::of_all(servers).needed()));
     let links = |from: &[Rank], to: &[Rank], link| Step::Links(from.to_vec(), to.to_vec(), link);
     let dead = if dice.random() { Link::Cut } else { Link::HalfOpen };
     let follower = dice.random_range(1..servers);

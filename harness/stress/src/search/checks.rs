@@ -1,6 +1,7 @@
 //! Checks that only hunts make. Graded tests wait for the effects of these mistakes, which take further faults.
 
 use labrt::time::Duration;
+use labtester::Quorum;
 use labtester::report::Failure;
 use labtester::text::{at, list};
 use raftapi::{RaftView, ServerId, Term};
@@ -55,7 +56,7 @@ pub(super) fn election(
     let servers = (0..views.len()).map(ServerId);
     let others: Vec<_> =
         servers.filter(|server| views[server.0].as_ref().is_some_and(has_not_voted)).collect();
-    if views.len() - others.len() > views.len() / 2 {
+    if views.len() - others.len() >= Quorum::of_all(views.len()).needed() {
         return Ok(());
     }
     Err(Failure::safety("a leader lacks the votes of a majority")

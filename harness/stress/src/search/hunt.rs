@@ -9,6 +9,7 @@ use labrt::time::Duration;
 use labtester::cluster::{Cluster, ServiceKind, Setup};
 use labtester::expect::PROGRESS;
 use labtester::kv::{Begun, KvCluster};
+use raftapi::ServerId;
 use rand::RngExt as _;
 
 use super::explorer::Explorer;
@@ -75,22 +76,33 @@ fn end_faults(cluster: &Cluster, explorer: &Explorer) {
 
 /// Gives commands to every server that believes it leads. In the end a majority must agree, and then all servers.
 pub fn raft(cluster: &Cluster) {
+    let explorer = make_requests(cluster, &|leader, _| _ = cluster.propose(leader));
+    if cluster.count_up() < cluster.len() {
+        cluster.expect_agreement_on(&cluster.command(), cluster.len() - 1, PROGRESS);
+        explorer.bring_back(cluster);
+    }
+    cluster.expect_agreement_on(&cluster.command(), cluster.len(), PROGRESS);
+}
+
+/// Calls `request` for every server that believes it leads, for the hunts of other labs. When this returns, the faults
+/// are over and all servers are up; what must hold then is for the caller to check.
+pub fn with_requests(cluster: &Cluster, request: impl Fn(ServerId, &mut Rng)) {
+    make_requests(cluster, &request).bring_back(cluster);
+}
+
+fn make_requests(cluster: &Cluster, request: &dyn Fn(ServerId, &mut Rng)) -> Explorer {
     let (load, explorer) = Load::begin(cluster, 1);
     let mut dice = cluster.dice("hunt/commands");
-    while let Some(commands) = load.next(&mut dice) {
+    while let Some(requests) = load.next(&mut dice) {
         for (_, leader) in leaders(cluster) {
-            (0..commands).for_each(|_| _ = cluster.propose(leader));
+            (0..requests).for_each(|_| request(leader, &mut dice));
         }
         if dice.random_bool(0.25) {
             explorer.bring_back(cluster);
         }
     }
     end_faults(cluster, &explorer);
-    if cluster.count_up() < cluster.len() {
-        cluster.expect_agreement_on(&cluster.command(), cluster.len() - 1, PROGRESS);
-        explorer.bring_back(cluster);
-    }
-    cluster.expect_agreement_on(&cluster.command(), cluster.len(), PROGRESS);
+    explorer
 }
 
 /// Lets a few clients read and write one key. In the end all operations must complete, and be linearizable.

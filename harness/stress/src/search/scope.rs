@@ -5,6 +5,7 @@ use labrt::channel::Sender;
 use labrt::rand::stream;
 use labrt::time::{self, Duration};
 use labrt::{event, sim};
+use labtester::Extension;
 use labtester::cluster::Cluster;
 use labtester::forced::Choice::{
     self, CheckDisks, Crash, Cut, Deafen, Delay, Hold, Isolate, Lag, Lose, Preempt, Propose,
@@ -82,7 +83,10 @@ impl Scope {
                 }
                 // Some views show no votes, or wrong terms.
                 let vote = seen.view.as_ref().map(|view| (view.current_term, view.voted_for));
-                if vote == Some((known.term, Some(server))) {
+                // No view shows by which set of voters a candidate has counted.
+                if vote == Some((known.term, Some(server)))
+                    && !cluster.allows(Extension::Membership)
+                {
                     check_election_soon(cluster, server, known.term);
                 }
             }

@@ -82,12 +82,11 @@ fn try_majority(
 ) {
     let AppliedEntry { id, ref command, by: server, when } = *entry;
     // The other server of two is no majority.
-    let Some(majority) = candidates.get(..=cluster.len() / 2) else { return };
+    let Some(mut majority) = cluster.first_majority(candidates) else { return };
     if !sim::active() || coverage.count(Situation::DiskTrials) >= TRIALS {
         return;
     }
     coverage.met(Situation::DiskTrials);
-    let mut majority = majority.to_vec();
     majority.sort();
 
     let disk = |server: &ServerId| (*server, disk::copy(&cluster.persister(*server)));

@@ -93,7 +93,7 @@ fn a_majority_serves(kv: &KvCluster) {
     let mut dice = kv.dice("torture/majority");
     let mut servers: Vec<ServerId> = kv.servers().collect();
     servers.shuffle(&mut dice);
-    let (majority, others) = servers.split_at(kv.len() / 2 + 1);
+    let (majority, others) = servers.split_at(kv.quorum().needed());
     for server in others {
         if dice.random_bool(0.5) {
             kv.crash(*server);

@@ -6,6 +6,7 @@ mod faults;
 mod forwarded;
 mod lives;
 mod looks;
+mod members;
 
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,6 +25,7 @@ pub use self::commands::PROMPT;
 use self::counts::Request;
 use self::lives::Owner;
 pub use self::lives::{Boot, BootRaft, BootService, Incarnation};
+use self::members::Members;
 use crate::checker::{Checker, Measures};
 use crate::choices::Choices;
 use crate::coverage::Coverage;
@@ -87,6 +89,7 @@ struct Shared {
     setup: Setup,
     boot: Boot,
     checker: Arc<Checker>,
+    members: parking_lot::Mutex<Members>,
     view_checks: ViewChecks,
     purposes: parking_lot::Mutex<Purposes>,
     measures: Arc<Measures>,
@@ -146,6 +149,7 @@ impl Cluster {
                 group,
                 setup: *setup,
                 boot,
+                members: parking_lot::Mutex::new(Members::all(setup.servers)),
                 view_checks: ViewChecks::default(),
                 purposes: parking_lot::Mutex::default(),
                 measures: world.singleton(|| Arc::new(Measures::of(world))),
@@ -217,7 +221,8 @@ impl Cluster {
         assert!(self.shared.hooks.set(hooks).is_ok(), "hooks can only be set once");
     }
 
-    pub(crate) fn relaxes_deadlines(&self) -> bool {
+    /// Returns `true` if servers may be held up, so that none has to do anything in time.
+    pub fn relaxes_deadlines(&self) -> bool {
         self.shared.hooks.get().is_some_and(|hooks| hooks.relaxes_deadlines())
     }
 

@@ -48,6 +48,17 @@ impl Cluster {
         self.agree(command, servers, true, deadline)
     }
 
+    /// Like [`expect_agreement_on`](Self::expect_agreement_on), but returns the failure, for a story that can say more
+    /// about it.
+    pub fn try_agreement_on(
+        &self,
+        command: &Bytes,
+        servers: usize,
+        deadline: Duration,
+    ) -> Result<LogIndex, Failure> {
+        self.try_to_agree(command, servers, true, deadline)
+    }
+
     /// Gives a new command once, to the first server that accepts it; `servers` servers must apply it within
     /// 2 s. Returns its index.
     pub fn expect_prompt_agreement_of(&self, servers: usize) -> LogIndex {
@@ -61,9 +72,20 @@ impl Cluster {
     }
 
     fn agree(&self, command: &Bytes, servers: usize, retry: bool, patience: Duration) -> LogIndex {
+        self.try_to_agree(command, servers, retry, patience)
+            .unwrap_or_else(|failure| failure.raise())
+    }
+
+    fn try_to_agree(
+        &self,
+        command: &Bytes,
+        servers: usize,
+        retry: bool,
+        patience: Duration,
+    ) -> Result<LogIndex, Failure> {
         let Some(step) = self.choices().command(Verb::Agree) else {
             time::sleep(LEFT_OUT);
-            return self.checker().ask(|history| history.applied.highest());
+            return Ok(self.checker().ask(|history| history.applied.highest()));
         };
         self.choices().given(step, || format!("{} on {servers} servers", show(command)));
         let began = sim::elapsed();
@@ -96,21 +118,21 @@ impl Cluster {
             });
             if count >= servers && found.as_ref() == Some(command) {
                 tracing::info!(target: topic::TEST, "{} is applied at {}", show(command), id.index);
-                return id.index;
+                return Ok(id.index);
             }
             if !retry {
                 break;
             }
         }
         if let Some(failure) = self.leader_that_refuses(&refused) {
-            failure.raise()
+            return Err(failure);
         }
         let deadline = if retry || tried.is_empty() {
             format!("within {}, with retries", span(patience))
         } else {
             format!("within {} of start()", span(COMMIT))
         };
-        self.no_agreement(command, servers, began, &tried, &deadline).raise()
+        Err(self.no_agreement(command, servers, began, &tried, &deadline))
     }
 
     /// Ends the faults for a random majority, which is then up and connected by a reliable network. The
@@ -123,7 +145,7 @@ impl Cluster {
     pub fn expect_progress_of_a_majority(&self, name: &str) {
         let mut servers: Vec<ServerId> = self.servers().collect();
         servers.shuffle(&mut self.dice(name));
-        let majority = &servers[..=self.len() / 2];
+        let majority = &self.first_majority(&servers).expect("all servers are a majority");
         tracing::info!(target: topic::TEST, "{} must make progress", list(majority));
         for server in majority {
             self.restart_if_down(*server);

@@ -94,7 +94,7 @@ impl Cluster {
         let _checking = self.recorder().check("no leader");
         if let Some((term, leader)) = self.leader_now() {
             let connected = self.reachable();
-            if connected.len() > self.len() / 2 {
+            if self.is_majority(&connected) {
                 return; // some were disconnected only in the story
             }
             let (now, reached, all) = (at(sim::elapsed()), connected.len(), self.len());

@@ -30,7 +30,8 @@ impl Cluster {
 
     fn states(&self) -> Vec<(ServerId, Term, bool)> {
         let state = |server| self.look(server).map(|(term, leads)| (server, term, leads));
-        self.reachable().into_iter().filter_map(state).collect()
+        let members = self.reachable().into_iter().filter(|server| self.is_member(*server));
+        members.filter_map(state).collect()
     }
 }
 

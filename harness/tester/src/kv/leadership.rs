@@ -127,7 +127,8 @@ impl KvCluster {
         self.sleep(Duration::from_millis(150));
         // Only the first leader can be elected here, because the others lack its entries.
         let companions = self.all_but(&[first, second]);
-        let majority: Vec<ServerId> = [&[first], &companions[..self.len() / 2]].concat();
+        let majority: Vec<ServerId> =
+            [&[first], &companions[..self.quorum().needed() - 1]].concat();
         self.partition(|server| usize::from(majority.contains(&server)));
         let piece = format!("third.{round} ");
         pieces.push(piece.clone());
@@ -281,7 +282,8 @@ impl KvCluster {
         let (name, dozing, is_asleep) = (sleeper.to_string(), node.clone(), Arc::clone(&asleep));
         let begun = before.begin(|client| client.append("sleep", ", sent"));
         let client = begun.client().to_owned();
-        let (asked, sent, enough) = (AtomicBool::new(false), AtomicUsize::new(0), self.len() / 2);
+        let (asked, sent, enough) =
+            (AtomicBool::new(false), AtomicUsize::new(0), self.quorum().needed() - 1);
         self.network().observe(move |event| {
             if event.kind == NetEventKind::RequestDelivered && event.from == client {
                 asked.store(true, Ordering::Relaxed);

@@ -1,7 +1,7 @@
 //! Checks that what clients saw is linearizable, and explains a violation.
 
 use labrt::sim;
-use linearize::{Budget, CheckResult, check};
+use linearize::{Budget, CheckResult, History, Violation, check};
 use raftapi::harness::Disk as _;
 
 use super::{KvCluster, pieces};
@@ -21,56 +21,60 @@ impl KvCluster {
     /// Like [`expect_linearizable`](Self::expect_linearizable), with a budget of steps for the check. If
     /// the budget is not enough, the test fails.
     pub fn expect_linearizable_within(&self, budget: Budget) {
-        let history = self.shared.history.history();
-        let verdict = check(&history, budget);
-        let failure = match &verdict {
-            CheckResult::Linearizable(_) => return,
-            CheckResult::NotLinearizable(violation) => {
-                let explanation = violation.explain(&history);
-                let took_snapshot = |server| self.persister(server).snapshots() > 0;
-                let has_restored = self.restarts() > 0 || self.servers().any(took_snapshot);
-// The report begins with the operation that the timeline marks.
-let culprit = &history[violation.operation];
-let own = pieces::find(&history, &|op| op == culprit, has_restored);
-let (observed, hint) = if let Some((found, hint)) = own {
-    (format!("{found}\n  {explanation}"), hint)
-} else if let Some((found, hint)) = pieces::find(&history, &|_| true, has_restored) {
-    (format!("{explanation}\n  Another answer is wrong as well. {found}"), hint)
-} else {
-    (explanation, LOOK_AT)
-};
-                Failure::safety("what clients saw is not linearizable")
-                    .expected(
-                        "each operation appears to take effect once, at an instant between its call and its \
-                         return (Raft 8; Herlihy and Wing 1990)",
-                    )
-                    .observed(observed)
-                    .hint(hint)
-            }
-            // Undecided, which is not a pass.
-            CheckResult::Unknown(undecided) => Failure::new(
-                report::Verdict::Tester,
-                "the history could not be checked",
-            )
-            .expected("the tester can check the history within its budget. This is not a bug in your server")
-            .observed(format!(
-                "no result for {} operations after {} steps, which used up its {}, {}",
-                history.len(),
-                undecided.steps,
-                undecided.used_up,
-                at(sim::elapsed())
-            ))
-            .hint(
-                "please report this, with the attached history",
-            ),
+        let has_restored = || {
+            let took_snapshot = |server| self.persister(server).snapshots() > 0;
+            self.restarts() > 0 || self.servers().any(took_snapshot)
         };
-        failure
-            .always()
-            .attach(Attachment {
-                what: "history",
-                ending: "txt",
-                text: linearize::format::write(&history),
-            })
-            .raise()
+        check_linearizable(&self.shared.history.history(), budget, has_restored);
     }
+}
+
+/// Ends the run unless this history is linearizable. `has_restored` returns `true` if a service may have rebuilt its
+/// state, after a restart or from a snapshot.
+pub fn check_linearizable(history: &History, budget: Budget, has_restored: impl FnOnce() -> bool) {
+    let failure = match check(history, budget) {
+        CheckResult::Linearizable(_) => return,
+        CheckResult::NotLinearizable(violation) => {
+            not_linearizable(history, &violation, has_restored())
+        }
+        // Undecided, which is not a pass.
+        CheckResult::Unknown(undecided) => {
+            Failure::new(report::Verdict::Tester, "the history could not be checked")
+                .expected(
+                    "the tester can check the history within its budget. This is not a bug in your \
+                 server",
+                )
+                .observed(format!(
+                    "no result for {} operations after {} steps, which used up its {}, {}",
+                    history.len(),
+                    undecided.steps,
+                    undecided.used_up,
+                    at(sim::elapsed())
+                ))
+                .hint("please report this, with the attached history")
+        }
+    };
+    let text = linearize::format::write(history);
+    failure.always().attach(Attachment { what: "history", ending: "txt", text }).raise()
+}
+
+fn not_linearizable(history: &History, violation: &Violation, has_restored: bool) -> Failure {
+    let explanation = violation.explain(history);
+    // The report begins with the operation that the timeline marks.
+    let culprit = &history[violation.operation];
+    let own = pieces::find(history, &|op| op == culprit, has_restored);
+    let (observed, hint) = if let Some((found, hint)) = own {
+        (format!("{found}\n  {explanation}"), hint)
+    } else if let Some((found, hint)) = pieces::find(history, &|_| true, has_restored) {
+        (format!("{explanation}\n  Another answer is wrong as well. {found}"), hint)
+    } else {
+        (explanation, LOOK_AT)
+    };
+    Failure::safety("what clients saw is not linearizable")
+        .expected(
+            "each operation appears to take effect once, at an instant between its call and its \
+             return (Raft 8; Herlihy and Wing 1990)",
+        )
+        .observed(observed)
+        .hint(hint)
 }

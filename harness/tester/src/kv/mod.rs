@@ -32,6 +32,7 @@ use crate::cluster::{Cluster, ServiceKind};
 use crate::report::Failure;
 use crate::text::at;
 
+pub use self::linearizability::check_linearizable;
 pub use campaign::Campaign;
 pub use client::{Begun, Client};
 pub use labworld::names::is_client;

@@ -187,7 +187,7 @@ impl FaultInjector {
                 self.start(name, move |injector, dice| inject(injector, every, dice));
             }
         };
-        for n in 0..self.cluster.len() / 2 {
+        for n in 0..self.cluster.quorum().needed() - 1 {
             start(&format!("crashes {n}"), Situation::CrashesAnyTime, FaultInjector::crash);
         }
         start("partitions", Situation::Partitions, FaultInjector::part);

@@ -1,0 +1,49 @@
+//! What a majority is.
+
+/// The servers that vote, each by its number below 64. More than half of them are a majority (Raft 5.2).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Quorum {
+    /// A bit for each voter.
+    voters: u64,
+    count: usize,
+}
+
+impl Quorum {
+    /// Returns the quorum of a cluster in which all `servers` vote.
+    pub fn of_all(servers: usize) -> Quorum {
+        Quorum { voters: bits(0..servers), count: servers }
+    }
+
+    /// Returns the quorum of these voters.
+    pub fn of(voters: impl IntoIterator<Item = usize>) -> Quorum {
+        let voters = bits(voters);
+        Quorum { voters, count: voters.count_ones() as usize }
+    }
+
+    /// Returns how many voters the smallest majority has.
+    pub fn needed(self) -> usize {
+        self.count / 2 + 1
+    }
+
+    /// Returns `true` if this server votes.
+    pub fn has(self, server: usize) -> bool {
+        self.voters & bits([server]) != 0
+    }
+
+    /// Returns `true` if these servers include a majority. Each counts once, and only if it votes.
+    pub fn is_reached_by(self, servers: impl IntoIterator<Item = usize>) -> bool {
+        (self.voters & bits(servers)).count_ones() as usize >= self.needed()
+    }
+}
+
+fn bits(servers: impl IntoIterator<Item = usize>) -> u64 {
+    servers.into_iter().filter(|server| *server < 64).fold(0, |set, server| set | 1 << server)
+}
+
+#[test]
+fn a_majority_is_more_than_half_of_the_voters() {
+    assert_eq!([1, 2, 3, 4, 5].map(|servers| Quorum::of_all(servers).needed()), [1, 2, 2, 3, 3]);
+    let quorum = Quorum::of([1, 2, 4, 5]);
+    assert!(quorum.is_reached_by([1, 2, 5]));
+    assert!(!quorum.is_reached_by([0, 1, 2, 2, 3, 99]));
+}

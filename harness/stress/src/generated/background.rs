@@ -1,0 +1,32 @@
+//! The faults of generated runs, for the scenes of other labs.
+
+use labrt::rand::seed;
+use labtester::{Cluster, topic};
+
+use super::setting::background;
+use crate::torture::injector::FaultInjector;
+
+/// The faults of a generated run of part 3D, until [`end`](Self::end): lost, late and repeated messages, crashes at
+/// saves, slow disks and services, and tasks that stop before a lock. Clocks are left alone.
+#[must_use = "the faults go on until they are ended"]
+pub struct Background(FaultInjector);
+
+impl Background {
+    /// Begins the faults that the seed chooses; in a storm, partitions, pauses and crashes at any time as well. This
+    /// sets the cluster's hooks, which take snapshots and relax its deadlines.
+    pub fn begin(cluster: &Cluster, is_storm: bool) -> Background {
+        let environment = background(seed(), cluster.len(), is_storm);
+        tracing::info!(target: topic::TEST, "{environment}");
+        let injector = FaultInjector::without_effects(cluster, environment);
+        injector.begin();
+        Background(injector)
+    }
+
+    /// Ends the faults: all servers are up and connected. Messages that are already delayed still arrive, within 3 s.
+    pub fn end(self) {
+        self.0.end();
+        // A fault that began at the last moment ends now.
+        self.0.cluster.sleep(labrt::time::Duration::from_millis(1));
+        self.0.cluster.connect_all();
+    }
+}

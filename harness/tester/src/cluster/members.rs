@@ -1,0 +1,66 @@
+//! Which servers form the cluster, and what they may do beyond Figure 2.
+
+use labrecord::Quorum;
+use labrecord::model::Extension;
+use raftapi::ServerId;
+
+use super::Cluster;
+
+pub(super) struct Members {
+    quorum: Quorum,
+    /// The servers that are neither voters nor get the log.
+    outsiders: Vec<ServerId>,
+    extensions: Vec<Extension>,
+}
+
+impl Members {
+    pub(super) fn all(servers: usize) -> Members {
+        Members { quorum: Quorum::of_all(servers), outsiders: Vec::new(), extensions: Vec::new() }
+    }
+}
+
+impl Cluster {
+    /// Returns what a majority is at present. All servers vote, unless [`set_members`](Self::set_members) was called.
+    pub fn quorum(&self) -> Quorum {
+        self.shared.members.lock().quorum
+    }
+
+    /// Returns `true` if these servers include a majority of the voters.
+    pub fn is_majority(&self, servers: &[ServerId]) -> bool {
+        self.quorum().is_reached_by(servers.iter().map(|server| server.0))
+    }
+
+    /// Returns the first voters among these servers that are a majority, or `None` if there are too few.
+    pub fn first_majority(&self, servers: &[ServerId]) -> Option<Vec<ServerId>> {
+        let quorum = self.quorum();
+        let voters = servers.iter().copied().filter(|server| quorum.has(server.0));
+        let majority = Vec::from_iter(voters.take(quorum.needed()));
+        (majority.len() == quorum.needed()).then_some(majority)
+    }
+
+    /// Sets who votes, and which servers get the log. Expectations of progress ignore the others; the rules of safety
+    /// hold for every server.
+    pub fn set_members(&self, quorum: Quorum, members: &[ServerId]) {
+        let mut current = self.shared.members.lock();
+        current.quorum = quorum;
+        current.outsiders = self.all_but(members);
+    }
+
+    pub(crate) fn is_member(&self, server: ServerId) -> bool {
+        !self.shared.members.lock().outsiders.contains(&server)
+    }
+
+    /// Permits an extension of Raft from now on: the rules that it breaks are no longer checked, neither in the run
+    /// nor in its timeline.
+    pub fn allow(&self, extension: Extension) {
+        if !self.allows(extension) {
+            self.shared.members.lock().extensions.push(extension);
+            self.world().record(move |run| run.extensions.push(extension));
+        }
+    }
+
+    /// Returns `true` if this extension was [allowed](Self::allow).
+    pub fn allows(&self, extension: Extension) -> bool {
+        self.shared.members.lock().extensions.contains(&extension)
+    }
+}
