@@ -125,7 +125,12 @@ impl Analysis for OneCluster {
         record.lost = recording.risk.as_ref().map(ToString::to_string);
         // Unless the report is about that refusal already.
         if recording.verdict.as_ref().is_some_and(|verdict| verdict.title != Refusal::TITLE) {
-            record.spec = labspec::check(&recording).refusal.map(|refusal| refusal.to_string());
+            let outcome = labspec::check(&recording);
+            record.spec = outcome.refusal.map(|refusal| refusal.to_string());
+            // Otherwise its silence would seem to approve of the run.
+            if !recording.extensions.is_empty() {
+                record.spec = outcome.unchecked.first().map(|what| format!("did not check {what}"));
+            }
         }
         timeline::page(&recording, &story)
     }
