@@ -1,0 +1,335 @@
+//! A cluster of servers with extensions: how it starts, and how the tester calls and waits for it.
+
+use std::ops::Deref;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use labrpc::{Conditions, NetEventKind};
+use labrt::channel::Sender;
+use labrt::node::Node;
+use labrt::sync::{Condvar, Mutex};
+use labrt::time::{self, Duration, Instant};
+use labrt::{event, sim};
+use labtester::cluster::{Boot, PROMPT, ServiceKind, Setup, WeakCluster};
+use labtester::service::Hooks;
+use labtester::text::{at, span};
+use labtester::{Cluster, Extension, Failure, Quorum, task, topic};
+use labworld::{Env, World};
+use raftapi::{ApplyMsg, EntryId, LogIndex, ServerId};
+use raftext::{Configuration, Options};
+
+use crate::configurations::Configurations;
+use crate::server::{SYSTEM, Server};
+use crate::transfers::Transfer;
+use crate::{explanations, tracks};
+
+/// No election timeout may be longer than this: the unit in which stories wait.
+pub const TIMEOUT: Duration = Duration::from_millis(1300);
+
+/// How long after a request has left a waiting story looks at the servers. No message is that fast.
+const AFTER_A_REQUEST: Duration = Duration::from_micros(30);
+
+/// How often a waiting story looks at the servers if they send nothing.
+const LOOK: Duration = Duration::from_millis(100);
+
+/// What a cluster begins with.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Plan {
+    pub(crate) servers: usize,
+    /// How many of the servers vote at first; `None` for all.
+    pub(crate) voters: Option<usize>,
+    pub(crate) max_clock_ratio: Option<f64>,
+    pub(crate) snapshots: Snapshots,
+}
+
+/// When services take snapshots.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Snapshots {
+    Never,
+    Every(u64),
+    /// A hunt or a background of faults decides, and sets the cluster's hooks.
+    ByFaults,
+}
+
+/// A [`Cluster`], to which it dereferences, of servers that `Raft::with_options` has created. Clones
+/// are handles to the same cluster.
+#[derive(Clone)]
+pub struct ExtCluster {
+    cluster: Cluster,
+    shared: Arc<Shared>,
+}
+
+/// What the cluster's callbacks share. It does not keep the cluster alive.
+pub(crate) struct Shared {
+    options: Options,
+    cluster: OnceLock<WeakCluster>,
+    /// The latest life of each server.
+    lives: parking_lot::Mutex<Vec<Option<Life>>>,
+    /// Never locked across a step of the run.
+    pub(crate) history: Arc<parking_lot::Mutex<History>>,
+    relaxes_deadlines: AtomicBool,
+    requests: Requests,
+}
+
+/// One life of a server.
+#[derive(Clone)]
+pub(crate) struct Life {
+    pub(crate) node: Node,
+    pub(crate) raft: Arc<Server>,
+}
+
+/// What has happened so far, beyond what the rules of Lab 3 record.
+pub(crate) struct History {
+    pub(crate) configurations: Configurations,
+    pub(crate) transfers: Vec<Transfer>,
+    /// `true` once a server has refused to change several voters at a time.
+    pub(crate) takes_single_steps: bool,
+    /// What to check first if a read is stale.
+    pub(crate) suspicion: Option<&'static str>,
+}
+
+/// Wakes the tasks that wait for something that servers announce with a request.
+#[derive(Default)]
+struct Requests {
+    waiting: AtomicUsize,
+    /// `true` while these are about to be woken.
+    is_due: AtomicBool,
+    lock: Mutex<()>,
+    sent: Condvar,
+}
+
+/// Something that is done repeatedly, until this is dropped.
+#[must_use = "it ends when it is dropped"]
+pub struct Repeated(#[expect(dead_code, reason = "its task has a weak reference")] Arc<()>);
+
+impl Deref for ExtCluster {
+    type Target = Cluster;
+
+    fn deref(&self) -> &Cluster {
+        &self.cluster
+    }
+}
+
+impl ExtCluster {
+    pub(crate) fn start_in(world: &World, plan: Plan) -> ExtCluster {
+        let mut options = Options::new(plan.voters.unwrap_or(plan.servers));
+        options.max_clock_ratio = plan.max_clock_ratio;
+        let history = History {
+            configurations: Configurations::new(plan.servers, options.initial.clone()),
+            transfers: Vec::new(),
+            takes_single_steps: false,
+            suspicion: None,
+        };
+        let shared = Arc::new(Shared {
+            options,
+            cluster: OnceLock::new(),
+            lives: parking_lot::Mutex::new(vec![None; plan.servers]),
+            history: Arc::new(parking_lot::Mutex::new(history)),
+            relaxes_deadlines: AtomicBool::new(false),
+            requests: Requests::default(),
+        });
+
+        let setup = Setup {
+            system: SYSTEM,
+            servers: plan.servers,
+            conditions: Conditions::reliable(),
+            service: ServiceKind::Tester { snapshots: plan.snapshots != Snapshots::Never },
+        };
+        let booting = Arc::clone(&shared);
+        let boot = Boot::Raft(Arc::new(move |env, apply| booting.boot(env, apply)));
+        let cluster =
+            ExtCluster { cluster: labrunner::start_cluster(world, "", &setup, boot), shared };
+        cluster.prepare(plan);
+        cluster
+    }
+
+    fn prepare(&self, plan: Plan) {
+        self.world().set_long_delays(false);
+        self.shared.cluster.get_or_init(|| self.downgrade());
+        self.allow(Extension::PreVote);
+        self.allow(Extension::OtherEntries);
+        if plan.voters.is_some_and(|voters| voters < plan.servers) {
+            self.allow(Extension::Membership);
+        }
+        set_members(self, &self.shared.options.initial);
+        if plan.snapshots != Snapshots::ByFaults {
+            let shared = Arc::clone(&self.shared);
+            self.set_hooks(Box::new(StoryHooks { shared, snapshots: plan.snapshots }));
+        }
+
+        let shared = Arc::clone(&self.shared);
+        self.checker().explain_with(move |failure| explanations::add_changes(&shared, failure));
+        let shared = Arc::clone(&self.shared);
+        self.network().observe(move |event| {
+            if event.kind == NetEventKind::RequestSent {
+                shared.wake_soon();
+            }
+        });
+        if self.world().is_recorded() {
+            tracks::record(self, &self.shared);
+        }
+    }
+
+    pub(crate) fn history(&self) -> parking_lot::MutexGuard<'_, History> {
+        self.shared.history.lock()
+    }
+
+    /// Returns the bound on the ratio of any two clocks, if leases are allowed.
+    pub(crate) fn clock_ratio(&self) -> Option<f64> {
+        self.shared.options.max_clock_ratio
+    }
+
+    /// Returns the current life of a server, or `None` if it is down.
+    pub(crate) fn life(&self, server: ServerId) -> Option<Life> {
+        let node = self.node_if_up(server)?;
+        self.shared.latest_life(server).filter(|life| life.node == node)
+    }
+
+    /// Stops checking how soon servers do things, because the story pauses them or changes clocks.
+    pub fn relax_deadlines(&self) {
+        self.shared.relaxes_deadlines.store(true, Ordering::Relaxed);
+    }
+
+    /// Calls a method that must return immediately. Returns `None` if the server is down or paused,
+    /// or crashes meanwhile.
+    pub(crate) fn call<T>(
+        &self,
+        server: ServerId,
+        name: &str,
+        method: impl FnOnce(&Server) -> T,
+    ) -> Option<T> {
+        let life = self.life(server).filter(|_| !self.is_paused(server))?;
+        let began = sim::elapsed();
+        let answer = life.node.run(|| method(&life.raft)).ok()?;
+        let took = sim::elapsed().saturating_sub(began);
+        if took > PROMPT && !self.relaxes_deadlines() {
+            Failure::liveness(&format!("{name}() blocked"))
+                .servers([server])
+                .expected(format!("{name}() returns immediately, within {}", span(PROMPT)))
+                .observed(format!("on {server} it took {}, and returned {}", span(took), at(sim::elapsed())))
+                .hint("that it only begins its work, and waits neither for another server nor for the service")
+                .raise();
+        }
+        // Once `kill` has been called, the answer may be anything.
+        self.is_running(server).then_some(answer)
+    }
+
+    /// Waits until `found` returns something, at most for `patience`. It is called right after any
+    /// server has sent a request, so a story can act before the request arrives.
+    pub fn wait_for<T>(
+        &self,
+        patience: Duration,
+        mut found: impl FnMut() -> Option<T>,
+    ) -> Option<T> {
+        let deadline = Instant::now() + patience;
+        let requests = &self.shared.requests;
+        loop {
+            let result = found();
+            if result.is_some() || Instant::now() >= deadline {
+                return result;
+            }
+            requests.waiting.fetch_add(1, Ordering::Relaxed);
+            requests
+                .sent
+                .wait_until(&mut requests.lock.lock(), deadline.min(Instant::now() + LOOK));
+            requests.waiting.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Calls `action` now and after each `interval`, in a task of its own.
+    pub(crate) fn repeat(
+        &self,
+        name: &str,
+        interval: Duration,
+        action: impl Fn(&ExtCluster) + Send + 'static,
+    ) -> Repeated {
+        let token = Arc::new(());
+        let goes_on = Arc::downgrade(&token);
+        let cluster = self.clone();
+        task::start(name, move || {
+            while goes_on.strong_count() > 0 {
+                action(&cluster);
+                time::sleep(interval);
+            }
+        });
+        Repeated(token)
+    }
+
+    /// Checks the leaders that no story has looked at.
+    pub(crate) fn check_all_leaders(&self) {
+        for (term, leader, since) in self.checker().ask(|history| history.elections.leaders()) {
+            self.check_is_voter(leader, term, since);
+        }
+    }
+}
+
+impl Shared {
+    fn boot(self: &Arc<Self>, env: Env, apply: Sender<ApplyMsg>) -> Arc<Server> {
+        let Env { me, node, peers, persister, .. } = env;
+        let shared = Arc::clone(self);
+        let deliver =
+            move |id, configuration: &Configuration| shared.deliver(me, id, configuration);
+        let raft =
+            Arc::new(Server::start(peers, me.0, persister, apply, self.options.clone(), deliver));
+        let earlier = self.lives.lock()[me.0].replace(Life { node, raft: Arc::clone(&raft) });
+        drop(earlier); // without the lock, since a destructor may be a step of the run
+        raft
+    }
+
+    pub(crate) fn latest_life(&self, server: ServerId) -> Option<Life> {
+        self.lives.lock()[server.0].clone()
+    }
+
+    pub(crate) fn cluster(&self) -> Option<Cluster> {
+        self.cluster.get()?.upgrade()
+    }
+
+    /// Checks a configuration that a server delivers, and makes it the cluster's if it is new.
+    fn deliver(&self, server: ServerId, id: EntryId, configuration: &Configuration) {
+        let Some(cluster) = self.cluster() else { return };
+        let checked =
+            self.history.lock().configurations.deliver(server, id, configuration, sim::elapsed());
+        match checked {
+            Ok(true) => {
+                tracing::info!(target: topic::TEST, "{id} is committed: {configuration}");
+                set_members(&cluster, configuration);
+            }
+            Ok(false) => {}
+            Err(failure) => failure.always().raise(),
+        }
+    }
+
+    fn wake_soon(self: &Arc<Self>) {
+        let requests = &self.requests;
+        if requests.waiting.load(Ordering::Relaxed) == 0
+            || requests.is_due.swap(true, Ordering::Relaxed)
+        {
+            return;
+        }
+        let shared = Arc::clone(self);
+        event::after(AFTER_A_REQUEST, move || {
+            shared.requests.is_due.store(false, Ordering::Relaxed);
+            shared.requests.sent.notify_all();
+        });
+    }
+}
+
+fn set_members(cluster: &Cluster, configuration: &Configuration) {
+    let quorum = Quorum::of(configuration.voters.iter().map(|voter| voter.0));
+    cluster.set_members(quorum, &Vec::from_iter(configuration.members()));
+}
+
+struct StoryHooks {
+    shared: Arc<Shared>,
+    snapshots: Snapshots,
+}
+
+impl Hooks for StoryHooks {
+    fn takes_snapshot_at(&self, _server: ServerId, index: LogIndex) -> bool {
+        matches!(self.snapshots, Snapshots::Every(entries) if index.0.is_multiple_of(entries))
+    }
+
+    fn relaxes_deadlines(&self) -> bool {
+        self.shared.relaxes_deadlines.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,290 @@
+//! The history of requested and committed configurations, and the rules that it must obey
+//! (dissertation 4.1, 4.3). This is plain data. That all servers deliver the same configurations is
+//! checked as it is for commands.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use labrt::time::Duration;
+use labtester::text::{at, list};
+use labtester::{Failure, Quorum};
+use raftapi::{EntryId, LogIndex, ServerId, Term};
+use raftext::{Change, Configuration};
+
+use crate::hints::WRONG_CONFIGURATION;
+
+/// Returns the majorities that decide in a configuration: two during joint consensus, else one.
+pub(crate) fn quorums(configuration: &Configuration) -> impl Iterator<Item = Quorum> {
+    let sets = [&configuration.voters, &configuration.old_voters].into_iter();
+    sets.filter(|set| !set.is_empty()).map(|set| Quorum::of(set.iter().map(|server| server.0)))
+}
+
+/// Returns `true` if these servers can elect a leader and commit without the others.
+pub(crate) fn can_decide(configuration: &Configuration, servers: &[ServerId]) -> bool {
+    quorums(configuration).all(|quorum| quorum.is_reached_by(servers.iter().map(|it| it.0)))
+}
+
+/// Describes a change as an order: `add S3 as a learner`.
+pub(crate) fn describe(change: &Change) -> String {
+    match change {
+        Change::AddLearner { server, .. } => format!("add {server} as a learner"),
+        Change::RemoveLearner(server) => format!("remove the learner {server}"),
+        Change::SetVoters(voters) => {
+            format!("change the voters to {}", Configuration::of_voters(voters.iter().copied()))
+        }
+    }
+}
+
+/// A call of `change_membership` that has not been refused.
+#[derive(Debug, Clone)]
+pub(crate) struct Request {
+    pub(crate) server: ServerId,
+    /// The server's term when the call returned; `None` until then, and if that is unknown.
+    pub(crate) term: Option<Term>,
+    pub(crate) change: Change,
+    pub(crate) at: Duration,
+    /// The term of the last entry that any server had applied by then.
+    pub(crate) applied_term: Term,
+}
+
+/// A configuration that some server has delivered.
+#[derive(Debug, Clone)]
+pub(crate) struct Committed {
+    pub(crate) id: EntryId,
+    pub(crate) configuration: Configuration,
+    /// When it was first delivered.
+    pub(crate) at: Duration,
+}
+
+#[derive(Debug)]
+pub(crate) struct Configurations {
+    /// The number of servers that may ever be members.
+    pool: usize,
+    /// By index. The initial configuration is at index 0.
+    committed: BTreeMap<LogIndex, Committed>,
+    /// By the number of the call.
+    requests: BTreeMap<u64, Request>,
+    calls: u64,
+}
+
+impl Configurations {
+    pub(crate) fn new(pool: usize, initial: Configuration) -> Configurations {
+        let first =
+            Committed { id: EntryId::default(), configuration: initial, at: Duration::ZERO };
+        let committed = BTreeMap::from([(LogIndex(0), first)]);
+        Configurations { pool, committed, requests: BTreeMap::new(), calls: 0 }
+    }
+
+    /// Returns the configuration of a server that has applied the log up to `index`.
+    pub(crate) fn at(&self, index: LogIndex) -> &Committed {
+        let found = self.committed.range(..=index).next_back();
+        found.expect("the initial configuration is at index 0").1
+    }
+
+    /// Returns the latest configuration that had been delivered at this time.
+    pub(crate) fn in_force_at(&self, time: Duration) -> &Committed {
+        let found = self.committed.values().rev().find(|committed| committed.at <= time);
+        found.expect("the initial configuration is from time 0")
+    }
+
+    pub(crate) fn latest(&self) -> &Committed {
+        self.at(LogIndex(u64::MAX))
+    }
+
+    /// Returns the configuration at `index`, and all later ones.
+    pub(crate) fn since(&self, index: LogIndex) -> impl Iterator<Item = &Committed> {
+        self.committed.range(self.at(index).id.index..).map(|(_, committed)| committed)
+    }
+
+    pub(crate) fn requests(&self) -> impl DoubleEndedIterator<Item = &Request> {
+        self.requests.values()
+    }
+
+    /// Records that `change_membership` is about to be called. Returns the number of the call.
+    pub(crate) fn begin_request(&mut self, request: Request) -> u64 {
+        self.calls += 1;
+        self.requests.insert(self.calls, request);
+        self.calls
+    }
+
+    /// Records that a call has returned `Ok`, and that its server was in `term` all the while.
+    pub(crate) fn accept_request(&mut self, call: u64, term: Term) {
+        if let Some(request) = self.requests.get_mut(&call) {
+            request.term = Some(term);
+        }
+    }
+
+    /// Records that a call was refused, so that it must have no effect.
+    pub(crate) fn refuse_request(&mut self, call: u64) {
+        self.requests.remove(&call);
+    }
+
+    /// Returns `true` if no log can ever have named this server as a voter.
+    pub(crate) fn was_never_a_voter(&self, server: ServerId) -> bool {
+        let promotes = |request: &Request| matches!(&request.change, Change::SetVoters(voters) if voters.contains(&server));
+        !self.at(LogIndex(0)).configuration.is_voter(server) && !self.requests().any(promotes)
+    }
+
+    /// Records that a server delivers a configuration. Returns `true` if it is the first to do so.
+    pub(crate) fn deliver(
+        &mut self,
+        server: ServerId,
+        id: EntryId,
+        configuration: &Configuration,
+        now: Duration,
+    ) -> Result<bool, Failure> {
+        // A server that delivers something else at a known index fails a rule of Lab 3.
+        if id.index <= self.latest().id.index {
+            return Ok(false);
+        }
+        let before = &self.latest().configuration;
+        let step = format!(
+            "{server} delivered {configuration} as {id}, {}; the configuration before it is {before}",
+            at(now)
+        );
+        let checked = self
+            .check_form(configuration, &step)
+            .and_then(|()| self.check_requested(id.term, configuration, &step))
+            .and_then(|()| self.check_overlap(configuration, &step));
+        checked.map_err(|failure| failure.servers([server]).index(id.index))?;
+
+        let committed = Committed { id, configuration: configuration.clone(), at: now };
+        self.committed.insert(id.index, committed);
+        Ok(true)
+    }
+
+    fn check_form(&self, configuration: &Configuration, step: &str) -> Result<(), Failure> {
+        let is_in_pool = configuration.members().iter().all(|server| server.0 < self.pool);
+        let learner_votes = configuration.learners.iter().any(|it| configuration.is_voter(*it));
+        if is_in_pool && !learner_votes && !configuration.voters.is_empty() {
+            return Ok(());
+        }
+        Err(Failure::safety("a configuration is invalid")
+            .expected("a configuration has a voter, only peers as members, and no learner that votes")
+            .observed(step)
+            .hint("which requests are refused as invalid, and that a promoted server is no longer a learner"))
+    }
+
+    /// Checks that the leader of `term` was asked for every difference to the latest configuration.
+    fn check_requested(&self, term: Term, new: &Configuration, step: &str) -> Result<(), Failure> {
+        let old = &self.latest().configuration;
+        let in_term = self.requests().filter(|request| request.term.is_none_or(|it| it == term));
+        let asked: Vec<&Change> = in_term.map(|request| &request.change).collect();
+        let servers: BTreeSet<ServerId> = &old.members() | &new.members();
+        let unasked = servers.into_iter().find(|server| !is_explained(*server, old, new, &asked));
+        let Some(server) = unasked else { return Ok(()) };
+
+        let last = asked.last().map_or("no request".to_owned(), |change| {
+            format!("no such request; its last was to {}", describe(change))
+        });
+        Err(Failure::safety("a configuration has a change that nobody asked for")
+            .expected(
+                "a leader makes only the changes that it has accepted in its term, and completes a \
+                 joint configuration (dissertation 4.1, 4.3)",
+            )
+            .observed(format!(
+                "{step}. The role of {server} differs, but the leader of {term} accepted {last}"
+            ))
+            .hint(format!("{WRONG_CONFIGURATION}; and that a refused request has no effect")))
+    }
+
+    /// Checks that no two groups can decide independently, one by the latest configuration and
+    /// one by the next.
+    fn check_overlap(&self, new: &Configuration, step: &str) -> Result<(), Failure> {
+        let old = &self.latest().configuration;
+        for split in 0..1_u64 << self.pool {
+            let servers = (0..self.pool).map(ServerId);
+            let (left, right): (Vec<_>, Vec<_>) = servers.partition(|it| (split >> it.0) & 1 == 1);
+            if !can_decide(old, &left) || !can_decide(new, &right) {
+                continue;
+            }
+            let voters = |side: Vec<ServerId>, of: &Configuration| {
+                list(&Vec::from_iter(side.into_iter().filter(|server| of.is_voter(*server))))
+            };
+            let (left, right) = (voters(left, old), voters(right, new));
+            return Err(Failure::safety("two consecutive configurations have disjoint majorities")
+                .expected(
+                    "every majority of a configuration shares a server with every majority of the \
+                     next (dissertation 4.1, 4.3)",
+                )
+                .observed(format!("{step}. A majority of the old is {left}, and one of the new is {right}"))
+                .hint("that a change adds or removes one voter, or else passes through a joint configuration"));
+        }
+        Ok(())
+    }
+}
+
+/// Returns `true` if a server has the same role in both configurations, or these requests explain
+/// its new one.
+fn is_explained(
+    server: ServerId,
+    old: &Configuration,
+    new: &Configuration,
+    asked: &[&Change],
+) -> bool {
+    let votes = new.voters.contains(&server);
+    if votes != old.voters.contains(&server) {
+        let sets_it = |change: &&Change| matches!(change, Change::SetVoters(voters) if voters.contains(&server) == votes);
+        return asked.iter().any(sets_it);
+    }
+    // An old voter only stays for as long as the joint configuration does.
+    if new.is_voter(server) {
+        return old.is_voter(server);
+    }
+    let learns = new.learners.contains(&server);
+    if learns == old.learners.contains(&server) {
+        return true;
+    }
+    asked.iter().any(|change| match change {
+        Change::AddLearner { server: added, .. } => learns && *added == server,
+        Change::RemoveLearner(removed) => !learns && *removed == server,
+        Change::SetVoters(_) => false,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ids(servers: &[usize]) -> BTreeSet<ServerId> {
+        servers.iter().copied().map(ServerId).collect()
+    }
+
+    fn joint(old: &[usize], new: &[usize]) -> Configuration {
+        Configuration { old_voters: ids(old), ..Configuration::of_voters(ids(new)) }
+    }
+
+    /// Starts with the voters S0 to S2, lets the leader of T1 accept `asked` as the voters, and
+    /// delivers the `steps` in their terms. Returns the title of the failure, if there is one.
+    fn failure(asked: &[usize], steps: &[(u64, Configuration)]) -> Option<String> {
+        let mut history = Configurations::new(5, joint(&[], &[0, 1, 2]));
+        let call = history.begin_request(Request {
+            server: ServerId(0),
+            term: None,
+            change: Change::SetVoters(ids(asked)),
+            at: Duration::ZERO,
+            applied_term: Term(1),
+        });
+        history.accept_request(call, Term(1));
+        steps.iter().zip(1..).find_map(|((term, configuration), index)| {
+            let id = EntryId { term: Term(*term), index: LogIndex(index) };
+            Some(history.deliver(ServerId(0), id, configuration, Duration::ZERO).err()?.title)
+        })
+    }
+
+    #[test]
+    fn single_steps_and_joint_consensus_pass() {
+        let single = [&[0, 1, 2, 3][..], &[0, 1, 3], &[0, 1, 3, 4], &[0, 3, 4]];
+        assert_eq!(failure(&[0, 3, 4], &single.map(|voters| (1, joint(&[], voters)))), None);
+        // The next leader completes the change without being asked.
+        let steps = [(1, joint(&[0, 1, 2], &[0, 3, 4])), (2, joint(&[], &[0, 3, 4]))];
+        assert_eq!(failure(&[0, 3, 4], &steps), None);
+    }
+
+    #[test]
+    fn a_step_must_be_small_valid_and_asked_for_in_its_term() {
+        let title = |asked: &[usize], term| failure(asked, &[(term, joint(&[], asked))]).unwrap();
+        assert!(title(&[0, 1, 3], 1).contains("disjoint majorities"));
+        assert!(title(&[0, 1], 2).contains("nobody asked for"));
+        assert!(title(&[0, 1, 2, 5], 1).contains("invalid"));
+    }
+}

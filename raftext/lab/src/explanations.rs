@@ -1,0 +1,90 @@
+//! Adds this lab's causes to the failures of Lab 3's rules. A Raft that comes here has passed Lab 3,
+//! so what it has added since is the first suspect.
+
+use labtester::text::at;
+use labtester::{Failure, Verdict};
+use raftext::Change;
+
+use crate::cluster::Shared;
+use crate::configurations::{Configurations, Request, describe};
+use crate::hints::{ELECTION_WITH_PRE_VOTE, WHO_COUNTS, WRONG_CONFIGURATION};
+
+/// How many of the last requests a report lists.
+const SHOWN: usize = 4;
+
+const OWN_TERM_FIRST: &str = "that a leader begins a change only after it has committed an entry of \
+    its own term: until then, another log may hold a change that can still be committed (the \
+    correction of 2015 to dissertation 4.1)";
+
+const ONE_AT_A_TIME: &str = "that a leader begins a change only when the previous one is committed, \
+    and is not joint";
+
+const NOT_A_VOTE: &str = "that a pre-vote is never counted as a vote, and that a vote for the target \
+    of a transfer follows all other rules";
+
+/// Adds the last changes of the voters to a disagreement between servers.
+pub(crate) fn add_changes(shared: &Shared, failure: Failure) -> Failure {
+    let is_disagreement = failure.verdict == Verdict::Safety && failure.subject.servers.len() > 1;
+    if !is_disagreement {
+        return failure;
+    }
+    let history = shared.history.lock();
+    let changes = changes_of_voters(&history.configurations);
+    if changes.is_empty() {
+        let is_about_votes = failure.subject.index.is_none();
+        let hint = format!("{NOT_A_VOTE}\ncheck {}", failure.hint);
+        return if is_about_votes { failure.hint(hint) } else { failure };
+    }
+
+    let mut observed = failure.observed.clone();
+    let mut hints = Vec::new();
+    for (place, request) in changes.iter().enumerate().skip(changes.len().saturating_sub(SHOWN)) {
+        let Request { server, term, change, at: when, .. } = request;
+        let leader =
+            term.map_or(server.to_string(), |term| format!("{server}, the leader of {term},"));
+        observed += &format!("\n{leader} accepted to {} {}", describe(change), at(*when));
+        if term.is_some_and(|term| request.applied_term < term) {
+            observed += ", before any entry of its term was applied";
+            hints.push(OWN_TERM_FIRST);
+        } else if place > 0
+            && follows_too_soon(&history.configurations, changes[place - 1], request)
+        {
+            observed += ", before its previous change was complete";
+            hints.push(ONE_AT_A_TIME);
+        }
+    }
+    hints.sort_unstable();
+    hints.dedup();
+    hints.extend([WHO_COUNTS, WRONG_CONFIGURATION]);
+    failure.observed(observed).hint(hints.join("\ncheck "))
+}
+
+/// Returns the accepted requests for other voters, without repetitions.
+fn changes_of_voters(configurations: &Configurations) -> Vec<&Request> {
+    let asks_for_others = |request: &&Request| {
+        let current = &configurations.in_force_at(request.at).configuration;
+        matches!(&request.change, Change::SetVoters(voters) if *voters != current.voters)
+    };
+    let mut changes = Vec::from_iter(configurations.requests().filter(asks_for_others));
+    changes.dedup_by_key(|request| (request.term, request.change.clone()));
+    changes
+}
+
+/// Returns `true` if a leader accepted a request although no server had delivered the result of its previous one.
+fn follows_too_soon(
+    configurations: &Configurations,
+    previous: &Request,
+    request: &Request,
+) -> bool {
+    let current = configurations.in_force_at(request.at);
+    previous.term == request.term && (current.at < previous.at || current.configuration.is_joint())
+}
+
+/// Points to pre-vote if an expectation of Lab 3 finds no leader.
+pub(crate) fn add_general_hint(failure: Failure) -> Failure {
+    if failure.title != "no leader" {
+        return failure;
+    }
+    let hint = format!("{ELECTION_WITH_PRE_VOTE}\ncheck {}", failure.hint);
+    failure.hint(hint)
+}

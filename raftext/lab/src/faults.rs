@@ -1,0 +1,94 @@
+//! Faults that the stories of this lab have in common.
+
+use labrt::time::Duration;
+use labtester::choices::Verb;
+use labtester::cluster::LinkConditions;
+use labtester::topic;
+use raftapi::ServerId;
+
+use crate::ExtCluster;
+
+/// The rate of a slow clock if no bound is stated. A leader with such a clock believes in itself
+/// for seconds after it has lost its majority.
+const UNBOUNDED_SLOW: f64 = 0.1;
+
+/// Clocks that are wrong until this is dropped.
+#[must_use = "dropping this corrects the clocks"]
+pub struct Drift {
+    cluster: ExtCluster,
+    servers: Vec<ServerId>,
+}
+
+impl Drop for Drift {
+    fn drop(&mut self) {
+        // If the run has ended, there are no clocks.
+        if std::thread::panicking() {
+            return;
+        }
+        for life in self.servers.iter().filter_map(|server| self.cluster.life(*server)) {
+            life.node.set_clock_rate(1.0);
+        }
+    }
+}
+
+impl ExtCluster {
+    /// Partitions the servers into these and the others.
+    pub fn split_off(&self, side: &[ServerId]) {
+        self.partition(|server| usize::from(side.contains(&server)));
+    }
+
+    /// Links these servers with each other, and no other server with any.
+    pub fn link_only(&self, group: &[ServerId]) {
+        self.partition(|server| if group.contains(&server) { 0 } else { 1 + server.0 });
+    }
+
+    /// Loses all messages between the two servers of each pair, in both directions.
+    pub fn cut_between(&self, pairs: &[(ServerId, ServerId)]) -> LinkConditions {
+        let links = pairs.iter().flat_map(|&(one, other)| [(one, other), (other, one)]);
+        self.lose_messages_on(links.collect())
+    }
+
+    /// Crashes a server if it is up, starts it, and connects it.
+    pub fn reboot(&self, server: ServerId) {
+        self.restart(server);
+        self.connect(server);
+    }
+
+    /// Sets the rates of these clocks, where 1.0 is accurate. A server that restarts has an
+    /// accurate clock again.
+    pub fn set_clocks(&self, rates: &[(ServerId, f64)]) -> Drift {
+        self.relax_deadlines();
+        let mut servers = Vec::new();
+        for &(server, rate) in rates {
+            let about = || format!("{server} at {rate:.2}");
+            if self.choices().fault(Verb::Drift, about)
+                && let Some(life) = self.life(server)
+            {
+                tracing::info!(target: topic::FAULT, "the clock of {}", about());
+                life.node.set_clock_rate(rate);
+                servers.push(server);
+            }
+        }
+        Drift { cluster: self.clone(), servers }
+    }
+
+    /// Makes one clock as slow, and all others as fast, as the options of the servers permit.
+    pub fn slow_down(&self, slow: ServerId) -> Drift {
+        let Some(ratio) = self.clock_ratio() else {
+            return self.set_clocks(&[(slow, UNBOUNDED_SLOW)]);
+        };
+        // A little less than the bound, so that a server may round its lease to milliseconds.
+        let fast = (0.98 * ratio).sqrt().max(1.0);
+        let rate = |server| (server, if server == slow { 1.0 / fast } else { fast });
+        self.set_clocks(&Vec::from_iter(self.servers().map(rate)))
+    }
+
+    /// Gives the newest leader a command after each `interval`, until the result is dropped.
+    pub fn keep_writing(&self, interval: Duration) -> crate::Repeated {
+        self.repeat("commands", interval, |cluster| {
+            if let Some((_, leader)) = cluster.leaders().last() {
+                cluster.propose(*leader);
+            }
+        })
+    }
+}

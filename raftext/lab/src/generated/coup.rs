@@ -1,0 +1,73 @@
+//! A leader is replaced behind its back. The seed combines the means: slow clocks, late messages,
+//! a rival that it does not reach, a transfer, restarts, a pause.
+
+use labrpc::DelayRange;
+use labrt::rand::Rng;
+use labrt::time::Duration;
+use labstress::generated::pick;
+use rand::RngExt as _;
+use rand::seq::SliceRandom as _;
+
+use super::Part;
+use crate::{ExtCluster, TIMEOUT};
+
+pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
+    let has_reads = part >= Part::Reads;
+    cluster.heal();
+    let Some(old) = cluster.wait_for_leader(&cluster.all_but(&[]), 3 * TIMEOUT) else { return };
+    cluster.propose(old);
+    cluster.sleep(Duration::from_millis(dice.random_range(1..200)));
+    let mut others = cluster.all_but(&[old]);
+    others.shuffle(dice);
+    let rival = others[0];
+
+    // One follower may have been trying for a while.
+    let head_start = dice.random_bool(0.4).then(|| cluster.cut_between(&[(old, rival)]));
+    if head_start.is_some() {
+        cluster.sleep(TIMEOUT.mul_f64(dice.random()));
+    }
+    let _drift = (has_reads && dice.random_bool(0.8)).then(|| cluster.slow_down(old));
+    let interval = Duration::from_millis(pick(dice, &[(1, 20), (1, 150)]));
+    let reads = (has_reads && dice.random_bool(0.5)).then(|| cluster.keep_reading(old, interval));
+
+    let late = DelayRange::millis(0, pick(dice, &[(2, 400), (1, 2500)]));
+    let undelayed = &others[usize::from(head_start.is_some())..];
+    let delayed = match dice.random_range(0..4) {
+        0 => undelayed.iter().map(|it| cluster.delay_replies(*it, old, late)).collect(),
+        1 => undelayed.iter().map(|it| cluster.delay_requests(old, *it, late)).collect(),
+        _ => Vec::new(),
+    };
+    if !has_reads || dice.random_bool(0.3) {
+        cluster.transfer(old, *others.last().unwrap_or(&rival));
+    }
+    let moment = pick(dice, &[(2, Duration::from_micros(700)), (2, Duration::from_millis(200))]);
+    cluster.sleep(moment.mul_f64(dice.random()));
+    drop((reads, delayed));
+
+    // The cut lets messages arrive that are under way, or it does not.
+    let side =
+        if others.len() > 3 && dice.random_bool(0.3) { vec![old, others[1]] } else { vec![old] };
+    let soft_cut = dice.random_bool(0.5).then(|| {
+        let outside = cluster.all_but(&side);
+        let pairs = side.iter().flat_map(|one| outside.iter().map(|other| (*one, *other)));
+        cluster.cut_between(&Vec::from_iter(pairs))
+    });
+    if soft_cut.is_none() {
+        cluster.split_off(&side);
+    }
+    if dice.random_bool(0.3) {
+        for &voter in &others[1..] {
+            cluster.reboot(voter);
+        }
+    }
+    let pause = dice.random_bool(0.2).then(|| cluster.pause(old));
+
+    if has_reads {
+        cluster.write_behind(old);
+    } else if let Some(new) = cluster.wait_for_leader(&others, 2 * TIMEOUT) {
+        cluster.propose(new);
+    }
+    drop(pause);
+    cluster.sleep(late.max.mul_f64(dice.random_range(0.0..0.5)));
+    drop((soft_cut, head_start));
+}

@@ -1,0 +1,74 @@
+//! Random links are cut, and stay so. What must happen follows from which servers still reach each
+//! other in both directions (dissertation 6.2, 9.6).
+
+use labrt::rand::Rng;
+use labstress::generated::pick;
+use raftapi::ServerId;
+use rand::RngExt as _;
+
+use crate::hints::{ASKING_CHANGES_NOTHING, ELECTION_WITH_PRE_VOTE, PROTECTED};
+use crate::{ExtCluster, TIMEOUT};
+
+/// The links that lose all messages, each from a sender to a receiver.
+struct Cut(Vec<(ServerId, ServerId)>);
+
+impl Cut {
+    fn draw(cluster: &ExtCluster, leader: ServerId, dice: &mut Rng) -> Cut {
+        let of_others = pick(dice, &[(2, 0.0), (2, 0.3), (1, 0.6)]);
+        let of_leader = pick(dice, &[(1, 0.4), (1, 0.8)]);
+        let mut links = Vec::new();
+        for one in cluster.servers() {
+            for other in cluster.servers().filter(|other| one < *other) {
+                let share = if one == leader || other == leader { of_leader } else { of_others };
+                let both = [(one, other), (other, one)];
+                if dice.random_bool(share) {
+                    links.extend_from_slice(pick(
+                        dice,
+                        &[(2, &both[..]), (1, &both[..1]), (1, &both[1..])],
+                    ));
+                }
+            }
+        }
+        Cut(links)
+    }
+
+    fn connects(&self, one: ServerId, other: ServerId) -> bool {
+        !self.0.contains(&(one, other)) && !self.0.contains(&(other, one))
+    }
+
+    /// Returns the servers that answer this one, itself included.
+    fn side_of(&self, cluster: &ExtCluster, server: ServerId) -> Vec<ServerId> {
+        cluster.servers().filter(|other| self.connects(server, *other)).collect()
+    }
+
+    fn leaves_a_connected_majority(&self, cluster: &ExtCluster) -> bool {
+        (0..1_u32 << cluster.len()).any(|set| {
+            let group = Vec::from_iter(cluster.servers().filter(|it| (set >> it.0) & 1 == 1));
+            let reaches_all =
+                |one: &ServerId| group.iter().all(|other| self.connects(*one, *other));
+            cluster.is_majority(&group) && group.iter().all(reaches_all)
+        })
+    }
+}
+
+pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
+    let leader = cluster.expect_calm();
+    let term = cluster.term_of(leader);
+    let cut = Cut::draw(cluster, leader, dice);
+    let names = Vec::from_iter(cut.0.iter().map(|(from, to)| format!("{from} to {to}")));
+    let situation = format!("these links are cut: {}", names.join(", "));
+    let _cut = cluster.lose_messages_on(cut.0.clone());
+    let _load = dice.random_bool(0.5).then(|| cluster.keep_writing(TIMEOUT / 3));
+
+    let side = cut.side_of(cluster, leader);
+    if cluster.is_majority(&side) {
+        return cluster.expect_to_stay(leader, 2 * TIMEOUT, &situation, PROTECTED);
+    }
+    cluster.expect_to_give_up(leader, &side);
+    if cut.leaves_a_connected_majority(cluster) {
+        cluster.expect_progress(&situation, ELECTION_WITH_PRE_VOTE);
+    } else if !cluster.servers().any(|server| cluster.is_majority(&cut.side_of(cluster, server))) {
+        cluster.sleep(2 * TIMEOUT);
+        cluster.expect_no_term_after(term, &cluster.all_but(&[]), ASKING_CHANGES_NOTHING);
+    }
+}

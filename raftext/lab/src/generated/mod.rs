@@ -1,0 +1,86 @@
+//! The graded tests that are generated: many short runs, in each of which the seed chooses a
+//! setting and a few scenes.
+//!
+//! ```text
+//!  seed ─▶ Setting ─▶ scenes, perhaps under the faults of Lab 3 ─▶ the faults end ─▶ ending
+//!           servers     links       a leader among cut links                progress, and then
+//!           voters      coup        a leader is replaced behind its back    transfers, reads and
+//!           leases      rivals      short-lived leaders begin changes       changes, as far as the
+//!           snapshots   storm       random faults and random requests       part has taught them
+//! ```
+//!
+//! A scene is not a script for one bug. It steers the cluster towards a kind of situation, and does
+//! nothing if the servers take another way. Only `links` expects anything; the rules of every run
+//! judge the others.
+
+mod coup;
+mod ending;
+mod links;
+mod requests;
+mod rivals;
+mod setting;
+
+use labrt::rand::{Rng, seed};
+use labrt::sim;
+use labrt::time::Duration;
+use labstress::generated::Background;
+use labstress::search::hunt;
+use labtester::topic;
+use rand::RngExt as _;
+
+pub use self::setting::Part;
+use self::setting::Scene;
+pub(crate) use self::setting::Setting;
+use crate::ExtCluster;
+
+/// Plays one generated run of a part.
+pub fn play(cluster: &ExtCluster, part: Part) {
+    let setting = Setting::draw(seed(), part);
+    tracing::info!(target: topic::TEST, "{setting}");
+    *cluster.measures().environment.lock() = Some(setting.to_string());
+    let background = setting
+        .is_rough
+        .then(|| Background::begin(cluster, setting.scenes.contains(&Scene::Storm)));
+    let clients = setting.has_clients.then(|| cluster.start_clients(3, Duration::from_millis(400)));
+
+    for (n, scene) in setting.scenes.iter().enumerate() {
+        tracing::info!(target: topic::TEST, "scene: {scene}");
+        let dice = &mut cluster.dice(&format!("generated/scene {n}"));
+        match scene {
+            Scene::Links => links::play(cluster, dice),
+            Scene::Coup => coup::play(cluster, part, dice),
+            Scene::Rivals => rivals::play(cluster, &setting, dice),
+            Scene::Storm => storm(cluster, part, dice),
+        }
+    }
+
+    match background {
+        Some(background) => background.end(),
+        None => cluster.heal(),
+    }
+    if let Some(clients) = clients {
+        clients.expect_linearizable();
+    }
+    ending::play(cluster, part, &mut cluster.dice("generated/ending"));
+}
+
+/// Makes random requests while the background has all its faults.
+fn storm(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
+    let end = sim::elapsed() + Duration::from_millis(dice.random_range(2500..5000));
+    let longest_pause = Duration::from_millis(dice.random_range(40..400));
+    while sim::elapsed() < end {
+        cluster.sleep(longest_pause.mul_f64(dice.random()));
+        for (_, leader) in cluster.leaders() {
+            requests::make_any(cluster, leader, part, dice);
+        }
+    }
+}
+
+/// Plays one run of a hunt: every leader gets random requests of all kinds, and all faults are
+/// forced choices.
+pub fn hunt(cluster: &ExtCluster) {
+    hunt::with_requests(cluster, |leader, dice| {
+        requests::make_any(cluster, leader, Part::Membership, dice);
+    });
+    ending::play(cluster, Part::Rivals, &mut cluster.dice("hunt/ending"));
+}

@@ -1,0 +1,51 @@
+//! Random requests to a leader.
+
+use labrt::rand::Rng;
+use labstress::generated::pick;
+use raftapi::ServerId;
+use raftext::{Change, Configuration};
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+
+use super::Part;
+use crate::{ExtCluster, add_learner};
+
+/// Gives a leader a command, or any other request that the part has taught.
+pub(super) fn make_any(cluster: &ExtCluster, leader: ServerId, part: Part, dice: &mut Rng) {
+    let anybody = ServerId(dice.random_range(0..cluster.len()));
+    match dice.random_range(0..10) {
+        0 if part >= Part::Transfer => _ = cluster.transfer(leader, anybody),
+        1..3 if part == Part::Transfer => _ = cluster.transfer(leader, anybody),
+        1 if part >= Part::Reads => cluster.begin_read(anybody),
+        2 if part >= Part::Reads => cluster.begin_read(leader),
+        3..7 if part >= Part::Membership => change_any(cluster, leader, dice),
+        _ => _ = cluster.propose(leader),
+    }
+}
+
+/// Asks a leader to add or remove a learner, or for other voters.
+fn change_any(cluster: &ExtCluster, leader: ServerId, dice: &mut Rng) {
+    let configuration = cluster.configuration();
+    let server = ServerId(dice.random_range(0..cluster.len()));
+    if !configuration.is_member(server) {
+        cluster.change(leader, &add_learner(server));
+    } else if configuration.learners.contains(&server) && dice.random_bool(0.2) {
+        cluster.change(leader, &Change::RemoveLearner(server));
+    } else {
+        cluster.change_voters(leader, &other_voters(&configuration, dice));
+    }
+}
+
+/// Returns the voters of a configuration, with one or more members added or removed.
+pub(super) fn other_voters(configuration: &Configuration, dice: &mut Rng) -> Vec<ServerId> {
+    let members = Vec::from_iter(configuration.members());
+    let mut voters = configuration.voters.clone();
+    let count = pick(dice, &[(3, 1), (1, 2), (1, 4)]);
+    for server in members.sample(dice, count) {
+        if voters.insert(*server) || voters.len() == 1 {
+            continue;
+        }
+        voters.remove(server);
+    }
+    voters.into_iter().collect()
+}

@@ -1,0 +1,114 @@
+//! The declaration of a test of this lab.
+
+use labrt::rand::Stream;
+use labrt::time::Duration;
+use labrun::hunt::Quarry;
+use labrun::{Test, name_of_test};
+use rand::RngExt as _;
+
+use crate::cluster::{ExtCluster, Plan, Snapshots};
+use crate::explanations;
+use crate::generated::{Part, Setting};
+
+/// The limit on the virtual time of a run, most of which stories spend waiting for timeouts.
+const TIME_LIMIT: Duration = Duration::from_mins(10);
+
+/// A test of Lab 6, before it runs.
+#[derive(Debug, Clone, Copy)]
+#[must_use = "a test does nothing before `run`"]
+pub struct Lab {
+    test: Test,
+    plan: Plan,
+    chosen_by: ChosenBy,
+}
+
+/// What chooses the cluster of a run.
+#[derive(Debug, Clone, Copy)]
+enum ChosenBy {
+    Story,
+    Generator(Part),
+    Hunt,
+}
+
+/// Creates a test of this part (`6A`) with this title: worth no points, with three servers that all
+/// vote, and without leases or snapshots. Calls over a dead link fail within a tenth of a second.
+#[track_caller]
+pub const fn lab(part: &'static str, title: &'static str) -> Lab {
+    let test = Test::new(part, title).solution(&["raft"]).kit(&labrunner::RAFT);
+    let test =
+        test.amend(explanations::add_general_hint).time_limit(TIME_LIMIT).virtual_time_only();
+    let plan =
+        Plan { servers: 3, voters: None, max_clock_ratio: None, snapshots: Snapshots::Never };
+    Lab { test, plan, chosen_by: ChosenBy::Story }
+}
+
+impl Lab {
+    /// Sets the points for passing.
+    pub const fn points(self, points: u32) -> Lab {
+        Lab { test: self.test.points(points), ..self }
+    }
+
+    /// Sets the number of servers that may ever be members.
+    pub const fn servers(self, servers: usize) -> Lab {
+        Lab { plan: Plan { servers, ..self.plan }, ..self }
+    }
+
+    /// Makes only the first `voters` servers members at first.
+    pub const fn voters(self, voters: usize) -> Lab {
+        Lab { plan: Plan { voters: Some(voters), ..self.plan }, ..self }
+    }
+
+    /// Allows leases: no clock runs more than `ratio` times as fast as another.
+    pub const fn leases(self, ratio: f64) -> Lab {
+        Lab { plan: Plan { max_clock_ratio: Some(ratio), ..self.plan }, ..self }
+    }
+
+    /// Makes every service take a snapshot after each `entries` entries.
+    pub const fn snapshot_every(self, entries: u64) -> Lab {
+        Lab { plan: Plan { snapshots: Snapshots::Every(entries), ..self.plan }, ..self }
+    }
+
+    /// Makes each seed stand for this many runs, whose own seeds choose their clusters. The story
+    /// must be [`play`](crate::generated::play) with the same part.
+    pub const fn generated(self, part: Part, runs: u64) -> Lab {
+        Lab { test: self.test.runs_per_seed(runs), chosen_by: ChosenBy::Generator(part), ..self }
+    }
+
+    /// Lets a hunt choose seeds and force choices. The story must be [`hunt`](crate::generated::hunt).
+    pub const fn hunted(self) -> Lab {
+        Lab { test: self.test.hunted(Quarry::Servers), chosen_by: ChosenBy::Hunt, ..self }
+    }
+
+    /// Runs the story on every seed that the environment asks for, each time with a new cluster.
+    ///
+    /// # Panics
+    ///
+    /// If a run fails, after printing its report, or if a `LAB_` variable is not understood.
+    pub fn run<F: Fn(&ExtCluster) + Send + Sync + 'static>(self, story: F) {
+        self.run_as(name_of_test::<F>(), Box::new(story));
+    }
+
+    fn run_as(self, name: String, story: Box<dyn Fn(&ExtCluster) + Send + Sync>) {
+        self.test.run_as(name, move |world, seed| {
+            let plan = match self.chosen_by {
+                ChosenBy::Story => self.plan,
+                ChosenBy::Generator(part) => Setting::draw(seed.0, part).plan,
+                ChosenBy::Hunt => plan_of_hunt(seed.0),
+            };
+            let cluster = ExtCluster::start_in(world, plan);
+            story(&cluster);
+            cluster.check_all_leaders();
+        });
+    }
+}
+
+/// All servers vote at first, because a hunt starts copies of them that know no more than that.
+fn plan_of_hunt(seed: u64) -> Plan {
+    let mut dice = Stream::new(seed, "hunt/lab 6").fixed_rng();
+    Plan {
+        servers: [3, 4, 4, 5][dice.random_range(0..4)],
+        voters: None,
+        max_clock_ratio: dice.random_bool(0.5).then_some(1.0),
+        snapshots: Snapshots::ByFaults,
+    }
+}

@@ -1,0 +1,214 @@
+//! Part 6A: expectations about leaders while links are cut (dissertation 6.2, 9.6).
+
+use labrt::sim;
+use labrt::time::Duration;
+use labtester::expect::{AGREEMENT, PROGRESS};
+use labtester::text::{at, list, span};
+use labtester::{Failure, titles};
+use raftapi::{ServerId, Term};
+
+use crate::hints::{ELECTION_WITH_PRE_VOTE, MAY_CAMPAIGN};
+use crate::{ExtCluster, TIMEOUT};
+
+/// How long a leader without a majority may accept commands. It may check its quorum only once in
+/// an election timeout, and then need two.
+pub(crate) const STEPS_DOWN: Duration = TIMEOUT.saturating_mul(3);
+
+/// Longer than a heartbeat interval, and than a call over a dead link takes to fail.
+pub const HEARTBEAT: Duration = Duration::from_millis(300);
+
+impl ExtCluster {
+    /// Waits until the connected members have a leader, have applied a new command, and have all
+    /// heard from the leader since. Returns the leader. All faults must be over.
+    pub fn expect_calm(&self) -> ServerId {
+        self.expect_quiet_recovery();
+        self.expect_agreement_of(1);
+        self.sleep(HEARTBEAT);
+        self.expect_quiet_recovery()
+    }
+
+    /// Returns every server that believes it leads, with its term. The newest term is last.
+    pub fn leaders(&self) -> Vec<(Term, ServerId)> {
+        let leads = |server| self.look(server).filter(|(_, leads)| *leads).map(|it| (it.0, server));
+        let mut leaders: Vec<_> = self.servers().filter_map(leads).collect();
+        leaders.sort_unstable();
+        for &(term, leader) in &leaders {
+            self.check_is_voter(leader, term, sim::elapsed());
+        }
+        leaders
+    }
+
+    /// Returns the term of a server; T0 if it is down or paused.
+    pub fn term_of(&self, server: ServerId) -> Term {
+        self.look(server).map_or(Term(0), |(term, _)| term)
+    }
+
+    /// Waits until one of these servers leads the newest term among them. Returns as soon as it
+    /// does, so usually before its first heartbeats have arrived.
+    pub fn wait_for_leader(&self, among: &[ServerId], patience: Duration) -> Option<ServerId> {
+        self.wait_for(patience, || {
+            let state = |server: &ServerId| Some((self.look(*server)?, *server));
+            let ((term, leads), newest) = among.iter().filter_map(state).max()?;
+            if leads {
+                self.check_is_voter(newest, term, sim::elapsed());
+            }
+            leads.then_some(newest)
+        })
+    }
+
+    /// Checks that a leader keeps its role and its term for `length`. `situation` completes "while".
+    pub fn expect_to_stay(&self, leader: ServerId, length: Duration, situation: &str, hint: &str) {
+        let _checking = self.recorder().check(&format!("{leader} leads for {}", span(length)));
+        let term = self.term_of(leader);
+        let is_deposed = || (self.look(leader) != Some((term, true))).then_some(());
+        if self.wait_for(length, is_deposed).is_none() {
+            return;
+        }
+        let now = at(sim::elapsed());
+        let states = self.describe_states();
+        Failure::liveness("a working leader lost its leadership")
+            .servers([leader])
+            .term(term)
+            .expected(format!(
+                "a leader that a majority answers keeps its role and its term while {situation} \
+                 (dissertation 4.2.3, 9.6)"
+            ))
+            .observed(format!("{leader} led {term}; {now} the servers are: {states}"))
+            .hint(hint)
+            .raise();
+    }
+
+    /// Checks that a leader accepts a command now. `when` is an adverbial, such as `after a restart`.
+    pub fn expect_to_accept(&self, leader: ServerId, when: &str, hint: &str) {
+        if self.propose(leader).is_some() {
+            return;
+        }
+        Failure::liveness("a leader refuses a command without a reason")
+            .servers([leader])
+            .expected(format!("the leader accepts commands {when} (dissertation 3.10)"))
+            .observed(format!(
+                "{leader} refused one {}; the servers are: {}",
+                at(sim::elapsed()),
+                self.describe_states()
+            ))
+            .hint(hint)
+            .raise();
+    }
+
+    /// Checks that none of these servers is in a newer term than `term`. No majority may have been
+    /// willing to vote for one of them.
+    pub fn expect_no_term_after(&self, term: Term, servers: &[ServerId], hint: &str) {
+        let Some(&server) = servers.iter().find(|it| self.term_of(**it) > term) else { return };
+        let (own, now) = (self.term_of(server), at(sim::elapsed()));
+        self.fail_given_the_faults(
+            Failure::liveness("a term rose without the pre-votes of a majority")
+                .servers([server])
+                .term(own)
+                .expected(
+                    "a server raises its term only after a majority has said that it would vote \
+                     for it (dissertation 9.6)",
+                )
+                .observed(format!(
+                    "{server} is in {own} {now}, although no majority can have agreed to a term after {term}"
+                ))
+                .hint(hint),
+        );
+    }
+
+    /// Checks that a candidate does not lead while no other server has even reached its term.
+    pub fn expect_no_leader_without_votes(&self, candidate: ServerId) {
+        let Some((term, true)) = self.look(candidate) else { return };
+        let is_behind = |other: &ServerId| self.look(*other).is_some_and(|(own, _)| own < term);
+        if !self.all_but(&[candidate]).iter().all(is_behind) {
+            return;
+        }
+        Failure::safety("a leader was elected without votes")
+            .servers([candidate])
+            .term(term)
+            .expected("a candidate needs the votes of a majority in its term, and a pre-vote is not a vote (dissertation 9.6)")
+            .observed(format!(
+                "no request for a vote in {term} has arrived; {} the servers are: {}",
+                at(sim::elapsed()),
+                self.describe_states()
+            ))
+            .hint("how a candidate tells a vote from a late reply to its request for pre-votes")
+            .raise();
+    }
+
+    /// Checks that a leader stops accepting commands in time. Only the servers on its `side`, which
+    /// are no majority of the voters, may answer it.
+    pub fn expect_to_give_up(&self, leader: ServerId, side: &[ServerId]) {
+        let _checking = self.recorder().check(&format!("{leader} stops accepting commands"));
+        let since = sim::elapsed();
+        while let Some(id) = self.propose(leader) {
+            if sim::elapsed() < since + STEPS_DOWN {
+                self.sleep(TIMEOUT / 4);
+                continue;
+            }
+            let (since, now) = (at(since), at(sim::elapsed()));
+            let others = Vec::from_iter(side.iter().copied().filter(|server| *server != leader));
+            let configuration = self.configuration();
+            return self.fail_given_the_faults(
+                Failure::liveness("a leader without a majority keeps accepting commands")
+                    .servers([leader])
+                    .term(id.term)
+                    .expected(format!(
+                        "a leader that no majority of the voters answers steps down within {} \
+                         (dissertation 6.2)",
+                        span(STEPS_DOWN)
+                    ))
+                    .observed(format!(
+                        "the configuration is {configuration}; from the cut {since}, {leader} had \
+                         replies from {}, and it accepted a command as {id} {now}",
+                        list(&others)
+                    ))
+                    .hint("when a leader checks its quorum, and which replies it counts: only recent ones, and only those of voters"),
+            );
+        }
+    }
+
+    /// Checks that some server applies a new command within 10 s. `situation` completes "while",
+    /// and must leave a majority of the voters connected with each other.
+    pub fn expect_progress(&self, situation: &str, hint: &str) {
+        self.expect_progress_within(AGREEMENT, situation, hint);
+    }
+
+    /// Checks that some server applies a new command after faults whose effects may last for a while.
+    pub(crate) fn expect_recovery(&self) {
+        let has_changed = self.history().configurations.requests().next().is_some();
+        let hint = if has_changed { MAY_CAMPAIGN } else { ELECTION_WITH_PRE_VOTE };
+        self.expect_progress_within(
+            PROGRESS + self.repairs(),
+            "all servers are up and connected again",
+            hint,
+        );
+    }
+
+    fn expect_progress_within(&self, patience: Duration, situation: &str, hint: &str) {
+        let _checking = self.recorder().check("progress");
+        let Err(failure) = self.try_agreement_on(&self.command(), 1, patience) else { return };
+        // A leader may refuse commands for a reason, which the hint of the story knows better.
+        let title = match failure.title.as_str() {
+            titles::COMMAND_REFUSED => "a leader keeps refusing commands",
+            _ => "a connected majority makes no progress",
+        };
+        Failure::liveness(title)
+            .expected(format!(
+                "a command is committed within {} while {situation} (dissertation 6.2, 9.6)",
+                span(patience)
+            ))
+            .observed(failure.observed)
+            .hint(hint)
+            .raise();
+    }
+
+    /// Describes the role and the term of every server.
+    pub(crate) fn describe_states(&self) -> String {
+        let describe = |server| match self.look(server) {
+            Some((term, true)) => format!("{server} leader in {term}"),
+            Some((term, false)) => format!("{server} not leading in {term}"),
+            None => format!("{server} down"),
+        };
+        Vec::from_iter(self.servers().map(describe)).join(", ")
+    }
+}

@@ -1,0 +1,458 @@
+//! Part 6D: changes of membership, and who may decide (dissertation 4).
+
+use std::collections::BTreeSet;
+
+use labrt::rand::Rng;
+use labrt::sim;
+use labrt::time::Duration;
+use labtester::choices::Verb;
+use labtester::expect::{AGREEMENT, PROGRESS};
+use labtester::text::{at, command as show, list, span};
+use labtester::{Extension, Failure, topic};
+use raftapi::{EntryId, LogIndex, ServerId, Term};
+use raftext::{Change, Configuration, Refused};
+use rand::seq::SliceRandom as _;
+
+use crate::configurations::{Request, can_decide, describe, quorums};
+use crate::hints::{WHO_COUNTS, WHO_DECIDES, WRONG_CONFIGURATION};
+use crate::leaders::{HEARTBEAT, STEPS_DOWN};
+use crate::{ExtCluster, SLOW_TRANSFER, TIMEOUT};
+
+/// How often a request is repeated until its change is complete.
+const ASK_AGAIN: Duration = Duration::from_millis(50);
+
+/// Returns the configuration with these voters and these learners.
+pub fn configuration(voters: &[ServerId], learners: &[ServerId]) -> Configuration {
+    let learners = learners.iter().copied().collect();
+    Configuration { learners, ..Configuration::of_voters(voters.iter().copied()) }
+}
+
+/// Returns the request that makes a server a learner.
+pub fn add_learner(server: ServerId) -> Change {
+    Change::AddLearner { server, address: server.to_string() }
+}
+
+impl ExtCluster {
+    /// Returns the latest configuration that any server has delivered.
+    pub fn configuration(&self) -> Configuration {
+        self.history().configurations.latest().configuration.clone()
+    }
+
+    /// Returns the voters of the latest configuration that any server has delivered.
+    pub fn voters(&self) -> Vec<ServerId> {
+        self.configuration().voters.into_iter().collect()
+    }
+
+    /// Asks a server for a change, once. Returns whether it accepted the request.
+    pub fn change(&self, server: ServerId, change: &Change) -> bool {
+        let Some(step) = self.choices().command(Verb::Operation) else { return false };
+        let is_accepted = self.request(server, change) == Some(Ok(()));
+        if is_accepted {
+            self.choices().given(step, || format!("{server} is to {}", describe(change)));
+        }
+        is_accepted
+    }
+
+    /// Asks a server for these voters, once; or for the first step to them, if it changes only one
+    /// voter at a time. Returns whether it accepted the request.
+    pub fn change_voters(&self, server: ServerId, voters: &[ServerId]) -> bool {
+        let change = Change::SetVoters(voters.iter().copied().collect());
+        let asked = self.history().takes_single_steps;
+        if self.change(server, &self.small_enough(server, change.clone())) {
+            return true;
+        }
+        // The refusal may have been the first to say so.
+        !asked
+            && self.history().takes_single_steps
+            && self.change(server, &self.small_enough(server, change))
+    }
+
+    /// Returns the request, or its first step if the servers change only one voter at a time.
+    fn small_enough(&self, leader: ServerId, change: Change) -> Change {
+        let (Change::SetVoters(target), true) = (&change, self.history().takes_single_steps) else {
+            return change;
+        };
+        let mut voters = self.configuration().voters;
+        let added = target.difference(&voters).next().copied();
+        // The leader goes last, so that the others need only one election.
+        let removed = voters.difference(target).copied().min_by_key(|server| *server == leader);
+        match (added, removed) {
+            (Some(added), _) => _ = voters.insert(added),
+            (None, Some(removed)) => _ = voters.remove(&removed),
+            (None, None) => {}
+        }
+        Change::SetVoters(voters)
+    }
+
+    /// Calls `change_membership`. Returns `None` if the server is down or paused, or crashes.
+    fn request(&self, server: ServerId, change: &Change) -> Option<Result<(), Refused>> {
+        let (term, _) = self.look(server)?;
+        // A leader may hand over its leadership before it removes itself.
+        self.allow(Extension::Transfer);
+        self.allow(Extension::Membership);
+        let applied_term =
+            self.checker().ask(|history| history.applied.term_at(history.applied.highest()));
+        let call = self.history().configurations.begin_request(Request {
+            server,
+            term: None,
+            change: change.clone(),
+            at: sim::elapsed(),
+            applied_term: applied_term.unwrap_or_default(),
+        });
+        let answer =
+            self.call(server, "change_membership", |raft| raft.change_membership(change.clone()))?;
+        let is_same_term = self.look(server) == Some((term, true));
+
+        let mut history = self.history();
+        match answer {
+            Ok(()) => {
+                tracing::info!(target: topic::TEST, "{server} is to {}", describe(change));
+                if is_same_term {
+                    history.configurations.accept_request(call, term);
+                }
+            }
+            Err(why) => {
+                tracing::debug!(target: topic::TEST, "{server} refuses to {}: {why}", describe(change));
+                history.configurations.refuse_request(call);
+                history.takes_single_steps |= why == Refused::OneAtATime;
+            }
+        }
+        Some(answer)
+    }
+
+    /// Asks the leader for the next change on the way to `target`, as an operator would, until a
+    /// server has delivered `target`.
+    ///
+    /// # Errors
+    ///
+    /// What happened to the last request, as a clause, if that takes longer than `patience`.
+    pub fn reconfigure(&self, target: &Configuration, patience: Duration) -> Result<(), String> {
+        let Some(step) = self.choices().command(Verb::Agree) else { return Ok(()) };
+        self.choices().given(step, || format!("the configuration {target}"));
+        let deadline = sim::elapsed() + patience;
+        let mut last = "no server led".to_owned();
+        for attempt in 1.. {
+            let Some(change) = next_change(&self.configuration(), target) else { return Ok(()) };
+            if sim::elapsed() >= deadline {
+                break;
+            }
+            let before = self.history().configurations.latest().id;
+            if let Some((_, leader)) = self.leaders().last().copied() {
+                let change = self.small_enough(leader, change);
+                let asked = format!("the last request, to {}, was", describe(&change));
+                match self.request(leader, &change) {
+                    Some(Ok(())) => last = format!("{asked} accepted by {leader}"),
+                    Some(Err(why)) => last = format!("{asked} refused by {leader}: {why}"),
+                    None => {}
+                }
+                // A leader that appends no no-op commits an inherited change only with a command.
+                if attempt % 10 == 0 {
+                    self.propose(leader);
+                }
+            }
+            let has_changed =
+                || (self.history().configurations.latest().id != before).then_some(());
+            self.wait_for(ASK_AGAIN, has_changed);
+        }
+        Err(last)
+    }
+
+    /// Checks that the cluster changes to these voters and learners, and that all its connected
+    /// members apply a command afterwards. Returns the leader then.
+    pub fn expect_members(&self, voters: &[ServerId], learners: &[ServerId]) -> ServerId {
+        self.expect_change_to(voters, learners);
+        self.expect_removed_leader_to_yield();
+        self.expect_members_to_follow();
+        self.expect_calm()
+    }
+
+    /// Checks that a server delivers the configuration with these voters and learners within 30 s.
+    pub fn expect_change_to(&self, voters: &[ServerId], learners: &[ServerId]) {
+        let target = configuration(voters, learners);
+        let _checking = self.recorder().check(&format!("the configuration {target}"));
+        let began = sim::elapsed();
+        if let Err(last) = self.reconfigure(&target, PROGRESS) {
+            let (reached, states) = (self.configuration(), self.describe_states());
+            Failure::liveness("a change of membership is not completed")
+                .expected(format!(
+                    "a change that is requested again and again is delivered within {}, if \
+                     majorities of the old and the new voters are connected (dissertation 4)",
+                    span(PROGRESS)
+                ))
+                .observed(format!(
+                    "the test asked for {target} {}; {} the configuration is {reached}; {last}; the servers are: {states}",
+                    at(began),
+                    at(sim::elapsed())
+                ))
+                .hint(if reached.is_joint() { STAYS_JOINT } else { NOT_COMPLETED })
+                .raise();
+        }
+    }
+
+    /// Checks that a voter knows the latest configuration. Only a leader shows that, so the voter is
+    /// made the leader, and asked for a small change and its reverse: no other difference may be
+    /// delivered. All members must be up and connected.
+    pub fn expect_to_know_the_members(&self, voter: ServerId) {
+        let leader = self.expect_calm();
+        if leader != voter && !self.try_transfer(leader, voter, 2 * SLOW_TRANSFER) {
+            let (configuration, states) = (self.configuration(), self.describe_states());
+            return self.fail_given_the_faults(
+                Failure::liveness("a voter does not take over")
+                    .servers([voter])
+                    .expected("every voter can be the target of a transfer (dissertation 3.10, 4.1)")
+                    .observed(format!(
+                        "the configuration is {configuration}; {leader} was asked for a transfer to {voter} again and again; {} the servers are: {states}",
+                        at(sim::elapsed())
+                    ))
+                    .hint(format!("whether both count {voter} as a voter, and whom it asks for votes; {WRONG_CONFIGURATION}")),
+            );
+        }
+        self.expect_members_to_follow();
+
+        let Configuration { voters, learners, .. } = self.configuration();
+        let (voters, learners) = (Vec::from_iter(voters), Vec::from_iter(learners));
+        let spare = self.all_but(&[&voters[..], &learners].concat());
+        match (spare.first(), voters.iter().find(|other| **other != voter)) {
+            _ if !learners.is_empty() => self.expect_change_to(&voters, &learners[1..]),
+            (Some(&spare), _) => self.expect_change_to(&voters, &[spare]),
+            (None, Some(&other)) => self.expect_change_to(&self.all_but(&[other]), &[]),
+            (None, None) => {}
+        }
+        self.expect_change_to(&voters, &learners);
+    }
+
+    /// Checks that no server outside the voters keeps leading the newest term.
+    fn expect_removed_leader_to_yield(&self) {
+        let (voters, began) = (self.voters(), sim::elapsed());
+        let outsider = || {
+            let newest = self.leaders().pop()?;
+            let is_replaced = voters.iter().any(|voter| self.term_of(*voter) > newest.0);
+            (!voters.contains(&newest.1) && !is_replaced).then_some(newest)
+        };
+        self.wait_for(STEPS_DOWN, || outsider().is_none().then_some(()));
+        let Some((term, leader)) = outsider() else { return };
+        Failure::liveness("a leader stays although it was removed")
+            .servers([leader])
+            .term(term)
+            .expected(format!(
+                "a leader that is no longer a voter steps down within {} after that is committed \
+                 (dissertation 4.2.2)",
+                span(STEPS_DOWN)
+            ))
+            .observed(format!(
+                "{} had been delivered {}; {leader} still leads {term} {}",
+                self.configuration(),
+                at(began),
+                at(sim::elapsed())
+            ))
+            .hint("what a leader does when it commits a configuration in which it has no vote")
+            .raise();
+    }
+
+    /// Checks that a new command reaches every connected member, learners included.
+    pub fn expect_members_to_follow(&self) {
+        let configuration = self.configuration();
+        self.expect_progress(&format!("the configuration is {configuration}"), WHO_DECIDES);
+        let index = self.checker().ask(|history| history.applied.highest());
+        let deadline = sim::elapsed() + AGREEMENT + self.repairs();
+        for server in configuration.members().into_iter().filter(|it| self.is_connected(*it)) {
+            if self.wait_until_applied(server, index, deadline.saturating_sub(sim::elapsed())) {
+                continue;
+            }
+            let has = self.checker().ask(|history| history.applied.progress(server));
+            self.fail_given_the_faults(
+                Failure::liveness("a member does not get the log")
+                    .servers([server])
+                    .index(index)
+                    .expected("every leader replicates its log to all voters and learners (dissertation 4.1, 4.2.1)")
+                    .observed(format!(
+                        "the configuration is {configuration}; {} {server} has applied up to {}, and not {index}; the servers are: {}",
+                        at(sim::elapsed()),
+                        has.unwrap_or_default(),
+                        self.describe_states()
+                    ))
+                    .hint(format!(
+                        "to whom a leader sends, after an election and after each change; that a server accepts \
+                         entries from a leader that it does not know as a member; and {WRONG_CONFIGURATION}"
+                    )),
+            );
+        }
+    }
+
+    /// Gives a server a command, and checks that it is not committed unless the servers on this
+    /// `side` of a partition are a majority. The partition must stay for the time of the call, and
+    /// no server may crash.
+    pub fn expect_no_commit_by_a_minority(&self, server: ServerId, side: &[ServerId]) {
+        let applied = self.checker().ask(|history| history.applied.progress(server));
+        let Some(id) = self.propose(server) else { return };
+        self.sleep(HEARTBEAT);
+        self.check_committed_by(side, id, applied.unwrap_or_default());
+    }
+
+    /// Checks the configurations after `index` that servers on this `side` of a partition were the
+    /// first to apply. The partition must have begun before any of them was appended, and still last.
+    pub fn expect_no_change_by_a_minority(&self, index: LogIndex, side: &[ServerId]) {
+        let ids = Vec::from_iter(self.history().configurations.since(index).map(|it| it.id));
+        for id in ids.into_iter().filter(|id| id.index > index) {
+            self.check_committed_by(side, id, id.index.prev());
+        }
+    }
+
+    /// Checks an entry that can have reached only this `side`, in case it was applied there. Its
+    /// leader had applied everything up to `applied` when it appended it.
+    fn check_committed_by(&self, side: &[ServerId], id: EntryId, applied: LogIndex) {
+        let first = self.checker().ask(|history| {
+            let applied = &history.applied;
+            let command =
+                applied.at(id.index).filter(|_| applied.term_at(id.index) == Some(id.term))?;
+            Some((show(command), applied.first(id.index)?))
+        });
+        let Some((entry, (by, when))) = first.filter(|(_, (by, _))| side.contains(by)) else {
+            return;
+        };
+
+        // Which of these counted for the entry depends on when configurations take effect.
+        let possible: Vec<Configuration> = {
+            let history = self.history();
+            let since = history.configurations.since(applied);
+            since.map(|committed| committed.configuration.clone()).collect()
+        };
+        if possible.iter().any(|configuration| can_decide(configuration, side)) {
+            return;
+        }
+        let possible = Vec::from_iter(possible.iter().map(ToString::to_string)).join(", or of ");
+        self.fail_given_the_faults(
+            Failure::safety("an entry was committed without a majority of the voters")
+                .servers([by])
+                .index(id.index)
+                .expected(
+                    "an entry is committed by a majority of the voters; during joint consensus, by \
+                     one of each set (dissertation 4.1, 4.3)",
+                )
+                .observed(format!(
+                    "{by} applied {entry} as {id} {}, which can only have reached {}: no majority of {possible}",
+                    at(when),
+                    list(side)
+                ))
+                .hint(format!("{WHO_COUNTS}\ncheck {WRONG_CONFIGURATION}")),
+        );
+    }
+
+    /// Checks that exactly the majorities of the latest configuration decide: the leader commits
+    /// nothing with a minority and all servers that do not vote, no other leader is elected among
+    /// these, and a bare majority makes progress alone. All servers must be up and connected.
+    pub fn expect_majorities_to_decide(&self, leader: ServerId, dice: &mut Rng) {
+        let (configuration, mut voters) = (self.configuration(), self.voters());
+        let needed = quorums(&configuration).map(|quorum| quorum.needed()).max().unwrap_or(1);
+        voters.shuffle(dice);
+        voters.sort_by_key(|voter| *voter != leader);
+
+        if needed > 1 {
+            let side = self.all_but(&voters[needed - 1..]);
+            let term = self.term_of(leader);
+            self.split_off(&side);
+            self.expect_no_commit_by_a_minority(leader, &side);
+            self.expect_to_give_up(leader, &side);
+            self.expect_no_leader_among(&side, term);
+        }
+
+        voters.shuffle(dice);
+        let majority = &voters[..needed];
+        self.link_only(majority);
+        let situation = format!("only {} of {configuration} are connected", list(majority));
+        self.expect_progress(&situation, WHO_DECIDES);
+        self.heal();
+    }
+
+    /// Checks for two election timeouts that none of these servers, which are no majority, is
+    /// elected after `term`.
+    fn expect_no_leader_among(&self, side: &[ServerId], term: Term) {
+        let is_new = |(led, leader): &(Term, ServerId)| *led > term && side.contains(leader);
+        let found = self.wait_for(2 * TIMEOUT, || self.leaders().into_iter().find(is_new));
+        let Some((term, leader)) = found else { return };
+        self.fail_given_the_faults(
+            Failure::safety("a leader was elected without a majority of the voters")
+                .servers([leader])
+                .term(term)
+                .expected("a candidate needs the votes of a majority of the voters (dissertation 4.1, 4.2.1)")
+                .observed(format!(
+                    "the configuration is {}; {leader} leads {term} {}, while only {} reach each other",
+                    self.configuration(),
+                    at(sim::elapsed()),
+                    list(side)
+                ))
+                .hint(format!("{WHO_COUNTS}\ncheck {WRONG_CONFIGURATION}")),
+        );
+    }
+
+    /// Checks for `length` that no server leaves `term`. Only servers without a vote may be able to
+    /// reach a majority.
+    pub fn expect_no_campaign(&self, term: Term, length: Duration) {
+        let is_ahead = |server: &ServerId| self.term_of(*server) > term;
+        let Some(server) = self.wait_for(length, || self.servers().find(is_ahead)) else { return };
+        let configuration = self.configuration();
+        let (title, hint) = if configuration.is_voter(server) {
+            ("a term rose without the pre-votes of a majority", WHO_COUNTS)
+        } else {
+            ("a server that is not a voter campaigns", WHO_CAMPAIGNS)
+        };
+        self.fail_given_the_faults(
+            Failure::liveness(title)
+                .servers([server])
+                .expected("only a voter starts an election, and only with the pre-votes of a majority of the voters (dissertation 4.2.1, 9.6)")
+                .observed(format!(
+                    "the configuration is {configuration}, and no two voters reach each other; {server} went from {term} to {} {}",
+                    self.term_of(server),
+                    at(sim::elapsed())
+                ))
+                .hint(hint),
+        );
+    }
+
+    /// Checks that a leader can be a voter by its own log.
+    pub(crate) fn check_is_voter(&self, leader: ServerId, term: Term, when: Duration) {
+        if !self.history().configurations.was_never_a_voter(leader) {
+            return;
+        }
+        Failure::safety("a server that is not a voter leads")
+            .servers([leader])
+            .term(term)
+            .expected("a learner or a spare server starts no election (dissertation 4.2.1)")
+            .observed(format!(
+                "{leader} leads {term} {}, but no leader was ever asked to make it a voter; the configuration is {}",
+                at(when),
+                self.configuration()
+            ))
+            .hint(WHO_CAMPAIGNS)
+            .always()
+            .raise();
+    }
+}
+
+/// Returns the next request on the way from one configuration to another, or `None` at the end.
+pub(crate) fn next_change(current: &Configuration, target: &Configuration) -> Option<Change> {
+    // Some leaders complete an inherited change only when they are asked again.
+    if current.is_joint() {
+        return Some(Change::SetVoters(current.voters.clone()));
+    }
+    let first = |servers: BTreeSet<ServerId>| servers.first().copied();
+    // A voter that is to become a learner is removed first, and then added here.
+    if let Some(server) = first(&target.members() - &current.members()) {
+        return Some(add_learner(server));
+    }
+    if current.voters != target.voters {
+        return Some(Change::SetVoters(target.voters.clone()));
+    }
+    first(&current.learners - &target.learners).map(Change::RemoveLearner)
+}
+
+const WHO_CAMPAIGNS: &str = "which servers start an election when their timer expires or TimeoutNow \
+    arrives: neither a learner, even if its configuration is not committed yet, nor a spare server";
+
+const STAYS_JOINT: &str = "that a leader appends the new configuration once the joint one is \
+    committed, even if an earlier leader began the change; that snapshots and restarts keep both \
+    sets of a joint configuration; and that both sets get the log";
+
+const NOT_COMPLETED: &str = "what makes a leader refuse a change, and that this ends; that it sends \
+    to a new member at once, which accepts entries before it knows that it is one; and that \
+    committed configurations are delivered";

@@ -1,0 +1,104 @@
+//! Connects the Raft under test to the tester. No other file names the crate `raft`.
+
+use std::sync::Arc;
+
+use labrpc::{ClientEnd, Service};
+use labrt::channel::{self, Sender};
+use labtester::applied::own_entry;
+use labtester::system::{RaftServer, System};
+use labtester::task;
+use raft::Raft;
+use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, Persister, RaftView, ServerId, Term};
+#[allow(unused_imports, reason = "it supplies the functions that a Raft does not have yet")]
+use raftext::Extensions as _;
+use raftext::{Applied, Change, Configuration, ExtendedView, Options, Refused};
+
+/// Starts servers outside a run, to see what their disks hold.
+pub(crate) const SYSTEM: System = System::of_raft(|peers, me, persister, apply| {
+    let options = Options::new(peers.len());
+    Arc::new(Server::start(peers, me, persister, apply, options, |_, _| {}))
+});
+
+/// One life of a server that `Raft::with_options` has created.
+pub(crate) struct Server(Raft);
+
+impl Server {
+    /// Starts a server on the current node. `on_configuration` is called for each configuration
+    /// that it delivers.
+    ///
+    /// No-ops and configurations reach `apply` as commands of a special form, so that the rules of
+    /// Lab 3 are checked for every entry.
+    pub(crate) fn start(
+        peers: Vec<ClientEnd>,
+        me: usize,
+        persister: Arc<Persister>,
+        apply: Sender<ApplyMsg>,
+        options: Options,
+        on_configuration: impl Fn(EntryId, &Configuration) + Send + 'static,
+    ) -> Server {
+        let (deliver, delivered) = channel::bounded(0);
+        let raft = Raft::with_options(peers, me, persister, deliver, options);
+        task::start("entries", move || {
+            for entry in delivered {
+                let message = match entry {
+                    Applied::Message(message) => message,
+                    Applied::Noop(id) => as_command(id, "a no-op"),
+                    Applied::Configuration(id, configuration) => {
+                        on_configuration(id, &configuration);
+                        as_command(id, &format!("the configuration {configuration}"))
+                    }
+                };
+                if apply.send(message).is_err() {
+                    return;
+                }
+            }
+        });
+        Server(raft)
+    }
+
+    pub(crate) fn transfer_leadership(&self, target: ServerId) -> Result<(), Refused> {
+        Raft::transfer_leadership(&self.0, target)
+    }
+
+    pub(crate) fn read_index(&self) -> Result<LogIndex, Refused> {
+        Raft::read_index(&self.0)
+    }
+
+    pub(crate) fn change_membership(&self, change: Change) -> Result<(), Refused> {
+        Raft::change_membership(&self.0, change)
+    }
+
+    pub(crate) fn extended_view(&self) -> Option<ExtendedView> {
+        Raft::extended_view(&self.0)
+    }
+}
+
+fn as_command(EntryId { term, index }: EntryId, description: &str) -> ApplyMsg {
+    ApplyMsg::Command { index, term, command: own_entry(description) }
+}
+
+impl RaftServer for Server {
+    fn service(&self) -> Service {
+        self.0.service()
+    }
+
+    fn get_state(&self) -> (Term, bool) {
+        self.0.get_state()
+    }
+
+    fn start(&self, command: Vec<u8>) -> Result<EntryId, NotLeader> {
+        self.0.start(command)
+    }
+
+    fn snapshot(&self, index: LogIndex, snapshot: Vec<u8>) {
+        self.0.snapshot(index, snapshot);
+    }
+
+    fn view(&self) -> Option<RaftView> {
+        self.0.view()
+    }
+
+    fn kill(&self) {
+        self.0.kill();
+    }
+}

@@ -1,0 +1,147 @@
+//! The tester's own key/value service: writes go through the log, and reads use `read_index`.
+//!
+//! The state of a server is what it has applied. Clients run on the servers, so every fault that
+//! they meet is one between servers.
+
+use labgob::Bytes;
+use labrt::rand::Rng;
+use labrt::sim;
+use labrt::time::{Duration, Instant};
+use labtester::fault::Phase;
+use labtester::kv::check_linearizable;
+use linearize::{Budget, KvOp, KvOutput, Recorder};
+use raftapi::{LogIndex, ServerId};
+use rand::RngExt as _;
+
+use crate::leaders::HEARTBEAT;
+use crate::{ExtCluster, TIMEOUT};
+
+/// The clients of the service, which work until they are [ended](Self::expect_linearizable).
+#[must_use = "their history has to be checked"]
+pub struct Clients {
+    phase: Phase,
+    history: Recorder,
+}
+
+impl Clients {
+    /// Ends the clients, and checks what they saw.
+    pub fn expect_linearizable(self) {
+        self.phase.end();
+        check_linearizable(&self.history.history(), Budget::default(), || false);
+    }
+}
+
+impl ExtCluster {
+    /// Starts `count` clients, each of which pauses for at most `pause` between its operations.
+    pub fn start_clients(&self, count: usize, pause: Duration) -> Clients {
+        let clients = Clients { phase: Phase::default(), history: Recorder::default() };
+        self.recorder().watch_clients(&clients.history);
+        // Keys that no earlier clients have written.
+        let suffix = self.checker().ask(|history| history.applied.highest().0);
+        let keys = [format!("x{suffix}"), format!("y{suffix}")];
+        for number in 0..count {
+            let name = format!("C{number}");
+            let client = Client {
+                cluster: self.clone(),
+                phase: clients.phase.clone(),
+                history: clients.history.clone(),
+                dice: self.dice(&name),
+                name: name.clone(),
+                keys: keys.clone(),
+            };
+            clients.phase.start(&name, move || client.run(pause));
+        }
+        clients
+    }
+
+    /// Waits until a server has applied this index, and returns whether it has within `patience`.
+    pub fn wait_until_applied(
+        &self,
+        server: ServerId,
+        index: LogIndex,
+        patience: Duration,
+    ) -> bool {
+        let deadline = Instant::now() + patience;
+        self.checker()
+            .wait_until(deadline, |history| history.applied.progress(server) >= Some(index))
+    }
+
+    /// Returns the value of a key in the state of a server, if it has applied at least `index`.
+    fn value_at(&self, server: ServerId, index: LogIndex, key: &str) -> Option<String> {
+        let prefix = format!("{key}=");
+        self.checker().ask(|history| {
+            let applied = &history.applied;
+            let last = applied.progress(server).filter(|last| *last >= index)?;
+            let mut commands = (1..=last.0).rev().filter_map(|index| applied.at(LogIndex(index)));
+            let value = commands.find_map(|command| command.strip_prefix(prefix.as_bytes()));
+            Some(String::from_utf8_lossy(value.unwrap_or_default()).into_owned())
+        })
+    }
+}
+
+struct Client {
+    cluster: ExtCluster,
+    phase: Phase,
+    history: Recorder,
+    dice: Rng,
+    name: String,
+    keys: [String; 2],
+}
+
+impl Client {
+    fn run(mut self, pause: Duration) {
+        while self.phase.sleep(pause.mul_f64(self.dice.random())) {
+            let key = &*self.keys[self.dice.random_range(0..self.keys.len())].clone();
+            let writes = self.dice.random_bool(0.4);
+            let value = String::from_utf8_lossy(&self.cluster.command()).into_owned();
+            let op = if writes { KvOp::put(key, value.as_str()) } else { KvOp::get(key) };
+            let call = self.history.call(self.name.as_str(), sim::elapsed(), op);
+
+            // An operation that the end of the phase cuts short has no known outcome.
+            while !self.phase.is_over() {
+                let output = if writes { self.try_put(key, &value) } else { self.try_get(key) };
+                if let Some(output) = output {
+                    self.history.returned(call, sim::elapsed(), output);
+                    break;
+                }
+                self.phase.sleep(HEARTBEAT / 3);
+            }
+        }
+    }
+
+    /// Returns `None` only if the write can no longer take effect, or the phase is over.
+    fn try_put(&mut self, key: &str, value: &str) -> Option<KvOutput> {
+        let cluster = &self.cluster;
+        let (_, leader) = *cluster.leaders().last()?;
+        let command = Bytes::from(format!("{key}={value}").into_bytes());
+        let life = cluster.life(leader)?;
+        let Some(id) = cluster.start(leader, &command) else {
+            // A server that crashes in `start` may have accepted the command.
+            let has_crashed = cluster.life(leader).is_none_or(|now| now.node != life.node);
+            while has_crashed && self.phase.sleep(TIMEOUT) {}
+            return None;
+        };
+        while !self.phase.is_over() {
+            let is_decided = cluster.checker().wait_until(Instant::now() + HEARTBEAT, |history| {
+                let highest = history.applied.highest();
+                highest >= id.index || history.applied.term_at(highest) > Some(id.term)
+            });
+            if is_decided {
+                let term = cluster.checker().ask(|history| history.applied.term_at(id.index));
+                return (term == Some(id.term)).then_some(KvOutput::Done);
+            }
+        }
+        None
+    }
+
+    fn try_get(&mut self, key: &str) -> Option<KvOutput> {
+        let cluster = &self.cluster;
+        let anybody = ServerId(self.dice.random_range(0..cluster.len()));
+        // The oldest leader is the likeliest to be wrong.
+        let leader = cluster.leaders().first().map(|(_, leader)| *leader);
+        let server = leader.filter(|_| self.dice.random_bool(0.5)).unwrap_or(anybody);
+        let index = cluster.read_within(server, TIMEOUT).ok()??;
+        cluster.wait_until_applied(server, index, HEARTBEAT);
+        cluster.value_at(server, index, key).map(|value| KvOutput::value(value.as_str()))
+    }
+}

@@ -1,0 +1,109 @@
+//! Shows in the timeline who votes, who learns, and who holds a lease.
+//!
+//! Each server has the role that its own `extended_view` gives it. Without that, it has its role in
+//! the latest committed configuration, and leases are not shown. Nothing here is a step of the run.
+
+use std::sync::Arc;
+
+use labrecord::model::{Run, micros};
+use labrpc::NetEventKind;
+use labrt::sim;
+use labrt::time::Duration;
+use labtester::nemesis::server;
+use labtester::{Cluster, Extension};
+use parking_lot::Mutex;
+use raftapi::{LogIndex, ServerId};
+use raftext::{Configuration, ExtendedView};
+
+use crate::cluster::Shared;
+use crate::configurations::{Configurations, describe};
+
+/// What a server has shown.
+struct Sample {
+    server: ServerId,
+    at: Duration,
+    view: ExtendedView,
+}
+
+/// Samples each server whenever it sends a message, and adds the tracks when the run has ended.
+pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
+    let samples = Arc::new(Mutex::new(Vec::new()));
+    let (sampled, observed) = (Arc::clone(&samples), Arc::clone(shared));
+    cluster.network().observe(move |event| {
+        let sender = match event.kind {
+            NetEventKind::RequestSent | NetEventKind::ReplyDelivered => server(event.from),
+            NetEventKind::ReplySent => server(event.to),
+            _ => None,
+        };
+        let Some(sender) = sender else { return };
+        // A handler that has just got a reply has yet to act on it, so a renewal shows at the next message.
+        let view = sim::observe(|| observed.latest_life(sender)?.raft.extended_view()).flatten();
+        sampled.lock().extend(view.map(|view| Sample { server: sender, at: event.at, view }));
+    });
+
+    // The servers must not outlive the run, so only the history is kept for afterwards.
+    let history = Arc::clone(&shared.history);
+    cluster.world().record(move |run| {
+        let samples = samples.lock();
+        draw_leases(run, &samples);
+        let history = history.lock();
+        for transfer in &history.transfers {
+            let text = format!("{} to {}", transfer.leader, transfer.target);
+            run.track("transfers").mark(micros(transfer.at), text);
+        }
+        if run.extensions.contains(&Extension::Membership) {
+            draw_members(run, &history.configurations, &samples);
+        }
+    });
+}
+
+fn draw_members(run: &mut Run, configurations: &Configurations, samples: &[Sample]) {
+    let has_views = !samples.is_empty();
+    for committed in configurations.since(LogIndex(0)) {
+        let from = micros(committed.at);
+        let kind = if committed.configuration.is_joint() { "joint" } else { "voters" };
+        run.track("committed").begin(from, format!("{kind} {}", committed.configuration));
+        if committed.id.index == LogIndex(0) || !has_views {
+            for server in (0..run.servers).map(ServerId) {
+                draw_role(run, server, committed.at, &committed.configuration);
+            }
+        }
+    }
+    for request in configurations.requests() {
+        let text = format!("{} is to {}", request.server, describe(&request.change));
+        run.track("committed").mark(micros(request.at), text);
+    }
+    for sample in samples {
+        draw_role(run, sample.server, sample.at, &sample.view.configuration);
+    }
+}
+
+fn draw_role(run: &mut Run, server: ServerId, from: Duration, configuration: &Configuration) {
+    let role = match () {
+        () if configuration.is_voter(server) => "voter",
+        () if configuration.is_member(server) => "learner",
+        () => "outside",
+    };
+    run.server_track(server.0, "member").begin(micros(from), format!("{role} {configuration}"));
+}
+
+/// Draws each lease until the end that its holder has last shown, as if its clock were accurate.
+fn draw_leases(run: &mut Run, samples: &[Sample]) {
+    let mut ends: Vec<Option<Duration>> = vec![None; run.servers];
+    for Sample { server, at, view } in samples {
+        let end = &mut ends[server.0];
+        if let Some(ended) = end.take_if(|_| view.lease.is_none()) {
+            run.server_track(server.0, "lease").end(micros(ended.min(*at)));
+        }
+        if let Some(left) = view.lease {
+            run.server_track(server.0, "lease").begin(micros(*at), "lease");
+            *end = Some(at.saturating_add(left));
+        }
+    }
+    for (server, end) in ends.into_iter().enumerate() {
+        if let Some(end) = end {
+            let last = run.end;
+            run.server_track(server, "lease").end(micros(end).min(last));
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Part 6B: leadership transfer (dissertation 3.10).
+
+use labrt::sim;
+use labrt::time::Duration;
+use labtester::choices::Verb;
+use labtester::text::{at, span};
+use labtester::{Extension, Failure, topic};
+use raftapi::{ServerId, Term};
+
+use crate::leaders::HEARTBEAT;
+use crate::{ExtCluster, TIMEOUT};
+
+/// How long a transfer to an up-to-date target may take. Three round trips are enough, but some
+/// leaders send only at their next heartbeat.
+pub const PROMPT_TRANSFER: Duration = HEARTBEAT;
+
+/// How long a transfer to a target that has to catch up may take.
+pub const SLOW_TRANSFER: Duration = TIMEOUT.saturating_mul(2);
+
+/// A transfer that a leader has accepted.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Transfer {
+    pub(crate) leader: ServerId,
+    pub(crate) term: Term,
+    pub(crate) target: ServerId,
+    pub(crate) at: Duration,
+}
+
+impl ExtCluster {
+    /// Asks a server to hand its leadership to `target`. Returns whether it accepted the request.
+    pub fn transfer(&self, server: ServerId, target: ServerId) -> bool {
+        let Some(step) = self.choices().command(Verb::Operation) else { return false };
+        self.allow(Extension::Transfer);
+        let term = self.term_of(server);
+        let at = sim::elapsed();
+        let answer =
+            self.call(server, "transfer_leadership", |raft| raft.transfer_leadership(target));
+        match answer {
+            Some(Ok(())) => {
+                tracing::info!(target: topic::TEST, "{server} begins a transfer to {target}");
+                self.choices().given(step, || format!("a transfer from {server} to {target}"));
+                self.history().transfers.push(Transfer { leader: server, term, target, at });
+                true
+            }
+            Some(Err(why)) => {
+                tracing::info!(target: topic::TEST, "{server} refuses a transfer to {target}: {why}");
+                false
+            }
+            None => false,
+        }
+    }
+
+    /// Asks the leader for a transfer, again whenever it has given up, and returns whether `target`
+    /// leads within `patience`.
+    pub fn try_transfer(&self, leader: ServerId, target: ServerId, patience: Duration) -> bool {
+        let deadline = sim::elapsed() + patience;
+        while let Some(left) = deadline.checked_sub(sim::elapsed()) {
+            let wait = if self.transfer(leader, target) { 2 * HEARTBEAT } else { HEARTBEAT / 6 };
+            if self.wait_for_leader(&[target], wait.min(left)).is_some() {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Checks that a transfer makes `target` the leader of the next term within `patience`, and
+    /// that it then commits a command. No message may be lost meanwhile.
+    pub fn expect_transfer(&self, leader: ServerId, target: ServerId, patience: Duration) {
+        let _checking = self.recorder().check(&format!("{target} takes over from {leader}"));
+        let (term, began) = (self.term_of(leader), sim::elapsed());
+        let leads = self.try_transfer(leader, target, patience);
+        let new_term = self.term_of(target);
+        if leads && new_term == term.next() {
+            return self.expect_progress(
+                &format!("{target} leads after a transfer"),
+                "that a transfer ends when the term changes, so that a leader that returns to power accepts commands",
+            );
+        }
+
+        let was_accepted = self.history().transfers.iter().any(|transfer| transfer.at >= began);
+        let (outcome, hint) = if !was_accepted {
+            (
+                "it refused every request",
+                "when transfer_leadership refuses, and that an earlier transfer has ended",
+            )
+        } else if new_term == term {
+            (
+                "the target started no election",
+                "when TimeoutNow is sent: at the request if the target has the whole log, and otherwise at the \
+                 reply that completes it, even for a snapshot; that the leader refuses commands meanwhile; and \
+                 that the target skips the pre-vote, which the others would refuse",
+            )
+        } else {
+            (
+                "the target did not win the next term",
+                "that voters, the old leader included, answer the target although they have a leader; that \
+                 TimeoutNow is sent only when the target has the whole log; and that the leader accepts no \
+                 command from the request on",
+            )
+        };
+        let (began, now, states) = (at(began), at(sim::elapsed()), self.describe_states());
+        Failure::liveness("a transfer of leadership failed")
+            .servers([leader, target])
+            .term(term)
+            .expected(format!(
+                "on a network that loses nothing, the target of a transfer leads the next term \
+                 within {} (dissertation 3.10)",
+                span(patience)
+            ))
+            .observed(format!(
+                "{leader}, the leader of {term}, was asked for a transfer to {target} {began}; \
+                 {outcome}; {now} the servers are: {states}"
+            ))
+            .hint(hint)
+            .raise();
+    }
+}

@@ -1,0 +1,19 @@
+use raftext_lab::lab;
+
+/// Once a removal is delivered, the removed server may be stopped, even if the leader is lost at
+/// that instant. A Raft whose configurations take effect when they are applied cannot promise that:
+/// its followers may not know of the commit, and still need three of four votes (4.1).
+#[test]
+fn a_removed_server_may_be_stopped_immediately() {
+    lab("limits", "a server is stopped right after its removal").servers(4).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let removed = cluster.after(leader, 1);
+        cluster.expect_change_to(&cluster.all_but(&[removed]), &[]);
+        cluster.crash(leader);
+        cluster.crash(removed);
+        cluster.expect_progress(
+            "two of the three voters that are left are connected",
+            "whether a configuration takes effect when it is appended. If it does only when it is applied, this is a known limit",
+        );
+    });
+}

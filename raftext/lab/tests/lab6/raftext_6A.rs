@@ -1,0 +1,247 @@
+//! Part 6A: pre-vote and check-quorum (9.6, 6.2, 4.2.3).
+
+use labrpc::{Conditions, DelayRange};
+use labtester::expect::AGREEMENT;
+use raftapi::ServerId;
+use raftext_lab::generated::{self, Part};
+use raftext_lab::hints::{ASKING_CHANGES_NOTHING, ELECTION_WITH_PRE_VOTE, PROTECTED};
+use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
+
+/// Servers with pre-vote elect a leader, and replace it when it is lost: a server that has not
+/// heard from its leader for an election timeout no longer protects it (9.6).
+#[test]
+fn a_lost_leader_is_replaced() {
+    lab("6A", "elections with pre-vote").points(2).run(|cluster| {
+        cluster.expect_progress("nothing fails", ELECTION_WITH_PRE_VOTE);
+        for _ in 0..4 {
+            let leader = cluster.expect_calm();
+            cluster.disconnect(leader);
+            cluster.expect_progress("the old leader is isolated", ELECTION_WITH_PRE_VOTE);
+            cluster.connect(leader);
+        }
+    });
+}
+
+/// An isolated server does not raise its term, so it disturbs nobody when it returns; nor do two
+/// that reach only each other (9.6).
+#[test]
+fn an_isolated_server_keeps_its_term() {
+    lab("6A", "an isolated server returns").points(2).servers(5).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let term = cluster.term_of(leader);
+        let followers = cluster.all_but(&[leader]);
+        for away in [&followers[..1], &followers[2..]] {
+            cluster.split_off(away);
+            cluster.sleep(5 * TIMEOUT);
+            cluster.expect_no_term_after(term, away, ASKING_CHANGES_NOTHING);
+            cluster.heal();
+            cluster.expect_to_stay(leader, TIMEOUT, "isolated servers return", PROTECTED);
+        }
+    });
+}
+
+/// A follower whose link to the leader is cut gets no pre-vote from the third server, even though
+/// its log is up to date. Neither does one that still reaches the leader itself (4.2.3, 9.6).
+#[test]
+fn a_working_leader_is_protected() {
+    lab("6A", "a follower does not hear its leader").points(3).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let follower = cluster.after(leader, 1);
+        let cut = cluster.cut_between(&[(leader, follower)]);
+        cluster.expect_to_stay(leader, 4 * TIMEOUT, "one of its links is cut", PROTECTED);
+        drop(cut);
+
+        // It gets the replies to its own requests.
+        let _deaf = cluster.lose_requests_to(follower);
+        let situation = "a follower that gets no heartbeats asks it for a pre-vote";
+        cluster.expect_to_stay(leader, 4 * TIMEOUT, situation, PROTECTED);
+    });
+}
+
+/// A leader stops accepting commands if it is isolated, if only a minority answers it, or if it can
+/// send but not receive. In the last case, its heartbeats end as well (6.2).
+#[test]
+fn a_leader_without_a_majority_steps_down() {
+    lab("6A", "check-quorum").points(3).servers(4).run(|cluster| {
+        for companions in [0, 1] {
+            let leader = cluster.expect_calm();
+            let side = Vec::from_iter((0..=companions).map(|steps| cluster.after(leader, steps)));
+            cluster.split_off(&side);
+            cluster.expect_to_give_up(leader, &side);
+            cluster.heal();
+        }
+
+        let leader = cluster.expect_calm();
+        let _deaf = cluster.deafen(leader);
+        cluster.expect_to_give_up(leader, &[leader]);
+        cluster.expect_progress(
+            "the old leader can send but not receive",
+            "that a leader that has lost its majority sends no more heartbeats",
+        );
+    });
+}
+
+/// A leader stays as long as any majority answers it, even a bare one on a slow network (6.2).
+#[test]
+fn a_leader_with_a_bare_majority_stays() {
+    const HINT: &str = "that check-quorum counts the leader itself and every reply of its term, \
+        even a rejection; that it looks back a whole election timeout; and that a new leader has \
+        that much time for its first replies";
+    lab("6A", "a bare majority is enough").points(1).servers(5).run(|cluster| {
+        let delay = DelayRange::millis(5, 20);
+        cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
+        let leader = cluster.expect_calm();
+        let followers = cluster.all_but(&[leader]);
+        for away in followers.chunks(2) {
+            cluster.disconnect_each(away);
+            cluster.expect_to_stay(leader, 3 * TIMEOUT, "two of five servers are away", HINT);
+            cluster.connect_each(away);
+            cluster.expect_to_stay(leader, TIMEOUT, "two of five servers return", HINT);
+        }
+    });
+}
+
+/// If some majority is fully connected, it makes progress, although one of its servers still
+/// hears a leader that can commit nothing (6.2, 9.6).
+#[test]
+fn a_connected_majority_makes_progress() {
+    const HINT: &str = "that a leader without a majority steps down and falls silent, so that the \
+        follower that still hears it grants pre-votes again";
+    lab("6A", "partial partitions").points(2).servers(5).run(|cluster| {
+        for fifth_is_isolated in [true, false] {
+            let old = cluster.expect_calm();
+            let [first, second, third, fifth] = [1, 2, 3, 4].map(|steps| cluster.after(old, steps));
+            // The old leader reaches only the first of the three, and the fifth at most the second.
+            let mut cut =
+                vec![(old, second), (old, third), (old, fifth), (fifth, first), (fifth, third)];
+            cut.extend(fifth_is_isolated.then_some((fifth, second)));
+            let _cut = cluster.cut_between(&cut);
+            cluster.expect_progress("three of five servers are fully connected", HINT);
+
+            let leader = cluster.expect_settled_leader();
+            cluster.expect_to_stay(leader, 2 * TIMEOUT, "two servers reach only a few", PROTECTED);
+        }
+    });
+}
+
+/// A server that keeps asking, and cannot win, delays no election: granting a pre-vote resets no
+/// timer, is no sign of a leader, and is no promise to refuse others (9.6).
+#[test]
+fn a_server_that_cannot_win_delays_no_election() {
+    lab("6A", "pre-votes change nothing").points(2).servers(5).run(|cluster| {
+        let old = cluster.expect_calm();
+        let [asker, best, third, fourth] = [1, 2, 3, 4].map(|steps| cluster.after(old, steps));
+        // Of the three servers that can elect a leader, only one can win.
+        cluster.disconnect_each(&[third, fourth]);
+        cluster.expect_agreement_of(3);
+        cluster.crash(old);
+        let _cut = cluster.cut_between(&[(asker, third), (asker, fourth)]);
+        cluster.connect_each(&[third, fourth]);
+        let _impatient = cluster.set_clocks(&[(asker, 12.0)]);
+        let situation = format!("{asker}, whose clock runs fast, reaches only {best}");
+        cluster.expect_progress(&situation, ASKING_CHANGES_NOTHING);
+    });
+}
+
+/// Two servers elect a leader although their terms are far apart, whichever has the longer log. A
+/// yes counts even if the voter's term is old, and a refusal tells the asker of a newer term (9.6).
+#[test]
+fn servers_in_different_terms_elect_a_leader() {
+    const OLD_VOTER: &str = "that a pre-vote counts even if the voter is in an older term: \
+        recognize the reply by its request, not by the voter's term";
+    const OLD_ASKER: &str = "that a pre-vote for too old a term is refused with the voter's term, \
+        and that the asker adopts that term";
+    lab("6A", "different terms and logs").points(2).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let [behind, ahead] = [1, 2].map(|steps| cluster.after(leader, steps));
+        cluster.disconnect(behind);
+        cluster.expect_agreement_of(2);
+        raise_terms(cluster, leader, ahead);
+        cluster.crash(leader);
+        cluster.link_only(&[behind, ahead]);
+        cluster.connect(behind);
+        let situation = format!("{ahead} has a newer term and a longer log than {behind}");
+        cluster.expect_progress(&situation, OLD_VOTER);
+
+        cluster.heal();
+        cluster.reboot(leader);
+        let leader = cluster.expect_calm();
+        let [longer, newer] = [1, 2].map(|steps| cluster.after(leader, steps));
+        cluster.disconnect(newer);
+        cluster.expect_agreement_of(2);
+        cluster.link_only(&[]);
+        cluster.connect(newer);
+        raise_terms(cluster, leader, newer);
+        cluster.crash(leader);
+        cluster.link_only(&[longer, newer]);
+        let situation = format!("{newer} has the newer term, and {longer} the longer log");
+        cluster.expect_progress(&situation, OLD_ASKER);
+    });
+}
+
+/// Lets two servers hold three elections, and cuts their link before a winner can send any entry.
+fn raise_terms(cluster: &ExtCluster, one: ServerId, other: ServerId) {
+    for _ in 0..3 {
+        cluster.link_only(&[]);
+        cluster.reboot(one);
+        cluster.reboot(other);
+        cluster.link_only(&[one, other]);
+        cluster.wait_for_leader(&[one, other], AGREEMENT);
+    }
+    cluster.link_only(&[]);
+}
+
+/// A pre-vote that arrives when its asker has become a candidate is not a vote (9.6).
+#[test]
+fn a_late_pre_vote_is_not_a_vote() {
+    const LATE: DelayRange = DelayRange::millis(60, 60);
+    lab("6A", "late pre-votes").points(2).run(|cluster| {
+        for _ in 0..3 {
+            let term = cluster.term_of(cluster.expect_calm());
+            cluster.link_only(&[]);
+            cluster.sleep(3 * TIMEOUT);
+
+            // Whichever server asks first gets one pre-vote at once, and the other late.
+            let delay = |asker| cluster.delay_replies(cluster.after(asker, 1), asker, LATE);
+            let _late = Vec::from_iter(cluster.servers().map(delay));
+            cluster.heal();
+            let is_candidate = |server: &ServerId| cluster.term_of(*server) > term;
+            let candidate = cluster.wait_for(2 * TIMEOUT, || cluster.servers().find(is_candidate));
+
+            // Its requests for votes are still on their way.
+            cluster.link_only(&[]);
+            cluster.sleep(HEARTBEAT);
+            if let Some(candidate) = candidate {
+                cluster.expect_no_leader_without_votes(candidate);
+            }
+            cluster.heal();
+        }
+    });
+}
+
+/// Pre-votes of different rounds do not add up to a majority (9.6).
+#[test]
+fn pre_votes_do_not_add_up() {
+    lab("6A", "one voter at a time").points(1).servers(5).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let (term, asker) = (cluster.term_of(leader), cluster.after(leader, 1));
+        for steps in 2..5 {
+            cluster.link_only(&[]);
+            cluster.sleep(2 * TIMEOUT);
+            cluster.link_only(&[asker, cluster.after(leader, steps)]);
+            cluster.sleep(2 * TIMEOUT);
+        }
+        let hint =
+            format!("that each round of pre-votes is counted anew; {ASKING_CHANGES_NOTHING}");
+        cluster.expect_no_term_after(term, &cluster.all_but(&[]), &hint);
+    });
+}
+
+/// Whichever links are cut, in one direction or both, a leader stays if it has a majority and gives
+/// up if not, and a connected majority makes progress. Raft's properties hold under the faults of
+/// Lab 3 (6.2, 9.6).
+#[test]
+fn generated_runs() {
+    let lab = lab("6A", "generated runs").points(5);
+    lab.generated(Part::PreVote, 14).run(|cluster| generated::play(cluster, Part::PreVote));
+}

@@ -1,0 +1,155 @@
+//! Part 6B: leadership transfer (3.10).
+
+use labrpc::{Conditions, DelayRange};
+use labrt::time::Duration;
+use raftext_lab::generated::{self, Part};
+use raftext_lab::hints::TRANSFER_ENDS;
+use raftext_lab::{HEARTBEAT, PROMPT_TRANSFER, SLOW_TRANSFER, TIMEOUT, lab};
+
+/// An up-to-date target leads the next term long before an election timeout has passed, and a
+/// server that has handed its leadership on can take it back (3.10).
+#[test]
+fn leadership_goes_round() {
+    lab("6B", "transfers in a circle").points(3).servers(5).run(|cluster| {
+        for _ in 0..7 {
+            let leader = cluster.expect_calm();
+            cluster.expect_transfer(leader, cluster.after(leader, 1), PROMPT_TRANSFER);
+        }
+    });
+}
+
+/// A target that lacks entries, or even the snapshot, gets them before it campaigns (3.10).
+#[test]
+fn a_lagging_target_catches_up_first() {
+    lab("6B", "a lagging target").points(3).snapshot_every(20).run(|cluster| {
+        for missed in [2, 30, 5] {
+            let leader = cluster.expect_calm();
+            let target = cluster.after(leader, 1);
+            cluster.disconnect(target);
+            for _ in 0..missed {
+                cluster.expect_agreement_of(2);
+            }
+            cluster.connect(target);
+            cluster.expect_transfer(leader, target, SLOW_TRANSFER);
+        }
+    });
+}
+
+/// Transfers succeed in a stream of commands, because the leader refuses those that would make the
+/// target's log fall behind again (3.10).
+#[test]
+fn transfers_succeed_under_load() {
+    lab("6B", "transfers under load").points(3).snapshot_every(20).run(|cluster| {
+        let delay = DelayRange::millis(3, 8);
+        cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
+        for _ in 0..4 {
+            let leader = cluster.expect_calm();
+            let _load = cluster.keep_writing(Duration::from_millis(2));
+            cluster.sleep(Duration::from_millis(30));
+            cluster.expect_transfer(leader, cluster.after(leader, 1), SLOW_TRANSFER);
+        }
+    });
+}
+
+/// Commands are committed again after a transfer to a server that is down, or that cannot ask for
+/// votes (3.10).
+#[test]
+fn a_failed_transfer_ends() {
+    lab("6B", "a transfer fails").points(2).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let target = cluster.after(leader, 1);
+        cluster.crash(target);
+        cluster.transfer(leader, target);
+        cluster.expect_progress("the target of a transfer is down", TRANSFER_ENDS);
+        cluster.reboot(target);
+
+        let leader = cluster.expect_calm();
+        let target = cluster.after(leader, 1);
+        let mute = cluster.lose_requests_of(&[target]);
+        cluster.transfer(leader, target);
+        cluster.expect_progress("the requests of a transfer's target are lost", TRANSFER_ENDS);
+        drop(mute);
+
+        let leader = cluster.expect_calm();
+        cluster.expect_transfer(leader, cluster.after(leader, 1), PROMPT_TRANSFER);
+    });
+}
+
+/// TimeoutNow allows one election without a pre-vote, and no more (3.10, 9.6).
+#[test]
+fn a_target_skips_only_one_pre_vote() {
+    lab("6B", "the target is isolated").points(1).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let (term, target) = (cluster.term_of(leader), cluster.after(leader, 1));
+        cluster.transfer(leader, target);
+        cluster.wait_for(PROMPT_TRANSFER, || (cluster.term_of(target) > term).then_some(()));
+        cluster.disconnect(target);
+        cluster.sleep(4 * TIMEOUT);
+        let hint = "that only the election that TimeoutNow starts goes without a pre-vote";
+        cluster.expect_no_term_after(term.next(), &[target], hint);
+    });
+}
+
+/// A TimeoutNow of an earlier term starts no election (3.10; Raft 5.1).
+#[test]
+fn an_old_request_starts_no_election() {
+    lab("6B", "TimeoutNow arrives twice").points(1).run(|cluster| {
+        let first = cluster.expect_calm();
+        let [second, third] = [1, 2].map(|steps| cluster.after(first, steps));
+        let duplicate_delay = DelayRange::millis(2000, 3000);
+        cluster.set_conditions(Conditions {
+            duplicate: 1.0,
+            duplicate_delay,
+            ..Conditions::reliable()
+        });
+        cluster.expect_transfer(first, second, PROMPT_TRANSFER);
+        cluster.sleep(HEARTBEAT);
+        cluster.expect_transfer(second, third, PROMPT_TRANSFER);
+
+        cluster.set_conditions(Conditions::reliable());
+        cluster.expect_to_stay(
+            third,
+            3 * TIMEOUT,
+            "copies of old requests arrive",
+            "that TimeoutNow carries the leader's term, and is ignored if that term is over",
+        );
+    });
+}
+
+/// A transfer to the leader itself, or to a server that does not exist, changes nothing. Two
+/// requests at once leave a cluster that works (3.10).
+#[test]
+fn odd_requests_do_no_harm() {
+    const HINT: &str = "that a transfer to the leader itself, or to a server that is not a voter, \
+        has no effect";
+    lab("6B", "odd requests").points(1).servers(5).run(|cluster| {
+        let leader = cluster.expect_calm();
+        for target in [leader, raftapi::ServerId(cluster.len())] {
+            cluster.transfer(leader, target);
+            cluster.expect_to_accept(leader, &format!("after a transfer to {target}"), HINT);
+            cluster.expect_to_stay(
+                leader,
+                TIMEOUT,
+                "it is asked for a transfer that makes no sense",
+                HINT,
+            );
+        }
+
+        cluster.transfer(cluster.after(leader, 1), cluster.after(leader, 2));
+        for _ in 0..3 {
+            let leader = cluster.expect_calm();
+            cluster.transfer(leader, cluster.after(leader, 1));
+            cluster.transfer(leader, cluster.after(leader, 2));
+            cluster.expect_progress("two transfers were requested together", TRANSFER_ENDS);
+            cluster.sleep(TIMEOUT);
+        }
+    });
+}
+
+/// Raft's properties hold if transfers are requested at any time under the faults of Lab 3, and
+/// transfers work once the faults have ended (3.10).
+#[test]
+fn generated_runs() {
+    let lab = lab("6B", "generated runs").points(4);
+    lab.generated(Part::Transfer, 10).run(|cluster| generated::play(cluster, Part::Transfer));
+}

@@ -1,0 +1,159 @@
+//! Part 6C: reads outside the log (6.4). Every index that `read_index` returns is checked, so a
+//! story only has to read at the right moment.
+
+use labrpc::DelayRange;
+use labrt::time::Duration;
+use raftext_lab::generated::{self, Part};
+use raftext_lab::hints::TRANSFER_ENDS;
+use raftext_lab::{HEARTBEAT, TIMEOUT, lab};
+
+mod costs;
+mod leases;
+
+/// A leader answers reads, even if it is new and nobody writes (6.4).
+#[test]
+fn a_leader_answers_reads() {
+    const HINT: &str = "that a leader commits a no-op if it has no entry of its term, sends to its \
+        followers when a read arrives, and wakes the reads that wait";
+    lab("6C", "reads at the leader").points(2).run(|cluster| {
+        let first = cluster.expect_settled_leader();
+        cluster.expect_read(first, "the first leader has had no command", HINT);
+        cluster.expect_agreement_of(3);
+        cluster.expect_read(first, "nothing fails", HINT);
+
+        cluster.crash(first);
+        let second = cluster.expect_settled_leader();
+        cluster.expect_read(second, "a new leader has a bare majority and no command", HINT);
+    });
+}
+
+/// A new leader may not know that its predecessor's last entry is committed. It answers only after
+/// an entry of its own term is (6.4, step 1).
+#[test]
+fn a_new_leader_knows_the_last_write() {
+    lab("6C", "reads at a new leader").points(2).run(|cluster| {
+        for round in 0..4 {
+            let old = cluster.expect_calm();
+            // A follower that lacks entries confirms the next leader before it stores them.
+            let lagging = cluster.after(old, 1);
+            if round % 2 == 0 {
+                cluster.disconnect(lagging);
+                cluster.expect_agreement_of(2);
+            }
+            cluster.expect_agreement_of(1);
+            cluster.disconnect(old);
+            cluster.connect(lagging);
+            if let Some(new) = cluster.wait_for_leader(&cluster.all_but(&[old]), 4 * TIMEOUT) {
+                let _reads = cluster.keep_reading(new, Duration::from_micros(300));
+                cluster.sleep(Duration::from_millis(3));
+            }
+            cluster.sleep(HEARTBEAT);
+            cluster.connect(old);
+        }
+    });
+}
+
+/// A leader that has been replaced answers no read, however sure of itself its clock makes it, and
+/// even if a minority still follows it (6.4, step 3).
+#[test]
+fn a_replaced_leader_answers_no_read() {
+    lab("6C", "reads at a replaced leader").points(3).servers(5).run(|cluster| {
+        for companions in [0, 1] {
+            let old = cluster.expect_calm();
+            cluster.read_index(old);
+            let side = Vec::from_iter((0..=companions).map(|steps| cluster.after(old, steps)));
+            let _slow = cluster.slow_down(old);
+            cluster.split_off(&side);
+            cluster.write_behind(old);
+            cluster.sleep(TIMEOUT);
+            cluster.heal();
+            cluster.sleep(HEARTBEAT);
+        }
+    });
+}
+
+/// Replies to requests that were sent before a read arrived do not confirm it (6.4, step 3).
+#[test]
+fn old_replies_confirm_no_new_read() {
+    const HELD: DelayRange = DelayRange::millis(2500, 2500);
+    lab("6C", "replies are held back").points(3).run(|cluster| {
+        for earlier_reads in [0, 1, 3] {
+            let old = cluster.expect_calm();
+            let hold = |follower| cluster.delay_replies(follower, old, HELD);
+            let held = Vec::from_iter(cluster.all_but(&[old]).into_iter().map(hold));
+            // The replies to a heartbeat, and to the requests for these reads.
+            cluster.sleep(Duration::from_millis(110));
+            let _slow = cluster.slow_down(old);
+            for _ in 0..earlier_reads {
+                cluster.begin_read(old);
+                cluster.sleep(Duration::from_millis(2));
+            }
+
+            cluster.split_off(&[old]);
+            drop(held);
+            cluster.write_behind(old);
+            cluster.sleep(HELD.max);
+            cluster.heal();
+        }
+    });
+}
+
+/// A follower answers with an index that the leader has confirmed for this very read: even if the
+/// follower lags, or has an earlier read under way (6.4).
+#[test]
+fn followers_answer_fresh_reads() {
+    const HELD: DelayRange = DelayRange::millis(50, 50);
+    lab("6C", "reads at followers").points(2).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let follower = cluster.after(leader, 1);
+        if cluster.failed_read(follower, TIMEOUT).is_some() {
+            cluster.not_checked("reads at followers: they refuse them");
+        }
+
+        // The leader is the first to know of a commit.
+        for _ in 0..5 {
+            cluster.expect_agreement_of(1);
+            cluster.read_index(follower);
+        }
+
+        let held = cluster.delay_replies(leader, follower, HELD);
+        for _ in 0..5 {
+            cluster.begin_read(follower);
+            cluster.sleep(Duration::from_millis(10));
+            cluster.expect_agreement_of(1);
+        }
+        cluster.sleep(HEARTBEAT);
+        drop(held);
+
+        cluster.disconnect(follower);
+        cluster.expect_agreement_of(2);
+        cluster.expect_read_to_return(follower);
+    });
+}
+
+/// A read that cannot be confirmed is refused in the end, and reads do not keep a failed transfer
+/// from ending (6.4, 3.10).
+#[test]
+fn reads_block_nothing() {
+    lab("6C", "reads that cannot succeed").points(1).run(|cluster| {
+        let leader = cluster.expect_calm();
+        cluster.disconnect(leader);
+        cluster.expect_read_to_return(leader);
+        cluster.connect(leader);
+
+        let leader = cluster.expect_calm();
+        let target = cluster.after(leader, 1);
+        cluster.crash(target);
+        let _reads = cluster.keep_reading(leader, Duration::from_millis(40));
+        cluster.transfer(leader, target);
+        cluster.expect_progress("reads go on, and the target of a transfer is down", TRANSFER_ENDS);
+    });
+}
+
+/// No read is stale, and a service that reads with `read_index` is linearizable, under the faults
+/// of Lab 3, with transfers, and with leases in half of the runs (6.4).
+#[test]
+fn generated_runs() {
+    let lab = lab("6C", "generated runs").points(4);
+    lab.generated(Part::Reads, 10).run(|cluster| generated::play(cluster, Part::Reads));
+}

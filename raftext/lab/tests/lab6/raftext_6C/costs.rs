@@ -1,0 +1,107 @@
+//! What reads may cost. Reads through the log would be correct, but too expensive for these tests.
+
+use labrpc::{Conditions, DelayRange};
+use labrt::sim;
+use labrt::time::Duration;
+use labtester::Resource;
+use raftext_lab::{HEARTBEAT, INSTANTLY, lab};
+
+const ANSWERS: &str = "that a leader answers its waiting reads as soon as a majority has replied";
+
+/// A network on which a round trip takes 10 ms.
+const SLOW: Conditions = Conditions { delay: DelayRange::millis(5, 5), ..Conditions::reliable() };
+
+/// Reads append no entries, and change no disk (6.4).
+#[test]
+fn reads_write_nothing() {
+    lab("6C", "reads write nothing").points(1).run(|cluster| {
+        let leader = cluster.expect_calm();
+        cluster.expect_read(leader, "nothing fails", ANSWERS);
+        cluster.sleep(HEARTBEAT);
+
+        let changes = cluster.count_changes_of_disks();
+        for _ in 0..20 {
+            cluster.expect_read(leader, "nothing fails", ANSWERS);
+        }
+        cluster.sleep(HEARTBEAT);
+        cluster.expect_at_most(
+            Resource::Bytes,
+            "changes of disks for 20 reads",
+            changes(),
+            0,
+            "a read leaves no trace in the log or on a disk (dissertation 6.4)",
+            "that a leader appends at most one no-op in its term, and that rounds of reads are not saved",
+        );
+    });
+}
+
+/// A read takes one round trip, and does not wait for the next heartbeat (6.4).
+#[test]
+fn a_read_takes_one_round_trip() {
+    const READS: u64 = 20;
+    lab("6C", "the latency of a read").points(1).run(|cluster| {
+        cluster.set_conditions(SLOW);
+        let leader = cluster.expect_calm();
+        let began = sim::elapsed();
+        for _ in 0..READS {
+            cluster.expect_read(leader, "nothing fails", ANSWERS);
+        }
+        let took = sim::elapsed().saturating_sub(began).as_millis();
+        cluster.expect_at_most(
+            Resource::Time,
+            &format!("milliseconds for {READS} reads in a row"),
+            u64::try_from(took).unwrap_or(u64::MAX),
+            READS * 30,
+            "a read takes one round trip, here 10 ms, or two if requests are under way already (dissertation 6.4)",
+            "that a leader sends to its followers as soon as a read arrives, and wakes the read when a majority has replied",
+        );
+    });
+}
+
+/// Reads that wait together share their messages (6.4).
+#[test]
+fn concurrent_reads_share_messages() {
+    const READS: u32 = 200;
+    lab("6C", "many reads at once").points(1).run(|cluster| {
+        cluster.set_conditions(SLOW);
+        let leader = cluster.expect_calm();
+        let before = cluster.stats().requests;
+        let interval = Duration::from_micros(250);
+        let reads = cluster.keep_reading(leader, interval);
+        cluster.sleep(READS * interval);
+        drop(reads);
+        cluster.expect_read(leader, "many other reads wait", ANSWERS);
+        cluster.expect_at_most(
+            Resource::Requests,
+            &format!("requests for {READS} reads within five round trips"),
+            cluster.stats().requests - before,
+            u64::from(READS) / 2,
+            "one round of requests confirms all reads that arrived before it (dissertation 6.4)",
+            "that reads that arrive during a round wait for the next one together, instead of each starting its own",
+        );
+    });
+}
+
+/// A leader with a lease answers without asking anybody (6.4.1).
+#[test]
+fn a_lease_saves_the_round_trip() {
+    const READS: u64 = 40;
+    lab("6C", "reads from a lease").points(2).leases(1.1).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let mut waited = 0;
+        for _ in 0..READS {
+            cluster.sleep(Duration::from_millis(37));
+            let began = sim::elapsed();
+            cluster.expect_read(leader, "nothing fails", ANSWERS);
+            waited += u64::from(sim::elapsed() >= began + INSTANTLY);
+        }
+        cluster.expect_at_most(
+            Resource::Time,
+            &format!("of {READS} reads that wait although leases are allowed"),
+            waited,
+            READS / 4,
+            "replies to heartbeats renew the lease, so hardly any read has to wait (dissertation 6.4.1)",
+            "that a leader uses its lease if max_clock_ratio is set, and that each majority of replies renews it",
+        );
+    });
+}

@@ -1,0 +1,142 @@
+//! A lease ends before another leader can commit (6.4.1). In each story, the leader's clock is as
+//! slow, and the others are as fast, as `max_clock_ratio` permits.
+
+use labrpc::DelayRange;
+use labrt::time::Duration;
+use raftext_lab::{HEARTBEAT, TIMEOUT, lab};
+use rand::RngExt as _;
+
+/// How many times as fast as the leader's clock the others may run.
+const RATIO: f64 = 2.0;
+
+/// The lease of an isolated leader allows for the difference between clocks.
+#[test]
+fn a_lease_allows_for_drift() {
+    lab("6C", "a lease and slow clocks").points(1).servers(5).leases(RATIO).run(|cluster| {
+        cluster.suspect("that a lease lasts only E / max_clock_ratio by the leader's clock");
+        for _ in 0..4 {
+            let old = cluster.expect_calm();
+            let _drift = cluster.slow_down(old);
+            cluster.sleep(HEARTBEAT);
+            cluster.split_off(&[old]);
+            cluster.write_behind(old);
+            cluster.heal();
+        }
+    });
+}
+
+/// A lease counts from when the leader sent its requests, however late the replies arrive.
+#[test]
+fn a_lease_starts_with_the_request() {
+    lab("6C", "a lease and late replies").points(1).leases(RATIO).run(|cluster| {
+        cluster
+            .suspect("that a lease starts when the request was sent, not when the reply arrives");
+        for millis in [150, 250, 350, 500] {
+            let old = cluster.expect_calm();
+            let _drift = cluster.slow_down(old);
+            let late = DelayRange::millis(millis, millis);
+            let delay = |follower| cluster.delay_replies(follower, old, late);
+            let delayed = Vec::from_iter(cluster.all_but(&[old]).into_iter().map(delay));
+            cluster.begin_read(old);
+            cluster.sleep(Duration::from_millis(170));
+            cluster.split_off(&[old]);
+            drop(delayed);
+            cluster.write_behind(old);
+            cluster.heal();
+        }
+    });
+}
+
+/// A leader that was paused looks at its clock before it answers, even if its timer has not run yet.
+#[test]
+fn a_lease_expires_during_a_pause() {
+    lab("6C", "a lease and a pause").points(1).leases(RATIO).run(|cluster| {
+        cluster.suspect("that each read compares the end of the lease with the clock, and does not rely on a timer");
+        cluster.relax_deadlines();
+        for _ in 0..4 {
+            let old = cluster.expect_calm();
+            let pause = cluster.pause(old);
+            cluster.split_off(&[old]);
+            cluster.write_behind(old);
+            for _ in 0..5 {
+                cluster.begin_read(old);
+            }
+            cluster.sleep(Duration::from_millis(1));
+            drop(pause);
+            cluster.sleep(Duration::from_millis(1));
+            cluster.heal();
+        }
+    });
+}
+
+/// A follower that has renewed a lease grants no vote, even to a candidate whose pre-vote it has
+/// granted before.
+#[test]
+fn voters_respect_the_lease() {
+    lab("6C", "a lease and a candidate").points(1).leases(RATIO).run(|cluster| {
+        cluster.suspect(
+            "that a server grants no real vote either, within E of hearing from its leader",
+        );
+        for millis in [60, 120, 180, 120, 180] {
+            let old = cluster.expect_calm();
+            let term = cluster.term_of(old);
+            let [voter, rival] = [1, 2].map(|steps| cluster.after(old, steps));
+            let _drift = cluster.slow_down(old);
+            let _cut = cluster.cut_between(&[(old, rival)]);
+            let slow = cluster.delay_requests(rival, voter, DelayRange::millis(millis, millis));
+
+            // The voter hears nothing from its leader, until the rival has asked for its real vote.
+            let silence = cluster.lose_messages_on(vec![(old, voter)]);
+            cluster.wait_for(2 * TIMEOUT, || (cluster.term_of(rival) > term).then_some(()));
+            drop((slow, silence));
+            cluster.begin_read(old);
+
+            cluster.wait_for_leader(&[rival], HEARTBEAT);
+            cluster.split_off(&[old]);
+            cluster.write_behind(old);
+            cluster.heal();
+        }
+    });
+}
+
+/// A server that restarts may have renewed a lease just before, so it grants no vote at first.
+#[test]
+fn a_restarted_voter_respects_the_lease() {
+    lab("6C", "a lease and a restart").points(1).leases(RATIO).run(|cluster| {
+        cluster.suspect("that a server grants no vote within E of its start: it may have renewed a lease just before it crashed");
+        let mut dice = cluster.dice("restarts");
+        for _ in 0..6 {
+            let old = cluster.expect_calm();
+            let [voter, rival] = [1, 2].map(|steps| cluster.after(old, steps));
+            let _drift = cluster.slow_down(old);
+            let _cut = cluster.cut_between(&[(old, rival)]);
+            cluster.sleep(TIMEOUT.mul_f64(dice.random_range(0.5..1.0)));
+            cluster.split_off(&[old]);
+            cluster.reboot(voter);
+            cluster.write_behind(old);
+            cluster.heal();
+        }
+    });
+}
+
+/// The target of a transfer does not wait for the lease, so the lease ends with the request. It
+/// does not return if the transfer seems to fail, since TimeoutNow may only be late (3.10).
+#[test]
+fn a_transfer_ends_the_lease() {
+    const LATE: DelayRange = DelayRange::millis(3000, 3000);
+    lab("6C", "a lease and a transfer").points(2).leases(RATIO).run(|cluster| {
+        let old = cluster.expect_calm();
+        let deaf = cluster.deafen(old);
+        cluster.transfer(old, cluster.after(old, 1));
+        cluster.write_behind(old);
+        drop(deaf);
+
+        let old = cluster.expect_calm();
+        let target = cluster.after(old, 1);
+        let _unheard = cluster.lose_messages_on(vec![(target, old)]);
+        let _late = cluster.delay_requests(old, target, LATE);
+        cluster.transfer(old, target);
+        cluster.sleep(LATE.min - TIMEOUT);
+        cluster.write_behind(old);
+    });
+}

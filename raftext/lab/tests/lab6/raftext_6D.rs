@@ -1,0 +1,269 @@
+//! Part 6D: changes of membership (4). A test has a pool of servers, of which the first few are the
+//! initial voters.
+
+use labrpc::{Conditions, DelayRange};
+use labrt::time::Duration;
+use raftapi::ServerId;
+use raftext::Change;
+use raftext_lab::generated::{self, Part};
+use raftext_lab::hints::{MAY_CAMPAIGN, WHO_DECIDES, WRONG_CONFIGURATION};
+use raftext_lab::{HEARTBEAT, TIMEOUT, add_learner, lab};
+
+mod learners;
+mod partitions;
+
+/// The servers S0, S1 and so on.
+const S: [ServerId; 6] =
+    [ServerId(0), ServerId(1), ServerId(2), ServerId(3), ServerId(4), ServerId(5)];
+
+/// A cluster grows from one voter to five and shrinks again, while clients use it. At each size,
+/// exactly the majorities of the voters decide (4.1, 4.2).
+#[test]
+fn a_cluster_grows_and_shrinks() {
+    lab("6D", "from one voter to five, and back").points(3).servers(5).voters(1).run(|cluster| {
+        let mut dice = cluster.dice("majorities");
+        for voters in [&S[..2], &S[..3], &S[..5], &S[1..5], &S[3..5], &S[4..5]] {
+            let clients = cluster.start_clients(2, Duration::from_millis(20));
+            cluster.expect_change_to(voters, &[]);
+            clients.expect_linearizable();
+            let leader = cluster.expect_members(voters, &[]);
+            cluster.expect_majorities_to_decide(leader, &mut dice);
+        }
+    });
+}
+
+/// A server that is gone for good is replaced, and then the cluster survives the loss of another (4.2).
+#[test]
+fn a_dead_server_is_replaced() {
+    lab("6D", "a dead server is replaced").points(2).servers(4).voters(3).run(|cluster| {
+        let dead = cluster.expect_calm();
+        cluster.crash(dead);
+        let leader = cluster.expect_members(&cluster.all_but(&[dead]), &[]);
+        cluster.crash(if leader == S[3] { cluster.all_but(&[dead])[0] } else { leader });
+        cluster.expect_progress("the new server and one old one are left", WHO_DECIDES);
+    });
+}
+
+/// All voters are replaced, under load and with snapshots. The new ones need none of the old, even
+/// after a restart (4.3).
+#[test]
+fn every_server_is_replaced() {
+    let lab = lab("6D", "every server is replaced").points(2).servers(6).voters(3);
+    lab.snapshot_every(5).run(|cluster| {
+        let clients = cluster.start_clients(3, Duration::from_millis(100));
+        cluster.sleep(2 * TIMEOUT);
+        cluster.expect_members(&S[3..], &[]);
+        for &old in &S[..3] {
+            cluster.crash(old);
+        }
+        for &new in &S[3..] {
+            cluster.reboot(new);
+        }
+        cluster.expect_progress(
+            "the old servers are down, and the new ones have restarted",
+            WRONG_CONFIGURATION,
+        );
+        clients.expect_linearizable();
+    });
+}
+
+/// A leader removes itself while reads are waiting, and gives way to one of the others (4.2.2).
+#[test]
+fn a_leader_removes_itself() {
+    lab("6D", "the leader is removed").points(2).servers(4).run(|cluster| {
+        let delay = DelayRange::millis(2, 6);
+        cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
+        for _ in 0..3 {
+            let leader = cluster.expect_calm();
+            let mut others = cluster.voters();
+            others.retain(|voter| *voter != leader);
+            let reads = cluster.keep_reading(leader, Duration::from_millis(3));
+            cluster.expect_change_to(&others, &[]);
+            cluster.sleep(Duration::from_millis(30));
+            drop(reads);
+            let new = cluster.expect_members(&others, &[]);
+            cluster.expect_read(new, "the old leader has been removed", WHO_DECIDES);
+        }
+    });
+}
+
+/// Removed servers that keep running disturb no leader, whether or not they know of their
+/// removal (4.2.3).
+#[test]
+fn removed_servers_do_not_disturb() {
+    const HINT: &str = "that the leader, and a server that has heard from it within the shortest \
+        election timeout, neither grant a vote or a pre-vote nor adopt the asker's term, whoever asks";
+    lab("6D", "removed servers keep running").points(2).servers(5).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let [unaware, aware] = [1, 2].map(|steps| cluster.after(leader, steps));
+        cluster.disconnect(unaware);
+        cluster.expect_members(&cluster.all_but(&[unaware, aware]), &[]);
+        let leader = cluster.expect_calm();
+        cluster.connect(unaware);
+        cluster.expect_to_stay(leader, 6 * TIMEOUT, "removed servers keep running", HINT);
+
+        // They may join again, with the disks that they have.
+        cluster.expect_members(&S[..5], &[]);
+    });
+}
+
+/// A server that has missed changes follows a leader that it does not know as a member, and votes
+/// for one (4.1).
+#[test]
+fn a_server_follows_a_stranger() {
+    lab("6D", "a server has missed changes").points(1).servers(5).voters(3).run(|cluster| {
+        cluster.expect_calm();
+        cluster.crash(S[0]);
+        let leader = cluster.expect_members(&[S[0], S[3], S[4]], &[]);
+        for server in [S[1], S[2], leader] {
+            cluster.crash(server);
+        }
+        cluster.reboot(S[0]);
+        cluster.expect_progress(
+            "S0, which has missed the change, and one new voter are left",
+            WHO_DECIDES,
+        );
+        cluster.expect_members_to_follow();
+    });
+}
+
+/// A configuration survives in snapshots: a server that has installed one, or restarted from one,
+/// knows the members when it leads (4.1; Raft 7).
+#[test]
+fn snapshots_keep_the_configuration() {
+    let lab = lab("6D", "configurations in snapshots").points(3).servers(5).voters(3);
+    lab.snapshot_every(1).run(|cluster| {
+        let mut dice = cluster.dice("majorities");
+        cluster.expect_calm();
+        cluster.disconnect(S[0]);
+        cluster.expect_members(&[S[0], S[1], S[3]], &[S[4]]);
+        cluster.connect(S[0]);
+        cluster.expect_members_to_follow();
+        cluster.expect_to_know_the_members(S[0]);
+
+        for server in cluster.servers() {
+            cluster.reboot(server);
+        }
+        cluster.expect_members_to_follow();
+        cluster.expect_to_know_the_members(S[1]);
+        cluster.expect_majorities_to_decide(cluster.expect_calm(), &mut dice);
+    });
+}
+
+/// A change is completed although its leader crashes at any step of it (4.3).
+#[test]
+fn a_change_survives_its_leader() {
+    let lab = lab("6D", "the leader crashes during a change").points(2).servers(5).voters(3);
+    lab.snapshot_every(2).run(|cluster| {
+        cluster.set_conditions(Conditions {
+            delay: DelayRange::millis(5, 5),
+            ..Conditions::reliable()
+        });
+        let (mut voters, mut learners) = (S[..3].to_vec(), S[3..5].to_vec());
+        for trips in 0..5 {
+            let leader = cluster.expect_members(&voters, &learners);
+            // The two learners take the places of two voters, one of which may be the leader.
+            voters.rotate_left(1);
+            voters[1..].swap_with_slice(&mut learners);
+            cluster.change_voters(leader, &voters);
+            cluster.sleep(Duration::from_millis(2 + 5 * trips));
+            cluster.crash(leader);
+            cluster.expect_progress("the leader has crashed during a change", WHO_DECIDES);
+            cluster.expect_members(&voters, &[]);
+            cluster.reboot(leader);
+        }
+    });
+}
+
+/// A leader of two removes itself, and restarts before the change is complete. Its log may be the
+/// longer one, so it may have to campaign although its configuration gives it no vote (4.2.2).
+#[test]
+fn a_removed_server_may_have_to_campaign() {
+    lab("6D", "a removed leader restarts").points(1).servers(2).run(|cluster| {
+        cluster.set_conditions(Conditions {
+            delay: DelayRange::millis(5, 5),
+            ..Conditions::reliable()
+        });
+        for trips in 0..4 {
+            let leader = cluster.expect_members(&S[..2], &[]);
+            cluster.change_voters(leader, &[cluster.after(leader, 1)]);
+            cluster.sleep(Duration::from_millis(2 + 5 * trips));
+            cluster.crash(leader);
+            cluster.sleep(Duration::from_millis(10));
+            cluster.reboot(leader);
+            cluster.expect_progress(
+                "a leader of two has restarted during its own removal",
+                MAY_CAMPAIGN,
+            );
+        }
+    });
+}
+
+/// A server completes a change that it knows only from a snapshot, even after a restart (4.3).
+#[test]
+fn a_snapshot_may_end_in_the_middle_of_a_change() {
+    let lab = lab("6D", "a snapshot of a joint configuration").points(1).servers(4).voters(3);
+    lab.snapshot_every(1).run(|cluster| {
+        let heir = S[3];
+        let leader = cluster.expect_members(&S[..3], &[heir]);
+        let before = cluster.configuration();
+        cluster.change_voters(leader, &S[..4]);
+        cluster.disconnect(heir);
+        cluster.wait_for(HEARTBEAT, || (cluster.configuration() != before).then_some(()));
+
+        // The heir gets the snapshot with the first step, and no server gets an entry after it.
+        let first_step = cluster.checker().ask(|history| history.applied.highest());
+        cluster.link_only(&[leader, heir]);
+        cluster.connect(heir);
+        cluster.wait_until_applied(heir, first_step, HEARTBEAT);
+        cluster.crash(leader);
+        cluster.reboot(heir);
+        cluster.heal();
+
+        let others_wait = cluster.lose_requests_of(&cluster.all_but(&[heir]));
+        cluster.wait_for_leader(&[heir], 3 * TIMEOUT);
+        drop(others_wait);
+        cluster.reboot(leader);
+        cluster.expect_members(&S[..4], &[]);
+    });
+}
+
+/// Requests that make no sense, or that ask for what is already so, do no harm.
+#[test]
+fn odd_requests_do_no_harm() {
+    lab("6D", "odd requests").points(1).servers(5).voters(3).run(|cluster| {
+        let leader = cluster.expect_members(&S[..3], &[S[3]]);
+        let nobody = ServerId(cluster.len());
+        let requests = [
+            Change::SetVoters([].into()),
+            Change::SetVoters([S[0], S[1], S[2], nobody].into()),
+            Change::SetVoters([S[0], S[1], S[2]].into()),
+            add_learner(nobody),
+            add_learner(S[0]),
+            add_learner(S[3]),
+            Change::RemoveLearner(S[1]),
+            Change::RemoveLearner(S[4]),
+        ];
+        for request in &requests {
+            cluster.change(leader, request);
+            cluster.expect_agreement_of(4);
+        }
+        cluster.expect_to_know_the_members(leader);
+    });
+}
+
+/// Raft's properties hold, no read is stale, and the service is linearizable, while rival leaders
+/// change the membership, with crashes, snapshots, transfers and leases (4).
+#[test]
+fn generated_runs() {
+    let lab = lab("6D", "generated runs").points(5);
+    lab.generated(Part::Membership, 8).run(|cluster| generated::play(cluster, Part::Membership));
+}
+
+/// No two leaders commit different entries, whichever changes short-lived leaders begin on the two
+/// sides of a partition (4.1, with its correction of 2015; 4.3).
+#[test]
+fn generated_rivals() {
+    let lab = lab("6D", "generated runs with rival changes").points(3);
+    lab.generated(Part::Rivals, 20).run(|cluster| generated::play(cluster, Part::Rivals));
+}

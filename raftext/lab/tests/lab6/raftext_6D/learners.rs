@@ -1,0 +1,141 @@
+//! Learners get the log, and count for nothing else (4.2.1).
+
+use labrpc::{Conditions, DelayRange};
+use labrt::time::Duration;
+use raftext_lab::hints::WHO_DECIDES;
+use raftext_lab::{HEARTBEAT, SLOW_TRANSFER, TIMEOUT, add_learner, lab};
+
+use super::S;
+
+/// Learners get the log from every leader. They help no leader to commit, to stay in power, or to
+/// confirm a read.
+#[test]
+fn learners_follow_but_do_not_count() {
+    lab("6D", "learners").points(2).servers(5).voters(3).run(|cluster| {
+        let first = cluster.expect_members(&S[..3], &S[3..5]);
+        cluster.crash(first);
+        cluster.expect_members_to_follow();
+        cluster.reboot(first);
+        cluster.expect_majorities_to_decide(cluster.expect_calm(), &mut cluster.dice("majorities"));
+
+        let old = cluster.expect_calm();
+        let _slow = cluster.slow_down(old);
+        cluster.split_off(&[old, S[3], S[4]]);
+        cluster.write_behind(old);
+        cluster.sleep(TIMEOUT);
+    });
+}
+
+/// A sole voter needs neither of its learners, for commands or for reads.
+#[test]
+fn learners_block_nothing() {
+    lab("6D", "learners are away").points(1).voters(1).run(|cluster| {
+        cluster.expect_members(&S[..1], &S[1..3]);
+        cluster.link_only(&[]);
+        let situation = "the learners of a sole voter are unreachable";
+        cluster.expect_progress(situation, WHO_DECIDES);
+        cluster.expect_read(S[0], situation, WHO_DECIDES);
+        cluster.expect_to_stay(S[0], 3 * TIMEOUT, situation, WHO_DECIDES);
+        cluster.reboot(S[0]);
+        cluster.expect_progress(situation, WHO_DECIDES);
+    });
+}
+
+/// A learner or a spare server starts no election: not as the target of a transfer, and not even if
+/// it has the longest log, and is the only server that reaches a majority (3.10).
+#[test]
+fn only_voters_campaign() {
+    const HINT: &str = "that a transfer to a server without a vote is refused, and that such a \
+        server ignores TimeoutNow";
+    lab("6D", "learners do not campaign").points(2).servers(5).voters(3).run(|cluster| {
+        let [learner, spare] = [S[3], S[4]];
+        let leader = cluster.expect_members(&S[..3], &[learner]);
+        for target in [learner, spare] {
+            cluster.transfer(leader, target);
+            let situation = format!("it is asked for a transfer to {target}, which has no vote");
+            cluster.expect_to_stay(leader, TIMEOUT, &situation, HINT);
+        }
+
+        for request in [None, Some(add_learner(spare))] {
+            let leader = cluster.expect_calm();
+            let term = cluster.term_of(leader);
+            let _cut = cluster.cut_between(&[(S[0], S[1]), (S[0], S[2]), (S[1], S[2])]);
+            cluster.propose(leader);
+            if let Some(request) = request {
+                cluster.change(leader, &request);
+            }
+            cluster.expect_no_campaign(term, 4 * TIMEOUT);
+        }
+    });
+}
+
+/// A learner that has missed its promotion still votes, and it may be the target of a transfer
+/// (4.1, 3.10).
+#[test]
+fn a_learner_may_not_know_that_it_votes() {
+    const HINT: &str = "that a server answers requests for votes and pre-votes even if its own \
+        configuration gives it no vote: it may have missed its promotion";
+    lab("6D", "a promotion is missed").points(2).voters(2).run(|cluster| {
+        cluster.set_conditions(Conditions {
+            delay: DelayRange::millis(5, 5),
+            ..Conditions::reliable()
+        });
+        let mut was_missed = false;
+        // Some leaders exchange messages with a learner before they promote it.
+        for (millis, is_target) in [(0, false), (11, false), (0, true)] {
+            let leader = cluster.expect_members(&S[..2], &[S[2]]);
+            cluster.change_voters(leader, &S[..3]);
+            cluster.sleep(Duration::from_millis(millis));
+            cluster.disconnect(S[2]);
+            cluster.sleep(HEARTBEAT);
+            cluster.connect(S[2]);
+            if cluster.voters() != S[..3] || cluster.configuration().is_joint() {
+                cluster.expect_members(&S[..3], &[]);
+                continue;
+            }
+
+            was_missed = true;
+            if is_target {
+                cluster.expect_transfer(leader, S[2], SLOW_TRANSFER);
+            } else {
+                cluster.crash(leader);
+                cluster.expect_progress("one old voter and the promoted learner are left", HINT);
+                cluster.reboot(leader);
+            }
+        }
+        cluster.note_premise(was_missed, "a learner misses its promotion");
+    });
+}
+
+/// A learner that is unreachable or far behind is not promoted, since the cluster would have to
+/// wait for it.
+#[test]
+fn a_learner_catches_up_before_it_votes() {
+    const HINT: &str = "that a learner is promoted only if it has replied recently, and has nearly \
+        the whole log";
+    lab("6D", "a lagging learner").points(2).servers(4).voters(3).run(|cluster| {
+        let learner = S[3];
+        for has_ever_replied in [false, true] {
+            if has_ever_replied {
+                cluster.expect_members(&S[..3], &[learner]);
+            }
+            cluster.disconnect(learner);
+            let leader = cluster.expect_members(&S[..3], &[learner]);
+            let away = S[(leader.0 + 1) % 3];
+            cluster.disconnect(away);
+            for _ in 0..30 {
+                cluster.expect_agreement_of(2);
+            }
+            cluster.sleep(2 * TIMEOUT);
+
+            cluster.change_voters(leader, &S[..4]);
+            cluster.sleep(HEARTBEAT);
+            let situation =
+                "a voter is away, and the promotion of an unreachable learner was requested";
+            cluster.expect_progress(situation, HINT);
+            cluster.connect_all();
+            cluster.expect_members(&S[..4], &[]);
+            cluster.expect_members(&S[..3], &[]);
+        }
+    });
+}

@@ -1,0 +1,167 @@
+//! Changes that are begun on the wrong side of a partition.
+
+use labrt::time::Duration;
+use raftapi::ServerId;
+use raftext::Change;
+use raftext_lab::hints::WHO_DECIDES;
+use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
+
+use super::S;
+
+/// An isolated leader cannot make itself a majority by removing the others one by one: it begins a
+/// change only when the previous one is committed (4.1).
+#[test]
+fn an_isolated_leader_cannot_shrink_its_cluster() {
+    lab("6D", "a leader removes the others").points(2).servers(5).run(|cluster| {
+        let old = cluster.expect_calm();
+        cluster.split_off(&[old]);
+        for keep in [4, 3, 2, 1, 1] {
+            let voters = (0..keep).map(|steps| cluster.after(old, steps));
+            cluster.change(old, &Change::SetVoters(voters.collect()));
+            cluster.sleep(Duration::from_millis(1));
+        }
+        cluster.expect_no_commit_by_a_minority(old, &[old]);
+        cluster.write_behind(old);
+        cluster.heal();
+        cluster.expect_members_to_follow();
+    });
+}
+
+/// A leader that removes itself does not count itself towards the new majority (4.2.2).
+#[test]
+fn a_removed_leader_does_not_count() {
+    lab("6D", "a removed leader and one follower").points(1).servers(4).run(|cluster| {
+        let leader = cluster.expect_calm();
+        // These two are a majority of neither the four old voters, nor the three new ones.
+        change_on_one_side(
+            cluster,
+            leader,
+            &[cluster.after(leader, 1)],
+            &cluster.all_but(&[leader]),
+        );
+
+        // These two are a majority of the three old voters only.
+        let leader = cluster.expect_members(&S[..3], &[]);
+        let others = [1, 2].map(|steps| S[(leader.0 + steps) % 3]);
+        change_on_one_side(cluster, leader, &others[..1], &others);
+    });
+}
+
+/// Neither the old voters alone complete a change, nor the new ones, even if one of the sets has a
+/// single server (4.1, 4.3).
+#[test]
+fn a_change_needs_the_old_and_the_new_voters() {
+    lab("6D", "old voters against new ones").points(3).servers(5).voters(1).run(|cluster| {
+        let leader = cluster.expect_members(&S[..1], &S[1..3]);
+        change_on_one_side(cluster, leader, &[], &S[..3]);
+
+        let leader = cluster.expect_members(&S[..3], &[]);
+        change_on_one_side(cluster, leader, &[], &[leader]);
+
+        let leader = cluster.expect_members(&S[..3], &S[3..5]);
+        change_on_one_side(cluster, leader, &S[3..5], &[leader, S[3], S[4]]);
+
+        let leader = cluster.expect_members(&S[..3], &S[3..5]);
+        change_on_one_side(cluster, leader, &[S[(leader.0 + 1) % 3]], &[leader, S[3], S[4]]);
+    });
+}
+
+/// Leaves a leader with these companions, asks it for these voters, and gives both sides commands.
+/// Then the leader's side restarts, and tries again. In the end the partition heals.
+fn change_on_one_side(
+    cluster: &ExtCluster,
+    leader: ServerId,
+    companions: &[ServerId],
+    voters: &[ServerId],
+) {
+    let side = [&[leader], companions].concat();
+    let highest = cluster.checker().ask(|history| history.applied.highest());
+    cluster.split_off(&side);
+    for _ in 0..2 {
+        cluster.change_voters(leader, voters);
+        cluster.expect_no_commit_by_a_minority(leader, &side);
+    }
+    cluster.expect_no_change_by_a_minority(highest, &side);
+    for &server in &side {
+        cluster.reboot(server);
+    }
+    cluster.sleep(2 * TIMEOUT);
+    for (_, leader) in cluster.leaders() {
+        let own_side = if side.contains(&leader) { side.clone() } else { cluster.all_but(&side) };
+        cluster.expect_no_commit_by_a_minority(leader, &own_side);
+    }
+    cluster.heal();
+    cluster.expect_progress("a partition has ended, during which a change was begun", WHO_DECIDES);
+}
+
+/// If a configuration is deleted from a log, the previous one applies again. A snapshot that was
+/// taken meanwhile has that one as well (4.1).
+#[test]
+fn an_overwritten_change_is_forgotten() {
+    lab("6D", "a change is overwritten").points(2).servers(5).snapshot_every(1).run(|cluster| {
+        for restarts in [false, true] {
+            let old = cluster.expect_members(&S[..5], &[]);
+            let [companion, removed] = [1, 2].map(|steps| cluster.after(old, steps));
+            // Its service takes a snapshot when the change is in the log already.
+            let stall = cluster.stall_service(old);
+            cluster.expect_agreement_of(4);
+            cluster.split_off(&[old, companion]);
+            cluster.change_voters(old, &cluster.all_but(&[removed]));
+            cluster.sleep(HEARTBEAT);
+            drop(stall);
+            cluster.sleep(HEARTBEAT);
+
+            // Without snapshots, the others repair these logs with entries.
+            let stalls = Vec::from_iter(
+                cluster.all_but(&[old, companion]).into_iter().map(|it| cluster.stall_service(it)),
+            );
+            if let Some(new) =
+                cluster.wait_for_leader(&cluster.all_but(&[old, companion]), 4 * TIMEOUT)
+            {
+                cluster.propose(new);
+            }
+            let own_stalls = [old, companion].map(|server| cluster.stall_service(server));
+            cluster.sleep(HEARTBEAT);
+            cluster.heal();
+            cluster.sleep(2 * HEARTBEAT);
+            if restarts {
+                cluster.reboot(old);
+            }
+            drop((stalls, own_stalls));
+            for server in [old, companion] {
+                cluster.expect_to_know_the_members(server);
+            }
+        }
+    });
+}
+
+/// Servers whose services are slow do not elect a leader by a configuration that is two changes
+/// old (4.1).
+#[test]
+fn slow_services_elect_no_second_leader() {
+    lab("6D", "slow services during changes").points(1).servers(5).voters(3).run(|cluster| {
+        let leader = cluster.expect_members(&S[..3], &S[3..5]);
+        let [slow, behind] = [1, 2].map(|steps| S[(leader.0 + steps) % 3]);
+        let stalls = [slow, behind].map(|server| cluster.stall_service(server));
+        for _ in 0..3 {
+            cluster.expect_agreement_of(3);
+        }
+        cluster.expect_change_to(&S[..4], &S[4..5]);
+        cluster.disconnect(behind);
+        cluster.expect_change_to(&S[..5], &[]);
+        cluster.sleep(HEARTBEAT);
+
+        // These two are a majority of the first three voters.
+        cluster.split_off(&[slow, behind]);
+        cluster.connect(behind);
+        cluster.expect_agreement_of(3);
+        if let Some(rival) = cluster.wait_for_leader(&[slow, behind], 3 * TIMEOUT) {
+            cluster.propose(rival);
+        }
+        cluster.sleep(HEARTBEAT);
+        drop(stalls);
+        cluster.sleep(HEARTBEAT);
+        cluster.heal();
+        cluster.expect_members_to_follow();
+    });
+}
