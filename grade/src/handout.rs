@@ -83,8 +83,11 @@ pub fn write(staff: &Files, reader: Reader, folder: &Path) -> Result<Files> {
 pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> Result<Files> {
     labs.check(staff)?;
     let reference = if reader == Reader::Grader { labs.reference() } else { Vec::new() };
-    // The reference of a crate solves every lab that is written in that crate, and needs their libraries.
-    let is_solved = |lab: &&Lab| lab.crates.iter().any(|name| reference.contains(&&**name));
+    // The reference of a crate solves every lab that is written in that crate, and needs the libraries of all. Staff
+    // hand it in to try a grader.
+    let is_solved = |lab: &&Lab| {
+        reader == Reader::Grader && lab.crates.iter().any(|name| labs.crates().contains(&&**name))
+    };
     let included = labs.chosen().into_iter().chain(labs.all().iter().filter(is_solved));
     let included: Vec<String> = included.map(|lab| lab.name.clone()).collect();
     let included = labs.clone().choose(&included)?.and_needed();

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::common::{build_folder, clone, containing, graded, sources};
+use crate::common::{build_folder, clone, containing, graded, labs_of_the_reference, sources};
 use grade::handout::{self, Reader};
 use grade::outputs;
 use grade::submit::PRISTINE;
@@ -48,7 +48,7 @@ const TELLING: [&str; 2] = ["known_to_nobody", "mod raft_3B_hidden;"];
 #[test]
 fn graders_get_hidden_tests_and_students_do_not() {
     let staff = staff_with_a_hidden_test("hidden");
-    graded(&staff, &["handout", "--no-build", "--out", "out"]);
+    graded(&staff, &["handout", "--no-build", "--out", "out", &labs_of_the_reference()]);
     let students = workspace::read(&staff.join("out")).unwrap();
     assert_eq!(containing(&students, &TELLING), [""; 0]);
 
@@ -58,7 +58,7 @@ fn graders_get_hidden_tests_and_students_do_not() {
     assert_eq!(containing(&grader, &TELLING), own);
     // Everything else is the same, so there is no solution in it.
     let other = grader.iter().filter(|(path, text)| students.get(*path) != Some(*text));
-    let other = other.map(|(path, _)| path.as_str()).filter(|path| *path != PRISTINE);
+    let other = other.map(|(path, _)| path.as_str()).filter(|path| *path != PRISTINE && !path.ends_with("/lab.toml"));
     // Graders also get the readers of more formats, which would slow down the students' build.
     let mut expected = own.to_vec();
     expected.insert(1, "grade/Cargo.toml");

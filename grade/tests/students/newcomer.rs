@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::common::{clone, graded, root, sources};
+use crate::common::{clone, graded, labs_of_the_reference, root, sources};
 use grade::cargo::Build;
 use grade::workspace::{self, Files};
 use grade::{archive, suite::crate_and_part, trial::run_graded};
@@ -46,7 +46,7 @@ fn solved(part: &str) -> Files {
 #[ignore = "builds the labs seven times: some minutes"]
 fn a_student_can_write_one_part_after_the_other() {
     let clone = clone("newcomer", |_| {});
-    graded(&clone, &["handout", "--no-build", "--out", "out"]);
+    graded(&clone, &["handout", "--no-build", "--out", "out", &labs_of_the_reference()]);
     let tree = clone.join("out");
     let skeleton = workspace::read(&tree).unwrap();
     let build = Build { root: tree.clone() };
@@ -71,7 +71,7 @@ fn a_student_can_write_one_part_after_the_other() {
     }
 
     let said = graded(&tree, &["submit"]);
-    assert!(said.contains("raft 3A    10 of 10 pass"), "{said}");
+    assert!(said.contains("raft 3A    11 of 11 pass"), "{said}");
     let packed = archive::unpack(&fs::read(tree.join("submission.tar.gz")).unwrap()).unwrap();
     assert_eq!(packed, solved("4B"));
 }
