@@ -251,7 +251,9 @@ impl Grader<'_> {
         if binaries.is_empty() {
             grade.problem = failed.pop().map(|(_, problem)| problem);
         } else {
-            failed.iter().for_each(|(tests, problem)| grade.skip(tests, problem));
+            for (tests, problem) in &failed {
+                grade.skip(tests, problem);
+            }
         }
         Ok(binaries)
     }

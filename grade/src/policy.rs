@@ -289,12 +289,13 @@ impl Policy {
     /// Returns the terms of the tests of the chosen labs. Settings for other labs are ignored, with a warning.
     pub fn terms_for(&self, suite: &[About], labs: &Labs) -> Result<Vec<Terms>> {
         let is_left_out = |part: &str| {
-            let is_there = suite.iter().any(|about| about.part == part);
-            let lab = labs.of_part(part).filter(|lab| !is_there && !labs.is_chosen(lab));
-            lab.inspect(|lab| {
-                eprintln!("part {part} is not graded: Lab {} is not chosen", lab.name)
-            })
-            .is_some()
+            let Some(lab) = labs.of_part(part) else { return false };
+            // An instructor's own tests may have the part of a lab that came later.
+            if labs.is_chosen(lab) || suite.iter().any(|about| about.part == part) {
+                return false;
+            }
+            eprintln!("part {part} is not graded: Lab {} is not chosen", lab.name);
+            true
         };
         let mut policy = self.clone();
         policy.parts.retain(|part, _| !is_left_out(part));

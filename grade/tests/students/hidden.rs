@@ -58,7 +58,9 @@ fn graders_get_hidden_tests_and_students_do_not() {
     assert_eq!(containing(&grader, &TELLING), own);
     // Everything else is the same, so there is no solution in it.
     let other = grader.iter().filter(|(path, text)| students.get(*path) != Some(*text));
-    let other = other.map(|(path, _)| path.as_str()).filter(|path| *path != PRISTINE && !path.ends_with("/lab.toml"));
+    let other = other
+        .map(|(path, _)| path.as_str())
+        .filter(|path| *path != PRISTINE && !path.ends_with("/lab.toml"));
     // Graders also get the readers of more formats, which would slow down the students' build.
     let mut expected = own.to_vec();
     expected.insert(1, "grade/Cargo.toml");

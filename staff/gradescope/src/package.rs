@@ -54,7 +54,7 @@ impl Package {
         ensure!(!secret.trim().is_empty(), "the secret is empty");
         let staff = handout::staff(&root)?;
         let labs = handout::labs(&staff)?.and_named_by(&tests);
-        Ok(Package { staff, labs, root, secret, tests, time_limit })
+        Ok(Package { root, staff, labs, secret, tests, time_limit })
     }
 
     /// Checks and prints the time limit.
