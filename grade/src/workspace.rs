@@ -75,6 +75,10 @@ pub fn write(files: &Files, folder: &Path) -> Result<()> {
     for stale in present.keys().filter(|path| !files.contains_key(*path)) {
         let path = folder.join(stale);
         fs::remove_file(&path).with_context(|| path.display().to_string())?;
+        for parent in path.ancestors().skip(1).take_while(|parent| *parent != folder) {
+            // This fails unless the folder is now empty.
+            let _ = fs::remove_dir(parent);
+        }
     }
     for (path, contents) in files {
         if present.get(path) != Some(contents) {

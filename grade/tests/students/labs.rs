@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::common::{graded, read_grade, refused, root, scratch, text, toy};
-use grade::grade::{Grade, Problem};
+use crate::common::{build_folder, graded, read_grade, refused, root, scratch, text, toy};
+use grade::grade::{Grade, Problem, TestGrade};
 use grade::handout::{self, Reader};
 use grade::labs::Labs;
 use grade::workspace::{self, Files};
@@ -67,9 +67,7 @@ fn grade(course: &Path, name: &str, policy: &str, crates: &[(&str, &str)]) -> Gr
 
 /// Returns each part with its score, such as `3A 5, 3B 0`.
 fn scores(grade: &Grade) -> String {
-    let score = |tests: &[grade::grade::TestGrade]| {
-        tests.iter().map(|test| test.score().abs()).sum::<f64>()
-    };
+    let score = |tests: &[TestGrade]| tests.iter().map(|test| test.score().abs()).sum::<f64>();
     let parts = grade.parts().map(|(part, tests)| format!("{part} {}", score(tests)));
     parts.collect::<Vec<_>>().join(", ")
 }
@@ -140,4 +138,27 @@ fn a_hand_out_has_nothing_of_other_labs() {
         let has_raft = tree.keys().any(|path| path.contains("raft"));
         assert_eq!(has_raft, chosen.crates().contains(&"raft"), "Lab {}", lab.name);
     }
+}
+
+/// The reference of all labs, written into their hand-out and packed by `grade submit`, earns all points.
+#[test]
+#[ignore = "builds all labs twice: some minutes"]
+fn the_submitted_reference_earns_all_points() {
+    let labs = Labs::read(root()).unwrap();
+    let names: Vec<String> = labs.all().iter().map(|lab| lab.name.clone()).collect();
+    let labs = labs.choose(&names).unwrap();
+    let staff = handout::staff(root()).unwrap();
+    let folder = scratch("all-labs");
+    let tree = handout::write_for(&staff, Reader::Student, &labs, &folder.join("ada")).unwrap();
+    let solved = workspace::overlay(&tree, &workspace::sources(&staff, &labs.crates()));
+    workspace::write(&solved, &folder.join("ada")).unwrap();
+    graded(&folder.join("ada"), &["submit"]);
+
+    std::fs::write(folder.join("policy.toml"), format!("seeds = 1\nlabs = {names:?}")).unwrap();
+    let places = ["--root", root().to_str().unwrap(), "--build", &build_folder(), "--out=out"];
+    let run = ["run", "ada/submission.tar.gz", "--policy=policy.toml"];
+    graded(&folder, &[&run[..], &places].concat());
+    let grade = read_grade(&folder.join("out"), "ada");
+    assert_eq!(grade.parts().count(), labs.all().iter().map(|lab| lab.parts.len()).sum());
+    assert!(grade.tests.iter().all(TestGrade::is_clean), "{}", scores(&grade));
 }
