@@ -74,7 +74,8 @@ fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -
     for line in page.lines() {
         let mut kept = without_dead_links(line, path, paths);
         let is_staffs = line.contains("](staff/") || line.contains("< staff/mutants");
-        if is_staffs || (is_contents && kept != line) {
+        let has_lost_its_links = kept != line && !kept.contains("](");
+        if is_staffs || (has_lost_its_links && (is_contents || line.starts_with('|'))) {
             continue;
         }
         if has_numbers
@@ -143,7 +144,7 @@ mod tests {
         let contents = "# Summary\n\n[A](a.md)\n\n# Gone\n\n- [B](b.md)\n\n# More\n\n- [B](b.md)\n- [C](x/c.md)\n";
         let mut tree = files([
             ("book/en/src/SUMMARY.md", contents),
-            ("book/en/src/a.md", "![](figures/shown.svg)\n"),
+            ("book/en/src/a.md", "![](figures/shown.svg)\n| row | [B](b.md) |\n"),
             (
                 "book/en/src/x/c.md",
                 "See [A](../a.md#top), [B](../b.md#top) and [D](https://d/d.md).\n",
