@@ -55,7 +55,7 @@ impl Clerk {
     pub fn get(&mut self, key: &str) -> String {
         match self.execute(Op::Get { key: key.to_owned() }) {
             Output::Value(value) => value,
-            Output::Done => unreachable!("a get returns a value"),
+            other => unreachable!("a get returns a value, not {other:?}"),
         }
     }
 
@@ -69,7 +69,7 @@ impl Clerk {
         self.execute(Op::Append { key: key.to_owned(), value: value.to_owned() });
     }
 
-    fn execute(&mut self, op: Op) -> Output {
+    pub(crate) fn execute(&mut self, op: Op) -> Output {
         self.seq += 1; // the same for all attempts, so that servers recognize a retry
         let request = Request { client: self.id, seq: self.seq, op };
         let mut pause = RETRY_MIN;

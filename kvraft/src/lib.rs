@@ -47,11 +47,13 @@
 //! - [`Clerk`] is a client: it finds the leader, and retries requests that may have been lost.
 //! - [`KvServer`] is a server: the keys and values of `state.rs`, replicated by [`rsm`].
 //! - [`rsm`] is the layer between Raft and any service: it waits for entries, filters duplicates and takes snapshots.
+//! - `extras.rs` is not part of Lab 4: it has what `raftd` uses if the Raft has the extensions of Lab 6.
 //!
 //! A get goes through the log like a put, so it is linearizable. `ReadIndex` (section 6.4 of Ongaro's
 //! dissertation) would avoid the log entry, but not the round trip to a majority.
 
 mod clerk;
+mod extras;
 mod message;
 pub mod rsm;
 mod server;

@@ -14,6 +14,8 @@ pub(crate) enum Op {
     Put { key: String, value: String },
     /// Appends to the value; like `Put` if the key is absent.
     Append { key: String, value: String },
+    /// Executes several operations in one step. Only `raftd` uses this.
+    Batch(Vec<Op>),
 }
 
 /// The result of an operation.
@@ -23,6 +25,8 @@ pub(crate) enum Output {
     Value(String),
     /// A put or an append was executed.
     Done,
+    /// The results of a batch.
+    Batch(Vec<Option<String>>),
 }
 
 /// Invoked by clerks to execute an operation. A retry does not execute a write again.

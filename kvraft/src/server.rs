@@ -8,7 +8,7 @@ use crate::{message::Request, rsm::Rsm, state::KvState};
 /// One server of the key/value service. A handle: clones are cheap and refer to the same server.
 #[derive(Clone)]
 pub struct KvServer {
-    rsm: Rsm<KvState>,
+    pub(crate) rsm: Rsm<KvState>,
 }
 
 impl KvServer {

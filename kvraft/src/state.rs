@@ -12,7 +12,7 @@ use crate::{
 /// equal states have equal snapshots.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct KvState {
-    values: RedBlackTreeMapSync<String, String>,
+    pub(crate) values: RedBlackTreeMapSync<String, String>,
 }
 
 impl StateMachine for KvState {
@@ -33,6 +33,7 @@ impl StateMachine for KvState {
                 }
                 Output::Done
             }
+            Op::Batch(ops) => Output::Batch(self.apply_batch(ops)),
         }
     }
 
@@ -65,7 +66,7 @@ mod tests {
     fn get(state: &mut KvState, key: &str) -> String {
         match state.apply(Op::Get { key: key.to_owned() }) {
             Output::Value(value) => value,
-            Output::Done => panic!("a get returns a value"),
+            other => panic!("a get returns a value, not {other:?}"),
         }
     }
 

@@ -52,9 +52,11 @@
 //! - `replica.rs`: the state after the entries applied so far, owned by the apply loop.
 //! - `sessions.rs`: which operations have already been executed.
 //! - `compaction.rs`: when a snapshot is taken, and how it is encoded in the background.
+//! - `reads.rs`: reads outside the log, which only `raftd` uses.
 
 mod compaction;
 mod pending;
+mod reads;
 mod replica;
 mod server;
 mod sessions;

@@ -88,6 +88,20 @@ impl<M: StateMachine> Replica<M> {
     }
 }
 
+/// What a Raft with the extensions of Lab 6 needs.
+impl<M: StateMachine> Replica<M> {
+    /// Applies an entry without effect.
+    pub(super) fn skip(&mut self, index: LogIndex) {
+        self.applied = self.applied.max(index);
+    }
+
+    /// Executes a read-only operation that is not in the log.
+    pub(super) fn read_unlogged(&mut self, op: M::Op) -> M::Output {
+        assert!(M::is_read_only(&op), "only reads may bypass the log");
+        self.machine.apply(op)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

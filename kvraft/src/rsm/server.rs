@@ -16,6 +16,7 @@ use super::{
     ClientId, Outcome, StateMachine, SubmitError,
     compaction::Compaction,
     pending::{OpId, Pending, Ticket},
+    reads::{self, Reader, Reads},
     replica::{Command, Replica},
 };
 
@@ -29,6 +30,7 @@ const COMMIT_TIMEOUT: Duration = Duration::from_millis(500);
 /// One server of a replicated state machine. A handle: clones are cheap and refer to the same server.
 pub struct Rsm<M: StateMachine> {
     shared: Arc<Shared<M>>,
+    pub(super) reader: Reader<M>,
 }
 
 struct Shared<M: StateMachine> {
@@ -62,23 +64,35 @@ impl<M: StateMachine> Rsm<M> {
         max_raft_state: Option<usize>,
         machine: M,
     ) -> Rsm<M> {
+        let disk = Arc::clone(&persister);
+        Rsm::with_raft(|apply| Raft::new(ends, me, disk, apply), persister, max_raft_state, machine)
+    }
+
+    /// Like [`Rsm::new`], but the caller starts the Raft, which may deliver empty commands without effect.
+    pub(crate) fn with_raft(
+        start_raft: impl FnOnce(Sender<ApplyMsg>) -> Raft,
+        persister: Arc<Persister>,
+        max_raft_state: Option<usize>,
+        machine: M,
+    ) -> Rsm<M> {
         let snapshot = persister.read_snapshot();
         let replica =
             if snapshot.is_empty() { Replica::new(machine) } else { decode_snapshot(&snapshot) };
         // Unbounded: what waits here is also in Raft's log, in memory.
         let (apply, deliveries) = channel::unbounded();
-        let raft = Raft::new(ends, me, Arc::clone(&persister), apply);
+        let raft = start_raft(apply);
         let compaction =
             max_raft_state.map(|limit| Compaction::new(limit, persister, raft.clone()));
         let (running, stopped) = channel::bounded(0);
         let waiting = Waiting { pending: Pending::new(), running: Some(running) };
         let shared = Arc::new(Shared { raft, waiting: Mutex::new(waiting) });
         let apply_loop = ApplyLoop { shared: Arc::clone(&shared), replica, compaction };
+        let (reader, reads) = reads::channel();
         let spawned = thread::Builder::new()
             .name("apply loop".to_owned())
-            .spawn(move || apply_loop.run(&deliveries, &stopped));
+            .spawn(move || apply_loop.run(&deliveries, &stopped, reads));
         spawned.expect("the system can start another thread");
-        Rsm { shared }
+        Rsm { shared, reader }
     }
 
     /// Submits an operation and returns its output. Every server executes it once; a read-only operation is
@@ -119,7 +133,7 @@ impl<M: StateMachine> Rsm<M> {
 
 impl<M: StateMachine> Clone for Rsm<M> {
     fn clone(&self) -> Rsm<M> {
-        Rsm { shared: Arc::clone(&self.shared) }
+        Rsm { shared: Arc::clone(&self.shared), reader: self.reader.clone() }
     }
 }
 
@@ -188,13 +202,26 @@ struct ApplyLoop<M: StateMachine> {
 }
 
 impl<M: StateMachine> ApplyLoop<M> {
-    fn run(mut self, deliveries: &Receiver<ApplyMsg>, stopped: &Receiver<Infallible>) {
+    fn run(
+        mut self,
+        deliveries: &Receiver<ApplyMsg>,
+        stopped: &Receiver<Infallible>,
+        mut reads: Reads<M>,
+    ) {
         loop {
+            reads.answer(&mut self.replica);
             let message = select! {
                 recv(deliveries) -> message => message,
                 recv(stopped) -> _ => return,
+                recv(reads.arrivals) -> read => {
+                    reads.waiting.extend(read);
+                    continue;
+                },
             };
             match message {
+                Ok(ApplyMsg::Command { index, command, .. }) if command.is_empty() => {
+                    self.replica.skip(index);
+                }
                 Ok(ApplyMsg::Command { index, term, command }) => {
                     let more = !deliveries.is_empty();
                     self.command(EntryId { term, index }, &command, more);
