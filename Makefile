@@ -51,6 +51,12 @@ real-figures: #: measure raftd (needs etcd): make real-figures ONLY="rpc puts fa
 	cargo build --release -p raftd --bins --examples
 	target/release/examples/figures $(ONLY)
 
+real-clients: #: install Redis clients in target/clients, and test raftd with them (needs pip and npm; on Debian, root)
+	command -v redis-cli && command -v promtool || apt-get install --no-install-recommends -y redis-tools prometheus
+	pip install -q --upgrade --target target/clients/python redis
+	npm install -s --prefix target/clients redis ioredis
+	cargo test -p raftd libraries -- --ignored
+
 fuzz: #: feed a million mutated inputs to each parser of raftd
 	FUZZ_INPUTS=1000000 cargo test -p labhost fuzzed
 

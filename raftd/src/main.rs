@@ -1,8 +1,12 @@
-//! The lab's key/value service as a program. `labhost` runs a server, and `labreal` a cluster of them; only this file
+//! The lab's key/value service as a program. `labhost` runs a server, and `labreal` a cluster of them; only this crate
 //! is compiled again when `raft` or `kvraft` changes.
 
 #![expect(clippy::print_stdout, reason = "a program")]
 
+mod remote;
+mod solution;
+
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -10,16 +14,18 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use clap::{Args, Parser, value_parser};
-use labhost::tls::{self, Tls};
-use labhost::{Address, Config, resp};
+use clap::{Args, Parser, Subcommand, value_parser};
+use labhost::extended::Start;
+use labhost::{Address, Config, tls};
 use labreal::trial::{self, Outcome};
 use labreal::{Cluster, Options, page};
 use labrecord::Seed;
 use labstress::real::{Schedule, verdict_line};
 use signal_hook::consts::{SIGINT, SIGTERM};
 
-/// Your Raft and your key/value service, with real processes, sockets and disks. Any Redis client can use it.
+use crate::remote::Server;
+
+/// Your Raft and your key/value service, with real processes, sockets and disks. Redis clients can GET, SET and APPEND.
 #[derive(Parser)]
 #[command(name = "raftd", version)]
 enum Command {
@@ -38,10 +44,17 @@ enum Command {
         page: bool,
     },
     /// Run one server as a TOML file says.
-    Serve { file: PathBuf },
+    ///
+    /// A server without data uses the extensions of Lab 6 if the solution has them. Later it does as it did before.
+    /// All servers of a cluster must do the same.
+    Serve {
+        file: PathBuf,
+        #[command(flatten)]
+        mode: Mode,
+    },
     /// Print the value of a key.
     Get {
-        key: String,
+        key: OsString,
         #[command(flatten)]
         server: Server,
     },
@@ -49,11 +62,18 @@ enum Command {
     Put(Write),
     /// Append to the value of a key.
     Append(Write),
+    /// List, add and remove the servers of a running cluster (needs Lab 6).
+    Member {
+        #[command(subcommand)]
+        action: Member,
+        #[command(flatten)]
+        server: Server,
+    },
     /// Create the certificates for a cluster on several machines.
     Certs {
         /// The folder to write.
         folder: PathBuf,
-        /// The IP address or name of each server, in order.
+        /// The IP address or name of each server, in order. List further hosts for servers that may be added later.
         #[arg(required = true)]
         hosts: Vec<String>,
     },
@@ -100,33 +120,60 @@ impl Size {
 
 #[derive(Args)]
 struct Write {
-    key: String,
-    value: String,
+    key: OsString,
+    value: OsString,
     #[command(flatten)]
     server: Server,
 }
 
 #[derive(Args)]
-struct Server {
-    /// The host name or IP address of any server, and its port for clients.
-    #[arg(long, default_value = "127.0.0.1:6380")]
-    server: Address,
-    /// The folder that `raftd certs` has written, if the cluster uses it.
+#[group(multiple = false)]
+struct Mode {
+    /// Use the extensions of Lab 6 from now on. Restart each server of an older cluster with this; it cannot be undone.
     #[arg(long)]
-    certs: Option<PathBuf>,
+    extensions: bool,
+    /// Begin without the extensions, like the servers of an older cluster.
+    #[arg(long)]
+    no_extensions: bool,
+    /// Begin as a new server, which waits for `raftd member add`.
+    #[arg(long)]
+    join: bool,
 }
 
-impl Server {
-    fn call(&self, command: &[&str]) -> Result<()> {
-        let tls = self.certs.as_ref().map(|certs| Tls::load(certs, "client")).transpose()?;
-        let tls = tls.as_ref().map(|tls| (tls, tls::ANY_SERVER));
-        let mut connection = self
-            .server
-            .connect(tls, Duration::from_secs(30))
-            .with_context(|| format!("cannot connect to {}", self.server))?;
-        let reply = resp::call(&mut connection, command);
-        println!("{}", reply.context("no result; the command may still take effect")?);
-        Ok(())
+impl Mode {
+    fn start(&self) -> Start {
+        match self {
+            Mode { extensions: true, .. } => Start::Extended,
+            Mode { no_extensions: true, .. } => Start::Plain,
+            Mode { join: true, .. } => Start::Join,
+            _ => Start::AsBefore,
+        }
+    }
+}
+
+#[derive(Subcommand)]
+enum Member {
+    /// Print the members, as the leader knows them.
+    List,
+    /// Add a server that runs with `--join`. It votes once it has caught up.
+    Add {
+        /// Its `me`, which no server of this cluster has had before.
+        number: usize,
+        /// Where it listens for other servers.
+        address: Address,
+    },
+    /// Remove a server, which may be down. It does not stop by itself.
+    Remove { number: usize },
+}
+
+impl Member {
+    fn words(&self) -> Vec<OsString> {
+        let line = match self {
+            Member::List => "MEMBER LIST".to_owned(),
+            Member::Add { number, address } => format!("MEMBER ADD {number} {address}"),
+            Member::Remove { number } => format!("MEMBER REMOVE {number}"),
+        };
+        line.split(' ').map(OsString::from).collect()
     }
 }
 
@@ -143,12 +190,16 @@ fn run(command: Command) -> Result<ExitCode> {
             let (port, proxies) = ((port != 0).then_some(port), page || port == 0);
             cluster(Options { port, proxies, checked: false, ..size.options(data)? }, page)?;
         }
-        Command::Serve { file } => {
-            labhost::serve(labsystem::SYSTEM, Config::read_with_names(&file)?)?;
+        Command::Serve { file, mode } => {
+            let config = Config::read_with_names(&file)?;
+            labhost::serve_with(labsystem::SYSTEM, solution::lab6(), config, mode.start())?;
         }
-        Command::Get { key, server } => server.call(&["GET", &key])?,
-        Command::Put(Write { key, value, server }) => server.call(&["SET", &key, &value])?,
-        Command::Append(Write { key, value, server }) => server.call(&["APPEND", &key, &value])?,
+        Command::Get { key, server } => server.call(&["GET".into(), key])?,
+        Command::Put(Write { key, value, server }) => server.call(&["SET".into(), key, value])?,
+        Command::Append(Write { key, value, server }) => {
+            server.call(&["APPEND".into(), key, value])?
+        }
+        Command::Member { action, server } => server.call(&action.words())?,
         Command::Certs { folder, hosts } => tls::make_certs(&folder, &hosts)?,
         Command::Test { size, data, name, seed, json } => {
             return test(&size.options(data)?, &name, seed, json);

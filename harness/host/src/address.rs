@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
 
 use crate::net::{self, Connection};
+use crate::socket::GiveUp;
 use crate::tls::Tls;
 
 /// An address such as `10.0.0.1:6480`, `[::1]:6480` or `s0.example.org:6480`.
@@ -36,11 +37,21 @@ impl Address {
     /// Like [`net::connect`], with the first of the IP addresses that answers. Without TLS, it refuses any but
     /// loopback addresses, because a name may have moved since it was checked.
     pub fn connect(&self, tls: Option<(&Tls, &str)>, timeout: Duration) -> io::Result<Connection> {
+        self.connect_unless(tls, timeout, None)
+    }
+
+    /// Like [`connect`](Self::connect), but stops waiting when `give_up` says so.
+    pub(crate) fn connect_unless(
+        &self,
+        tls: Option<(&Tls, &str)>,
+        timeout: Duration,
+        give_up: Option<&GiveUp>,
+    ) -> io::Result<Connection> {
         let invalid = |error| io::Error::new(io::ErrorKind::InvalidData, format!("{error:#}"));
         let mut failure = io::Error::from(io::ErrorKind::AddrNotAvailable);
         for address in self.look_up().map_err(invalid)? {
             net::ensure_protected(address, tls.map(|(tls, _)| tls)).map_err(invalid)?;
-            match net::connect(address, tls, timeout) {
+            match net::connect_unless(address, tls, timeout, give_up) {
                 Ok(connection) => return Ok(connection),
                 // A bad certificate says more than a refused connection at the next address.
                 Err(_) if failure.kind() == io::ErrorKind::InvalidData => {}

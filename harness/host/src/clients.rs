@@ -1,137 +1,332 @@
-//! Executes the commands of clients. Each connection gets one of the lab's clerks, which finds the leader.
+//! The connection of a client: reads the commands that have arrived, executes them in order, and sends the replies.
 
-use std::io::{self, ErrorKind};
+use std::io::{self, BufRead as _, ErrorKind};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::{Duration, Instant};
 
-use labrpc::ClientEnd;
-use parking_lot::{Mutex, RwLock};
-use raftapi::Persister;
-use raftapi::harness::Disk as _;
-use raftapi::harness::system::{Clerk, RaftServer, System};
+use parking_lot::RwLock;
 
+use crate::budget::{Budget, Share};
+use crate::caller::{self, Left};
+use crate::command::Command;
+use crate::executor::{Executor, Op};
+use crate::metrics::Metrics;
 use crate::net::Connection;
-use crate::resp::{self, Reply};
-use crate::{Status, http};
+use crate::resp::{self, MAX_COMMAND, Protocol, Reply};
+use crate::socket::Backlog;
+
+/// A command with more bytes than this is large. It stays in the network until there is room for it.
+const SMALL: usize = 64 << 10;
+
+/// How many large commands a server holds at a time, including those in flight.
+const LARGE_COMMANDS: usize = 8;
+
+/// The time in which a large command must arrive once there is room, since others may wait for that room.
+const ARRIVAL: Duration = Duration::from_secs(30);
+
+const NO_TRANSACTIONS: &str =
+    "transactions need the extensions of Lab 6; no command is executed until EXEC or DISCARD";
+const NO_MEMBERS: &str =
+    "this server runs without the membership changes of Lab 6: see `raftd serve --help`";
 
 pub(crate) struct Clients {
-    pub(crate) system: System,
-    pub(crate) ends: Vec<ClientEnd>,
-    pub(crate) raft: Arc<dyn RaftServer>,
-    pub(crate) disk: Arc<Persister>,
-    pub(crate) idle_limit: Duration,
-    /// The clerks of closed connections. They are reused, because servers remember every clerk.
-    pub(crate) spare: Mutex<Vec<Box<dyn Clerk>>>,
-    pub(crate) commands: AtomicU64,
+    pub(crate) executor: Arc<Executor>,
+    pub(crate) metrics: Arc<Metrics>,
+    has_membership: bool,
+    idle_limit: Duration,
+    large_commands: Budget,
+    connections: AtomicUsize,
     /// Shared by the commands in progress. A server that stops locks it exclusively.
     pub(crate) open: RwLock<()>,
 }
 
 impl Clients {
-    pub(crate) fn serve(&self, connection: &mut Connection) -> io::Result<()> {
-        // Otherwise a client that vanishes would keep its thread and its clerk forever.
-        connection.get_mut().socket().set_idle_limit(Some(self.idle_limit))?;
-        let spare = self.spare.lock().pop();
-        let mut clerk = spare.unwrap_or_else(|| (self.system.clerk)(self.ends.clone()));
-        let result = self.converse(connection, &mut *clerk);
-        self.spare.lock().push(clerk);
-        if let Err(error) = &result
-            && error.kind() == ErrorKind::InvalidData
-        {
-            connection
-                .get_mut()
-                .send(&Reply::Error(format!("Protocol error: {error}")).encode())?;
+    pub(crate) fn new(
+        executor: Arc<Executor>,
+        metrics: Arc<Metrics>,
+        has_membership: bool,
+        idle_limit: Duration,
+    ) -> Clients {
+        Clients {
+            executor,
+            metrics,
+            has_membership,
+            idle_limit,
+            large_commands: Budget::new(LARGE_COMMANDS),
+            connections: AtomicUsize::new(0),
+            open: RwLock::default(),
         }
-        result
     }
 
-    fn converse(&self, connection: &mut Connection, clerk: &mut dyn Clerk) -> io::Result<()> {
+    pub(crate) fn serve(&self, connection: &mut Connection) -> io::Result<()> {
+        let socket = connection.get_mut().socket();
+        // Otherwise a client that vanishes would keep its thread forever.
+        socket.set_idle_limit(Some(self.idle_limit))?;
+        let mut session = Session {
+            clients: self,
+            backlog: socket.keep_backlog()?,
+            connection,
+            id: self.connections.fetch_add(1, Relaxed) + 1,
+            name: String::new(),
+            protocol: Protocol::default(),
+            transaction: None,
+            room: None,
+            output: Vec::new(),
+        };
+        let result = session.converse();
+        let last_words = match &result {
+            Err(error) if error.kind() == ErrorKind::InvalidData => {
+                format!("Protocol error: {error}")
+            }
+            Err(error) if error.kind() == ErrorKind::ConnectionAborted => error.to_string(),
+            _ => return result,
+        };
+        // A client that does not read must not hold the thread for long.
+        session.connection.get_mut().socket().set_idle_limit(Some(Duration::from_secs(1)))?;
+        let _ = session.reply(&Reply::error(last_words)).and_then(|()| session.flush());
+        let _ = session.connection.get_mut().socket().linger();
+        result
+    }
+}
+
+impl From<Left> for io::Error {
+    fn from(Left: Left) -> io::Error {
+        let reason = "the connection was closed while a command waited; it may still take effect";
+        io::Error::new(ErrorKind::ConnectionAborted, reason)
+    }
+}
+
+/// The commands between `MULTI` and `EXEC`.
+#[derive(Default)]
+struct Transaction {
+    ops: Vec<Op>,
+    /// For each command its reply, or `None` if that comes from the next of `ops`.
+    replies: Vec<Option<Reply>>,
+    bytes: usize,
+    /// A command was refused, so none is executed.
+    has_failed: bool,
+}
+
+struct Session<'a> {
+    clients: &'a Clients,
+    connection: &'a mut Connection,
+    backlog: Arc<Backlog>,
+    id: usize,
+    name: String,
+    protocol: Protocol,
+    transaction: Option<Transaction>,
+    /// The room of a large command, until its reply is sent.
+    room: Option<Share<'a>>,
+    /// Replies that are not sent yet.
+    output: Vec<u8>,
+}
+
+impl Session<'_> {
+    fn converse(&mut self) -> io::Result<()> {
         loop {
-            let command = resp::read_command(connection, resp::MAX_COMMAND)?;
-            let words: Vec<String> = command.into_iter().map(to_text).collect();
-            let Some((name, arguments)) = words.split_first() else { continue };
-            let name = name.to_ascii_lowercase();
-            let _open = self.open.read();
-            self.commands.fetch_add(1, Relaxed);
-            connection.get_mut().send(&self.execute(clerk, &name, arguments).encode())?;
-            // Otherwise the commands of a transaction that was refused would be executed one by one.
-            if name == "quit" || name == "multi" {
+            let commands = self.read_commands()?;
+            let quits = commands.iter().any(|command| matches!(command, Command::Quit));
+            let open = self.clients.open.read();
+            let backlog = Arc::clone(&self.backlog);
+            caller::on_behalf(&backlog, || self.execute_all(commands))??;
+            self.flush()?;
+            drop(open);
+            if quits {
                 return Ok(());
             }
         }
     }
 
-    fn execute(&self, clerk: &mut dyn Clerk, name: &str, arguments: &[String]) -> Reply {
-        match (name, arguments) {
-            ("get", [key]) => match clerk.get(key) {
-                value if value.is_empty() => Reply::Nil,
-                value => Reply::Bulk(to_bytes(value)),
+    /// Waits for a command, and returns it with those that have arrived behind it.
+    fn read_commands(&mut self) -> io::Result<Vec<Command>> {
+        let (clients, backlog) = (self.clients, &self.backlog);
+        let mut room = None;
+        let first = resp::read_command(self.connection, MAX_COMMAND, |connection, bytes| {
+            if bytes > SMALL && room.is_none() {
+                room = Some(caller::on_behalf(backlog, || clients.large_commands.take(1))?);
+                connection.get_mut().socket().set_deadline(Instant::now() + ARRIVAL);
+            }
+            Ok(())
+        })?;
+        if room.is_some() {
+            self.connection.get_mut().socket().set_idle_limit(Some(clients.idle_limit))?;
+            self.room = room;
+        }
+
+        let mut commands = Vec::from_iter(Command::parse(first));
+        loop {
+            let mut rest = self.connection.buffer();
+            let size = rest.len();
+            let has_arrived = |_: &mut &[u8], bytes| match bytes <= size {
+                true => Ok(()),
+                false => Err(ErrorKind::UnexpectedEof.into()),
+            };
+            // What is incomplete or malformed here is read again, after these commands are answered.
+            let Ok(request) = resp::read_command(&mut rest, MAX_COMMAND, has_arrived) else {
+                return Ok(commands);
+            };
+            let used = size - rest.len();
+            self.connection.consume(used);
+            commands.extend(Command::parse(request));
+        }
+    }
+
+    /// Executes commands up to the first `QUIT`. Consecutive writes are one batch, and so share a save.
+    fn execute_all(&mut self, commands: Vec<Command>) -> io::Result<()> {
+        let mut writes = Vec::new();
+        let mut read_index = None;
+        for command in commands {
+            self.clients.metrics.commands.fetch_add(1, Relaxed);
+            let command = match command {
+                Command::Op(op @ (Op::Put { .. } | Op::Append { .. }))
+                    if self.transaction.is_none() =>
+                {
+                    writes.push(op);
+                    read_index = None;
+                    if !self.clients.executor.has_batches() {
+                        self.write(&mut writes)?;
+                    }
+                    continue;
+                }
+                other => other,
+            };
+            self.write(&mut writes)?;
+            let reply = match command {
+                Command::Quit => return self.reply(&Reply::OK),
+                Command::Op(Op::Get { key }) if self.transaction.is_none() => {
+                    self.clients.executor.get(key, &mut read_index)
+                }
+                command => {
+                    read_index = None;
+                    self.execute(command)
+                }
+            };
+            self.reply(&reply)?;
+        }
+        self.write(&mut writes)
+    }
+
+    fn write(&mut self, writes: &mut Vec<Op>) -> io::Result<()> {
+        if writes.is_empty() {
+            return Ok(());
+        }
+        let replies = self.clients.executor.execute(std::mem::take(writes));
+        replies.iter().try_for_each(|reply| self.reply(reply))?;
+        // Without batches a long pipeline takes a while, and its client may have a timeout for each reply.
+        if self.clients.executor.has_batches() { Ok(()) } else { self.flush() }
+    }
+
+    fn execute(&mut self, command: Command) -> Reply {
+        let executor = &self.clients.executor;
+        if let Some(mut transaction) = self.transaction.take() {
+            return match command {
+                Command::Exec => transaction.execute(executor),
+                Command::Discard => Reply::OK,
+                command => {
+                    let reply = transaction.queue(command, executor);
+                    self.transaction = Some(transaction);
+                    reply
+                }
+            };
+        }
+        match command {
+            Command::Op(op) => executor.execute(vec![op]).remove(0),
+            Command::Constant(reply) | Command::Refused(reply) => reply,
+            Command::Hello { protocol, name } => self.hello(protocol, name),
+            Command::SetName(name) => {
+                self.name = name;
+                Reply::OK
+            }
+            Command::GetName if self.name.is_empty() => Reply::Nil,
+            Command::GetName => Reply::Bulk(resp::to_bytes(self.name.clone())),
+            Command::Id => Reply::Integer(self.id),
+            Command::Info => Reply::Bulk(self.clients.metrics.info().into()),
+            Command::Multi => {
+                // Some clients cannot cope with an error here, so the commands that follow get it.
+                let has_failed = !executor.has_batches();
+                self.transaction = Some(Transaction { has_failed, ..Transaction::default() });
+                Reply::OK
+            }
+            Command::Exec => Reply::error("EXEC without MULTI"),
+            Command::Discard => Reply::error("DISCARD without MULTI"),
+            Command::Member(_) if !self.clients.has_membership => Reply::error(NO_MEMBERS),
+            Command::Member(request) => match request.pursue(&executor.ends) {
+                Ok(list) => Reply::Bulk(list.into()),
+                Err(reason) => Reply::error(reason),
             },
-            ("set", [key, value]) => {
-                clerk.put(key, value);
-                Reply::Simple("OK")
-            }
-            ("append", [key, value]) => {
-                clerk.append(key, value);
-                // The lab's append returns nothing, so this length may include later writes.
-                Reply::Integer(clerk.get(key).chars().count())
-            }
-            ("ping", []) => Reply::Simple("PONG"),
-            ("ping", [text]) => Reply::Bulk(to_bytes(text.clone())),
-            ("info", _) => {
-                let lines = self.figures().map(|(name, value)| format!("{name}:{value}\r\n"));
-                Reply::Bulk(format!("# Raft\r\n{}", lines.concat()).into())
-            }
-            ("quit", _) => Reply::Simple("OK"),
-            ("multi", _) => Reply::Error("transactions are not supported".to_owned()),
-            ("set", [_, _, ..]) => Reply::Error("syntax error: SET has no options here".to_owned()),
-            ("get" | "set" | "append" | "ping", _) => {
-                Reply::Error(format!("wrong number of arguments for '{name}' command"))
-            }
-            _ => {
-                let name: String = name.escape_default().take(64).collect();
-                Reply::Error(format!("unknown command '{name}'"))
-            }
+            Command::Quit => Reply::OK,
         }
     }
 
-    fn figures(&self) -> [(&'static str, u64); 8] {
-        let status = Status::of(&*self.raft);
-        [
-            ("term", status.term),
-            ("is_leader", status.leads.into()),
-            ("commit_index", status.commit),
-            ("last_index", status.last),
-            ("raft_state_bytes", self.disk.raft_state_size() as u64),
-            ("snapshot_bytes", self.disk.snapshot_size() as u64),
-            ("saves_total", self.disk.saves()),
-            ("commands_total", self.commands.load(Relaxed)),
-        ]
-    }
-
-    /// Answers a request of Prometheus.
-    pub(crate) fn serve_metrics(&self, connection: &mut Connection) -> io::Result<()> {
-        if http::request(connection)? != "GET /metrics" {
-            return http::respond(connection, "404 Not Found", "plain", Some("try /metrics\n"));
+    fn hello(&mut self, protocol: Option<Protocol>, name: Option<String>) -> Reply {
+        self.protocol = protocol.unwrap_or(self.protocol);
+        if let Some(name) = name {
+            self.name = name;
         }
-        let lines = self.figures().map(|(name, value)| {
-            let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
-            format!("# TYPE raftd_{name} {kind}\nraftd_{name} {value}\n")
-        });
-        http::respond(connection, "200 OK", "plain; version=0.0.4", Some(&lines.concat()))
+        let text = |text: &str| Reply::Bulk(text.into());
+        Reply::Map(vec![
+            ("server", text("raftd")),
+            ("version", text(env!("CARGO_PKG_VERSION"))),
+            ("proto", Reply::Integer(if self.protocol == Protocol::Resp2 { 2 } else { 3 })),
+            ("id", Reply::Integer(self.id)),
+            ("mode", text("standalone")),
+            ("role", text("master")), // every server takes writes
+            ("modules", Reply::Array(Vec::new())),
+        ])
+    }
+
+    fn reply(&mut self, reply: &Reply) -> io::Result<()> {
+        reply.encode(self.protocol, &mut self.output);
+        if self.output.len() > SMALL { self.flush() } else { Ok(()) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.room = None; // a client that does not read must not keep others waiting
+        self.connection.get_mut().send(&std::mem::take(&mut self.output))
     }
 }
 
-/// Turns each byte into a character: Redis has byte strings, and the lab has text.
-fn to_text(bytes: Vec<u8>) -> String {
-    if bytes.is_ascii() {
-        String::from_utf8(bytes).expect("ASCII is UTF-8")
-    } else {
-        bytes.into_iter().map(char::from).collect()
-    }
-}
+impl Transaction {
+    /// What a queued command takes besides its key and value, roughly.
+    const OVERHEAD: usize = 16;
 
-fn to_bytes(text: String) -> Vec<u8> {
-    if text.is_ascii() { text.into() } else { text.chars().map(|c| c as u8).collect() }
+    fn queue(&mut self, command: Command, executor: &Executor) -> Reply {
+        let (op, reply) = match command {
+            _ if !executor.has_batches() => return Reply::error(NO_TRANSACTIONS),
+            Command::Op(op) => (Some(op), None),
+            Command::Constant(reply) => (None, Some(reply)),
+            Command::Refused(refusal) => return self.fail(refusal),
+            Command::Multi => return Reply::error("MULTI calls can not be nested"),
+            _ => return self.fail(Reply::error("this command is not allowed in a transaction")),
+        };
+        self.bytes += Transaction::OVERHEAD + op.as_ref().map_or(0, Op::size);
+        if let Some(Reply::Bulk(echo)) = &reply {
+            self.bytes += echo.len();
+        }
+        if self.bytes > MAX_COMMAND {
+            let limit = MAX_COMMAND >> 20;
+            return self.fail(Reply::error(format!("a transaction may have at most {limit} MiB")));
+        }
+        self.ops.extend(op);
+        self.replies.push(reply);
+        Reply::Simple("QUEUED")
+    }
+
+    fn fail(&mut self, refusal: Reply) -> Reply {
+        self.has_failed = true;
+        refusal
+    }
+
+    fn execute(self, executor: &Executor) -> Reply {
+        if self.has_failed {
+            let reason =
+                if executor.has_batches() { "of previous errors" } else { NO_TRANSACTIONS };
+            return Reply::Error(format!("EXECABORT Transaction discarded because {reason}"));
+        }
+        let results = if self.ops.is_empty() { Vec::new() } else { executor.execute(self.ops) };
+        let mut results = results.into_iter();
+        let replies = self.replies.into_iter().filter_map(|reply| reply.or_else(|| results.next()));
+        Reply::Array(replies.collect())
+    }
 }

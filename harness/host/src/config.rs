@@ -36,6 +36,7 @@ pub struct Config<A = SocketAddr> {
     /// The folder that `raftd certs` has written. Without it, all addresses must be loopback addresses.
     pub certs: Option<PathBuf>,
     /// The limit of the saved Raft state in bytes; 0 for no snapshots. Default: [`Config::MAX_RAFT_STATE`].
+    /// A part of the snapshot's size is added to it, so that large snapshots are rare.
     pub max_raft_state: Option<usize>,
     /// How long a call waits for a silent server, in milliseconds. Default: 2,000.
     pub call_timeout_ms: Option<NonZeroU64>,
@@ -53,7 +54,7 @@ pub struct Config<A = SocketAddr> {
 }
 
 impl Config {
-    /// The default limit of the Raft state. It is small, because a Raft passes its whole log to every save.
+    /// The default limit of the Raft state. It is small, because most Rafts pass their whole log to every save.
     pub const MAX_RAFT_STATE: usize = 256 << 10;
 
     /// Reads and checks a file in which all servers have IP addresses.

@@ -4,23 +4,41 @@
 //!  length of the body: u32 │ number: u64 │ CRC-32 of everything else: u32 │ body        (little-endian)
 //! ```
 
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind, Read, Write};
 
 /// The size of a frame with an empty body.
 pub const HEADER: usize = 16;
 
+/// Up to this size, a copy of a frame costs less than further system calls.
+const SMALL: usize = 64 << 10;
+
 /// Encodes a frame whose body is the concatenation of `parts`. Fails if that has 4 GiB or more.
 pub fn encode(number: u64, parts: &[&[u8]]) -> io::Result<Vec<u8>> {
-    let length: usize = parts.iter().map(|part| part.len()).sum();
-    let short = u32::try_from(length).map_err(|_| invalid("a frame must be smaller than 4 GiB"))?;
-    let mut frame = Vec::with_capacity(HEADER + length);
-    frame.extend_from_slice(&short.to_le_bytes());
-    frame.extend_from_slice(&number.to_le_bytes());
-    frame.extend_from_slice(&checksum(&frame, parts));
-    for part in parts {
-        frame.extend_from_slice(part);
+    let header = header(number, parts)?;
+    Ok([&[header.as_slice()], parts].concat().concat())
+}
+
+/// Writes and flushes what [`encode`] returns, without a copy of a large body.
+pub(crate) fn send(to: &mut impl Write, number: u64, parts: &[&[u8]]) -> io::Result<()> {
+    if parts.iter().all(|part| part.len() <= SMALL) {
+        to.write_all(&encode(number, parts)?)?;
+    } else {
+        to.write_all(&header(number, parts)?)?;
+        parts.iter().try_for_each(|part| to.write_all(part))?;
     }
-    Ok(frame)
+    to.flush()
+}
+
+/// Returns the bytes of a frame before its body.
+pub(crate) fn header(number: u64, parts: &[&[u8]]) -> io::Result<Vec<u8>> {
+    let length: usize = parts.iter().map(|part| part.len()).sum();
+    let length =
+        u32::try_from(length).map_err(|_| invalid("a frame must be smaller than 4 GiB"))?;
+    let mut header = Vec::with_capacity(HEADER);
+    header.extend_from_slice(&length.to_le_bytes());
+    header.extend_from_slice(&number.to_le_bytes());
+    header.extend_from_slice(&checksum(&header, parts));
+    Ok(header)
 }
 
 /// Reads a frame into `body`, and returns its number. Allocates at most `limit` bytes.

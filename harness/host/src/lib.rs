@@ -12,20 +12,30 @@
 //! - [`wire`] carries labrpc's calls in [`frame`]s, over the connections of [`net`], with or without [`tls`].
 //! - [`disk`] makes saves durable.
 //! - [`resp`] is the protocol of clients, and [`http`] that of metrics.
+//! - [`extended`] is what a solution with Lab 6 adds: reads outside the log, batches, and changes of membership.
 //! - Out of scope: starting processes and injecting faults (`labreal`).
 
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
 
 mod address;
+mod budget;
+mod caller;
 mod clients;
+mod command;
 mod config;
 pub mod disk;
+mod executor;
+pub mod extended;
 pub mod frame;
 #[cfg(test)]
 mod fuzz;
 pub mod http;
+mod identity;
 mod log;
+mod members;
+mod metrics;
 pub mod net;
+mod peers;
 pub mod resp;
 mod server;
 mod socket;
@@ -35,5 +45,5 @@ pub mod wire;
 
 pub use address::Address;
 pub use config::Config;
-pub use server::serve;
+pub use server::{serve, serve_with};
 pub use status::{Event, Status};

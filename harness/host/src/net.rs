@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 
 use crate::log::Complaints;
+use crate::socket::GiveUp;
 pub use crate::socket::Socket;
 use crate::tls::Tls;
 
@@ -16,6 +17,12 @@ const MAX_CONNECTIONS: usize = 2048;
 
 /// The total time allowed for a handshake, which ends when the handler calls [`Socket::set_idle_limit`].
 const HANDSHAKE: Duration = Duration::from_secs(10);
+
+/// The time for the first attempt to connect of a caller that may give up.
+const ATTEMPT: Duration = Duration::from_millis(50);
+
+/// How many bytes a server reads at a time. The writes of a pipeline that are read together share a save.
+const READ_BUFFER: usize = 64 << 10;
 
 /// A socket, with or without encryption.
 pub trait Stream: Read + Write + Send {
@@ -50,7 +57,28 @@ pub fn connect(
     tls: Option<(&Tls, &str)>,
     timeout: Duration,
 ) -> io::Result<Connection> {
-    let socket = Socket::new(TcpStream::connect_timeout(&address, timeout)?, timeout, None)?;
+    connect_unless(address, tls, timeout, None)
+}
+
+/// Like [`connect`], but stops waiting when `give_up` says so.
+pub(crate) fn connect_unless(
+    address: SocketAddr,
+    tls: Option<(&Tls, &str)>,
+    timeout: Duration,
+    give_up: Option<&GiveUp>,
+) -> io::Result<Connection> {
+    let began = Instant::now();
+    // An attempt cannot be interrupted, so there are several, each a little longer.
+    let mut attempt = if give_up.is_some() { ATTEMPT.min(timeout) } else { timeout };
+    let goes_on = || began.elapsed() < timeout && give_up.is_some_and(|give_up| !give_up());
+    let tcp = loop {
+        match TcpStream::connect_timeout(&address, attempt) {
+            Err(error) if error.kind() == ErrorKind::TimedOut && goes_on() => attempt += ATTEMPT,
+            result => break result?,
+        }
+    };
+    let mut socket = Socket::new(tcp, timeout, None)?;
+    socket.set_patience(timeout, give_up)?;
     Ok(BufReader::new(match tls {
         Some((tls, name)) => tls.connect(socket, name)?,
         None => Box::new(socket),
@@ -64,10 +92,11 @@ pub(crate) fn accept(
     limit: Duration,
 ) -> io::Result<Connection> {
     let socket = Socket::new(socket, limit, Some(Instant::now() + limit))?;
-    Ok(BufReader::new(match tls {
+    let stream = match tls {
         Some(tls) => tls.accept(socket)?,
         None => Box::new(socket),
-    }))
+    };
+    Ok(BufReader::with_capacity(READ_BUFFER, stream))
 }
 
 /// Fails if traffic to or from this address could leave the machine unprotected.
@@ -88,7 +117,19 @@ pub fn listen(
     spawn: fn(Box<dyn FnOnce() + Send>),
     serve: impl Fn(&mut Connection) -> io::Result<()> + Send + Sync + 'static,
 ) -> Result<SocketAddr> {
+    listen_or_refuse(address, tls, spawn, b"", serve)
+}
+
+/// Like [`listen`], but a caller without TLS gets `refusal` if there are too many connections.
+pub(crate) fn listen_or_refuse(
+    address: SocketAddr,
+    tls: Option<Tls>,
+    spawn: fn(Box<dyn FnOnce() + Send>),
+    refusal: &'static [u8],
+    serve: impl Fn(&mut Connection) -> io::Result<()> + Send + Sync + 'static,
+) -> Result<SocketAddr> {
     ensure_protected(address, tls.as_ref())?;
+    let refusal = if tls.is_some() { b"" } else { refusal };
     let listener =
         TcpListener::bind(address).with_context(|| format!("cannot listen on {address}"))?;
     let address = listener.local_addr()?;
@@ -96,7 +137,8 @@ pub fn listen(
     let complaints = Arc::new(Complaints::default());
     let accept = move || loop {
         match listener.accept() {
-            Ok(_) if Arc::strong_count(&handle) > MAX_CONNECTIONS => {
+            Ok((mut socket, _)) if Arc::strong_count(&handle) > MAX_CONNECTIONS => {
+                let _ = socket.write_all(refusal); // a new socket has room for it
                 complaints.log(format!("refuses more than {MAX_CONNECTIONS} connections"));
             }
             Ok((socket, from)) => {

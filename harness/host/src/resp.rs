@@ -1,6 +1,8 @@
-//! The protocol of Redis clients, RESP2, as far as strings need it.
+//! The protocol of Redis clients, RESP2 and RESP3, as far as strings need it.
 
-use std::io::{self, BufRead, ErrorKind, Read as _};
+mod inline;
+
+use std::io::{self, BufRead, ErrorKind, Read as _, Write as _};
 
 use crate::frame::invalid;
 use crate::net::Connection;
@@ -8,53 +10,128 @@ use crate::net::Connection;
 /// The limit of all arguments of a command together, in bytes.
 pub(crate) const MAX_COMMAND: usize = 4 << 20;
 const MAX_ARGUMENTS: usize = 1024;
-const MAX_LINE: u64 = 8192;
 
+/// The limits of Redis. Within them, a command that is too large is skipped and refused; beyond, the connection ends.
+const MAX_LINE: u64 = 64 << 10;
+const MAX_BULK: usize = 512 << 20;
+const MAX_ARRAY: usize = 1 << 20;
+
+/// The version of the protocol, which a client chooses with `HELLO`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Protocol {
+    #[default]
+    Resp2,
+    Resp3,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Reply {
     Simple(&'static str),
+    /// Its first word is the kind of error, such as `ERR`.
     Error(String),
     Integer(usize),
     Bulk(Vec<u8>),
     Nil,
+    Array(Vec<Reply>),
+    Map(Vec<(&'static str, Reply)>),
 }
 
 impl Reply {
-    pub(crate) fn encode(&self) -> Vec<u8> {
+    pub(crate) const OK: Reply = Reply::Simple("OK");
+
+    pub(crate) fn error(text: impl std::fmt::Display) -> Reply {
+        Reply::Error(format!("ERR {text}"))
+    }
+
+    pub(crate) fn encode(&self, protocol: Protocol, to: &mut Vec<u8>) {
+        // Writing to a vector cannot fail.
+        let _ = match self {
+            Reply::Simple(text) => write!(to, "+{text}\r\n"),
+            Reply::Error(text) => write!(to, "-{}\r\n", text.replace(['\r', '\n'], " ")),
+            Reply::Integer(number) => write!(to, ":{number}\r\n"),
+            Reply::Bulk(bytes) => return bulk(bytes, to),
+            Reply::Nil if protocol == Protocol::Resp2 => write!(to, "$-1\r\n"),
+            Reply::Nil => write!(to, "_\r\n"),
+            Reply::Array(items) => write!(to, "*{}\r\n", items.len()),
+            Reply::Map(pairs) if protocol == Protocol::Resp2 => {
+                write!(to, "*{}\r\n", 2 * pairs.len())
+            }
+            Reply::Map(pairs) => write!(to, "%{}\r\n", pairs.len()),
+        };
         match self {
-            Reply::Simple(text) => format!("+{text}\r\n").into(),
-            Reply::Error(text) => format!("-ERR {text}\r\n").into(),
-            Reply::Integer(number) => format!(":{number}\r\n").into(),
-            Reply::Bulk(bytes) => bulk(bytes),
-            Reply::Nil => b"$-1\r\n".into(),
+            Reply::Array(items) => items.iter().for_each(|item| item.encode(protocol, to)),
+            Reply::Map(pairs) => {
+                for (name, value) in pairs {
+                    bulk(name.as_bytes(), to);
+                    value.encode(protocol, to);
+                }
+            }
+            _ => {}
         }
     }
 }
 
-fn bulk(bytes: &[u8]) -> Vec<u8> {
-    [format!("${}\r\n", bytes.len()).as_bytes(), bytes, b"\r\n"].concat()
+fn bulk(bytes: &[u8], to: &mut Vec<u8>) {
+    to.reserve(bytes.len() + 16);
+    let _ = write!(to, "${}\r\n", bytes.len());
+    to.extend_from_slice(bytes);
+    to.extend_from_slice(b"\r\n");
+}
+
+/// What a client has sent.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Request {
+    /// The name of a command and its arguments. An empty line or array has no words, and gets no reply.
+    Words(Vec<Vec<u8>>),
+    /// A command that was skipped, because it has too many bytes or arguments.
+    TooLarge,
 }
 
 /// Reads a command: an array of strings with at most `limit` bytes in all, or words on a line.
-pub(crate) fn read_command(from: &mut impl BufRead, mut limit: usize) -> io::Result<Vec<Vec<u8>>> {
-    let line = read_line(from)?;
-    let Some(count) = line.strip_prefix('*') else {
+///
+/// Before it reads a string, it calls `admit` with the bytes of the command up to the end of that string.
+pub(crate) fn read_command<R: BufRead>(
+    from: &mut R,
+    limit: usize,
+    mut admit: impl FnMut(&mut R, usize) -> io::Result<()>,
+) -> io::Result<Request> {
+    let line = read_bytes_line(from)?;
+    let Some(count) = line.strip_prefix(b"*") else {
+        let words = inline::split(&line).ok_or_else(|| invalid("unbalanced quotes in request"))?;
         // Otherwise, any web page could have a browser post commands to this port.
-        if line.contains(" HTTP/") {
+        let is_http = |name: &Vec<u8>| {
+            name.eq_ignore_ascii_case(b"post") || name.eq_ignore_ascii_case(b"host:")
+        };
+        if words.first().is_some_and(is_http) {
             return Err(invalid("this port does not speak HTTP"));
         }
-        return Ok(line.split_whitespace().map(Vec::from).collect());
+        return Ok(Request::Words(words));
     };
-    let argument = |_| {
-        let line = read_line(from)?;
-        let size = length(line.strip_prefix('$').ok_or_else(|| invalid("expected '$'"))?, limit)?;
-        limit -= size;
-        read_bulk(from, size)
+    let count = match count.strip_prefix(b"-") {
+        Some(negative) => length(negative, usize::MAX).map(|_| 0)?,
+        None => length(count, MAX_ARRAY)?,
     };
-    (0..length(count, MAX_ARGUMENTS)?).map(argument).collect()
+    let mut words = Vec::new();
+    let mut bytes = 0_usize;
+    for _ in 0..count {
+        let line = read_bytes_line(from)?;
+        let size =
+            length(line.strip_prefix(b"$").ok_or_else(|| invalid("expected '$'"))?, MAX_BULK)?;
+        bytes = bytes.saturating_add(size);
+        if bytes > limit || count > MAX_ARGUMENTS {
+            io::copy(&mut from.by_ref().take(size as u64), &mut io::sink())?;
+            read_bulk(from, 0)?;
+        } else {
+            admit(from, bytes)?;
+            words.push(read_bulk(from, size)?);
+        }
+    }
+    Ok(if words.len() == count { Request::Words(words) } else { Request::TooLarge })
 }
 
-fn length(digits: &str, limit: usize) -> io::Result<usize> {
-    let length = digits.parse().ok().filter(|length| *length <= limit);
+fn length(digits: &[u8], limit: usize) -> io::Result<usize> {
+    let length = str::from_utf8(digits).ok().and_then(|digits| digits.parse().ok());
+    let length = length.filter(|length| *length <= limit);
     length.ok_or_else(|| invalid(format!("expected a length of at most {limit}")))
 }
 
@@ -66,34 +143,69 @@ fn read_bulk(from: &mut impl BufRead, size: usize) -> io::Result<Vec<u8>> {
 }
 
 /// Reads a line of limited length, and returns it without its end.
-pub(crate) fn read_line(from: &mut impl BufRead) -> io::Result<String> {
-    let mut line = String::new();
-    match from.take(MAX_LINE).read_line(&mut line)? as u64 {
-        _ if line.ends_with('\n') => line.truncate(line.trim_end().len()),
-        MAX_LINE => return Err(invalid("a line is too long")),
-        _ => return Err(ErrorKind::UnexpectedEof.into()),
+fn read_bytes_line(from: &mut impl BufRead) -> io::Result<Vec<u8>> {
+    let mut line = Vec::new();
+    let size = from.take(MAX_LINE).read_until(b'\n', &mut line)?;
+    if line.pop_if(|last| *last == b'\n').is_none() {
+        let is_cut = size as u64 == MAX_LINE;
+        return Err(if is_cut {
+            invalid("a line is too long")
+        } else {
+            ErrorKind::UnexpectedEof.into()
+        });
     }
+    line.pop_if(|last| *last == b'\r');
     Ok(line)
+}
+
+/// Like [`read_bytes_line`], for text.
+pub(crate) fn read_line(from: &mut impl BufRead) -> io::Result<String> {
+    String::from_utf8(read_bytes_line(from)?).map_err(invalid)
+}
+
+/// Turns each byte into a character: Redis has byte strings, and the lab has text.
+pub(crate) fn to_text(bytes: Vec<u8>) -> String {
+    if bytes.is_ascii() {
+        String::from_utf8(bytes).expect("ASCII is UTF-8")
+    } else {
+        bytes.into_iter().map(char::from).collect()
+    }
+}
+
+/// The reverse of [`to_text`].
+pub(crate) fn to_bytes(text: String) -> Vec<u8> {
+    if text.is_ascii() { text.into() } else { text.chars().map(|c| c as u8).collect() }
 }
 
 /// Sends a command as a client, and returns the reply as text, which is empty for nil.
 ///
 /// After an error, the command may or may not take effect, and the connection should not be used again.
 pub fn call(connection: &mut Connection, command: &[&str]) -> io::Result<String> {
+    connection.get_mut().send(&encode_command(command))?;
+    match read_reply(connection)? {
+        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        Err(refusal) => Err(invalid(format!("-{refusal}"))),
+    }
+}
+
+/// Encodes a command as a client sends it.
+pub fn encode_command(command: &[impl AsRef<[u8]>]) -> Vec<u8> {
     let mut request = format!("*{}\r\n", command.len()).into_bytes();
     for word in command {
-        request.append(&mut bulk(word.as_bytes()));
+        bulk(word.as_ref(), &mut request);
     }
-    connection.get_mut().send(&request)?;
-    let line = read_line(connection)?;
-    match line.split_at_checked(1) {
-        Some(("+" | ":", text)) => Ok(text.to_owned()),
-        Some(("$", "-1")) => Ok(String::new()),
-        Some(("$", size)) => {
-            let bytes = read_bulk(connection, length(size, crate::wire::MAX_MESSAGE)?)?;
-            Ok(String::from_utf8_lossy(&bytes).into_owned())
-        }
-        _ => Err(invalid(line)),
+    request
+}
+
+/// Reads a reply of RESP2 that is not an array. Returns its bytes, which are empty for nil, or the server's error.
+pub fn read_reply(from: &mut impl BufRead) -> io::Result<Result<Vec<u8>, String>> {
+    let line = read_bytes_line(from)?;
+    match line.as_slice() {
+        [b'+' | b':', text @ ..] => Ok(Ok(text.to_vec())),
+        [b'-', text @ ..] => Ok(Err(String::from_utf8_lossy(text).into_owned())),
+        b"$-1" => Ok(Ok(Vec::new())),
+        [b'$', size @ ..] => read_bulk(from, length(size, crate::wire::MAX_MESSAGE)?).map(Ok),
+        _ => Err(invalid(format!("not a reply: {}", line.escape_ascii()))),
     }
 }
 

@@ -1,24 +1,30 @@
 //! Starts a server, and stops it.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, OnceLock};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use anyhow::{Result, anyhow};
-use labrpc::harness::{Transport, client_end, dispatch};
-use labrpc::{ClientEnd, NoReply, Service};
+use anyhow::{Result, anyhow, ensure};
+use labrpc::Service;
 use labrt::node::Node;
 use labrt::sim::{self, Engine};
-use raftapi::ApplyMsg;
 use raftapi::harness::system::{RaftServer, System};
-use signal_hook::consts::{SIGINT, SIGTERM};
+use raftapi::{ApplyMsg, Persister, Term};
+use raftext::{Extension, Options};
+use signal_hook::consts::{SIGINT, SIGTERM, SIGXFSZ};
 
 use crate::clients::Clients;
+use crate::executor::{Executor, NewClerk};
+use crate::extended::{ExtendedServer, Lab6, Relay, Start, Startup};
+use crate::identity::{self, Identity};
 use crate::log::{self, TOPIC};
+use crate::members::Members;
+use crate::metrics::Metrics;
 use crate::net::{self, spawn_task};
+use crate::peers::{POOL, Peers};
 use crate::tls::Tls;
-use crate::wire::{MAX_MESSAGE, Member, Peer};
+use crate::wire::{MAX_MESSAGE, Member};
 use crate::{Address, Config, Event, Status, disk};
 
 /// How long a server that stops waits for the commands in progress.
@@ -27,10 +33,29 @@ const GRACE: Duration = Duration::from_secs(2);
 /// How many bytes of the message of a panic a supervisor gets.
 const LONGEST_PANIC: usize = 2000;
 
-const POLL: Duration = Duration::from_millis(50);
+/// How long a leader that stops waits for another server to take over.
+const TRANSFER: Duration = Duration::from_secs(1);
+
+/// How often the state of the Raft is looked at.
+const POLL: Duration = Duration::from_millis(25);
+
+const TOO_MANY_CLIENTS: &[u8] = b"-ERR max number of clients reached\r\n";
 
 /// Runs a server until SIGINT or SIGTERM arrives, and then exits the process. Returns only after a failure.
 pub fn serve<A>(system: System, config: Config<A>) -> Result<()>
+where
+    A: Clone + Into<Address> + Send + 'static,
+{
+    serve_with(system, None, config, Start::AsBefore)
+}
+
+/// Like [`serve`], for a solution that may have Lab 6.
+pub fn serve_with<A>(
+    system: System,
+    lab6: Option<Lab6>,
+    config: Config<A>,
+    start: Start,
+) -> Result<()>
 where
     A: Clone + Into<Address> + Send + 'static,
 {
@@ -40,7 +65,8 @@ where
     let seed = getrandom::u64().map_err(|error| anyhow!("no random numbers: {error}"))?;
     let engine =
         sim::Config { engine: Engine::Real, stack_size: 1 << 20, ..sim::Config::with_seed(seed) };
-    let main = move || Node::new(&format!("S{}", config.me)).run(|| run(system, &config))?;
+    let name = format!("S{}", config.me);
+    let main = move || Node::new(&name).run(|| run(system, lab6, &config, start))?;
     sim::run(engine, main).result.map_err(|failure| anyhow!("{failure}"))?
 }
 
@@ -64,65 +90,169 @@ fn exit_on_panic(supervised: bool) {
     }));
 }
 
-fn run(system: System, config: &Config<impl Clone + Into<Address>>) -> Result<()> {
+fn run(
+    system: System,
+    lab6: Option<Lab6>,
+    config: &Config<impl Clone + Into<Address>>,
+    start: Start,
+) -> Result<()> {
     exit_on_panic(config.supervised);
     if config.supervised {
         std::thread::spawn(|| {
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            tracing::info!(target: TOPIC, "stops, because it is `supervised` and its input has ended");
             std::process::exit(0)
         });
     }
-    let servers: Vec<Address> = config.servers.iter().cloned().map(Into::into).collect();
-    let (me, size) = (config.me, servers.len());
-    let tls = config.certs.as_ref().map(|certs| Tls::load(certs, &format!("S{me}"))).transpose()?;
-    let max_message = config.max_message.map_or(MAX_MESSAGE, |limit| limit as usize);
-    let member =
-        Member { cluster: config.cluster.clone(), size, me, max_message, tls: tls.clone() };
-    let local = Arc::new(Local::default());
-    let timeout = Duration::from_millis(config.call_timeout_ms.map_or(2000, u64::from));
-    let ends = ends(&servers, timeout, &member, &local)?;
-    let disk = disk::open(&config.data, &format!("S{me} of {size} in {:?}", config.cluster))?;
     if config.report_applied {
-        sim::tap_real(|message: &ApplyMsg| {
-            if let ApplyMsg::Command { index, command, .. } = message {
-                Event::Applied(index.0, crc32fast::hash(command)).print();
-            }
-        });
+        report_applied();
+    } else {
+        // A save beyond the limit of a file's size then fails with a message. In a test, the signal is a verdict.
+        signal_hook::flag::register(SIGXFSZ, Arc::default())?;
     }
-    let limit = config.max_raft_state.unwrap_or(Config::MAX_RAFT_STATE);
-    let server = (system.kv)(ends.clone(), me, Arc::clone(&disk), (limit > 0).then_some(limit));
-    let service = local.0.get_or_init(|| server.service()).clone();
-    let (spare, commands, open) = Default::default();
+    let (me, servers) = (config.me, config.servers.iter().cloned().map(Into::into));
+    let servers: Vec<Address> = servers.collect();
+    let tls = config.certs.as_ref().map(|certs| Tls::load(certs, &format!("S{me}"))).transpose()?;
+    servers.iter().try_for_each(|address| address.ensure_protected(tls.as_ref()))?;
+    let has = |part| lab6.is_some_and(|lab6| lab6.parts.contains(&part));
+    ensure!(start != Start::Join || has(Extension::Membership), "`--join` needs part 6D");
+    let (identity, disk) = open_data(config, start, lab6.is_some())?;
+    let lab6 = lab6.filter(|_| identity.is_extended);
+    let has = |part| identity.is_extended && has(part);
+
+    let member = Member {
+        cluster: config.cluster.clone(),
+        size: if identity.has_joined { 0 } else { servers.len() },
+        me,
+        max_message: config.max_message.map_or(MAX_MESSAGE, |limit| limit as usize),
+        tls: tls.clone(),
+    };
+    let timeout = Duration::from_millis(config.call_timeout_ms.map_or(2000, u64::from));
+    let count = servers.len().max(if has(Extension::Membership) { POOL } else { 0 });
+    let peers = Peers::new(member.clone(), Arc::clone(&identity), timeout, &servers, count);
+    let limit = Some(config.max_raft_state.unwrap_or(Config::MAX_RAFT_STATE)).filter(|n| *n > 0);
+    let (server, service, members) = start_server(system, lab6, &member, &peers, &disk, limit);
+    let service = peers.local.get_or_init(|| service).clone();
+    let (watched, known, is_supervised) = (server.clone(), Arc::clone(&peers), config.supervised);
+
+    let new_clerk = lab6.and_then(|lab6| lab6.batch_clerk).map(NewClerk::Batch);
+    let new_clerk = new_clerk.unwrap_or(NewClerk::Plain(system.clerk));
+    let reader = members.as_ref().filter(|_| has(Extension::Reads));
+    let reader = reader.map(|members| Arc::clone(&members.server));
+    let executor = Arc::new(Executor::new(peers.clerk_ends(), new_clerk, reader));
+    let commands = AtomicU64::new(0);
+    let metrics = Arc::new(Metrics { server, disk, executor: Arc::clone(&executor), commands });
     let idle_limit = Duration::from_millis(config.client_timeout_ms.map_or(3_600_000, u64::from));
-    let raft = server.raft();
-    let clients = Arc::new(Clients { system, ends, raft, disk, idle_limit, spare, commands, open });
+    let clients = Arc::new(Clients::new(executor, metrics, has(Extension::Membership), idle_limit));
+    let successors = members.filter(|_| has(Extension::Transfer));
 
     // Until here a signal ends the process immediately, even if the lab's code never returns.
     let stop = stop_flag()?;
     let address = config.listen.map_or_else(|| servers[me].to_listen_on(), Ok)?;
-    let for_servers =
-        net::listen(address, tls.clone(), spawn_task, move |to| member.answer(to, &service))?;
+    let for_servers = net::listen(address, tls.clone(), spawn_task, move |to| {
+        member.answer_as(Some(&identity), to, &service, |caller| peers.hear(caller))
+    })?;
     let (address, shared) = (config.clients.unwrap_or(net::loopback(6380)), Arc::clone(&clients));
-    let for_clients = net::listen(address, tls.clone(), spawn_task, move |to| shared.serve(to))?;
+    let serve = move |to: &mut _| shared.serve(to);
+    let for_clients =
+        net::listen_or_refuse(address, tls.clone(), spawn_task, TOO_MANY_CLIENTS, serve)?;
     if let Some(address) = config.metrics {
-        let shared = Arc::clone(&clients);
-        let address = net::listen(address, tls, spawn_task, move |to| shared.serve_metrics(to))?;
+        let metrics = Arc::clone(&clients.metrics);
+        let address = net::listen(address, tls, spawn_task, move |to| metrics.serve(to))?;
         tracing::info!(target: TOPIC, "serves /metrics at {address}");
     }
     tracing::info!(target: TOPIC, "listens for servers at {for_servers}, for clients at {for_clients}");
     if config.supervised {
         Event::Ready(for_servers, for_clients).print();
-        let raft = server.raft();
-        labrt::thread::spawn(move || report(&*raft));
     }
+    labrt::thread::spawn(move || watch(&watched, &known, is_supervised));
 
     while !stop.load(Relaxed) {
         labrt::time::sleep(2 * POLL);
     }
-    let _closed = clients.open.try_write_for(GRACE);
-    tracing::info!(target: TOPIC, "stops");
-    // Every save is durable already. Calling `kill` could block forever if the server has a deadlock.
-    std::process::exit(0)
+    shut_down(successors, &clients)
+}
+
+fn report_applied() {
+    sim::tap_real(|message: &ApplyMsg| {
+        if let ApplyMsg::Command { index, command, .. } = message {
+            Event::Applied(index.0, crc32fast::hash(command)).print();
+        }
+    });
+}
+
+fn open_data<A>(
+    config: &Config<A>,
+    start: Start,
+    can_extend: bool,
+) -> Result<(Arc<Identity>, Arc<Persister>)> {
+    let (me, size) = (config.me, config.servers.len());
+    let folder = disk::Locked::new(&config.data)?;
+    let identity = Identity::open(&config.data, me, folder.is_unused(), start, can_extend)?;
+    let disk = folder.open(&format!("S{me} of {size} in {:?}", config.cluster));
+    let disk = disk.map_err(|error| match error.downcast_ref::<disk::Damaged>() {
+        Some(_) => anyhow!("{error:#}. {}", identity::advice(me)),
+        None => error,
+    })?;
+    Ok((Arc::new(identity), disk))
+}
+
+/// The lab's server.
+#[derive(Clone)]
+pub(crate) enum Running {
+    Plain(Arc<dyn RaftServer>),
+    Extended(Arc<dyn ExtendedServer>),
+}
+
+impl Running {
+    fn get_state(&self) -> (Term, bool) {
+        match self {
+            Running::Plain(raft) => raft.get_state(),
+            Running::Extended(server) => server.get_state(),
+        }
+    }
+
+    pub(crate) fn status(&self) -> Status {
+        let state = self.get_state();
+        let view = match self {
+            Running::Plain(raft) => raft.view(),
+            Running::Extended(server) => server.view(),
+        };
+        Status::of(state, &view.unwrap_or_default())
+    }
+}
+
+/// Starts the lab's server. Also returns its handlers, and with Lab 6 what operators use.
+fn start_server(
+    system: System,
+    lab6: Option<Lab6>,
+    member: &Member,
+    peers: &Arc<Peers>,
+    disk: &Arc<Persister>,
+    max_raft_state: Option<usize>,
+) -> (Running, Service, Option<Arc<Members>>) {
+    let (me, persister) = (member.me, Arc::clone(disk));
+    let Some(lab6) = lab6 else {
+        let server = (system.kv)(peers.server_ends(), me, persister, max_raft_state);
+        let (running, service) = (Running::Plain(server.raft()), server.service());
+        // Its tasks may end when the last handle is dropped, and it is needed until the process ends.
+        std::mem::forget(server);
+        return (running, service, None);
+    };
+    let relay = Arc::new(Relay::default());
+    let server = (lab6.server)(Startup {
+        peers: peers.server_ends(),
+        me,
+        persister,
+        max_raft_state,
+        options: Options::new(member.size),
+        relay: Arc::clone(&relay),
+    });
+    let members =
+        Arc::new(Members { me, server: Arc::clone(&server), relay, peers: Arc::clone(peers) });
+    let handler = Arc::clone(&members);
+    let service = server.service().on(move |request| handler.step(&request));
+    (Running::Extended(server), service, Some(members))
 }
 
 /// Returns a flag that is set when the server should stop.
@@ -134,40 +264,41 @@ fn stop_flag() -> io::Result<Arc<AtomicBool>> {
     Ok(stop)
 }
 
-fn ends(
-    servers: &[Address],
-    timeout: Duration,
-    member: &Member,
-    local: &Arc<Local>,
-) -> Result<Vec<ClientEnd>> {
-    let end = |(to, address): (usize, &Address)| {
-        address.ensure_protected(member.tls.as_ref())?;
-        let transport: Arc<dyn Transport> = if to == member.me {
-            local.clone()
-        } else {
-            Arc::new(Peer::new(member.clone(), to, address.clone(), timeout))
-        };
-        Ok(client_end(&format!("S{to}"), transport))
-    };
-    servers.iter().enumerate().map(end).collect()
-}
-
-/// Calls to the server in this process.
-#[derive(Default)]
-struct Local(OnceLock<Service>);
-
-impl Transport for Local {
-    fn call(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
-        let reply = dispatch(self.0.wait(), method, request);
-        Ok(reply.unwrap_or_else(|refusal| panic!("{method} was called, but {refusal}")))
+fn shut_down(successors: Option<Arc<Members>>, clients: &Clients) -> ! {
+    if let Some(members) = successors {
+        // In another task, since the Raft may have a deadlock.
+        let (done, is_done) = mpsc::channel();
+        labrt::thread::spawn(move || {
+            members.hand_over();
+            done.send(())
+        });
+        let _ = is_done.recv_timeout(TRANSFER);
     }
+    let _closed = clients.open.try_write_for(GRACE);
+    tracing::info!(target: TOPIC, "stops");
+    // Every save is durable already. Calling `kill` could block forever if the server has a deadlock.
+    std::process::exit(0)
 }
 
-fn report(raft: &dyn RaftServer) {
+/// Keeps `peers`, and the supervisor if there is one, up to date with the Raft.
+fn watch(server: &Running, peers: &Peers, is_supervised: bool) {
     let mut reported = Status::default();
-    loop {
-        let status = Status::of(raft);
-        if status != reported {
+    let mut followed = None;
+    for reports in [is_supervised, false].into_iter().cycle() {
+        peers.leads.store(server.get_state().1, Relaxed);
+        if let Running::Extended(server) = server
+            && let Some(view) = server.extended_view()
+            && followed.as_ref() != Some(&view.configuration)
+        {
+            peers.follow(&view.configuration);
+            tracing::info!(target: TOPIC, "has the members {}", view.configuration);
+            followed = Some(view.configuration);
+        }
+        // A status takes time for every entry in the log, so only every second round has one.
+        if reports
+            && let status = server.status()
+            && status != reported
+        {
             reported = status.clone();
             Event::Status(status).print();
         }

@@ -1,14 +1,40 @@
 //! A TCP socket with time limits.
 
+use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::TcpStream;
+use std::net::{Shutdown, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use crate::frame::invalid;
+
+/// A socket that has something to do while it waits is woken this often.
+const SLICE: Duration = Duration::from_millis(10);
+
+/// The most bytes that all sockets together keep for clients that send without reading.
+const MAX_BACKLOG: usize = 1 << 30;
+
+/// How many bytes are read ahead to find out whether a client has closed its connection.
+const LOOK_AHEAD: usize = 256 << 10;
+
+/// The bytes in all backlogs.
+static BACKLOG: AtomicUsize = AtomicUsize::new(0);
+
+/// Returns `true` if it is no use to wait any longer.
+pub(crate) type GiveUp = Arc<dyn Fn() -> bool + Send + Sync>;
 
 /// A socket on which no read or write waits indefinitely, unless [`set_idle_limit`](Self::set_idle_limit) allows it.
 pub struct Socket {
-    tcp: TcpStream,
-    /// When all reads of the handshake must have ended. A timeout alone would start again with every byte.
+    tcp: Arc<TcpStream>,
+    /// How long each read or write may wait.
+    limit: Option<Duration>,
+    /// When all reads must have ended. A timeout alone would start again with every byte.
     deadline: Option<Instant>,
+    give_up: Option<GiveUp>,
+    backlog: Option<Arc<Backlog>>,
 }
 
 impl Socket {
@@ -18,16 +44,42 @@ impl Socket {
         deadline: Option<Instant>,
     ) -> io::Result<Socket> {
         tcp.set_nodelay(true)?;
-        tcp.set_read_timeout(Some(timeout))?;
-        tcp.set_write_timeout(Some(timeout))?;
-        Ok(Socket { tcp, deadline })
+        let limit = Some(timeout);
+        let socket = Socket { tcp: Arc::new(tcp), limit, deadline, give_up: None, backlog: None };
+        socket.set_timeouts()?;
+        Ok(socket)
     }
 
     /// Lifts the deadline of the handshake, and sets how long each read or write may wait.
     pub fn set_idle_limit(&mut self, limit: Option<Duration>) -> io::Result<()> {
         self.deadline = None;
-        self.tcp.set_read_timeout(limit)?;
-        self.tcp.set_write_timeout(limit)
+        self.limit = limit;
+        self.set_timeouts()
+    }
+
+    /// Makes reads fail after `deadline`, until [`set_idle_limit`](Self::set_idle_limit) is called.
+    pub(crate) fn set_deadline(&mut self, deadline: Instant) {
+        self.deadline = Some(deadline);
+    }
+
+    /// Sets a limit like [`set_idle_limit`](Self::set_idle_limit), and a condition that ends a wait earlier.
+    pub(crate) fn set_patience(
+        &mut self,
+        limit: Duration,
+        give_up: Option<&GiveUp>,
+    ) -> io::Result<()> {
+        let is_unchanged = self.limit == Some(limit) && self.give_up.is_some() == give_up.is_some();
+        self.give_up = give_up.cloned();
+        if is_unchanged { Ok(()) } else { self.set_idle_limit(Some(limit)) }
+    }
+
+    /// From now on, keeps reading while a write is blocked. Otherwise a client that sends a long pipeline before it
+    /// reads any reply would wait for the server, and the server for it.
+    pub(crate) fn keep_backlog(&mut self) -> io::Result<Arc<Backlog>> {
+        let backlog = Arc::new(Backlog { tcp: Arc::clone(&self.tcp), bytes: Mutex::default() });
+        self.backlog = Some(Arc::clone(&backlog));
+        self.set_timeouts()?;
+        Ok(backlog)
     }
 
     /// Returns `true` if the other side has neither closed the connection nor sent anything.
@@ -37,31 +89,135 @@ impl Socket {
         self.tcp.set_nonblocking(false)?;
         Ok(peeked.is_err_and(|error| error.kind() == ErrorKind::WouldBlock))
     }
+
+    /// Ends the output, and discards the input for a moment. To close a socket with unread input would reset the
+    /// connection, and the other side might never see the last message.
+    pub(crate) fn linger(&mut self) -> io::Result<()> {
+        self.tcp.shutdown(Shutdown::Write)?;
+        self.set_deadline(Instant::now() + Duration::from_secs(1));
+        io::copy(self, &mut io::sink()).map(drop)
+    }
+
+    fn set_timeouts(&self) -> io::Result<()> {
+        let timeout = |is_sliced| if is_sliced { Some(SLICE) } else { self.limit };
+        self.tcp.set_read_timeout(timeout(self.give_up.is_some()))?;
+        self.tcp.set_write_timeout(timeout(self.is_write_sliced()))
+    }
+
+    fn is_write_sliced(&self) -> bool {
+        self.give_up.is_some() || self.backlog.is_some()
+    }
+
+    /// Returns `true` if a read or write that began at `began` has only come to the end of a slice.
+    fn goes_on(&self, result: &io::Result<usize>, began: Instant) -> bool {
+        let is_blocked = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
+        is_blocked
+            && self.limit.is_none_or(|limit| began.elapsed() < limit)
+            && !self.give_up.as_ref().is_some_and(|give_up| give_up())
+    }
+
+    fn write_with(&self, write: impl Fn(&TcpStream) -> io::Result<usize>) -> io::Result<usize> {
+        let began = Instant::now();
+        loop {
+            let result = write(&self.tcp);
+            if !self.is_write_sliced() || !self.goes_on(&result, began) {
+                return result;
+            }
+            if let Some(backlog) = &self.backlog {
+                backlog.fill(usize::MAX)?;
+            }
+        }
+    }
 }
 
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if let Some(deadline) = self.deadline {
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                return Err(ErrorKind::TimedOut.into());
-            }
-            self.tcp.set_read_timeout(Some(left))?;
+        if let Some(count @ 1..) = self.backlog.as_ref().map(|backlog| backlog.take(buffer)) {
+            return Ok(count);
         }
-        self.tcp.read(buffer)
+        let began = Instant::now();
+        loop {
+            if let Some(deadline) = self.deadline {
+                let left = deadline.saturating_duration_since(Instant::now());
+                if left.is_zero() {
+                    return Err(ErrorKind::TimedOut.into());
+                }
+                self.tcp.set_read_timeout(Some(left))?;
+            }
+            let result = (&*self.tcp).read(buffer);
+            if self.give_up.is_none() || !self.goes_on(&result, began) {
+                return result;
+            }
+        }
     }
 }
 
 impl Write for Socket {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.tcp.write(bytes)
+        self.write_with(|mut tcp| tcp.write(bytes))
     }
 
     fn write_vectored(&mut self, parts: &[io::IoSlice<'_>]) -> io::Result<usize> {
-        self.tcp.write_vectored(parts)
+        self.write_with(|mut tcp| tcp.write_vectored(parts))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.tcp.flush()
+        Ok(())
+    }
+}
+
+/// The bytes that a client has sent, and that were read before their time. With TLS, they are still encrypted.
+pub(crate) struct Backlog {
+    tcp: Arc<TcpStream>,
+    bytes: Mutex<VecDeque<u8>>,
+}
+
+impl Backlog {
+    /// Returns `true` if the client has closed the connection, or its side of it.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.fill(LOOK_AHEAD).unwrap_or(true)
+    }
+
+    /// Reads what has arrived, until the backlog has `limit` bytes. Returns `true` if the input has ended.
+    fn fill(&self, limit: usize) -> io::Result<bool> {
+        let mut bytes = self.bytes.lock();
+        let mut piece = vec![0; 64 << 10];
+        self.tcp.set_nonblocking(true)?;
+        let has_ended = loop {
+            if bytes.len() >= limit {
+                break Ok(false);
+            }
+            if limit > LOOK_AHEAD && BACKLOG.load(Relaxed) >= MAX_BACKLOG {
+                break Err(invalid("clients have sent 1 GiB without reading their replies"));
+            }
+            match (&*self.tcp).read(&mut piece) {
+                Ok(0) => break Ok(true),
+                Ok(count) => {
+                    bytes.extend(&piece[..count]);
+                    BACKLOG.fetch_add(count, Relaxed);
+                }
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break Ok(false),
+                Err(error) => break Err(error),
+            }
+        };
+        self.tcp.set_nonblocking(false)?;
+        has_ended
+    }
+
+    /// Moves bytes into `buffer`, and returns their number.
+    fn take(&self, buffer: &mut [u8]) -> usize {
+        let mut bytes = self.bytes.lock();
+        let count = bytes.read(buffer).unwrap_or_default();
+        BACKLOG.fetch_sub(count, Relaxed);
+        if bytes.is_empty() {
+            bytes.shrink_to_fit();
+        }
+        count
+    }
+}
+
+impl Drop for Backlog {
+    fn drop(&mut self) {
+        BACKLOG.fetch_sub(self.bytes.get_mut().len(), Relaxed);
     }
 }

@@ -3,8 +3,7 @@
 use std::io::Write as _;
 use std::net::SocketAddr;
 
-use raftapi::RoleView;
-use raftapi::harness::system::RaftServer;
+use raftapi::{RaftView, RoleView, Term};
 use serde::{Deserialize, Serialize};
 
 /// A line of JSON on the standard output of a supervised server.
@@ -46,8 +45,7 @@ pub struct Status {
 }
 
 impl Status {
-    pub(crate) fn of(raft: &dyn RaftServer) -> Status {
-        let ((term, leads), view) = (raft.get_state(), raft.view().unwrap_or_default());
+    pub(crate) fn of((term, leads): (Term, bool), view: &RaftView) -> Status {
         let tail = &view.entries[view.entries.len().saturating_sub(24)..];
         Status {
             term: term.0,

@@ -1,8 +1,8 @@
 //! labrpc over TCP.
 //!
 //! ```text
-//!  caller ── frame VERSION: cluster, size, from, to ──▶ server
-//!         ◀─ frame VERSION: empty, or why it refuses ──
+//!  caller ── frame of the version: who calls whom ────▶ server
+//!         ◀─ frame of the version: welcome, or why not
 //!         ── frame n: method, 0, request ─────────────▶          for n = 1, 2, ...
 //!         ◀─ frame n: reply ───────────────────────────
 //! ```
@@ -10,7 +10,10 @@
 //! A connection carries one call at a time, and concurrent calls use several. So the calling task reads its own
 //! reply, the handler runs in the connection's task, and a snapshot does not hold up heartbeats.
 
+mod hello;
+
 use std::io::{self, ErrorKind};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use labrpc::harness::{Transport, dispatch};
@@ -19,17 +22,17 @@ use parking_lot::Mutex;
 
 use crate::Address;
 use crate::frame::{self, invalid};
+use crate::identity::Identity;
 use crate::log::Complaints;
 use crate::net::Connection;
+use crate::socket::GiveUp;
 use crate::tls::{self, Tls};
-
-const VERSION: u64 = 1;
 
 /// The default of [`Member::max_message`].
 pub const MAX_MESSAGE: usize = 256 << 20;
 
-/// The size limit before the caller is known.
-const MAX_HELLO: usize = 1024;
+/// A call waits a second longer for each this many bytes of its request, which the server may have to save.
+const BYTES_PER_SECOND: usize = 5 << 20;
 
 /// A server closes a connection that is idle for this time. Callers reuse one only within half of it.
 const IDLE: Duration = Duration::from_mins(1);
@@ -60,55 +63,28 @@ pub struct Member {
 impl Member {
     /// Answers the calls on a connection until it ends.
     pub fn answer(&self, connection: &mut Connection, service: &Service) -> io::Result<()> {
-        let mut body = Vec::new();
-        let version = frame::read(connection, MAX_HELLO, &mut body).map_err(stranger)?;
-        let verdict = self.admit(version, &body, |from| connection.get_ref().may_be(from));
-        let refusal = verdict.clone().err().unwrap_or_default();
-        connection.get_mut().send(&frame::encode(VERSION, &[refusal.as_bytes()])?)?;
-        verdict.map_err(invalid)?;
+        self.answer_as(None, connection, service, |_| ())
+    }
+
+    /// Like [`answer`](Self::answer), for a server with data. `hear` gets the caller's number before each call.
+    pub(crate) fn answer_as(
+        &self,
+        identity: Option<&Identity>,
+        connection: &mut Connection,
+        service: &Service,
+        hear: impl Fn(usize),
+    ) -> io::Result<()> {
+        let caller = hello::welcome(self, identity, connection)?;
         connection.get_mut().socket().set_idle_limit(Some(IDLE))?;
         loop {
+            let mut body = Vec::new();
             let number = frame::read(connection, self.max_message, &mut body)?;
+            hear(caller);
             let (method, request) = split(&body)?;
             let reply = dispatch(service, method, request).map_err(invalid)?;
-            body = Vec::new(); // an idle connection must not hold on to a snapshot
-            connection.get_mut().send(&frame::encode(number, &[&reply])?)?;
+            drop(body);
+            frame::send(connection.get_mut(), number, &[&reply])?;
         }
-    }
-
-    fn hello(&self, to: usize) -> Vec<u8> {
-        labgob::to_bytes(&(&self.cluster, self.size, self.me, to))
-    }
-
-    fn admit(
-        &self,
-        version: u64,
-        hello: &[u8],
-        may_be: impl Fn(usize) -> bool,
-    ) -> Result<(), String> {
-        if version != VERSION {
-            return Err(format!("the caller has protocol version {version}, not {VERSION}"));
-        }
-        let (cluster, size, from, to): (String, usize, usize, usize) =
-            labgob::from_bytes(hello).map_err(|error| format!("invalid handshake: {error}"))?;
-        if cluster != self.cluster {
-            Err(format!("the caller belongs to cluster {cluster:?}, not {:?}", self.cluster))
-        } else if size != self.size {
-            Err(format!("the caller knows {size} servers, not {}", self.size))
-        } else if to != self.me {
-            Err(format!("the caller wants S{to}, but has reached S{}", self.me))
-        } else if from >= size || !may_be(from) {
-            Err(format!("the caller cannot prove that it is S{from}"))
-        } else {
-            Ok(())
-        }
-    }
-}
-
-fn stranger(error: io::Error) -> io::Error {
-    match error.kind() {
-        ErrorKind::InvalidData => invalid(format!("no valid handshake: {error}")),
-        _ => error,
     }
 }
 
@@ -124,6 +100,7 @@ pub struct Peer {
     member: Member,
     to: usize,
     address: Address,
+    identity: Option<Arc<Identity>>,
     timeout: Duration,
     /// Unused connections, each with the number and the time of its last call; the newest is last.
     idle: Mutex<Vec<(Connection, u64, Instant)>>,
@@ -136,25 +113,27 @@ impl Peer {
     /// Prepares calls from `member` to server `to`. A call fails if that is silent for `timeout`.
     pub fn new(member: Member, to: usize, address: impl Into<Address>, timeout: Duration) -> Peer {
         let (idle, back_off, complaints) = Default::default();
-        Peer { member, to, address: address.into(), timeout, idle, back_off, complaints }
+        let address = address.into();
+        Peer { member, to, address, identity: None, timeout, idle, back_off, complaints }
     }
 
-    fn connect(&self) -> io::Result<Connection> {
+    pub(crate) fn with_identity(self, identity: Arc<Identity>) -> Peer {
+        Peer { identity: Some(identity), ..self }
+    }
+
+    pub(crate) fn address(&self) -> &Address {
+        &self.address
+    }
+
+    fn connect(&self, give_up: Option<&GiveUp>) -> io::Result<Connection> {
         let name = tls::name_of(self.to);
         let tls = self.member.tls.as_ref().map(|tls| (tls, &*name));
-        let mut connection = self.address.connect(tls, self.timeout)?;
-        connection.get_mut().send(&frame::encode(VERSION, &[&self.member.hello(self.to)])?)?;
-        let mut refusal = Vec::new();
-        frame::read(&mut connection, MAX_HELLO, &mut refusal).map_err(stranger)?;
-        if refusal.is_empty() {
-            Ok(connection)
-        } else {
-            Err(invalid(String::from_utf8_lossy(&refusal)))
-        }
+        let connect = || self.address.connect_unless(tls, self.timeout, give_up);
+        hello::greet(&self.member, self.identity.as_deref(), self.to, connect)
     }
 
     /// Returns a connection, and the number of its last call.
-    fn take(&self) -> io::Result<(Connection, u64)> {
+    fn take(&self, give_up: Option<&GiveUp>) -> io::Result<(Connection, u64)> {
         let mut idle = self.idle.lock();
         let expired = idle.iter().take_while(|(_, _, used)| used.elapsed() > IDLE / 2).count();
         idle.drain(..expired);
@@ -169,32 +148,43 @@ impl Peer {
         if back_off.is_some_and(|(since, pause)| since.elapsed() < pause) {
             return Err(ErrorKind::NotConnected.into());
         }
-        let connection = self.connect();
+        let connection = self.connect(give_up);
         let pause = back_off.map_or(BACK_OFF_MIN, |(_, pause)| BACK_OFF_MAX.min(2 * pause));
         *self.back_off.lock() = connection.is_err().then(|| (Instant::now(), pause));
         Ok((connection?, 0))
     }
 
-    fn exchange(&self, method: &str, request: &[u8]) -> io::Result<Vec<u8>> {
+    fn exchange(
+        &self,
+        method: &str,
+        request: &[u8],
+        give_up: Option<&GiveUp>,
+    ) -> io::Result<Vec<u8>> {
         let (size, limit) = (method.len() + 1 + request.len(), self.member.max_message);
         if size > limit {
             let advice = "raise `max_message` on all servers";
             return Err(invalid(format!("{method} has more than {limit} bytes: {advice}")));
         }
-        let (mut connection, last) = self.take()?;
+        let (mut connection, last) = self.take(give_up)?;
+        let timeout = self.timeout + Duration::from_secs((size / BYTES_PER_SECOND) as u64);
+        connection.get_mut().socket().set_patience(timeout, give_up)?;
         let (number, mut reply) = (last + 1, Vec::new());
-        connection.get_mut().send(&frame::encode(number, &[method.as_bytes(), &[0], request])?)?;
+        frame::send(connection.get_mut(), number, &[method.as_bytes(), &[0], request])?;
         if frame::read(&mut connection, self.member.max_message, &mut reply)? != number {
             return Err(invalid("a reply belongs to another call"));
         }
         self.idle.lock().push((connection, number, Instant::now()));
         Ok(reply)
     }
-}
 
-impl Transport for Peer {
-    fn call(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
-        self.exchange(method, request).map_err(|error| {
+    /// Makes a call, but stops waiting for the reply when `give_up` says so.
+    pub(crate) fn call_unless(
+        &self,
+        method: &str,
+        request: &[u8],
+        give_up: Option<&GiveUp>,
+    ) -> Result<Vec<u8>, NoReply> {
+        self.exchange(method, request, give_up).map_err(|error| {
             // If the server's machine has restarted, each of these would make another call fail.
             self.idle.lock().clear();
             let why = match error.kind() {
@@ -205,6 +195,12 @@ impl Transport for Peer {
             std::thread::sleep(BACK_OFF_MIN); // so that a caller that retries does not spin
             NoReply
         })
+    }
+}
+
+impl Transport for Peer {
+    fn call(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
+        self.call_unless(method, request, None)
     }
 }
 

@@ -38,7 +38,8 @@ pub struct Options {
     pub port: Option<u16>,
     /// If set, calls pass through proxies, so that links can fail.
     pub proxies: bool,
-    /// If set, applied commands are compared, which takes memory for each.
+    /// If set, applied commands are compared, which takes memory for each, and the servers run as in Lab 4, without
+    /// the extensions of Lab 6.
     pub checked: bool,
 }
 
@@ -46,6 +47,8 @@ pub struct Options {
 pub struct Cluster {
     pub(crate) options: Options,
     pub(crate) state: Shared,
+    /// The number of servers that the cluster begins with. The others wait to be added.
+    founders: usize,
     processes: Vec<Mutex<Option<Process>>>,
     lock: File,
 }
@@ -67,12 +70,19 @@ impl Cluster {
                 "{folder} has the data of a cluster of {size}: use `-n {size}`, or another folder"
             );
         }
-        Cluster::prepare(options).and_then(|cluster| cluster.heal().map(|()| cluster))
+        Cluster::prepare(options, 0).and_then(|cluster| cluster.heal().map(|()| cluster))
     }
 
     /// Like [`start`](Self::start), but deletes the data and logs of an earlier cluster first.
     pub fn start_empty(options: Options) -> Result<Cluster> {
-        let cluster = Cluster::prepare(options)?;
+        Cluster::start_with_spares(options, 0)
+    }
+
+    /// Like [`start_empty`](Self::start_empty), but the last `spares` of the servers are not members. They wait for
+    /// `MEMBER ADD` with their [`peer_address`](Self::peer_address), which needs Lab 6.
+    pub fn start_with_spares(options: Options, spares: usize) -> Result<Cluster> {
+        ensure!(spares < options.servers, "a cluster needs a server that is not spare");
+        let cluster = Cluster::prepare(options, spares)?;
         for server in cluster.servers() {
             File::create(cluster.path(server, ".log"))?;
             if cluster.path(server, "").exists() {
@@ -82,7 +92,7 @@ impl Cluster {
         cluster.heal().map(|()| cluster)
     }
 
-    fn prepare(options: Options) -> Result<Cluster> {
+    fn prepare(options: Options, spares: usize) -> Result<Cluster> {
         net::raise_file_limit();
         let folder = &options.folder;
         fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
@@ -96,7 +106,8 @@ impl Cluster {
         fs::write(folder.join("size"), options.servers.to_string())?;
         let state = Shared::new(State::new(options.servers));
         let processes = (0..options.servers).map(|_| Mutex::default()).collect();
-        let cluster = Cluster { options, state, processes, lock };
+        let founders = options.servers - spares;
+        let cluster = Cluster { options, founders, state, processes, lock };
         for me in cluster.servers() {
             fs::write(cluster.path(me, ".toml"), cluster.config(name.trim(), me)?)?;
         }
@@ -104,11 +115,8 @@ impl Cluster {
     }
 
     fn config(&self, name: &str, me: usize) -> Result<String> {
-        let Options { port, proxies, max_raft_state, checked, .. } = self.options;
-        let address = |offset: usize| -> Result<SocketAddr> {
-            let port = port.map_or(0, |port| usize::from(port) + offset);
-            Ok(loopback(port.try_into().context("the port is too high")?))
-        };
+        let Options { proxies, max_raft_state, checked, .. } = self.options;
+        let address = |offset| self.port(offset);
         let peer = |to| {
             let peer = if proxies && to != me {
                 proxy::start(self.state.clone(), me, to)
@@ -117,13 +125,29 @@ impl Cluster {
             };
             Ok(peer?.to_string())
         };
-        let servers: Vec<String> = self.servers().map(peer).collect::<Result<_>>()?;
+        let servers: Vec<String> =
+            (0..self.founders.max(me + 1)).map(peer).collect::<Result<_>>()?;
         let (clients, metrics) = (address(me)?, address(200 + me)?);
         Ok(format!(
             "cluster = {name:?}\nservers = {servers:?}\nme = {me}\ndata = \"S{me}\"\n\
              clients = \"{clients}\"\nmetrics = \"{metrics}\"\nmax_raft_state = {max_raft_state}\n\
              call_timeout_ms = 1000\nsupervised = true\nreport_applied = {checked}\n"
         ))
+    }
+
+    fn port(&self, offset: usize) -> Result<SocketAddr> {
+        let port = self.options.port.map_or(0, |port| usize::from(port) + offset);
+        Ok(loopback(port.try_into().context("the port is too high")?))
+    }
+
+    /// Returns an address at which all other servers can reach this one, also after it restarts. Faults of links
+    /// do not apply to it.
+    pub fn peer_address(&self, server: usize) -> Result<SocketAddr> {
+        if self.options.proxies {
+            proxy::start(self.state.clone(), server, server)
+        } else {
+            self.port(100 + server)
+        }
     }
 
     /// Returns the numbers of all servers.
@@ -145,6 +169,8 @@ impl Cluster {
         }
         let mut child = Command::new(&self.options.program)
             .arg("serve")
+            .args(self.options.checked.then_some("--no-extensions"))
+            .args((server >= self.founders).then_some("--join"))
             .arg(self.path(server, ".toml"))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -231,6 +257,11 @@ impl Cluster {
     /// Stops all servers with SIGTERM.
     pub fn stop(&self) {
         self.end(&self.servers().collect::<Vec<_>>(), Signal::SIGTERM);
+    }
+
+    /// Stops one server with SIGTERM.
+    pub fn stop_one(&self, server: usize) {
+        self.end(&[server], Signal::SIGTERM);
     }
 
     /// Pauses a server with SIGSTOP.

@@ -3,6 +3,8 @@
 //! Most of a state is the log, which usually just grows. The fields before it may change their length. So a change
 //! keeps one range of the old state, and replaces what is before and after it.
 
+use std::ops::Range;
+
 use labgob::Bytes;
 
 /// The log is assumed to begin within this many bytes. If it does not, changes are larger, but still correct.
@@ -19,7 +21,12 @@ pub(super) fn between(old: &[u8], new: &[u8]) -> Vec<u8> {
         }
     }
     let (kept, to) = best;
-    labgob::to_bytes(&(Bytes::from(&new[..to]), from, from + kept, Bytes::from(&new[to + kept..])))
+    encode(&new[..to], from..from + kept, &new[to + kept..])
+}
+
+/// Encodes the change that keeps a range of the old state, and puts it between `head` and `tail`.
+pub(super) fn encode(head: &[u8], kept: Range<usize>, tail: &[u8]) -> Vec<u8> {
+    labgob::to_bytes(&(Bytes::from(head), kept.start, kept.end, Bytes::from(tail)))
 }
 
 /// Turns the old state into the new one. Returns `None` if the change does not fit it.
@@ -27,7 +34,11 @@ pub(super) fn apply(state: &mut Vec<u8>, change: &[u8]) -> Option<()> {
     let (head, from, to, tail): (Bytes, usize, usize, Bytes) = labgob::from_bytes(change).ok()?;
     state.get(from..to)?;
     state.truncate(to);
-    state.splice(..from, head.iter().copied());
+    if head.len() == from {
+        state[..from].copy_from_slice(&head);
+    } else {
+        state.splice(..from, head.iter().copied());
+    }
     state.extend_from_slice(&tail);
     Some(())
 }

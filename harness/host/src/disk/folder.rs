@@ -1,36 +1,41 @@
 //! The system calls of a store. Its tests replace them with a model that loses and tears writes.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail};
 
 pub(super) const CURRENT: &str = "state";
-const NEW: &str = "state.new";
+
+/// The beginning of the names of drafts: files that are to become the current one.
+const DRAFT: &str = "state.new";
 
 /// An empty file, which shows that the folder has had a current file.
 pub(super) const USED: &str = "used";
 
 pub(super) trait Files {
-    /// Returns the contents of the current file, if there is one.
-    fn read(&self) -> io::Result<Option<Vec<u8>>>;
-    /// Creates an empty file under a temporary name. The next three methods act on this file.
-    fn create(&mut self) -> io::Result<()>;
-    fn write(&mut self, at: usize, bytes: &[u8]) -> io::Result<()>;
-    fn sync(&mut self) -> io::Result<()>;
-    /// Makes the file the current one.
-    fn rename(&mut self) -> io::Result<()>;
-    fn sync_folder(&mut self) -> io::Result<()>;
+    type File;
+
+    /// Returns the current file and its contents, if there is one.
+    fn open(&self) -> io::Result<Option<(Self::File, Vec<u8>)>>;
+    /// Creates the empty draft with this number.
+    fn create(&self, draft: usize) -> io::Result<Self::File>;
+    fn write(&self, file: &Self::File, at: usize, bytes: &[u8]) -> io::Result<()>;
+    fn truncate(&self, file: &Self::File, length: usize) -> io::Result<()>;
+    fn sync(&self, file: &Self::File) -> io::Result<()>;
+    /// Makes a draft the current file.
+    fn rename(&self, draft: usize) -> io::Result<()>;
+    fn remove(&self, draft: usize) -> io::Result<()>;
+    fn sync_folder(&self) -> io::Result<()>;
+    /// Closes a file that has no name any more.
+    fn close(&self, file: Self::File);
 }
 
 /// A folder that no other process uses.
 pub(super) struct Folder {
     path: PathBuf,
-    file: Option<File>,
-    /// The file that is being replaced.
-    old: Option<File>,
     _lock: File,
 }
 
@@ -44,49 +49,72 @@ impl Folder {
         }
         let lock = File::create(path.join("lock"))?;
         match lock.try_lock() {
-            Ok(()) => Ok(Folder { path, file: None, old: None, _lock: lock }),
+            Ok(()) => {}
             Err(TryLockError::WouldBlock) => bail!("another process is using it"),
-            Err(TryLockError::Error(error)) => Err(error.into()),
+            Err(TryLockError::Error(error)) => return Err(error.into()),
         }
+        // A crash may have left drafts, which take as much space as the data.
+        for entry in fs::read_dir(&path)? {
+            let entry = entry?;
+            if entry.file_name().to_string_lossy().starts_with(DRAFT) {
+                let _ = fs::remove_file(entry.path());
+            }
+        }
+        Ok(Folder { path, _lock: lock })
     }
 
-    fn file(&self) -> &File {
-        self.file.as_ref().expect("a store creates a file when it is opened")
+    /// Returns `true` if no server has saved anything here.
+    pub(super) fn is_unused(&self) -> bool {
+        !self.path.join(CURRENT).exists() && !self.path.join(USED).exists()
+    }
+
+    fn draft(&self, number: usize) -> PathBuf {
+        self.path.join(if number == 0 { DRAFT.to_owned() } else { format!("{DRAFT}{number}") })
     }
 }
 
 impl Files for Folder {
-    fn read(&self) -> io::Result<Option<Vec<u8>>> {
-        match fs::read(self.path.join(CURRENT)) {
-            Err(error) if error.kind() == ErrorKind::NotFound && !self.path.join(USED).exists() => {
-                Ok(None)
-            }
-            contents => contents.map(Some),
+    type File = File;
+
+    fn open(&self) -> io::Result<Option<(File, Vec<u8>)>> {
+        if self.is_unused() {
+            return Ok(None);
         }
+        let path = self.path.join(CURRENT);
+        let contents = fs::read(&path)?;
+        Ok(Some((File::options().write(true).open(path)?, contents)))
     }
 
-    fn create(&mut self) -> io::Result<()> {
-        self.old = self.file.replace(File::create(self.path.join(NEW))?);
-        Ok(())
+    fn create(&self, draft: usize) -> io::Result<File> {
+        File::create(self.draft(draft))
     }
 
-    fn write(&mut self, at: usize, bytes: &[u8]) -> io::Result<()> {
-        self.file().write_all_at(bytes, at as u64)
+    fn write(&self, file: &File, at: usize, bytes: &[u8]) -> io::Result<()> {
+        file.write_all_at(bytes, at as u64)
     }
 
-    fn sync(&mut self) -> io::Result<()> {
-        self.file().sync_data()
+    fn truncate(&self, file: &File, length: usize) -> io::Result<()> {
+        file.set_len(length as u64)
     }
 
-    fn rename(&mut self) -> io::Result<()> {
-        fs::rename(self.path.join(NEW), self.path.join(CURRENT))
+    fn sync(&self, file: &File) -> io::Result<()> {
+        file.sync_data()
     }
 
-    fn sync_folder(&mut self) -> io::Result<()> {
-        File::open(&self.path)?.sync_all()?;
-        // Closing the old file frees its blocks, which takes about a millisecond for each megabyte.
-        let old = self.old.take();
-        let _ = std::thread::Builder::new().spawn(move || drop(old));
-        Ok(())
+    fn rename(&self, draft: usize) -> io::Result<()> {
+        fs::rename(self.draft(draft), self.path.join(CURRENT))
+    }
+
+    fn remove(&self, draft: usize) -> io::Result<()> {
+        fs::remove_file(self.draft(draft))
+    }
+
+    fn sync_folder(&self) -> io::Result<()> {
+        File::open(&self.path)?.sync_all()
+    }
+
+    fn close(&self, file: File) {
+        // Closing frees its blocks, which takes about a millisecond for each megabyte.
+        let _ = std::thread::Builder::new().spawn(move || drop(file));
     }
 }

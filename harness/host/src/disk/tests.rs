@@ -1,12 +1,20 @@
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
+use anyhow::ensure;
+use labgob::Bytes;
+
+use super::folder::Files;
+use super::store::{FORMAT, START};
 use super::*;
 
 /// A file system in which a crash may lose or tear each write that is not synced, and undo a rename.
 #[derive(Default)]
 struct Model {
     files: Vec<ModelFile>,
+    /// The file that each draft's name stands for.
+    drafts: BTreeMap<usize, usize>,
     /// The file that has the current name, as programs see it and as the disk has it.
     current: Option<usize>,
     durable: Option<usize>,
@@ -19,6 +27,8 @@ struct Model {
 #[derive(Default)]
 struct ModelFile {
     synced: Vec<u8>,
+    /// The length that it was cut to since the last sync, before all `writes`.
+    cut: Option<usize>,
     writes: Vec<(usize, Vec<u8>)>,
 }
 
@@ -31,12 +41,17 @@ fn written(file: &[u8], at: usize, bytes: &[u8]) -> Vec<u8> {
 
 impl ModelFile {
     fn contents(&self) -> Vec<u8> {
-        self.writes.iter().fold(self.synced.clone(), |file, (at, bytes)| written(&file, *at, bytes))
+        self.writes.iter().fold(self.after_cut(), |file, (at, bytes)| written(&file, *at, bytes))
+    }
+
+    fn after_cut(&self) -> Vec<u8> {
+        self.synced[..self.cut.unwrap_or(self.synced.len())].to_vec()
     }
 
     /// Each write is lost, complete, garbage, or cut in two: the last one at every byte, and others in the middle.
     fn after_crash(&self) -> Vec<Vec<u8>> {
         let mut files = vec![self.synced.clone()];
+        files.extend(self.cut.map(|_| self.after_cut()));
         for (n, (at, bytes)) in self.writes.iter().enumerate() {
             let step = if n + 1 == self.writes.len() { 1 } else { bytes.len().div_ceil(2) };
             for file in files.clone() {
@@ -68,68 +83,134 @@ impl Model {
         };
         BTreeSet::from([self.current, self.durable]).into_iter().flat_map(of).collect()
     }
-
-    fn last(&mut self) -> &mut ModelFile {
-        self.files.last_mut().unwrap()
-    }
 }
 
-impl Files for Model {
-    fn read(&self) -> io::Result<Option<Vec<u8>>> {
-        Ok(self.current.map(|file| self.files[file].contents()))
+impl Files for RefCell<Model> {
+    type File = usize;
+
+    fn open(&self) -> io::Result<Option<(usize, Vec<u8>)>> {
+        let model = self.borrow();
+        Ok(model.current.map(|file| (file, model.files[file].contents())))
     }
 
-    fn create(&mut self) -> io::Result<()> {
-        self.step("create", |model| model.files.push(ModelFile::default()))
+    fn create(&self, draft: usize) -> io::Result<usize> {
+        let mut model = self.borrow_mut();
+        let file = model.files.len();
+        model.files.push(ModelFile::default());
+        model.drafts.insert(draft, file);
+        Ok(file)
     }
 
-    fn write(&mut self, at: usize, bytes: &[u8]) -> io::Result<()> {
-        self.step("write", |model| model.last().writes.push((at, bytes.to_vec())))
+    fn write(&self, &file: &usize, at: usize, bytes: &[u8]) -> io::Result<()> {
+        self.borrow_mut().step("write", |model| model.files[file].writes.push((at, bytes.to_vec())))
     }
 
-    fn sync(&mut self) -> io::Result<()> {
-        self.step("sync", |model| {
-            *model.last() = ModelFile { synced: model.last().contents(), writes: Vec::new() };
+    fn truncate(&self, &file: &usize, length: usize) -> io::Result<()> {
+        self.borrow_mut().step("truncate", |model| model.files[file].cut = Some(length))
+    }
+
+    fn sync(&self, &file: &usize) -> io::Result<()> {
+        self.borrow_mut().step("sync", |model| {
+            let synced = model.files[file].contents();
+            model.files[file] = ModelFile { synced, ..ModelFile::default() };
         })
     }
 
-    fn rename(&mut self) -> io::Result<()> {
-        self.step("rename", |model| model.current = Some(model.files.len() - 1))
+    fn rename(&self, draft: usize) -> io::Result<()> {
+        self.borrow_mut().step("rename", |model| model.current = model.drafts.remove(&draft))
     }
 
-    fn sync_folder(&mut self) -> io::Result<()> {
-        self.step("sync folder", |model| model.durable = model.current)
+    fn remove(&self, draft: usize) -> io::Result<()> {
+        self.borrow_mut().step("remove", |model| _ = model.drafts.remove(&draft))
     }
+
+    fn sync_folder(&self) -> io::Result<()> {
+        self.borrow_mut().step("sync folder", |model| model.durable = model.current)
+    }
+
+    fn close(&self, _file: usize) {}
+}
+
+type ModelStore = Store<RefCell<Model>>;
+
+fn start(model: Model) -> Result<ModelStore> {
+    let (store, state, snapshot) = Store::open(RefCell::new(model), "S0")?;
+    store.remember(state.into(), snapshot.into());
+    Ok(store)
 }
 
 fn recovered(file: Option<Vec<u8>>) -> Result<(Vec<u8>, Vec<u8>)> {
     let current = file.as_ref().map(|_| 0);
-    let files = vec![ModelFile { synced: file.unwrap_or_default(), writes: Vec::new() }];
-    let store = Store::open(Model { files, current, ..Model::default() }, "S0")?;
-    Ok((store.state.to_vec(), store.snapshot.to_vec()))
+    let files = vec![ModelFile { synced: file.unwrap_or_default(), ..ModelFile::default() }];
+    // What this start could leave behind is not needed.
+    let model = Model { files, current, skipped: "write", ..Model::default() };
+    let (_, state, snapshot) = Store::open(RefCell::new(model), "S0")?;
+    Ok((state, snapshot))
 }
 
 fn state(header: &str, entries: u8) -> Vec<u8> {
     header.bytes().chain(0..entries).collect()
 }
 
+fn save(store: &ModelStore, state: Vec<u8>, snapshot: Option<&Arc<Vec<u8>>>) -> io::Result<()> {
+    store.write(Write::Whole { raft_state: &Arc::new(state), snapshot })
+}
+
+/// How the test makes a save.
+enum Save {
+    Whole,
+    ThenRestart,
+    /// It appends these entries to a state with a header of one byte.
+    Appended(u8),
+    Snapshot(&'static str),
+    Prepared(&'static str),
+}
+
 fn crash_everywhere(skipped: &'static str) -> Result<()> {
-    let mut store = Store::open(Model { skipped, ..Model::default() }, "S0")?;
-    let saves =
-        [("a", 5, None), ("a", 90, None), ("bb", 99, None), ("c", 9, Some("one")), ("c", 8, None)];
-    for (header, entries, snapshot) in saves {
-        let old = (store.state.to_vec(), store.snapshot.to_vec());
-        let new = (state(header, entries), snapshot.map_or(old.1.clone(), Vec::from));
-        for file in store.files.crash_now() {
+    let mut store = start(Model { skipped, ..Model::default() })?;
+    let mut old = (Vec::new(), Vec::new());
+    for (header, entries, how) in [
+        ("a", 5, Save::Whole),
+        ("a", 90, Save::Whole),
+        ("bb", 99, Save::ThenRestart),
+        ("c", 9, Save::Snapshot("one")),
+        ("dd", 12, Save::Appended(3)),
+        ("c", 8, Save::Whole),
+        ("e", 2, Save::Prepared("two")),
+    ] {
+        let mut new = (state(header, entries), old.1.clone());
+        for file in store.files.borrow().crash_now() {
             ensure!(recovered(file)? == old, "a completed save is lost");
         }
-        store.save(new.0.clone().into(), snapshot.map(|text| Arc::new(text.into())))?;
-        if header == "bb" {
-            store = Store::open(store.files, "S0")?; // a restart can crash as well
+        match how {
+            Save::Whole | Save::ThenRestart => save(&store, new.0.clone(), None)?,
+            Save::Appended(count) => {
+                let tail: Vec<u8> = (entries - count..entries).collect();
+                store.write(Write::Appended {
+                    replaced: 1,
+                    head: header.as_bytes(),
+                    tail: &tail,
+                })?;
+            }
+            Save::Snapshot(text) | Save::Prepared(text) => {
+                new.1 = text.into();
+                let snapshot = Arc::new(new.1.clone());
+                if matches!(how, Save::Prepared(_)) {
+                    store.write(Write::Prepared(&snapshot))?;
+                }
+                save(&store, new.0.clone(), Some(&snapshot))?;
+            }
         }
-        for file in std::mem::take(&mut store.files.crashes) {
+        if matches!(how, Save::ThenRestart) {
+            store = start(store.files.into_inner())?; // a restart can crash as well
+        }
+        for file in std::mem::take(&mut store.files.get_mut().crashes) {
             ensure!([&old, &new].contains(&&recovered(file)?), "a save is not atomic");
         }
+        old = new;
+    }
+    for file in store.files.borrow().crash_now() {
+        ensure!(recovered(file)? == old, "the last save is lost");
     }
     Ok(())
 }
@@ -147,12 +228,13 @@ fn the_model_notices_a_missing_sync() {
 
 #[test]
 fn damage_to_any_saved_byte_is_reported() {
-    let mut store = Store::open(Model::default(), "S0").unwrap();
-    store.save(state("a", 9).into(), Some(Arc::new("snapshot".into()))).unwrap();
-    store.save(state("a", 10).into(), None).unwrap();
-    store.save(state("b", 11).into(), None).unwrap();
-    let file = store.files.read().unwrap().unwrap();
-    for at in (0..FORMAT.len()).chain(START..store.end) {
+    let store = start(Model::default()).unwrap();
+    save(&store, state("a", 9), Some(&Arc::new("snapshot".into()))).unwrap();
+    save(&store, state("a", 10), None).unwrap();
+    save(&store, state("b", 11), None).unwrap();
+    let (_, file) = store.files.open().unwrap().unwrap();
+    let end = usize::try_from(mark(&file).unwrap()).unwrap();
+    for at in (0..FORMAT.len()).chain(START..end) {
         for damaged in [written(&file, at, &[file[at] ^ 1]), file[..at].to_vec()] {
             assert!(recovered(Some(damaged)).unwrap_err().to_string().contains("damaged"));
         }
@@ -186,6 +268,37 @@ fn a_folder_has_one_owner_and_one_user_and_stays_small() {
     assert_eq!((disk.read_raft_state(), disk.read_snapshot()), (vec![50; 100], "snapshot".into()));
     drop(disk);
     std::fs::remove_file(folder.join("state")).unwrap();
-    assert!(error("S0").starts_with("No such file"));
+    assert!(error("S0").starts_with("the file is missing"));
+    std::fs::remove_dir_all(&folder).unwrap();
+}
+
+#[test]
+fn a_prepared_snapshot_is_written_once_and_an_abandoned_one_is_removed() {
+    let store = start(Model::default()).unwrap();
+    let [saved, abandoned] = ["saved", "abandoned"].map(|text| Arc::new(Vec::from(text)));
+    store.write(Write::Prepared(&saved)).unwrap();
+    store.write(Write::Prepared(&abandoned)).unwrap();
+    drop(abandoned);
+    save(&store, state("a", 1), Some(&saved)).unwrap();
+    let model = store.files.into_inner();
+    assert_eq!((model.files.len(), model.current, model.drafts.len()), (3, Some(1), 0));
+}
+
+/// A server whose disk is more than half full must be able to start.
+#[test]
+fn a_start_does_not_copy_the_file() {
+    let store = start(Model::default()).unwrap();
+    let store = start(store.files.into_inner()).unwrap();
+    assert_eq!(store.files.borrow().files.len(), 1);
+}
+
+#[test]
+fn the_log_of_a_raft_that_appends_may_grow_with_the_snapshot() {
+    let folder = std::env::temp_dir().join(format!("labhost-allowance-{}", std::process::id()));
+    let disk = open(&folder, "S0").unwrap();
+    disk.save_shared(vec![0; 2000], &Bytes::from(vec![0; 6400]));
+    assert_eq!(disk.raft_state_size(), 2000 - 100);
+    disk.save_appended(0, &[], &[0]);
+    assert_eq!(disk.raft_state_size(), 2001 - 1600);
     std::fs::remove_dir_all(&folder).unwrap();
 }

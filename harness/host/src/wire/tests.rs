@@ -6,6 +6,7 @@ use std::thread;
 use labrpc::Rpc;
 use serde::{Deserialize, Serialize};
 
+use super::hello::{self, MAX_HELLO, PLAIN};
 use super::*;
 use crate::fuzz::mutations;
 use crate::net;
@@ -35,7 +36,7 @@ fn listen(member: Member) -> SocketAddr {
 /// Returns the reply, which is `ab`, or the error.
 fn join(caller: Member, to: usize, address: SocketAddr) -> String {
     let peer = Peer::new(caller, to, address, IDLE);
-    let reply = peer.exchange("Join", &labgob::to_bytes(&["a", "b"][..]));
+    let reply = peer.exchange("Join", &labgob::to_bytes(&["a", "b"][..]), None);
     reply.map_or_else(|error| error.to_string(), |reply| labgob::from_bytes(&reply).unwrap())
 }
 
@@ -50,8 +51,8 @@ fn only_members_of_the_cluster_are_served() {
         "the caller knows 5 servers, not 3"
     );
     assert_eq!(join(member(1), 2, address), "the caller wants S2, but has reached S0");
-    let refusal = member(0).admit(2, &member(1).hello(0), |_| true).unwrap_err();
-    assert_eq!(refusal, "the caller has protocol version 2, not 1");
+    let refusal = hello::admit(&member(0), None, 3, &[], |_| true).unwrap_err();
+    assert_eq!(refusal.to_string(), "the caller has protocol version 3, not 1 or 2");
 }
 
 #[test]
@@ -104,7 +105,7 @@ fn a_handshake_that_trickles_in_is_cut_off() {
     let folder = std::env::temp_dir().join(format!("labhost-slow-{}", std::process::id()));
     tls::make_certs(&folder, &[]).unwrap();
     let record = [&[22, 3, 1, 4, 0][..], &[0; 1024]].concat(); // the handshake of TLS, with 1,024 bytes
-    let hello = frame::encode(VERSION, &[&[0; MAX_HELLO]]).unwrap();
+    let hello = frame::encode(PLAIN, &[&[0; MAX_HELLO]]).unwrap();
     for (tls, bytes) in [(None, hello), (Some(Tls::load(&folder, "client").unwrap()), record)] {
         let (mut caller, server) = pair();
         thread::spawn(move || {
@@ -160,8 +161,12 @@ fn fuzzed_frames_are_refused_within_the_limit() {
 fn fuzzed_bodies_cause_no_panic() {
     let request = [&b"Join\0"[..], &labgob::to_bytes(&["some", "words"][..])].concat();
     let (service, server) = (service(), member(0));
-    for body in mutations(&[request, member(1).hello(0)]) {
-        let _ = server.admit(VERSION, &body, |_| true);
+    let plain = labgob::to_bytes(&("ours", 3_usize, 1_usize, 0_usize));
+    let introduced = [plain.clone(), labgob::to_bytes(&(true, u64::MAX, Some(7_u64)))].concat();
+    for body in mutations(&[request, plain, introduced]) {
+        for version in [1, 2] {
+            let _ = hello::admit(&server, None, version, &body, |_| true);
+        }
         let _ = split(&body).map(|(method, request)| dispatch(&service, method, request));
     }
 }

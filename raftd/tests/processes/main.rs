@@ -2,6 +2,12 @@
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod libraries;
+mod members;
+mod protocol;
+mod released;
+mod waiting;
+
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -17,6 +23,24 @@ const RAFTD: &str = env!("CARGO_BIN_EXE_raftd");
 
 fn cluster(name: &str, servers: usize) -> Cluster {
     Cluster::start_empty(options(name, servers)).unwrap()
+}
+
+/// Starts a cluster that uses the extensions of Lab 6. The last `spares` servers wait to be added.
+fn extended(name: &str, servers: usize, spares: usize) -> Cluster {
+    let options = Options { checked: false, ..options(name, servers) };
+    Cluster::start_with_spares(options, spares).unwrap()
+}
+
+/// Sends a command to a server on a new connection.
+fn call(cluster: &Cluster, server: usize, words: &[&str]) -> String {
+    resp::call(&mut eventually(|| cluster.connect(server).ok()), words).unwrap()
+}
+
+/// Returns a figure of `INFO`.
+fn figure(cluster: &Cluster, server: usize, name: &str) -> u64 {
+    let info = call(cluster, server, &["INFO"]);
+    let value = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+    value.unwrap().parse().unwrap()
 }
 
 fn options(name: &str, servers: usize) -> Options {
@@ -70,20 +94,15 @@ fn each_port_speaks_its_protocol() {
     let replies =
         r"+PONG\r\n$-1\r\n+OK\r\n:3\r\n$3\r\n\xff\x00x\r\n-ERR unknown command \'del\'\r\n+OK\r\n";
     assert_eq!(converse(&cluster, "clients at ", commands), replies);
-    let request = b"GET /metrics HTTP/1.1\r\n\r\n";
+    let head = converse(&cluster, "metrics at ", b"HEAD /metrics HTTP/1.1\r\n\r\n");
+    assert!(head.starts_with("HTTP/1.1 200") && head.ends_with(r"\r\n\r\n"), "{head}");
+    let request = b"GET /metrics?a=b HTTP/1.1\r\n\r\n";
     assert!(converse(&cluster, "metrics at ", request).contains(r"\nraftd_commands_total 7\n"));
     assert_eq!(converse(&cluster, "servers at ", request), "");
     let log = || fs::read_to_string(cluster.path(0, ".log")).unwrap();
     eventually(|| log().find("S0 refuses 127.0.0.1: no valid handshake"));
     cluster.stop();
     assert!(log().ends_with("S0 stops\n"));
-}
-
-#[test]
-fn no_command_of_a_transaction_is_executed() {
-    let cluster = cluster("multi", 1);
-    let answer = converse(&cluster, "clients at ", b"MULTI\r\nSET k 1\r\nEXEC\r\nQUIT\r\n");
-    assert_eq!(answer, r"-ERR transactions are not supported\r\n");
 }
 
 #[test]
@@ -124,40 +143,10 @@ fn servers_and_clients_take_host_names() {
     assert!(raftd(&["get", "k", "--server", "localhost"]).contains("and a port"));
 }
 
-/// The folder is described in `staff/stored`.
-#[test]
-fn the_data_of_a_released_cluster_opens_whole() {
-    let options = options("released", 3);
-    let _ = fs::remove_dir_all(&options.folder);
-    fs::create_dir_all(&options.folder).unwrap();
-    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored/fc4ec35/raftd.tar.gz");
-    assert!(
-        Command::new("tar")
-            .args(["-xzf", archive])
-            .current_dir(&options.folder)
-            .status()
-            .unwrap()
-            .success()
-    );
-
-    let cluster = Cluster::start(options).unwrap();
-    let mut connection = eventually(|| cluster.connect(0).ok());
-    let mut get = |key: &str| resp::call(&mut connection, &["GET", key]).unwrap();
-    let mut log = String::new();
-    for n in 0..20 {
-        assert_eq!(get(&format!("key{n}")), format!("value {n}"));
-        log += &(n.to_string() + ";");
-    }
-    assert_eq!([get("log"), get("empty"), get("键")], [log.as_str(), "", "é ü"]);
-    for server in cluster.servers() {
-        eventually(|| cluster.address(server));
-    }
-}
-
 #[test]
 fn a_power_loss_drops_a_save_that_was_not_synced() {
     let cluster = cluster("unsynced", 1);
-    let call = |words| resp::call(&mut eventually(|| cluster.connect(0).ok()), words).unwrap();
+    let call = |words| call(&cluster, 0, words);
     call(&["SET", "k", "synced"]);
     let file = cluster.path(0, "/state");
     let before = fs::read(&file).unwrap();
@@ -233,7 +222,8 @@ fn a_server_stops_if_its_disk_fails_or_its_address_is_unprotected() {
 
     fs::write(cluster.path(0, "/state"), "raftd 1\n").unwrap();
     cluster.revive(0).unwrap();
-    assert!(last_words().contains("the header is damaged"));
+    let message = last_words();
+    assert!(message.contains("the header is damaged") && message.contains("raftd member add"));
 
     let config = cluster.path(0, ".toml");
     fs::write(&config, fs::read_to_string(&config).unwrap().replace("127.0.0.1", "0.0.0.0"))

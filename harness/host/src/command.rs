@@ -1,0 +1,114 @@
+//! The commands that clients may send.
+
+use crate::executor::Op;
+use crate::members;
+use crate::resp::{MAX_COMMAND, Protocol, Reply, Request, to_bytes, to_text};
+
+const NO_PASSWORDS: &str = "there are no passwords here: clients are known by their certificates";
+
+pub(crate) enum Command {
+    Op(Op),
+    /// A command whose reply depends on nothing, such as `ECHO`.
+    Constant(Reply),
+    Refused(Reply),
+    Hello {
+        protocol: Option<Protocol>,
+        name: Option<String>,
+    },
+    SetName(String),
+    GetName,
+    Id,
+    Info,
+    Multi,
+    Exec,
+    Discard,
+    Member(members::Request),
+    Quit,
+}
+
+impl Command {
+    /// Returns `None` for a request without words.
+    pub(crate) fn parse(request: Request) -> Option<Command> {
+        let Request::Words(words) = request else {
+            let limit = MAX_COMMAND >> 20;
+            return Some(refuse(format!("a command may have at most {limit} MiB and 1024 words")));
+        };
+        let mut words: Vec<String> = words.into_iter().map(to_text).collect();
+        let (name, arguments) = words.split_first_mut()?;
+        name.make_ascii_lowercase();
+        Some(Command::of(name, arguments))
+    }
+
+    fn of(name: &str, arguments: &mut [String]) -> Command {
+        use std::mem::take;
+        match (name, arguments) {
+            ("get", [key]) => Command::Op(Op::Get { key: take(key) }),
+            ("set", [key, value]) => Command::Op(Op::Put { key: take(key), value: take(value) }),
+            ("set", [_, _, ..]) => refuse("syntax error: SET has no options here"),
+            ("append", [key, value]) => {
+                Command::Op(Op::Append { key: take(key), value: take(value) })
+            }
+            ("ping", []) => Command::Constant(Reply::Simple("PONG")),
+            ("ping" | "echo", [text]) => Command::Constant(Reply::Bulk(to_bytes(take(text)))),
+            ("select", [number]) if number == "0" => Command::Constant(Reply::OK),
+            ("select", [_]) => refuse("DB index is out of range"),
+            ("hello", arguments) => hello(arguments),
+            ("auth", _) => refuse(NO_PASSWORDS),
+            ("client", [verb, arguments @ ..]) => client(&verb.to_ascii_lowercase(), arguments),
+            ("info", _) => Command::Info,
+            ("multi", []) => Command::Multi,
+            ("exec", []) => Command::Exec,
+            ("discard", []) => Command::Discard,
+            ("member", words) => {
+                members::Request::parse(words).map_or_else(refuse, Command::Member)
+            }
+            ("quit", _) => Command::Quit,
+            (
+                "get" | "set" | "append" | "ping" | "echo" | "select" | "client" | "multi" | "exec"
+                | "discard",
+                _,
+            ) => refuse(format!("wrong number of arguments for '{name}' command")),
+            _ => refuse(format!("unknown command '{}'", shown(name))),
+        }
+    }
+}
+
+fn hello(arguments: &[String]) -> Command {
+    let Some((version, options)) = arguments.split_first() else {
+        return Command::Hello { protocol: None, name: None };
+    };
+    let protocol = match version.as_str() {
+        "2" => Some(Protocol::Resp2),
+        "3" => Some(Protocol::Resp3),
+        _ => return Command::Refused(Reply::Error("NOPROTO unsupported protocol version".into())),
+    };
+    match options {
+        [] => Command::Hello { protocol, name: None },
+        [option, name] if option.eq_ignore_ascii_case("setname") => {
+            Command::Hello { protocol, name: Some(name.clone()) }
+        }
+        _ if options.iter().any(|word| word.eq_ignore_ascii_case("auth")) => refuse(NO_PASSWORDS),
+        _ => refuse("syntax error in HELLO"),
+    }
+}
+
+fn client(verb: &str, arguments: &[String]) -> Command {
+    match (verb, arguments) {
+        ("setname", [name]) => Command::SetName(name.clone()),
+        ("getname", []) => Command::GetName,
+        ("id", []) => Command::Id,
+        ("setinfo", [_, _]) => Command::Constant(Reply::OK),
+        _ => {
+            refuse(format!("unknown subcommand or wrong number of arguments for '{}'", shown(verb)))
+        }
+    }
+}
+
+fn refuse(reason: impl std::fmt::Display) -> Command {
+    Command::Refused(Reply::error(reason))
+}
+
+/// Returns the beginning of a client's word, fit for a message.
+fn shown(word: &str) -> String {
+    word.escape_default().take(64).collect()
+}

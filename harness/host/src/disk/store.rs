@@ -1,0 +1,323 @@
+//! The file of a server: how it is read at the start, and how each save changes it.
+
+use std::io::{self, ErrorKind};
+use std::sync::{Arc, Weak};
+
+use anyhow::{Result, bail, ensure};
+use parking_lot::Mutex;
+use raftapi::harness::Write;
+
+use super::change;
+use super::folder::Files;
+use crate::frame;
+use crate::log::TOPIC;
+
+pub(super) const FORMAT: &[u8] = b"raftd 1\n";
+
+/// The position of the first frame after the mark.
+pub(super) const START: usize = FORMAT.len() + frame::HEADER;
+
+/// The file grows by this many zeros at a time, because a sync is faster if the size has not changed.
+const GROWTH: usize = if cfg!(test) { 64 } else { 64 << 10 };
+
+/// A snapshot is synced in pieces of this size, because the sync of a save may have to wait for all that is unsynced.
+const PIECE: usize = 2 << 20;
+
+/// The error for a file that has lost saved data.
+#[derive(Debug)]
+pub(crate) struct Damaged(String);
+
+impl std::fmt::Display for Damaged {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Damaged {}
+
+pub(super) struct Store<F: Files> {
+    pub(super) files: F,
+    owner: String,
+    current: Mutex<Current<F::File>>,
+    /// The drafts in use, by number. Never locked during a write, so that a save does not wait for a snapshot.
+    drafts: Mutex<Vec<Slot<F::File>>>,
+}
+
+struct Current<File> {
+    /// `None` only while the store is opened.
+    file: Option<File>,
+    generation: u64,
+    /// The Raft state, unless the last save has appended: the persister then changes it in place.
+    state: Option<Arc<Vec<u8>>>,
+    state_size: usize,
+    snapshot: Arc<Vec<u8>>,
+    /// The end of the last frame.
+    end: usize,
+    /// The end of the zeros.
+    size: usize,
+}
+
+/// A file that ends with a snapshot.
+struct Draft<File> {
+    number: usize,
+    file: File,
+    end: usize,
+}
+
+enum Slot<File> {
+    Free,
+    Busy,
+    /// It waits for the save of this snapshot, as long as the Raft holds that.
+    Prepared(Weak<Vec<u8>>, Draft<File>),
+}
+
+/// What a file holds.
+#[derive(Default)]
+struct Contents {
+    generation: u64,
+    state: Vec<u8>,
+    snapshot: Vec<u8>,
+    end: usize,
+}
+
+impl<F: Files> Store<F> {
+    /// Returns the store, its Raft state and its snapshot. Pass these to [`Store::remember`] before the first write.
+    pub(super) fn open(files: F, owner: &str) -> Result<(Store<F>, Vec<u8>, Vec<u8>)> {
+        let opened = match files.open() {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                bail!(Damaged("the file is missing, but the folder was in use".to_owned()))
+            }
+            opened => opened?,
+        };
+        let (file, contents) = match opened {
+            Some((file, bytes)) => (Some(file), recover(&bytes, owner)?),
+            None => (None, Contents::default()),
+        };
+        let Contents { generation, state, snapshot, end } = contents;
+        if let Some(file) = &file {
+            // What was read may not be durable yet, and may be followed by a torn frame.
+            files.truncate(file, end)?;
+            files.sync(file)?;
+            files.sync_folder()?;
+            files.write(file, FORMAT.len(), &frame::encode(end as u64, &[])?)?;
+        }
+        let is_new = file.is_none();
+        let current = Mutex::new(Current {
+            file,
+            generation,
+            state: None,
+            state_size: state.len(),
+            snapshot: Arc::default(),
+            end,
+            size: end,
+        });
+        let store = Store { files, owner: owner.to_owned(), current, drafts: Mutex::default() };
+        if is_new {
+            tracing::info!(target: TOPIC, "starts without data");
+            store.rewrite(&mut store.current.lock(), &[])?;
+        }
+        Ok((store, state, snapshot))
+    }
+
+    /// Lets the store share what [`Store::open`] has returned with the persister.
+    pub(super) fn remember(&self, state: Arc<Vec<u8>>, snapshot: Arc<Vec<u8>>) {
+        let mut current = self.current.lock();
+        current.state = Some(state);
+        current.snapshot = snapshot;
+    }
+
+    /// Makes a write durable.
+    pub(super) fn write(&self, write: Write<'_>) -> io::Result<()> {
+        self.remove_abandoned_drafts()?;
+        match write {
+            Write::Whole { raft_state, snapshot } => self.save_whole(raft_state, snapshot),
+            Write::Appended { replaced, head, tail } => {
+                let mut current = self.current.lock();
+                let kept = replaced..current.state_size;
+                // Such a change could not be applied at the next start.
+                if replaced > current.state_size {
+                    return Err(frame::invalid("the Raft replaces more bytes than it has saved"));
+                }
+                current.state = None;
+                current.state_size = head.len() + kept.len() + tail.len();
+                self.append(&mut current, &change::encode(head, kept, tail))
+            }
+            Write::Prepared(snapshot) => {
+                let draft = self.write_draft(snapshot)?;
+                self.files.sync(&draft.file)?;
+                let number = draft.number;
+                self.drafts.lock()[number] = Slot::Prepared(Arc::downgrade(snapshot), draft);
+                Ok(())
+            }
+            _ => Err(ErrorKind::Unsupported.into()),
+        }
+    }
+
+    fn save_whole(&self, state: &Arc<Vec<u8>>, snapshot: Option<&Arc<Vec<u8>>>) -> io::Result<()> {
+        let mut current = self.current.lock();
+        let old = current.state.replace(Arc::clone(state));
+        current.state_size = state.len();
+        if let Some(snapshot) = snapshot {
+            current.snapshot = Arc::clone(snapshot);
+            return self.rewrite(&mut current, state);
+        }
+        if old.as_ref() == Some(state) {
+            return Ok(());
+        }
+        if current.end > 2 * (state.len() + current.snapshot.len()) + 16 * GROWTH {
+            return self.rewrite(&mut current, state);
+        }
+        let old = old.unwrap_or_default();
+        self.append(&mut current, &change::between(&old, state))
+    }
+
+    fn append(&self, current: &mut Current<F::File>, change: &[u8]) -> io::Result<()> {
+        current.generation += 1;
+        let mut frame = frame::encode(current.generation, &[change])?;
+        let at = current.end;
+        current.end += frame.len();
+        if current.end > current.size {
+            frame.resize(frame.len() + GROWTH, 0);
+            current.size = current.end + GROWTH;
+        }
+        let file = current.file.as_ref().expect("an open store has a file");
+        self.files.write(file, at, &frame)?;
+        self.files.sync(file)?;
+        self.files.write(file, FORMAT.len(), &frame::encode(current.end as u64, &[])?)
+    }
+
+    /// Replaces the file by one with the current snapshot and this state.
+    fn rewrite(&self, current: &mut Current<F::File>, state: &[u8]) -> io::Result<()> {
+        let Draft { number, file, end } = match self.take_prepared(&current.snapshot) {
+            Some(draft) => draft,
+            None => self.write_draft(&current.snapshot)?,
+        };
+        current.generation += 1;
+        current.end = self.write_frame(&file, end, current.generation, state)?;
+        current.size = current.end;
+        let mark = frame::encode(current.end as u64, &[])?;
+        self.files.write(&file, 0, &[FORMAT, &mark].concat())?;
+        self.files.sync(&file)?;
+        self.files.rename(number)?;
+        self.files.sync_folder()?;
+        self.drafts.lock()[number] = Slot::Free;
+        if let Some(old) = current.file.replace(file) {
+            self.files.close(old);
+        }
+        Ok(())
+    }
+
+    fn write_draft(&self, snapshot: &[u8]) -> io::Result<Draft<F::File>> {
+        let mut drafts = self.drafts.lock();
+        let free = drafts.iter().position(|slot| matches!(slot, Slot::Free));
+        let number = free.unwrap_or(drafts.len());
+        if free.is_none() {
+            drafts.push(Slot::Free);
+        }
+        drafts[number] = Slot::Busy;
+        drop(drafts);
+
+        let file = self.files.create(number)?;
+        let end = self.write_frame(&file, START, 0, self.owner.as_bytes())?;
+        let end = self.write_frame(&file, end, 0, snapshot)?;
+        Ok(Draft { number, file, end })
+    }
+
+    /// Writes a frame to a draft, and returns its end.
+    fn write_frame(
+        &self,
+        file: &F::File,
+        at: usize,
+        number: u64,
+        body: &[u8],
+    ) -> io::Result<usize> {
+        if body.len() <= PIECE {
+            self.files.write(file, at, &frame::encode(number, &[body])?)?;
+            return Ok(at + frame::HEADER + body.len());
+        }
+        self.files.write(file, at, &frame::header(number, &[body])?)?;
+        let mut end = at + frame::HEADER;
+        for piece in body.chunks(PIECE) {
+            self.files.write(file, end, piece)?;
+            self.files.sync(file)?;
+            end += piece.len();
+        }
+        Ok(end)
+    }
+
+    fn take_prepared(&self, snapshot: &Arc<Vec<u8>>) -> Option<Draft<F::File>> {
+        self.take_draft(|prepared| prepared.as_ptr() == Arc::as_ptr(snapshot))
+    }
+
+    /// Removes the drafts of snapshots that the Raft has prepared, and then dropped because they were old.
+    fn remove_abandoned_drafts(&self) -> io::Result<()> {
+        while let Some(draft) = self.take_draft(|prepared| prepared.strong_count() == 0) {
+            self.files.remove(draft.number)?;
+            self.drafts.lock()[draft.number] = Slot::Free;
+            self.files.close(draft.file);
+        }
+        Ok(())
+    }
+
+    fn take_draft(&self, is_wanted: impl Fn(&Weak<Vec<u8>>) -> bool) -> Option<Draft<F::File>> {
+        let mut drafts = self.drafts.lock();
+        let matches = |slot: &&mut Slot<_>| matches!(slot, Slot::Prepared(of, _) if is_wanted(of));
+        match std::mem::replace(drafts.iter_mut().find(matches)?, Slot::Busy) {
+            Slot::Prepared(_, draft) => Some(draft),
+            Slot::Free | Slot::Busy => unreachable!("the slot was prepared"),
+        }
+    }
+}
+
+/// Returns the length up to which a file is known to be synced, or `None` if the mark is torn.
+pub(super) fn mark(file: &[u8]) -> Option<u64> {
+    frame::read(&mut file.get(FORMAT.len()..)?, 0, &mut Vec::new()).ok()
+}
+
+fn recover(file: &[u8], owner: &str) -> Result<Contents> {
+    if !file.starts_with(FORMAT) {
+        let found = file[..file.len().min(FORMAT.len())].escape_ascii();
+        bail!(Damaged(format!("damaged, or of another version: it begins with \"{found}\"")));
+    }
+    let mut contents = Contents::default();
+    let mut rest = file.get(START..).unwrap_or_default();
+    let mut body = Vec::new();
+    for (name, part) in [
+        ("the header", &mut body),
+        ("the snapshot", &mut contents.snapshot),
+        ("the Raft state", &mut contents.state),
+    ] {
+        let read = frame::read(&mut rest, file.len(), part);
+        contents.generation = read.map_err(|error| damage(name, &error))?;
+    }
+    let found = String::from_utf8_lossy(&body);
+    ensure!(found == owner, "it belongs to {found}, not to {owner}");
+    loop {
+        contents.end = file.len() - rest.len();
+        let (at, next) = (contents.end, contents.generation + 1);
+        let damaged = |error| damage(&format!("save {next}, at byte {at},"), &error);
+        match frame::read(&mut rest, file.len(), &mut body) {
+            Ok(generation) => {
+                if generation != next || change::apply(&mut contents.state, &body).is_none() {
+                    bail!(damaged(ErrorKind::InvalidData.into()));
+                }
+                contents.generation = next;
+            }
+            Err(error) if mark(file) > Some(at as u64) => bail!(damaged(error)),
+            Err(_) => {
+                if mark(file).is_none() || file[at..].iter().any(|byte| *byte != 0) {
+                    tracing::warn!(target: TOPIC, "a save was interrupted; drops all from byte {at}");
+                }
+                return Ok(contents);
+            }
+        }
+    }
+}
+
+fn damage(part: &str, error: &io::Error) -> Damaged {
+    let how = match error.kind() {
+        ErrorKind::UnexpectedEof => "the file ends too early",
+        _ => "its bytes are not those that were saved",
+    };
+    Damaged(format!("{part} is damaged: {how}"))
+}

@@ -1,0 +1,142 @@
+//! Executes the operations of clients with the lab's clerks, which find the leader.
+
+use std::sync::Arc;
+
+use labrpc::ClientEnd;
+use parking_lot::Mutex;
+use raftapi::LogIndex;
+use raftapi::harness::system::Clerk;
+
+use crate::budget::Budget;
+use crate::extended::{BatchClerk, ExtendedServer};
+use crate::resp::{Reply, to_bytes};
+
+/// The bytes of the writes that one server has in flight. The leader saves those of all servers in one step, and sends
+/// no heartbeat meanwhile.
+const IN_FLIGHT: usize = 4 << 20;
+
+/// An operation on a key.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Op {
+    Get { key: String },
+    Put { key: String, value: String },
+    Append { key: String, value: String },
+}
+
+impl Op {
+    pub(crate) fn size(&self) -> usize {
+        match self {
+            Op::Get { key } => key.len(),
+            Op::Put { key, value } | Op::Append { key, value } => key.len() + value.len(),
+        }
+    }
+}
+
+/// How clerks are created.
+#[derive(Clone, Copy)]
+pub(crate) enum NewClerk {
+    Plain(fn(Vec<ClientEnd>) -> Box<dyn Clerk>),
+    Batch(fn(Vec<ClientEnd>) -> BatchClerk),
+}
+
+enum AnyClerk {
+    Plain(Box<dyn Clerk>),
+    Batch(BatchClerk),
+}
+
+pub(crate) struct Executor {
+    pub(crate) ends: Vec<ClientEnd>,
+    new_clerk: NewClerk,
+    /// The local server, if it reads without log entries.
+    reader: Option<Arc<dyn ExtendedServer>>,
+    /// The clerks without an operation. They are reused, because servers remember every clerk.
+    spare: Mutex<Vec<AnyClerk>>,
+    pub(crate) in_flight: Budget,
+}
+
+impl Executor {
+    pub(crate) fn new(
+        ends: Vec<ClientEnd>,
+        new_clerk: NewClerk,
+        reader: Option<Arc<dyn ExtendedServer>>,
+    ) -> Executor {
+        let in_flight = Budget::new(IN_FLIGHT);
+        Executor { ends, new_clerk, reader, spare: Mutex::default(), in_flight }
+    }
+
+    /// Returns `true` if [`Executor::execute`] is atomic.
+    pub(crate) fn has_batches(&self) -> bool {
+        matches!(self.new_clerk, NewClerk::Batch(_))
+    }
+
+    /// Reads a key. Reads that have arrived together, with no write between them, may share `index`.
+    pub(crate) fn get(&self, key: String, index: &mut Option<LogIndex>) -> Reply {
+        if let Some(reader) = &self.reader {
+            *index = index.or_else(|| reader.read_index().ok());
+            if let Some(value) = index.and_then(|index| reader.read_at_index(index, &key)) {
+                return value_reply(value);
+            }
+        }
+        // This server knows no leader, or lags. The next read must not see an older state than this one.
+        *index = None;
+        self.execute(vec![Op::Get { key }]).remove(0)
+    }
+
+    /// Executes operations in order, and returns a reply for each. Unwinds if the client leaves.
+    pub(crate) fn execute(&self, ops: Vec<Op>) -> Vec<Reply> {
+        let _share = self.in_flight.take(ops.iter().map(Op::size).sum());
+        let spare = self.spare.lock().pop();
+        let mut clerk = spare.unwrap_or_else(|| match self.new_clerk {
+            NewClerk::Plain(new) => AnyClerk::Plain(new(self.ends.clone())),
+            NewClerk::Batch(new) => AnyClerk::Batch(new(self.ends.clone())),
+        });
+        let replies = match &mut clerk {
+            AnyClerk::Plain(clerk) => ops.iter().map(|op| execute_one(&mut **clerk, op)).collect(),
+            AnyClerk::Batch(clerk) => execute_batch(clerk, ops),
+        };
+        self.spare.lock().push(clerk);
+        replies
+    }
+}
+
+fn execute_one(clerk: &mut dyn Clerk, op: &Op) -> Reply {
+    match op {
+        Op::Get { key } => value_reply(clerk.get(key)),
+        Op::Put { key, value } => {
+            clerk.put(key, value);
+            Reply::OK
+        }
+        Op::Append { key, value } => {
+            clerk.append(key, value);
+            // The lab's append returns nothing, so this length may include later writes.
+            Reply::Integer(clerk.get(key).chars().count())
+        }
+    }
+}
+
+fn execute_batch(clerk: &mut BatchClerk, ops: Vec<Op>) -> Vec<Reply> {
+    let words = ops.into_iter().map(|op| match op {
+        Op::Get { key } => ("get", key, String::new()),
+        Op::Put { key, value } => ("put", key, value),
+        Op::Append { key, value } => ("append", key, value),
+    });
+    let batch: Vec<_> = words.collect();
+    let names: Vec<&str> = batch.iter().map(|(name, ..)| *name).collect();
+    let results = clerk(batch);
+    assert!(results.len() == names.len(), "`execute_batch` returns a result for each operation");
+    let reply = |(name, result): (&str, Option<String>)| match (name, result) {
+        ("get", Some(value)) => value_reply(value),
+        ("get", None) => Reply::error("the results of this transaction are too large"),
+        ("append", length) => {
+            let length = length.and_then(|length| length.parse().ok());
+            Reply::Integer(length.expect("`execute_batch` returns a length for an append"))
+        }
+        _ => Reply::OK,
+    };
+    names.into_iter().zip(results).map(reply).collect()
+}
+
+/// The lab's service does not tell an empty value from none.
+fn value_reply(value: String) -> Reply {
+    if value.is_empty() { Reply::Nil } else { Reply::Bulk(to_bytes(value)) }
+}

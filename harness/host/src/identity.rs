@@ -1,0 +1,179 @@
+//! What tells the data of a server from an empty folder under the same number.
+//!
+//! A server that has lost its data has forgotten its votes and the entries that it acknowledged, so it must not take
+//! part again. Each folder therefore has a random id, and each server remembers the ids of the others.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use crate::extended::Start;
+
+const FILE: &str = "identity";
+const VERSION: u32 = 1;
+
+/// The contents of the file, as JSON.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Record {
+    version: u32,
+    id: u64,
+    /// The server runs with the extensions of Lab 6, and its data may need them.
+    extended: bool,
+    /// It is not among the first voters.
+    joined: bool,
+    /// The ids of the servers that it has met.
+    met: BTreeMap<usize, u64>,
+}
+
+/// This server's id, and those that it knows.
+pub(crate) struct Identity {
+    folder: PathBuf,
+    me: usize,
+    pub(crate) id: u64,
+    pub(crate) is_extended: bool,
+    pub(crate) has_joined: bool,
+    record: Mutex<Record>,
+}
+
+impl Identity {
+    /// Reads or creates the identity of a locked folder. `can_extend` says whether the solution has Lab 6.
+    pub(crate) fn open(
+        folder: &Path,
+        me: usize,
+        is_unused: bool,
+        start: Start,
+        can_extend: bool,
+    ) -> Result<Identity> {
+        let path = folder.join(FILE);
+        let saved = if is_unused { None } else { read(&path)? };
+        let id = getrandom::u64().map_err(|error| anyhow!("no random numbers: {error}"))?;
+        // Data without an identity is from before Lab 6, and so are the other servers, for all we know.
+        let extended = is_unused && can_extend && start != Start::Plain;
+        let joined = is_unused && start == Start::Join;
+        let new = Record { version: VERSION, id, extended, joined, met: BTreeMap::new() };
+        let mut record = saved.clone().unwrap_or(new);
+        match start {
+            Start::AsBefore => {}
+            Start::Plain => ensure!(!record.extended, "the data needs the extensions of Lab 6"),
+            Start::Extended => record.extended = true,
+            Start::Join => ensure!(record.joined, "`--join` needs an empty folder for its data"),
+        }
+        if (record.extended || record.joined) && !can_extend {
+            bail!("this needs the extensions of Lab 6, and the program was built without them");
+        }
+        if saved.as_ref() != Some(&record) {
+            write(folder, &record).with_context(|| path.display().to_string())?;
+        }
+        Ok(Identity {
+            folder: folder.to_owned(),
+            me,
+            id: record.id,
+            is_extended: record.extended,
+            has_joined: record.joined,
+            record: Mutex::new(record),
+        })
+    }
+
+    /// Returns the id that a server had when this one first met it.
+    pub(crate) fn of(&self, server: usize) -> Option<u64> {
+        self.record.lock().met.get(&server).copied()
+    }
+
+    /// Remembers the id of a server, unless one is known. Returns `false` if another one is.
+    pub(crate) fn meet(&self, server: usize, id: u64) -> io::Result<bool> {
+        let mut record = self.record.lock();
+        if let Some(known) = record.met.get(&server) {
+            return Ok(*known == id);
+        }
+        let mut changed = record.clone();
+        changed.met.insert(server, id);
+        write(&self.folder, &changed)?;
+        *record = changed;
+        Ok(true)
+    }
+
+    /// Ends the process, because `witness` has known this server with other data.
+    pub(crate) fn stop_without_data(&self, witness: usize) -> ! {
+        let (me, folder) = (self.me, self.folder.display());
+        let advice = advice(me);
+        // On one line, and the lock is kept, so that this is the last line of the log.
+        let mut log = io::stderr().lock();
+        let _ = writeln!(
+            log,
+            "raftd: S{witness} has known S{me} with other data than {folder}. {advice}"
+        );
+        std::process::exit(2)
+    }
+}
+
+/// Tells an operator what to do about a server that has lost its data.
+pub(crate) fn advice(server: usize) -> String {
+    format!(
+        "S{server} cannot return without its data, and the others go on if they are a majority. To replace it \
+         (this needs Lab 6): run `raftd member remove {server}`, start a server with a new number N and an empty \
+         folder by `raftd serve --join`, and run `raftd member add N ADDRESS`"
+    )
+}
+
+fn read(path: &Path) -> Result<Option<Record>> {
+    let bytes = match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        bytes => bytes.with_context(|| path.display().to_string())?,
+    };
+    let record = parse(&bytes).with_context(|| path.display().to_string())?;
+    Ok(Some(record))
+}
+
+fn parse(bytes: &[u8]) -> Result<Record> {
+    let record: Record = serde_json::from_slice(bytes).context("damaged, or of another version")?;
+    ensure!(record.version == VERSION, "it has version {}, not {VERSION}", record.version);
+    Ok(record)
+}
+
+fn write(folder: &Path, record: &Record) -> io::Result<()> {
+    let draft = folder.join("identity.new");
+    let mut file = File::create(&draft)?;
+    file.write_all(&serde_json::to_vec(record)?)?;
+    file.sync_all()?;
+    fs::rename(draft, folder.join(FILE))?;
+    File::open(folder)?.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fuzz::mutations;
+
+    const SAVED: &str = r#"{"version":1,"id":7,"extended":true,"joined":false,"met":{"1":9}}"#;
+
+    #[test]
+    fn data_keeps_its_mode_and_the_first_id_of_each_server() {
+        let folder = std::env::temp_dir().join(format!("labhost-identity-{}", std::process::id()));
+        fs::create_dir_all(&folder).unwrap();
+        let open = |start, can_extend| Identity::open(&folder, 0, false, start, can_extend);
+        assert!(!open(Start::AsBefore, true).unwrap().is_extended, "old data stays plain");
+        assert!(open(Start::Join, true).is_err());
+        assert!(open(Start::Extended, true).unwrap().is_extended);
+
+        fs::write(folder.join(FILE), SAVED).unwrap();
+        assert!(open(Start::Plain, true).is_err() && open(Start::AsBefore, false).is_err());
+        assert!(open(Start::AsBefore, true).unwrap().meet(2, 5).unwrap());
+        let identity = open(Start::AsBefore, true).unwrap();
+        assert_eq!((identity.id, identity.of(1), identity.of(2)), (7, Some(9), Some(5)));
+        assert!(!identity.meet(2, 6).unwrap());
+        fs::remove_dir_all(&folder).unwrap();
+    }
+
+    #[test]
+    fn fuzzed_identities_cause_no_panic() {
+        for bytes in mutations(&[SAVED.into()]) {
+            assert!(parse(&bytes).ok().is_none_or(|record| record.version == VERSION));
+        }
+    }
+}

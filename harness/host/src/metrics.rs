@@ -1,0 +1,74 @@
+//! The figures of a server, for `INFO` and for Prometheus.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use raftapi::Persister;
+use raftapi::harness::Disk as _;
+
+use crate::executor::Executor;
+use crate::http;
+use crate::net::Connection;
+use crate::server::Running;
+
+pub(crate) struct Metrics {
+    pub(crate) server: Running,
+    pub(crate) disk: Arc<Persister>,
+    pub(crate) executor: Arc<Executor>,
+    pub(crate) commands: AtomicU64,
+}
+
+struct Figure {
+    name: &'static str,
+    value: u64,
+    help: &'static str,
+}
+
+impl Metrics {
+    fn figures(&self) -> [Figure; 10] {
+        let status = self.server.status();
+        let figure = |name, value, help| Figure { name, value, help };
+        let state_size = self.disk.contents().0.len();
+        let is_extended = matches!(self.server, Running::Extended(_));
+        let waiting = self.executor.in_flight.waiting();
+        [
+            figure("term", status.term, "The current term."),
+            figure("is_leader", status.leads.into(), "1 if this server believes that it leads."),
+            figure("has_extensions", is_extended.into(), "1 if it uses the extensions of Lab 6."),
+            figure("commit_index", status.commit, "The last index known to be committed."),
+            figure("last_index", status.last, "The index of the last entry in the log."),
+            figure("raft_state_bytes", state_size as u64, "The size of the saved log."),
+            figure("snapshot_bytes", self.disk.snapshot_size() as u64, "The size of the snapshot."),
+            figure("waiting_clients", waiting as u64, "Clients held back by the writes in flight."),
+            figure("saves_total", self.disk.saves(), "Saves since the start."),
+            figure("commands_total", self.commands.load(Relaxed), "Commands since the start."),
+        ]
+    }
+
+    /// Returns the reply to `INFO`.
+    pub(crate) fn info(&self) -> String {
+        let lines = self.figures().map(|Figure { name, value, .. }| format!("{name}:{value}\r\n"));
+        format!("# Raft\r\n{}", lines.concat())
+    }
+
+    /// Answers a request of Prometheus.
+    pub(crate) fn serve(&self, connection: &mut Connection) -> io::Result<()> {
+        const KIND: &str = "plain; version=0.0.4";
+        let request = http::request(connection)?;
+        match request.split('?').next() {
+            Some("HEAD /metrics") => http::respond(connection, "200 OK", KIND, None),
+            Some("GET /metrics") => http::respond(connection, "200 OK", KIND, Some(&self.text())),
+            _ => http::respond(connection, "404 Not Found", "plain", Some("try /metrics\n")),
+        }
+    }
+
+    fn text(&self) -> String {
+        let lines = self.figures().map(|Figure { name, value, help }| {
+            let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
+            let name = format!("raftd_{name}");
+            format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n")
+        });
+        lines.concat()
+    }
+}

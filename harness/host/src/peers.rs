@@ -1,0 +1,236 @@
+//! The other servers: where they are, and which of them a client should not wait for.
+//!
+//! A server that is paused or switched off refuses nothing, so a call to it takes the whole timeout. But a follower
+//! is called by its leader several times a second. So if some server calls, a silent one is not the leader.
+
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use labrpc::harness::{Transport, client_end, dispatch};
+use labrpc::{ClientEnd, NoReply, Service};
+use parking_lot::Mutex;
+use raftapi::ServerId;
+use raftext::Configuration;
+
+use crate::identity::Identity;
+use crate::socket::GiveUp;
+use crate::wire::{Member, Peer};
+use crate::{Address, caller};
+
+/// With Lab 6, servers have numbers below this one. A number is never used again.
+pub(crate) const POOL: usize = 32;
+
+/// A server that has not called for this time is silent. It is longer than the time between two heartbeats.
+const SILENCE: Duration = Duration::from_millis(300);
+
+/// The pause before a call fails without being made, so that a caller that retries does not spin.
+const PAUSE: Duration = Duration::from_millis(5);
+
+pub(crate) struct Peers {
+    member: Member,
+    identity: Arc<Identity>,
+    timeout: Duration,
+    /// By number.
+    others: Vec<Mutex<Other>>,
+    /// The handlers of this server, once it has started.
+    pub(crate) local: OnceLock<Service>,
+    /// Whether this server believed to be the leader a moment ago.
+    pub(crate) leads: AtomicBool,
+}
+
+#[derive(Default)]
+struct Other {
+    /// `None` until its address is known.
+    peer: Option<Arc<Peer>>,
+    is_member: bool,
+    /// When it last called this server.
+    called_at: Option<Instant>,
+    /// The Raft's last call to it has failed.
+    is_unreachable: bool,
+}
+
+impl Peers {
+    /// Prepares calls to `count` servers, the first of which have these addresses.
+    pub(crate) fn new(
+        member: Member,
+        identity: Arc<Identity>,
+        timeout: Duration,
+        addresses: &[Address],
+        count: usize,
+    ) -> Arc<Peers> {
+        let peers = Peers {
+            member,
+            identity,
+            timeout,
+            others: (0..count).map(|_| Mutex::default()).collect(),
+            local: OnceLock::new(),
+            leads: AtomicBool::new(false),
+        };
+        for (server, address) in addresses.iter().enumerate() {
+            peers.set_address(server, address);
+            peers.others[server].lock().is_member = true;
+        }
+        Arc::new(peers)
+    }
+
+    /// Fails if traffic to this address could leave the machine unprotected.
+    pub(crate) fn ensure_protected(&self, address: &Address) -> Result<()> {
+        address.ensure_protected(self.member.tls.as_ref())
+    }
+
+    /// Adopts the members of a configuration, and the addresses in it.
+    pub(crate) fn follow(&self, configuration: &Configuration) {
+        // A server that joins knows no configuration at first.
+        if configuration.voters.is_empty() {
+            return;
+        }
+        for (server, other) in self.others.iter().enumerate() {
+            let address = configuration.addresses.get(&ServerId(server));
+            if let Some(Ok(address)) = address.map(|text| text.parse()) {
+                self.set_address(server, &address);
+            }
+            other.lock().is_member = configuration.is_member(ServerId(server));
+        }
+    }
+
+    fn set_address(&self, server: usize, address: &Address) {
+        if self.address(server).as_ref() != Some(address) {
+            let peer = Peer::new(self.member.clone(), server, address.clone(), self.timeout);
+            let peer = peer.with_identity(Arc::clone(&self.identity));
+            self.others[server].lock().peer = Some(Arc::new(peer));
+        }
+    }
+
+    pub(crate) fn address(&self, server: usize) -> Option<Address> {
+        Some(self.others.get(server)?.lock().peer.as_ref()?.address().clone())
+    }
+
+    /// Records that a server calls.
+    pub(crate) fn hear(&self, server: usize) {
+        if let Some(other) = self.others.get(server) {
+            other.lock().called_at = Some(Instant::now());
+        }
+    }
+
+    /// Returns `false` if the Raft's last call to this server has failed.
+    pub(crate) fn is_reachable(&self, server: usize) -> bool {
+        self.others.get(server).is_some_and(|other| !other.lock().is_unreachable)
+    }
+
+    /// Returns the ends for the server and its Raft, in the order of their numbers.
+    pub(crate) fn server_ends(self: &Arc<Self>) -> Vec<ClientEnd> {
+        (0..self.others.len()).map(|to| self.end(to, User::Server)).collect()
+    }
+
+    /// Returns the ends for clerks. The first is this server's, which answers without the network.
+    pub(crate) fn clerk_ends(self: &Arc<Self>) -> Vec<ClientEnd> {
+        let (me, count) = (self.member.me, self.others.len());
+        (me..me + count).map(|to| self.end(to % count, User::Clerk)).collect()
+    }
+
+    fn end(self: &Arc<Self>, to: usize, user: User) -> ClientEnd {
+        let peers = Arc::clone(self);
+        let give_up = Arc::new(move || peers.is_hopeless(to));
+        client_end(
+            &format!("S{to}"),
+            Arc::new(Route { peers: Arc::clone(self), to, user, give_up }),
+        )
+    }
+
+    /// Returns `true` if another server is not the leader, as far as this one can tell without asking it.
+    fn is_hopeless(&self, server: usize) -> bool {
+        let calls =
+            |other: &Mutex<Other>| other.lock().called_at.is_some_and(|at| at.elapsed() < SILENCE);
+        if self.leads.load(Relaxed) {
+            return true;
+        }
+        if calls(&self.others[server]) {
+            return false;
+        }
+        let is_member = self.others[server].lock().is_member;
+        !is_member || self.others.iter().any(calls)
+    }
+
+    /// Returns `true` if this server leads without a majority. A command in its log would then take effect much later,
+    /// when its client may have left. With Lab 6, such a leader steps down.
+    fn leads_alone(&self) -> bool {
+        if self.identity.is_extended || !self.leads.load(Relaxed) {
+            return false;
+        }
+        let reachable = (0..self.others.len()).filter(|server| self.is_reachable(*server));
+        reachable.count() <= self.others.len() / 2
+    }
+
+    fn call_local(&self, method: &str, request: &[u8]) -> Vec<u8> {
+        let reply = dispatch(self.local.wait(), method, request);
+        reply.unwrap_or_else(|refusal| panic!("{method} was called, but {refusal}"))
+    }
+}
+
+#[derive(Clone, Copy)]
+enum User {
+    Server,
+    Clerk,
+}
+
+/// The way to one server.
+struct Route {
+    peers: Arc<Peers>,
+    to: usize,
+    user: User,
+    give_up: GiveUp,
+}
+
+impl Route {
+    fn call_for_server(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
+        if self.to == self.peers.member.me {
+            return Ok(self.peers.call_local(method, request));
+        }
+        // A follower asks its leader for a read index in the client's thread.
+        if caller::is_waiting() {
+            return self.call_peer(method, request, Some(&self.give_up));
+        }
+        let reply = self.call_peer(method, request, None);
+        self.peers.others[self.to].lock().is_unreachable = reply.is_err();
+        reply
+    }
+
+    fn call_for_clerk(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
+        caller::stop_if_left();
+        if self.to != self.peers.member.me {
+            if self.peers.is_hopeless(self.to) {
+                return Err(NoReply);
+            }
+            return self.call_peer(method, request, Some(&self.give_up));
+        }
+        if self.peers.leads_alone() {
+            std::thread::sleep(PAUSE);
+            return Err(NoReply);
+        }
+        Ok(self.peers.call_local(method, request))
+    }
+
+    fn call_peer(
+        &self,
+        method: &str,
+        request: &[u8],
+        give_up: Option<&GiveUp>,
+    ) -> Result<Vec<u8>, NoReply> {
+        let Some(peer) = self.peers.others[self.to].lock().peer.clone() else {
+            std::thread::sleep(PAUSE);
+            return Err(NoReply);
+        };
+        peer.call_unless(method, request, give_up)
+    }
+}
+
+impl Transport for Route {
+    fn call(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
+        match self.user {
+            User::Server => self.call_for_server(method, request),
+            User::Clerk => self.call_for_clerk(method, request),
+        }
+    }
+}
