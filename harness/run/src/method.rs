@@ -17,14 +17,14 @@ pub struct Limits {
     pub deviations: usize,
 }
 
-/// What guides a hunt. The alternatives to [`Guide::Both`] serve to measure what each part contributes.
+/// What guides a hunt. A hunt without a guide serves to measure what the guide contributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Guide {
-    /// Coverage and lineage.
+    /// The default, which is the same as [`Guide::Coverage`].
     Both,
-    /// Only the corpus of rare states.
+    /// The corpus of rare states.
     Coverage,
-    /// Only the causes of a commit.
+    /// The same as [`Guide::None`].
     Lineage,
     /// Nothing: every run has a new seed and random choices.
     None,

@@ -47,7 +47,7 @@ enum Method {
     Scripts,
     Search,
     Hunt,
-    /// A hunt without lineage.
+    /// The same as `hunt`.
     Coverage,
     /// A hunt without any guidance.
     Unguided,

@@ -6,7 +6,6 @@ use rand::RngExt as _;
 
 use super::corpus::Corpus;
 use super::input::{Input, Tried};
-use super::lineage::Lineage;
 use super::mix::Mix;
 use crate::method::Guide;
 use crate::repeat::{in_parallel, workers};
@@ -27,7 +26,6 @@ pub(super) struct Hunter {
     guide: Guide,
     mixes: &'static [Mix],
     pub(super) corpus: Corpus,
-    lineage: Lineage,
     pub(super) runs: u64,
     /// The latest run that reached a new state.
     pub(super) novel: Option<Input>,
@@ -35,8 +33,8 @@ pub(super) struct Hunter {
 
 impl Hunter {
     pub(super) fn new(seed: Seed, guide: Guide, mixes: &'static [Mix], corpus: Corpus) -> Hunter {
-        let (dice, lineage) = (Stream::new(seed.0, "hunt").rng(), Lineage::new(seed));
-        Hunter { dice, guide, mixes, corpus, lineage, runs: 0, novel: None }
+        let dice = Stream::new(seed.0, "hunt").rng();
+        Hunter { dice, guide, mixes, corpus, runs: 0, novel: None }
     }
 
     /// Makes a batch of runs, and returns the first that fails, with the kind of its failure.
@@ -44,15 +42,6 @@ impl Hunter {
         &mut self,
         run: &(dyn Fn(&Input) -> Tried + Sync),
     ) -> Option<(Input, String)> {
-        if let Guide::Both | Guide::Lineage = self.guide
-            && let Some(input) = self.lineage.next()
-        {
-            let tried = run(&input);
-            self.lineage.met(&input, &tried.points);
-            if let Some(failed) = self.learn(input.seed, &tried) {
-                return Some(failed);
-            }
-        }
         let batch: Vec<Input> = (0..BATCH).map(|_| self.choose()).collect();
         let results = in_parallel(batch.chunks(BATCH.div_ceil(workers())), |chunk| {
             let mut results: Vec<(Seed, Tried)> = Vec::new();

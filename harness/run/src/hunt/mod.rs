@@ -1,8 +1,7 @@
 //! Coverage-guided stress: a hunt remembers how it reached each state, and goes on from the rare ones.
 //!
 //! ```text
-//!  lineage: faults aimed at the causes of a commit ──┐
-//!  a new seed, with random choices ──────────────────┼──▶ run ──▶ fails ──▶ shrunk ──▶ LAB_REPLAY
+//!  a new seed, with random choices ──────────────────┬──▶ run ──▶ fails ──▶ shrunk ──▶ LAB_REPLAY
 //!  the way to a rare state, and other choices after ─┘     │
 //!          ▲                                               │ the state at each point
 //!          └─────────────────── corpus ◀───────────────────┘
@@ -14,7 +13,6 @@
 mod corpus;
 mod hunter;
 mod input;
-mod lineage;
 mod mix;
 mod shrink;
 #[cfg(test)]

@@ -3,9 +3,8 @@
 use std::{env, fs, process};
 
 use labworld::ServerId;
-use labworld::forced::{Choice, Point, Position, Trigger};
+use labworld::forced::{Choice, Point, Trigger};
 
-use super::lineage::Lineage;
 use super::*;
 
 const SAVE: Trigger = Trigger::Saved { server: ServerId(0), times: 0 };
@@ -93,21 +92,4 @@ fn shrinking_follows_an_event_whose_number_changes() {
         Ok(shrink::shrink(input, run, now() + Duration::from_hours(1))),
         "0x1, 10 crash".parse()
     );
-}
-
-#[test]
-fn lineage_cuts_only_causes_and_the_fewest_first() {
-    let (mut lineage, mut cuts) = (Lineage::new(Seed(1)), Vec::new());
-    while let Some(input) = lineage.next() {
-        // The commit at point 6 follows from point 2, or from point 4 if that is cut.
-        let mut points: Vec<Point> = (1..=8).map(|number| point(&input, number, 0)).collect();
-        points[5].what = Trigger::Applied { server: ServerId(0), id: Position::default() };
-        points[5].cause = if input.forced.contains_key(&2) { 4 } else { 2 };
-        lineage.met(&input, &points);
-        let cut: Vec<u32> = input.forced.into_keys().collect();
-        if !cuts.contains(&cut) {
-            cuts.push(cut);
-        }
-    }
-    assert_eq!(cuts, [&[][..], &[6], &[2], &[2, 6], &[2, 4], &[2, 4, 6]]);
 }
