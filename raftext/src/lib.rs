@@ -16,7 +16,7 @@
 //!
 //! - [`Options`] is what a server is told when it starts.
 //! - [`Applied`] is what it delivers to its service, through an [`ApplySender`].
-//! - [`Configuration`] says which servers form the cluster, and a [`Change`] asks for another one.
+//! - [`Configuration`] lists the servers of the cluster, and a [`Change`] asks for another one.
 //! - [`Refused`] is the error of all new methods.
 //! - [`ExtendedView`] shows the new state to the tester.
 //!

@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl Inner {
-    /// Returns what is left of the lease.
+    /// Returns how long the lease still lasts.
     pub(crate) fn lease(&self) -> Option<Duration> {
         let length = ELECTION_TIMEOUT.div_f64(self.clock_ratio?);
         if self.state != NodeState::Leader || self.has_invited {
