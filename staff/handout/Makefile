@@ -13,7 +13,7 @@ help: ## list these commands
 $(PARTS):
 	cargo test $@
 
-lint: ## check format and clippy, and find code that graders reject, for example because it escapes the simulation
+lint: ## check format and clippy, and find code that escapes the simulation, or that graders reject
 	cargo fmt --all --check
 	cargo clippy $(addprefix -p ,$(CRATES)) -- -D warnings
 	$(GRADE) scan
