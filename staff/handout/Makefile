@@ -42,7 +42,7 @@ submit: ## check your work as it will be graded, and pack it into submission.tar
 	$(GRADE) submit
 
 book: ## build the lab book in both languages: target/book/index.html (needs mdBook: cargo install mdbook --locked)
-	book/build
+	bash book/build
 
 doc: ## open the documentation of the lab's crates in a browser
 	cargo doc --open --no-deps $(addprefix -p ,$(CRATES) {{libraries}} labrt labrpc labgob)
