@@ -2,10 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-mod diagnosis;
 mod dialects;
+mod pages;
 mod reports;
-mod rules;
 mod violations;
 
 use timeline::Run;
@@ -13,7 +12,6 @@ use timeline::model::{Call, Event, EventKind, Fate, Leg, Micros};
 
 const VOTE: usize = 0;
 const APPEND: usize = 1;
-const INSTALL: usize = 2;
 
 /// A run that is written event by event. A message takes 100 us.
 #[derive(Clone)]
@@ -60,11 +58,5 @@ impl Script {
         let reply = Some(self.leg(at + 110, texts[1]));
         self.0.calls.push(Call { from, to, method, request, reply, copies: vec![] });
         self
-    }
-
-    /// Adds a request that does not arrive.
-    fn lost(&mut self, at: Micros, (from, to): (usize, usize), method: usize, text: &str) {
-        let request = Leg { arrived: None, fate: Fate::NoPath, ..self.leg(at, text) };
-        self.0.calls.push(Call { from, to, method, request, reply: None, copies: vec![] });
     }
 }

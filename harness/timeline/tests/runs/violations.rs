@@ -3,7 +3,7 @@
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use timeline::model::{
-    BlockingLock, Change, Elected, EventKind, FailureReport, Micros, Restart, Subject,
+    BlockingLock, Change, Check, Elected, EventKind, FailureReport, Micros, Restart, Subject,
 };
 use timeline::rules::findings;
 use timeline::{Diagnosis, Explanation, Run, add_derived_states};
@@ -32,9 +32,18 @@ fn parse<T: DeserializeOwned>(text: &str) -> Option<T> {
     serde_json::from_value(json!(text)).or_else(|_| serde_json::from_str(&object(text))).ok()
 }
 
+/// Replaces `5++` with 5 + n, and `5--` with 5 - n.
+fn count(word: &str, n: u64) -> String {
+    let Some(end) = word.find("++").or(word.find("--")) else { return word.to_owned() };
+    let before = word[..end].trim_end_matches(|c: char| c.is_ascii_digit());
+    let first: u64 = word[before.len()..end].parse().unwrap();
+    let value = if word[end..].starts_with('+') { first + n } else { first - n };
+    format!("{before}{value}{}", count(&word[end + 2..], n))
+}
+
 impl Script {
     fn steps(&mut self, steps: &str) {
-        for step in steps.split([';', '\n']) {
+        for step in steps.split([';', '\n']).filter(|step| !step.trim().starts_with('#')) {
             let words: Vec<&str> = step.split_whitespace().collect();
             if let [name] = words[..] {
                 let defined =
@@ -44,7 +53,10 @@ impl Script {
             }
             let mut numbers = words[0].split(['+', '*']).map(|number| number.parse().unwrap());
             let [first, gap, times] = [0, 0, 1].map(|default| numbers.next().unwrap_or(default));
-            (0..times).for_each(|n| self.step(first + n * gap, &words[1..]));
+            for n in 0..times {
+                let words: Vec<String> = words[1..].iter().map(|word| count(word, n)).collect();
+                self.step(first + n * gap, &words.iter().map(String::as_str).collect::<Vec<_>>());
+            }
         }
     }
 
@@ -58,6 +70,11 @@ impl Script {
                 self.0.verdict =
                     Some(FailureReport { kind, title, at, subject, ..FailureReport::default() });
             }
+            ["awaits"] => {
+                self.0.checks.push(Check { from: at, to: at, what: String::new(), ok: false })
+            }
+            ["allows", extension] => self.0.extensions.push(parse(extension).unwrap()),
+            ["waits", task] => self.0.waiting.push(parse(task).unwrap()),
             ["blocked"] => {
                 self.0.blocking_lock = Some(BlockingLock { until: at, text: "a lock".to_owned() });
             }
@@ -96,7 +113,9 @@ impl Script {
                 let ends = (peer(from), peer(to));
                 let method = self.0.methods.iter().position(|name| name.contains(method)).unwrap();
                 self.call(at, ends, method, [&object(request), &object(reply)]);
-                self.0.calls.last_mut().unwrap().reply.take_if(|_| reply == "-");
+                let call = self.0.calls.last_mut().unwrap();
+                call.reply.take_if(|_| reply == "-" || reply == "lost");
+                call.request.arrived.take_if(|_| reply == "lost");
             }
             _ => panic!("not a step: {words:?}"),
         }
@@ -117,27 +136,38 @@ pub(crate) fn run(steps: &str) -> Run {
     run
 }
 
+/// Returns what is found in a run, in the forms that a case can expect.
+fn results(run: &Run) -> Vec<String> {
+    let findings = findings(run);
+    let diagnosis = Diagnosis::of(run);
+    let explanation = Explanation::of(run, &findings);
+    let mut results: Vec<_> =
+        findings.iter().map(|it| format!("{:?}: {}", it.act, it.text)).collect();
+    if let Some(Diagnosis { seen, hint }) = &diagnosis {
+        results.push(format!("{:?}: {seen} => {}", hint.act, hint.text));
+    }
+    results.extend(explanation.cause().map(|hint| format!("hint: {hint}")));
+    results.extend(explanation.earlier.iter().map(|it| format!("earlier: {}", it.text)));
+
+    let rules: Vec<_> = findings.iter().map(|it| format!("{:?}/{:?}", it.rule, it.act)).collect();
+    results.push(format!("only {}.", rules.join(" ")));
+    let absent = [
+        ("nothing", findings.is_empty() && diagnosis.is_none() && explanation.cause().is_none()),
+        ("no diagnosis", diagnosis.is_none()),
+        ("no earlier", explanation.earlier.is_none()),
+    ];
+    results.extend(absent.iter().filter(|(_, holds)| *holds).map(|(what, _)| (*what).to_owned()));
+    results
+}
+
 #[test]
 fn each_rule_finds_its_violation() {
     let mut wrong = Vec::new();
     for case in CASES.split("\n> ").skip(1) {
         let (expected, steps) = case.split("\n\n").next().unwrap().trim().split_once('\n').unwrap();
-        let run = run(steps);
-        let found = findings(&run).into_iter().map(|found| (found.act, found.text));
-        let diagnosis = Diagnosis::of(&run).map(|found| (found.hint.act, found.seen));
-        let mut found: Vec<String> =
-            found.chain(diagnosis).map(|(act, text)| format!("{act:?}: {text}")).collect();
-        let explanation = Explanation::of(&run, &findings(&run));
-        found.extend(explanation.cause().map(|hint| format!("hint: {hint}")));
-        found
-            .extend(explanation.earlier.iter().map(|earlier| format!("earlier: {}", earlier.text)));
+        let found = results(&run(steps));
         let (start, end) = expected.split_once(" ... ").unwrap_or((expected, ""));
-        let is_correct = match expected {
-            "nothing" => found.is_empty(),
-            "no earlier" => explanation.earlier.is_none(),
-            _ => found.iter().any(|text| text.starts_with(start) && text.contains(end)),
-        };
-        if !is_correct {
+        if !found.iter().any(|text| text.starts_with(start) && text.contains(end)) {
             wrong.push(format!("expected {expected}\n{steps}\nfound {found:#?}"));
         }
     }

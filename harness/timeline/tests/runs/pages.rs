@@ -1,0 +1,57 @@
+//! The steps that a page shows, and the run that it holds.
+
+use timeline::model::Group;
+use timeline::why::Story;
+use timeline::{Run, page, page_beside, run_of_file, run_of_page};
+
+use crate::violations::run;
+
+#[test]
+fn a_vote_lost_in_a_crash_is_told_from_its_beginning() {
+    let story = Story::of(&run("elected; 2000 S1 crashed; 2100 S1 started; 2101 S1 term:1
+        3000 S2 term:1,vote:2,role:candidate; 3100 S2 S1 Vote term:1 term:1; 3205 S1 term:1,vote:2
+        3400 S2 role:leader; 3400 fails safety servers:[0,2],term:1"));
+    assert_eq!(story.findings[0].rule, timeline::rules::Rule::Persistence);
+    let texts: Vec<&str> = story.steps.iter().map(|step| &*step.text).collect();
+    let wanted = [
+        "S0 is in T1, asks for votes, votes for S0",
+        "S1 receives Raft.RequestVote from S0",
+        "S1 is in T1, votes for S0",
+        "S1 crashes",
+        "S1 restarts without its vote for S0 in T1",
+        "S1 receives Raft.RequestVote from S2",
+        "S1 is in T1, votes for S2",
+        "S2 leads T1, which S0 led",
+    ];
+    let places: Vec<_> =
+        wanted.iter().map(|want| texts.iter().position(|text| text == want)).collect();
+    assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{texts:#?}");
+}
+
+#[test]
+fn a_page_holds_its_run() {
+    let mut run = run("elected; 9000 fails safety - </script> S0 & <b>");
+    run.test = "a </script> test".into();
+    let page = page(&run, &Story::of(&run));
+    assert!(page.starts_with("<!doctype html>"));
+    assert!(!page.contains("{{data}}") && !page.contains("{{script}}"), "a placeholder is left");
+    assert_eq!(page.matches("</script>").count(), 2);
+    assert_eq!(run_of_page(&page).unwrap(), run);
+    assert!(run_of_page("<html>").is_err());
+    assert!(page_beside(&run, &run).len() > page.len());
+}
+
+/// The file must never be rewritten: it shows that version 2 of the format still opens.
+#[test]
+fn a_stored_run_keeps_its_groups_tracks_and_extensions() {
+    let stored = include_str!("version-2.json");
+    let run: Run = run_of_file(stored).unwrap();
+    let [Group { run: group, .. }] = &run.groups[..] else { panic!("{:?}", run.groups) };
+    assert_eq!((run.tracks.len(), group.tracks.len(), group.extensions.len()), (1, 1, 4));
+    let json: serde_json::Value = serde_json::from_str(stored).unwrap();
+    assert_eq!(serde_json::to_value(&run).unwrap(), json);
+    assert_eq!(run_of_page(&page(&run, &Story::of(&run))).unwrap(), run);
+
+    let later = run_of_file(&stored.replace("\"version\":2", "\"version\":3")).unwrap_err();
+    assert_eq!(later.to_string(), "it has version 3, but this program reads 1 to 2");
+}
