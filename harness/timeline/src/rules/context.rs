@@ -111,6 +111,12 @@ impl<'a> Context<'a> {
         self.past.has_service || self.run.extensions.contains(&Extension::OtherEntries)
     }
 
+    /// Returns `true` if a saved snapshot of this size may end at a later index than the one before it. The tester's
+    /// snapshots then differ; those of a student's service need not, after entries that change nothing.
+    pub(super) fn may_be_new_snapshot(&self, size: usize, differs: bool) -> bool {
+        differs || (self.past.has_service && size > 0)
+    }
+
     /// Returns `true` if this server was in its present term before it can have handled the request.
     pub(super) fn was_in_term(&self, message: &Message) -> bool {
         self.history().entered_term.is_some_and(|at| at < message.came())

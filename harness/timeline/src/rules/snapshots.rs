@@ -143,7 +143,7 @@ impl Snapshots {
         let server = context.server;
         let old_size = self.sizes.insert(server, size).unwrap_or(0);
         if let Some(disk) = context.disk().filter(|_| context.has_view()) {
-            check_disk(context, old.unwrap_or(&State::default()), disk, is_new);
+            check_disk(context, old.unwrap_or(&State::default()), disk, size, is_new);
             self.check_replacement(context, disk.snapshot().index, is_new);
         } else if is_new && !context.has_view() {
             // The tester's snapshots grow with their index.
@@ -206,7 +206,13 @@ impl Snapshots {
 }
 
 /// Checks what a save has changed on the disk.
-fn check_disk(context: &mut Context, old: &State, disk: &State, has_new_snapshot: bool) {
+fn check_disk(
+    context: &mut Context,
+    old: &State,
+    disk: &State,
+    size: usize,
+    has_new_snapshot: bool,
+) {
     let server = context.server;
     let term = disk.term();
     if old.last() == disk.last() {
@@ -222,7 +228,7 @@ fn check_disk(context: &mut Context, old: &State, disk: &State, has_new_snapshot
         context.report(Rule::Persistence, Act::Save, text).hint(hints::VOTE_SAVED);
     }
     let base = disk.snapshot().index;
-    if base > old.snapshot().index && !has_new_snapshot {
+    if base > old.snapshot().index && !context.may_be_new_snapshot(size, has_new_snapshot) {
         let text = format!(
             "{server} saves its log without the entries up to {base}, but not the snapshot that \
              includes them"
@@ -250,9 +256,8 @@ fn check_install_is_saved(context: &mut Context, message: &Message, index: LogIn
 
     let deadline = delivered.at.max(context.at) + SAVE_LIMIT;
     let mut in_time = own().take_while(|event| event.at <= deadline);
-    if deadline > run.end
-        || in_time.any(|it| matches!(it.what, EventKind::Saved { same: false, .. }))
-    {
+    let saves_it = |event: &Event| matches!(event.what, EventKind::Saved { snapshot, same, .. } if context.may_be_new_snapshot(snapshot, !same));
+    if deadline > run.end || in_time.any(saves_it) {
         return;
     }
     // Empty snapshots cannot be told apart.

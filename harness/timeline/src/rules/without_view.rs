@@ -336,7 +336,10 @@ impl InferredServer {
     ) {
         let before = self.last_save.map_or(0, |save| save.bytes);
         // An empty snapshot looks the same as none.
-        if is_same_snapshot && bytes < before && (snapshot > 0 || self.snapshot.0 == 0) {
+        if bytes < before
+            && !context.may_be_new_snapshot(snapshot, !is_same_snapshot)
+            && (snapshot > 0 || self.snapshot.0 == 0)
+        {
             self.check_truncation(context, before, bytes);
         }
         // Only a save shows that a student's service has taken a snapshot.
