@@ -40,13 +40,15 @@ class TermScale {
 
 /// The colours of groups and of the spans on tracks. Labels with the same first word share one.
 class LabelScale {
-  constructor(labels) {
-    this.words = [...new Set(labels.map((label) => label.split(" ")[0]))];
+  constructor(groups, labels) {
+    this.groups = groups.length;
+    this.words = [...new Set([...groups, ...labels].map((label) => label.split(" ")[0]))];
   }
 
   /// Steps of the golden angle keep hues apart, however many there are. All are light enough for black text.
   colour(label) {
     const n = this.words.indexOf(label.split(" ")[0]);
-    return `oklch(${n % 2 ? 0.87 : 0.77} 0.11 ${(250 + 137.5 * n) % 360})`;
+    const chroma = this.groups && n >= this.groups ? 0.015 : 0.11; // grey, so that it is not taken for a group
+    return `oklch(${n % 2 ? 0.87 : 0.77} ${chroma} ${(250 + 137.5 * n) % 360})`;
   }
 }

@@ -67,6 +67,7 @@ class Recording {
     this.states = new States(run);
     this.terms = new TermScale(this.states.bands.flat());
     this.outages = this.collectOutages();
+    this.activity = this.collectActivity();
     this.culprit = run.operations.find((op) => op.mark === "culprit");
     this.blocked = run.verdict?.kind === "deadlock" ? waitingTasks(run).filter((task) => task.holds.length) : [];
     this.samples = (run.risk?.samples ?? []).filter((sample) => sample.runs > 0);
@@ -134,6 +135,18 @@ class Recording {
       if (down.size && to > Math.max(at, 1000)) outages.push(new Outage(at, to, [...down.values()], this));
     });
     return outages;
+  }
+
+  /// Returns for each client the period from its first operation or call to its last one.
+  collectActivity() {
+    const periods = new Map();
+    const add = (name, from, to) => {
+      const known = periods.get(name) ?? { from, to };
+      periods.set(name, { from: Math.min(known.from, from), to: Math.max(known.to, to) });
+    };
+    for (const { client, from, to } of this.run.operations) add(client, from, to ?? this.end);
+    for (const { from, request } of this.run.calls) if (from >= this.servers) add(this.name(from), request.sent, request.sent);
+    return periods;
   }
 
   momentsOf(server) {

@@ -34,12 +34,14 @@ function layOut(recording, keyOnly, unfolded, room) {
   const servers = recording.groups.filter(isOpen).flatMap((group) => group.members);
   const legend = 20;
   const fixed = legend + folding.length * ROW.group + servers.flatMap(tracksOf).length * ROW.track;
-  const each = clamp((room - y - fixed - servers.length * 40) / clients.length, Math.min(5, 60 / clients.length), recording.isRaft ? 17 : 30);
   const marked = new Set(shown.filter((op) => op.mark).map((op) => op.client));
-  for (const client of clients) {
+  const shares = shareRows(recording, clients, marked);
+  const each = clamp((room - y - fixed - servers.length * 40) / shares.length, Math.min(5, 60 / shares.length), recording.isRaft ? 17 : 30);
+  for (const names of shares) {
+    const [client] = names;
     const height = Math.max(each, client === recording.culprit?.client ? 17 : marked.has(client) ? Math.min(68 / marked.size, 17) : 0);
-    const operations = shown.filter((op) => op.client === client);
-    add("client", height, client, { operations });
+    const operations = shown.filter((op) => names.includes(op.client));
+    add("client", height, names.length > 1 ? `${client} and ${names.length - 1} more` : client, { operations, names });
   }
   const lane = clamp(Math.floor((room - y - fixed) / servers.length), LANE.least, LANE.most);
   const scale = Math.min(1, lane / LANE.full);
@@ -54,12 +56,25 @@ function layOut(recording, keyOnly, unfolded, room) {
   return rows;
 }
 
+/// Returns the names of the clients in each row. If there are many, those that are not active at the same time share one.
+function shareRows(recording, clients, marked) {
+  if (clients.length <= 10) return clients.map((client) => [client]);
+  const rows = [];
+  const period = (client) => recording.activity.get(client) ?? { from: 0, to: 0 };
+  for (const client of clients.toSorted((a, b) => period(a).from - period(b).from)) {
+    const free = rows.find((row) => !marked.has(client) && !marked.has(row[0]) && period(row.at(-1)).to < period(client).from);
+    if (free) free.push(client);
+    else rows.push([client]);
+  }
+  return rows;
+}
+
 class Lanes {
   constructor(app, recording, canvas) {
     Object.assign(this, { app, recording, canvas, view: app.view });
     this.key = null;
     const names = recording.hasGroups ? recording.groups.map((group) => group.name) : [];
-    this.palette = new LabelScale([...names, ...recording.tracks.flatMap(({ spans }) => spans.map((span) => span.label))]);
+    this.palette = new LabelScale(names, recording.tracks.flatMap(({ spans }) => spans.map((span) => span.label)));
   }
 
   arrange(room) {
@@ -68,7 +83,7 @@ class Lanes {
     this.bottom = this.rows.at(-1).y;
     this.height = Math.ceil(this.bottom + this.rows.at(-1).h);
     const groupRow = (peer) => this.rows.find((row) => row.group?.members.includes(peer));
-    this.rowOf = this.recording.run.peers.map((name, peer) => this.rows.findLast((row) => row.name === name) ?? groupRow(peer));
+    this.rowOf = this.recording.run.peers.map((name, peer) => this.rows.findLast((row) => row.name === name || row.names?.includes(name)) ?? groupRow(peer));
     this.middle = this.rowOf.map((row) => row && row.y + row.h / 2);
   }
 
@@ -272,7 +287,7 @@ class Lanes {
       c.fillRect(x - 0.5, row.y, 1.5, row.h);
       this.dot(x, y, 2.5);
       const room = Math.min(next, span ? view.x(span.to ?? recording.end) : next) - x - 8;
-      this.text(text, x + 6, y + 0.5, { size: 10, colour: span ? "#000" : colours.text, max: room, rank: RANK.detail });
+      this.text(text, x + 6, y + 0.5, { size: 10, colour: span ? "#000" : colours.text, max: room, pinned: true, rank: RANK.detail });
     });
     c.globalAlpha = 1;
   }

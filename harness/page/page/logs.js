@@ -25,6 +25,7 @@ function drawLogs(app) {
   const scroll = section.scrollLeft, hadFocus = section.querySelector("button:focus");
   section.replaceChildren();
   const known = app.group.members.filter((s) => recording.states.isKnown(s));
+  if (!known.length) return;
   section.append(make("h2", "", `logs${app.group.name && ` of ${app.group.name}`} at the cursor `, make("small", "", seconds(app.t))));
   const states = known.map((s) => ({
     s, up: recording.states.isUp(s, event), memory: recording.states.at(s, event),

@@ -18,7 +18,7 @@ class App {
     const { groupOf } = this.recording, blamed = groupOf[story.subject.servers[0]];
     const wrong = story.findings.find(({ server }) => groupOf[server] && (!blamed || groupOf[server] === blamed)); // not a client
     const suspect = this.recording.blocked[0]?.server ?? wrong?.server ?? story.subject.servers.at(-1);
-    this.server = suspect ?? 0;
+    this.server = suspect ?? groups.find((group) => group.isRaft)?.first ?? 0;
     this.unfolded = new Set(suspect === undefined || !this.recording.hasGroups ? [] : [this.group.name]);
     this.call = null;
     this.why = false;

@@ -380,6 +380,9 @@ const special = {
       await press(tab, "g");
       assert.deepEqual(await serverRows(tab), ["G2.S0", "G2.S1", "G2.S2"]);
     },
+    async "clients that follow each other share rows"(tab) {
+      assert.deepEqual(await tab.evaluate(() => app.lanes.rows.filter((row) => row.names).map((row) => row.operations.length)), [50, 50]);
+    },
     async "a search finds the markers of tracks"(tab) {
       await tab.fill("#search", "shard 4: frozen");
       await press(tab, "Escape");

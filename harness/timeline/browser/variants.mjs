@@ -80,7 +80,8 @@ function sharded(run) {
     const at = Math.round((run.end * (n + 1)) / 14), owner = `G${(n % 7) + 2}`;
     return { name: `shard ${n}`, spans: [{ from: 0, to: at, label: "G1" }, { from: at + 9e4, label: owner }], markers: [{ at, text: `frozen for ${owner}` }] };
   });
-  return { ...quiet, version: 2, verdict: run.verdict, servers: 0, peers: [], events: [], calls: [], groups, tracks };
+  const operations = [...Array(100).keys()].map((n) => ({ client: `C${n}`, key: "a", call: "get a", from: n * 8e4, to: n * 8e4 + 1e5 }));
+  return { ...quiet, version: 2, verdict: run.verdict, servers: 0, peers: [], events: [], calls: [], groups, tracks, operations };
 }
 
 write("two-phase-commit", twoPhaseCommit());

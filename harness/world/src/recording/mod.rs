@@ -89,6 +89,12 @@ impl Recording {
         for add in additions {
             add(&mut whole);
         }
+        // With several groups, the calls of clients are in the groups' runs.
+        for operation in &whole.operations {
+            if !whole.groups.is_empty() && !whole.peers.contains(&operation.client) {
+                whole.peers.push(operation.client.clone());
+            }
+        }
         whole
     }
 }
