@@ -48,8 +48,7 @@ impl FromStr for Seed {
         let number = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
             // `from_str_radix` accepts a sign, which no seed has.
             Some(hex) if !hex.starts_with('+') => u64::from_str_radix(hex, 16),
-            Some(_) => "+".parse(),
-            None => text.parse(),
+            _ => text.parse(),
         };
         number.map(Seed)
     }

@@ -8,10 +8,10 @@ use labrun::kit::{Analysis, Blame, Conformance, Refusal};
 use labtester::Failure;
 use raftapi::ServerId;
 use timeline::Explanation;
+use timeline::fields::Fields;
 use timeline::risk::Risk;
 use timeline::rules::Finding;
 use timeline::why::Story;
-use timeline::words::Words;
 
 /// The kit for tests whose servers run Raft.
 pub const RAFT: RaftKit = RaftKit;
@@ -59,9 +59,9 @@ impl Kit for RaftKit {
     }
 
     fn summary(&self, message: &str) -> Option<String> {
-        let known = Words::of(message);
+        let known = Fields::of(message);
         // Other messages may have a term as well.
-        let only_term = Words { term: known.term, ..Words::default() };
+        let only_term = Fields { term: known.term, ..Fields::default() };
         (known != only_term).then(|| known.to_string())
     }
 }
@@ -71,13 +71,8 @@ fn clusters(recording: &Run) -> Vec<(String, &Run)> {
     if recording.groups.is_empty() {
         return vec![(String::new(), recording)];
     }
-    let rafts = recording.groups.iter().filter(|group| is_raft(&group.run));
+    let rafts = recording.groups.iter().filter(|group| group.run.is_raft());
     rafts.map(|group| (format!("in group {}: ", group.name), &group.run)).collect()
-}
-
-fn is_raft(run: &Run) -> bool {
-    use labrecord::model::EventKind::State;
-    !run.derived.is_empty() || run.events.iter().any(|event| matches!(event.what, State(_)))
 }
 
 fn violation(place: &str, finding: &Finding) -> EarlierViolation {

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use timeline::Run;
+use timeline::fields::{Entry, Fields};
 use timeline::model::{Call, Leg};
-use timeline::words::{Entry, Words};
 
 /// The fields that a request may have, in lower case and without underscores. Any other might change its meaning.
 const REQUEST_FIELDS: &str = "term candidate candidateid leader leaderid from pre prevote isprevote \
@@ -28,8 +28,8 @@ pub(crate) struct Message<'a> {
     pub(crate) call: &'a Call,
     pub(crate) kind: Kind,
     pub(crate) term: u64,
-    pub(crate) request: &'a Words,
-    pub(crate) response: Option<&'a Words>,
+    pub(crate) request: &'a Fields,
+    pub(crate) response: Option<&'a Fields>,
     /// `true` if success means that the follower has all entries of the request.
     pub(crate) is_all_or_nothing: bool,
 }
@@ -101,11 +101,11 @@ impl Message<'_> {
 }
 
 /// Returns the messages between servers, or why they are not understood. `words` are the parsed [`Run::contents`].
-pub(crate) fn read<'a>(run: &'a Run, words: &'a [Words]) -> Result<Vec<Message<'a>>, String> {
+pub(crate) fn read<'a>(run: &'a Run, words: &'a [Fields]) -> Result<Vec<Message<'a>>, String> {
     let mut messages = Vec::new();
     for (method, name) in run.methods.iter().enumerate() {
         // All messages of a method have the same fields, so one that was recorded in full is enough.
-        let (mut asked, mut answered) = (Fields::Unread, Fields::Unread);
+        let (mut asked, mut answered) = (Shape::Unread, Shape::Unread);
         let kind = kind_of(name);
         for call in &run.calls {
             if call.method != method || call.from.max(call.to) >= run.servers {
@@ -113,12 +113,12 @@ pub(crate) fn read<'a>(run: &'a Run, words: &'a [Words]) -> Result<Vec<Message<'
             }
             let Some(kind) = kind else { return Err(format!("it has no message like {name}")) };
             let with_term = |leg: &Leg| match leg.content.map(|content| &words[content]) {
-                Some(words @ Words { term: Some(term), .. }) => Ok((*term, words)),
+                Some(words @ Fields { term: Some(term), .. }) => Ok((*term, words)),
                 _ => Err(format!("a message of {name} has no field `term`")),
             };
             let (term, request) = with_term(&call.request)?;
             asked.read(run, &call.request, REQUEST_FIELDS);
-            if let Fields::Unknown(field) = asked {
+            if let Shape::Unknown(field) = asked {
                 return Err(format!("it does not know the field `{field}` of {name}"));
             }
             // For example -1, if messages count entries from 0 and views from 1.
@@ -131,7 +131,7 @@ pub(crate) fn read<'a>(run: &'a Run, words: &'a [Words]) -> Result<Vec<Message<'
                 answered.read(run, reply, REPLY_FIELDS);
             }
             let kind = if request.pre { Kind::PreVote } else { kind };
-            let is_all_or_nothing = matches!(answered, Fields::Known);
+            let is_all_or_nothing = matches!(answered, Shape::Known);
             messages.push(Message { call, kind, term, request, response, is_all_or_nothing });
         }
     }
@@ -149,18 +149,18 @@ fn kind_of(method: &str) -> Option<Kind> {
 }
 
 /// Whether a type of message has only known fields.
-enum Fields {
+enum Shape {
     Unread,
     Known,
     Unknown(String),
 }
 
-impl Fields {
+impl Shape {
     fn read(&mut self, run: &Run, leg: &Leg, known: &str) {
-        let (Fields::Unread, Some(content)) = (&self, leg.content) else { return };
+        let (Shape::Unread, Some(content)) = (&self, leg.content) else { return };
         let Ok(Value::Object(fields)) = run.contents[content].parse() else { return };
         let is_unknown = |field: &&String| !known.split(' ').any(|name| name == plain(field));
-        *self = fields.keys().find(is_unknown).cloned().map_or(Fields::Known, Fields::Unknown);
+        *self = fields.keys().find(is_unknown).cloned().map_or(Shape::Known, Shape::Unknown);
     }
 }
 

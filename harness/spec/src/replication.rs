@@ -1,8 +1,8 @@
 //! `ClientRequest`, `AppendEntries`, its two handlers, `AdvanceCommitIndex`, and the extension for snapshots.
 
+use timeline::fields::Entry;
 use timeline::model::Role;
 use timeline::replay::State;
-use timeline::words::Entry;
 
 use crate::conjunct::Conjunct::{
     Acknowledged, Agreed, AppendLogOk, AppendTerm, CommitInRequest, CommitTerm, Conflict, KeepsLog,

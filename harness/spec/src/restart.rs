@@ -3,8 +3,8 @@
 //! Extension: a server may lose changes that no other server relies on. Since `Restart` is always enabled, the rest
 //! must be on its disk whenever a message leaves, whether or not the server then crashes.
 
+use timeline::fields::Entry;
 use timeline::replay::State;
-use timeline::words::Entry;
 
 use crate::conjunct::Conjunct::{KeepsLog, KeepsTerm, KeepsVote, NewerTerm, Stored};
 use crate::conjunct::Enabled;

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use timeline::fields::Entry;
 use timeline::replay::State;
-use timeline::words::Entry;
 
 use crate::conjunct::{Conjunct, Enabled};
 use crate::messages::{Kind, Message};

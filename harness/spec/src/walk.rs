@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use timeline::Run;
+use timeline::fields::Fields;
 use timeline::model::{Change, EventKind, Extension, Micros, Role};
 use timeline::replay::{Replay, State};
-use timeline::words::Words;
 
 use crate::messages::{self, Kind, Message};
 use crate::server::{Permitted, Server};
@@ -13,7 +13,7 @@ use crate::{Outcome, Refusal};
 
 /// Checks a run up to the first step that the specification does not permit.
 pub fn check(run: &Run) -> Outcome {
-    let words: Vec<Words> = run.contents.iter().map(|text| Words::of(text)).collect();
+    let words: Vec<Fields> = run.contents.iter().map(|text| Fields::of(text)).collect();
     let messages = applies_to(run).and_then(|()| messages::read(run, &words));
     match messages.and_then(|messages| trust_views(run, &messages).map(|()| messages)) {
         Ok(messages) => Walk::new(run, &messages).finish(),
@@ -58,12 +58,22 @@ fn trust_views(run: &Run, messages: &[Message<'_>]) -> Result<(), String> {
 
 /// The order within one microsecond is not recorded. This order permits the most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Moment {
+enum Phase {
     RequestArrives,
     ResponseArrives,
     Event,
     RequestLeaves,
     ResponseLeaves,
+}
+
+/// Something that happens on a server.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Moment {
+    at: Micros,
+    phase: Phase,
+    /// The index of the event or the message.
+    nth: usize,
+    server: usize,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -117,13 +127,13 @@ impl<'a> Walk<'a> {
 
     fn finish(mut self) -> Outcome {
         if !self.messages.iter().all(Message::is_complete) {
-            self.skips("all fields of messages: some are missing, or too long to record");
+            self.skip("all fields of messages: some are missing, or too long to record");
         }
         if !self.saves {
-            self.skips("what is saved before a message leaves: nothing is saved");
+            self.skip("what is saved before a message leaves: nothing is saved");
         }
-        for (at, moment, nth, server) in self.moments() {
-            if let Err((conjunct, step)) = self.take(at, moment, nth, server) {
+        for moment @ Moment { at, server, .. } in self.moments() {
+            if let Err((conjunct, step)) = self.take(moment) {
                 let at = Duration::from_micros(at);
                 self.outcome.refusal = Some(Refusal { at, server, step, conjunct });
                 break;
@@ -132,45 +142,46 @@ impl<'a> Walk<'a> {
         self.outcome
     }
 
-    fn skips(&mut self, what: &str) {
+    fn skip(&mut self, what: &str) {
         if !self.outcome.unchecked.iter().any(|known| known == what) {
             self.outcome.unchecked.push(what.to_owned());
         }
     }
 
-    /// Returns what happens, in order: when, what, the index of the event or message, and on which server.
-    fn moments(&self) -> Vec<(Micros, Moment, usize, usize)> {
+    /// Returns what happens, in order.
+    fn moments(&self) -> Vec<Moment> {
         let mut all = Vec::new();
+        let mut add = |at, phase, nth, server| all.push(Moment { at, phase, nth, server });
         for (nth, event) in self.run.events.iter().enumerate() {
             if let Some(server) = event.server.filter(|server| *server < self.run.servers) {
-                all.push((event.at, Moment::Event, nth, server));
+                add(event.at, Phase::Event, nth, server);
             }
         }
         for (nth, Message { call, .. }) in self.messages.iter().enumerate() {
-            all.push((call.request.sent, Moment::RequestLeaves, nth, call.from));
+            add(call.request.sent, Phase::RequestLeaves, nth, call.from);
             for at in call.request.arrived.iter().chain(&call.copies) {
-                all.push((*at, Moment::RequestArrives, nth, call.to));
+                add(*at, Phase::RequestArrives, nth, call.to);
             }
             let Some(reply) = &call.reply else { continue };
-            all.push((reply.sent, Moment::ResponseLeaves, nth, call.to));
+            add(reply.sent, Phase::ResponseLeaves, nth, call.to);
             if let Some(at) = reply.arrived {
-                all.push((at, Moment::ResponseArrives, nth, call.from));
+                add(at, Phase::ResponseArrives, nth, call.from);
             }
         }
         all.sort_unstable();
         all
     }
 
-    fn take(&mut self, at: Micros, moment: Moment, nth: usize, i: usize) -> Permitted {
+    fn take(&mut self, Moment { at, phase, nth, server: i }: Moment) -> Permitted {
         // A message that leaves in the instant of a restart may be from the life before.
         let is_up = matches!(self.lives[i], Life::Since(start) if start < at);
-        match moment {
-            Moment::Event => return self.event(nth, i),
-            Moment::RequestArrives => self.request_arrives(nth, is_up),
-            Moment::ResponseArrives => self.response_arrives(nth),
+        match phase {
+            Phase::Event => return self.event(nth, i),
+            Phase::RequestArrives => self.request_arrives(nth, is_up),
+            Phase::ResponseArrives => self.response_arrives(nth),
             _ if !is_up => {}
-            Moment::RequestLeaves => return self.request_leaves(nth),
-            Moment::ResponseLeaves => return self.response_leaves(nth),
+            Phase::RequestLeaves => return self.request_leaves(nth),
+            Phase::ResponseLeaves => return self.response_leaves(nth),
         }
         Ok(())
     }
@@ -206,7 +217,7 @@ impl<'a> Walk<'a> {
                 // A disk is read by starting a server from it. One that has campaigned no longer shows the disk.
                 server.save(recorded.disk.clone().filter(|disk| disk.role == Role::Follower))?;
                 if server.disk.is_none() {
-                    self.skips("all saves: some could not be read");
+                    self.skip("all saves: some could not be read");
                 }
             }
             _ => {}
@@ -265,7 +276,7 @@ impl<'a> Walk<'a> {
                 server.votes_granted.insert((m.term, j));
             }
             Kind::Append | Kind::Install if !m.is_outdated() => {
-                // A response that took no time has not left yet, in the order of `Moment`.
+                // A response that took no time has not left yet, in the order of `Phase`.
                 let index = self.matched[nth].unwrap_or(u64::MAX).max(server.matched(m.term, j));
                 server.match_index.insert((m.term, j), index);
                 server.answered[j] = m.term;

@@ -17,9 +17,9 @@ use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 
 use timeline::Run;
+use timeline::fields::Fields;
 use timeline::model::{Call, EventKind, Fate, Leg, Micros, Role};
 use timeline::replay::{Replay, Server, State};
-use timeline::words::Words;
 
 use super::layout::{Area, Layout, Line, text_width};
 use super::svg::{APPEND, INSTALL, PLAIN, Stroke, Svg, VOTE};
@@ -210,7 +210,7 @@ fn style(server: &Server) -> Option<(&'static str, Stroke)> {
 
 /// Returns the sign for the contents of a message, or `None` if they need no sign.
 fn sign(content: &str) -> Option<String> {
-    let words = Words::of(content);
+    let words = Fields::of(content);
     if let Some(granted) = words.granted {
         return Some(if granted { "✓" } else { "–" }.to_owned());
     }
