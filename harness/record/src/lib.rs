@@ -35,6 +35,6 @@ pub use order::{About, Message, Order};
 pub use passes::Passes;
 pub use quorum::Quorum;
 pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, Seed, effort_line, fail_line};
-pub use report::{Report, Verdict};
+pub use report::{ENDLESS_OPERATION, Report, SLOW_OPERATION, Verdict};
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
 pub use text::read_text;

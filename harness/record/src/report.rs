@@ -6,6 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::layout::{command_line, labelled_line};
 
+/// The title of the failure of a client's operation that misses its deadline.
+pub const SLOW_OPERATION: &str = "an operation takes too long";
+
+/// The title of the failure of a client's operation that never returns.
+pub const ENDLESS_OPERATION: &str = "an operation does not end";
+
 /// The verdict on one run of one test on one seed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -161,7 +161,7 @@ impl Applied {
             let has =
                 if index.0 == 0 { "none".to_owned() } else { format!("only one up to {index}") };
             let now = at(now);
-            return Err(Failure::safety("a snapshot was lost in a crash")
+            return Err(Failure::safety(titles::SNAPSHOT_LOST)
                 .servers([server])
                 .index(had)
                 .expected("a saved snapshot stays until a newer one replaces it (Raft 7)")

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 
 use labrt::time::Duration;
 use raftapi::{EntryId, ServerId, Term};
+use timeline::rules::{Leader, Leaders};
+use timeline::titles;
 
 use crate::report::Failure;
 use crate::text::at;
@@ -20,8 +22,7 @@ pub const SURELY_SAVED: Duration = Duration::from_millis(50);
 /// The leader of each term, and the terms that each server has been in.
 #[derive(Debug, Clone, Default)]
 pub struct Elections {
-    /// The leader of each term, and when it was first seen to lead.
-    leaders: BTreeMap<Term, (ServerId, Duration)>,
+    leaders: Leaders,
     servers: Vec<Terms>,
     /// When a server was first seen in each term.
     began: BTreeMap<Term, Duration>,
@@ -85,10 +86,9 @@ impl Elections {
                 .observed(format!("{server} leads {term} {}", at(now)))
                 .hint("that a server starts as a follower, and increments currentTerm when it becomes a candidate"));
         }
-        let known = self.leaders.len();
+        let is_new_leader = leads && self.leaders.record(term, server, now);
         if leads {
-            let (first, since) = *self.leaders.entry(term).or_insert((server, now));
-            if first != server {
+            if let Some(Leader { server: first, since }) = self.leaders.rival(term, server) {
                 let [since, now] = [since, now].map(at);
                 return Err(Failure::safety("two leaders in one term")
                     .servers([first, server])
@@ -103,7 +103,6 @@ impl Elections {
                 return Err(not_its_term(took, &leads_it(server, now)));
             }
         }
-        let is_new_leader = self.leaders.len() > known;
         let terms = &mut self.servers[server.0];
         if incarnation != terms.incarnation {
             return Ok(is_new_leader); // it answered before a crash that has been recorded already
@@ -121,7 +120,7 @@ impl Elections {
             None if term < terms.saved.0 => {
                 let (saved, since) = terms.saved;
                 let [since, now] = [since, now].map(at);
-                return Err(Failure::safety("a term was forgotten in a crash")
+                return Err(Failure::safety(titles::TERM_FORGOTTEN)
                     .servers([server])
                     .term(term)
                     .expected("a server's current term survives a crash (Raft Figure 2, Persistent state)")
@@ -142,13 +141,13 @@ impl Elections {
 
     /// Returns when this term was first seen to have a leader.
     pub fn led_since(&self, term: Term) -> Option<Duration> {
-        self.leaders.get(&term).map(|(_, since)| *since)
+        self.leaders.of(term).map(|leader| leader.since)
     }
 
     /// Returns the last term before this one that this server was seen to lead.
     pub fn led_before(&self, server: ServerId, term: Term) -> Option<Term> {
-        let mut earlier = self.leaders.range(..term).rev();
-        earlier.find(|(_, (leader, _))| *leader == server).map(|(term, _)| *term)
+        let mut earlier = self.leaders.all().rev().filter(|(led, _)| *led < term);
+        earlier.find(|(_, leader)| leader.server == server).map(|(led, _)| led)
     }
 
     /// Records that `start()` returned this entry. `shown` is the server's term at that instant, and
@@ -160,9 +159,9 @@ impl Elections {
         now: Duration,
     ) -> Result<(), Failure> {
         let took = (server, id, now);
-        let why = match (self.leaders.get(&id.term), shown) {
-            (Some((leader, _)), _) if *leader == server => return Ok(()),
-            (Some((leader, since)), _) => leads_it(*leader, *since),
+        let why = match (self.leaders.of(id.term), shown) {
+            (Some(leader), _) if leader.server == server => return Ok(()),
+            (Some(leader), _) => leads_it(leader.server, leader.since),
             (None, Some((term, _))) if term < id.term => format!("it was in {term} then"),
             (None, Some((_, false))) => "it did not lead, and had not voted for itself".to_owned(),
             (None, _) => {
@@ -186,7 +185,7 @@ impl Elections {
 
     /// Returns every leader so far, with its term, and when it was first seen to lead.
     pub fn leaders(&self) -> Vec<(Term, ServerId, Duration)> {
-        self.leaders.iter().map(|(term, (leader, since))| (*term, *leader, *since)).collect()
+        self.leaders.all().map(|(term, leader)| (term, leader.server, leader.since)).collect()
     }
 
     /// Returns each leader that was seen to have stepped down while still in its term, with the term, and

@@ -6,12 +6,10 @@
 
 use labrt::time::Duration;
 use raftapi::{ServerId, Term};
+pub use timeline::rules::SHORTEST_TIMEOUT;
 
 use crate::report::Failure;
 use crate::text::{at, span};
-
-/// No election timeout is shorter than this.
-pub const SHORTEST_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// How long a server that has decided to campaign may still answer its leader, while it waits for its lock.
 const DECIDED: Duration = Duration::from_millis(20);

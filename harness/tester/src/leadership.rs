@@ -10,6 +10,7 @@ use labrt::sim;
 use labrt::time::Duration;
 use parking_lot::Mutex;
 use raftapi::{ServerId, Term};
+use timeline::rules::campaigns_too_soon;
 
 use crate::Resource;
 use crate::cluster::Cluster;
@@ -270,7 +271,7 @@ struct EarlyCampaign {
 impl Watch {
     fn on_vote_requested(&mut self, now: Duration) {
         // It may have decided to campaign before its most recent answers.
-        let forbids = |at: &&Duration| **at + DECIDED < now && now < **at + SHORTEST_TIMEOUT;
+        let forbids = |at: &&Duration| campaigns_too_soon(now.saturating_sub(**at), DECIDED);
         if let Some(&answered_at) = self.answered_at.iter().find(forbids) {
             self.early_campaign.get_or_insert(EarlyCampaign { answered_at, campaigned_at: now });
         }

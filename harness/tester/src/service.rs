@@ -10,6 +10,7 @@ use labrt::node::Node;
 use labrt::time::Duration;
 use labworld::{Group, names};
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId, Term};
+use timeline::titles;
 
 use crate::checker::Checker;
 use crate::recorder::Recorder;
@@ -227,7 +228,7 @@ impl Service {
 
 fn not_saved(server: ServerId, index: LogIndex, saved: LogIndex) -> Failure {
     let holds = if saved.0 == 0 { "no snapshot".to_owned() } else { format!("one up to {saved}") };
-    Failure::safety("a snapshot was not saved")
+    Failure::safety(titles::SNAPSHOT_NOT_SAVED)
         .servers([server])
         .index(index)
         .expected(format!(

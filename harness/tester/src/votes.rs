@@ -7,6 +7,7 @@
 
 use labrt::time::Duration;
 use raftapi::{RaftView, ServerId, Term};
+use timeline::titles;
 
 use crate::report::Failure;
 use crate::text::at;
@@ -134,7 +135,7 @@ impl Votes {
             format!("a vote for {}", name(server, candidate))
         });
         let (told, term, now) = (describe(server, &told), view.current_term, at(seen.when));
-        Err(Failure::safety("a vote was forgotten in a crash")
+        Err(Failure::safety(titles::VOTE_FORGOTTEN)
             .servers([server])
             .term(term)
             .expected("a server's vote and term survive a crash (Raft Figure 2, Persistent state)")

@@ -1,8 +1,8 @@
-//! A recorded run of a cluster, as one page for the browser: what went wrong, when, and why.
+//! Raft's rules, applied to a recorded run: what went wrong, when, and why.
 //!
 //! ```text
 //!   recorder ──▶ Run ──┬─▶ Story (the failure, the first violation, what led to it)
-//!   (labtester)        ├─▶ page: one HTML file, opens from disk
+//!   (labrunner)        ├─▶ page: one HTML file, drawn by labpage
 //!                      └─▶ JSON of the same data
 //! ```
 //!
@@ -17,7 +17,7 @@
 //! - [`risk`] finds the moments at which the failure became likely.
 //! - [`page`](page()) and [`page_beside`] draw a run, alone or beside another one; [`run_of_file`] reads it back.
 //!
-//! Out of scope: recording a run, and everything specific to a tester.
+//! Out of scope: recording and drawing a run, and everything specific to a tester.
 
 mod derive;
 mod diagnosis;

@@ -15,7 +15,7 @@ pub const TOO_LONG: &str = labpage::TOO_LONG;
 /// A server skipped an index, or applied one twice.
 pub const APPLY_OUT_OF_ORDER: &str = "apply out of order";
 /// An operation of a client missed its deadline.
-pub const SLOW_OPERATION: &str = "an operation takes too long";
+pub const SLOW_OPERATION: &str = labrecord::SLOW_OPERATION;
 /// No server was elected in time.
 pub const NO_LEADER: &str = "no leader";
 /// The server with the best log was not elected in time.
@@ -29,7 +29,7 @@ pub const NOT_APPLIED: &str = "an accepted command was not applied";
 /// Heartbeats do not repair a log.
 pub const FOLLOWER_BEHIND: &str = "a follower does not catch up without a new command";
 /// An operation of a client never returned.
-pub const ENDLESS_OPERATION: &str = "an operation does not end";
+pub const ENDLESS_OPERATION: &str = labrecord::ENDLESS_OPERATION;
 /// A client completed too few operations.
 pub const LITTLE_PROGRESS: &str = "a client makes little progress";
 /// A server restarted in an older term.

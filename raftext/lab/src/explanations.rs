@@ -82,7 +82,7 @@ fn follows_too_soon(
 
 /// Points to pre-vote if an expectation of Lab 3 finds no leader.
 pub(crate) fn add_general_hint(failure: Failure) -> Failure {
-    if failure.title != "no leader" {
+    if failure.title != labtester::titles::NO_LEADER {
         return failure;
     }
     let hint = format!("{ELECTION_WITH_PRE_VOTE}\ncheck {}", failure.hint);

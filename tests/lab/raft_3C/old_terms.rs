@@ -3,7 +3,7 @@ use std::time::Duration;
 use labrpc::DelayRange;
 use labsystem::lab;
 use labtester::expect::ELECTION_TIMEOUT;
-use labtester::{Cluster, Failure};
+use labtester::{Cluster, Failure, titles};
 use raftapi::{LogIndex, ServerId};
 
 use super::restart;
@@ -111,7 +111,7 @@ fn accepted_by_one_of(
         }
         cluster.sleep(step);
     }
-    Failure::liveness("no agreement")
+    Failure::liveness(titles::NO_AGREEMENT)
         .expected(format!(
             "{appliers} servers that can reach each other elect a leader, and apply a command, within {} s (Raft 5.2, 5.3)",
             AGREEMENT_LIMIT.as_secs()

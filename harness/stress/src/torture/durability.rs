@@ -19,6 +19,7 @@ use labtester::coverage::{Coverage, Situation};
 use labtester::disk;
 use labtester::report::Failure;
 use labtester::text::{at, command as show, list};
+use labtester::titles;
 use raftapi::{EntryId, ServerId};
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
@@ -105,7 +106,7 @@ fn try_majority(
         None if applied.keys().any(|index| *index > id.index) => return,
         _ => "has nothing there".to_owned(),
     };
-    Failure::safety("an applied entry is not on the disks of a majority")
+    Failure::safety(titles::ENTRY_NOT_ON_DISKS)
         .servers([server])
         .index(id.index)
         .expected(

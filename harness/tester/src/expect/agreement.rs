@@ -5,6 +5,7 @@ use labrt::sim;
 use labrt::time::{self, Duration, Instant};
 use raftapi::{EntryId, LogIndex, ServerId};
 use rand::seq::SliceRandom as _;
+use timeline::titles;
 
 use super::describe;
 use crate::choices::LEFT_OUT;
@@ -202,7 +203,7 @@ impl Cluster {
             }),
         };
         let command = show(command);
-        Failure::liveness("no agreement")
+        Failure::liveness(titles::NO_AGREEMENT)
             .expected(format!("{servers} servers apply {command} {deadline}, with {connected} connected (Raft 5.3)"))
             .observed(format!(
                 "{result}; the test waited from {} s to {} s; {}",

@@ -4,6 +4,7 @@ use labgob::Bytes;
 use labrt::sim;
 use labrt::time::{Duration, Instant};
 use raftapi::{LogIndex, Term};
+use timeline::titles;
 
 use crate::cluster::Cluster;
 use crate::report::Failure;
@@ -25,7 +26,7 @@ impl Cluster {
                 })
                 .collect();
             let (now, progress) = (at(sim::elapsed()), progress.join(", "));
-            Failure::liveness("an accepted command was not applied")
+            Failure::liveness(titles::NOT_APPLIED)
                 .expected(format!("{servers} servers apply {index} within {}", span(APPLY)))
                 .observed(format!("{now} the last applied indexes are: {progress}"))
                 .hint("how a follower gets entries it missed, and how it learns the commit index")

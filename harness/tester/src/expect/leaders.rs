@@ -75,7 +75,7 @@ impl Cluster {
             self.sleep(step);
         }
         if self.all_faults_applied() {
-            Failure::liveness("the only server that can win is not elected")
+            Failure::liveness(titles::ONLY_CANDIDATE_LOSES)
             .expected(
                 "only a server whose log is at least as up-to-date as a majority's can win, and it must eventually do so (Raft 5.4.1, 5.2)",
             )
@@ -115,7 +115,7 @@ impl Cluster {
         let mut terms: Vec<Term> = states.iter().map(|(_, term, _)| *term).collect();
         terms.dedup();
         let [term] = terms[..] else {
-            Failure::liveness("servers disagree on the term")
+            Failure::liveness(titles::TERMS_DIFFER)
                 .expected("with a leader and no failures, all servers are in the leader's term (Raft 5.1)")
                 .observed(format!("{}: {}", at(sim::elapsed()), describe(&states)))
                 .hint("what a server does with a newer term in a request or a reply (Figure 2, All Servers)")
@@ -177,7 +177,7 @@ impl Cluster {
     fn no_leader(&self) -> Failure {
         let states = self.states();
         let servers: Vec<ServerId> = states.iter().map(|(server, ..)| *server).collect();
-        Failure::liveness("no leader")
+        Failure::liveness(titles::NO_LEADER)
             .expected(format!("one of {} leads within about 5 s (Raft 5.2)", list(&servers)))
             .observed(format!("{}: {}", at(sim::elapsed()), describe(&states)))
             .hint("election timeouts: how they are chosen, what resets them, and what a candidate does when its election times out")

@@ -3,6 +3,7 @@
 use labrt::sim;
 use labrt::time::Duration;
 use raftapi::{LogIndex, ServerId, Term};
+use timeline::titles;
 
 use super::{PROGRESS, describe};
 use crate::cluster::Cluster;
@@ -87,22 +88,22 @@ impl Cluster {
         let since = format!("{connected} have been connected since {} s", seconds(began));
         let (now, states) = (at(sim::elapsed()), describe(states));
         match *unrest {
-            Unrest::NoLeader => Failure::liveness("no leader")
+            Unrest::NoLeader => Failure::liveness(titles::NO_LEADER)
                 .expected(format!("one of {connected} leads within {patience} after the faults (Raft 5.2)"))
                 .observed(format!("{since}; {now}: {states}"))
                 .hint("what starts an election and what resets its timer, to whom a vote is granted, and how many votes are a majority"),
-            Unrest::OtherTerm { server, leader } => Failure::liveness("servers disagree on the term")
+            Unrest::OtherTerm { server, leader } => Failure::liveness(titles::TERMS_DIFFER)
                 .servers([server, leader])
                 .expected(format!("all connected servers are in the leader's term within {patience} after the faults (Raft 5.1)"))
                 .observed(format!("{since}; {now}: {states}"))
                 .hint("what a server does with a newer term in a request or a reply, and that a leader sends heartbeats to every follower"),
-            Unrest::Uncommitted { leader, term, index } => Failure::liveness("an accepted command was not applied")
+            Unrest::Uncommitted { leader, term, index } => Failure::liveness(titles::NOT_APPLIED)
                 .servers([leader])
                 .index(index)
                 .expected(format!("a leader that reaches a majority commits what it accepted in its term within {patience}, without a further command (Raft 5.3)"))
                 .observed(format!("{since}; {leader} leads {term} and accepted a command{} at {index}, but has not applied it {now}", self.if_unusual(term, index)))
                 .hint("that entries of any size are sent, and sent again until they are acknowledged; what commits them; and what wakes the task that applies"),
-            Unrest::Behind { server, has, leader, index } => Failure::liveness("a follower does not catch up without a new command")
+            Unrest::Behind { server, has, leader, index } => Failure::liveness(titles::FOLLOWER_BEHIND)
                 .servers([server, leader])
                 .index(has.next())
                 .expected(format!("a connected follower applies what its leader has applied within {patience}, without a further command (Raft 5.3, 7)"))

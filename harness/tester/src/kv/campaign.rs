@@ -7,6 +7,7 @@ use labrpc::Conditions;
 use labrt::rand::Rng;
 use labrt::time::{self, Duration};
 use rand::RngExt as _;
+use timeline::titles;
 
 use super::{Begun, Client, KvCluster, faults};
 use crate::report::Failure;
@@ -117,7 +118,7 @@ impl Campaign {
             let done = worker.operations();
             let last = worker.wait();
             if self.is_calm(kv) && done < FEWEST && !kv.world().has_deadlines_of_go() {
-                Failure::liveness("a client makes little progress")
+                Failure::liveness(titles::LITTLE_PROGRESS)
                     .expected(format!(
                         "on a healthy cluster each client completes at least {FEWEST} operations in {}",
                         span(CALM + LOAD + AFTERWARDS)

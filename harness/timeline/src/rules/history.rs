@@ -38,6 +38,11 @@ impl Leaders {
         self.0.get(&term).copied()
     }
 
+    /// Returns each term that had a leader, in order, with its first one.
+    pub fn all(&self) -> impl DoubleEndedIterator<Item = (Term, Leader)> {
+        self.0.iter().map(|(term, leader)| (*term, *leader))
+    }
+
     /// Returns the first leader of a term, unless that is this server.
     pub fn rival(&self, term: Term, server: ServerId) -> Option<Leader> {
         self.of(term).filter(|first| first.server != server)

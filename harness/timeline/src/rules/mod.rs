@@ -30,7 +30,7 @@ use crate::replay::Server;
 use context::{Context, Moment, SOON};
 use history::History;
 pub use history::{Leader, Leaders};
-pub use timers::SHORTEST_TIMEOUT;
+pub use timers::{SHORTEST_TIMEOUT, campaigns_too_soon};
 
 /// Maximum number of findings of one rule on one server; more would hide the rest.
 const MAX_FINDINGS_PER_RULE: usize = 50;

@@ -22,8 +22,14 @@ use crate::replay::State;
 /// this time (Figure 2, Followers).
 pub const SHORTEST_TIMEOUT: Duration = Duration::from_millis(100);
 
+/// Returns `true` if a server campaigns too soon, having `waited` since its election timer should have been reset. Within
+/// `grace` it may have decided to campaign before that, and only waited for its lock.
+pub fn campaigns_too_soon(waited: Duration, grace: Duration) -> bool {
+    grace < waited && waited < SHORTEST_TIMEOUT
+}
+
 /// A server may campaign this long after it has decided to.
-const DECIDED: Micros = 1_000;
+const DECIDED: Duration = Duration::from_millis(1);
 
 /// A server that hears from no leader campaigns within this time.
 const LONGEST: Micros = 2_000_000;
@@ -346,12 +352,10 @@ impl Timing {
     fn check_campaign_is_due(&self, context: &mut Context) {
         let Context { server, at, .. } = *context;
         let history = context.history();
-        // If it campaigns immediately, it had decided to before the request arrived. A restart resets its timer.
+        // A restart resets its timer.
         let is_too_recent = |contact: &Contact| {
-            let waited = at.saturating_sub(contact.at);
-            waited > DECIDED
-                && Duration::from_micros(waited) < SHORTEST_TIMEOUT
-                && contact.at > self.started
+            let waited = Duration::from_micros(at.saturating_sub(contact.at));
+            campaigns_too_soon(waited, DECIDED) && contact.at > self.started
         };
         // A request that is not answered yet may be waiting for the lock.
         let heard = history.heard_leader.filter(|_| history.unanswered.is_empty());

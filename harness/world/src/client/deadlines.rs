@@ -88,7 +88,7 @@ impl Deadlines {
         if from.elapsed() <= limit {
             return None;
         }
-        let failure = Failure::liveness("an operation takes too long")
+        let failure = Failure::liveness(labrecord::SLOW_OPERATION)
             .expected(format!("an operation ends within {} when {why}", span(limit)))
             .observed(format!(
                 "{client} called {what} {} earlier; {how} {}",

@@ -275,7 +275,7 @@ impl<T> Begun<T> {
         }
         if !self.has_ended() {
             let Client { world, name, .. } = &self.client;
-            let failure = Failure::liveness("an operation does not end")
+            let failure = Failure::liveness(labrecord::ENDLESS_OPERATION)
                 .expected(format!("{what} ends within {}", span(limit)))
                 .observed(format!("{name} was still waiting for it {}", at(sim::elapsed())))
                 .hint(hint);
