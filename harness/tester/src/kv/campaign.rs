@@ -68,14 +68,35 @@ impl Campaign {
         Campaign { partitions: true, ..self }
     }
 
-    /// Runs the campaign.
+    /// Runs the campaign with gets, puts and appends.
     pub fn run(self, kv: &KvCluster) {
-        let mut reader = kv.expect_prompt_answers();
+        let reader = kv.expect_prompt_answers();
         if !self.is_calm(kv) {
             kv.set_patience(labworld::client::PATIENCE);
         }
+        self.run_workload(kv, &mut Appends { campaign: self, reader });
+    }
+
+    /// Runs the campaign with the clients of any service. [`own_keys`](Self::own_keys) has no effect.
+    pub fn run_workload(self, kv: &KvCluster, workload: &mut impl Workload) {
         for round in 0..self.rounds {
-            self.round(kv, round, &mut reader);
+            let stop = Arc::new(AtomicBool::new(false));
+            let start = |n| {
+                let dice = kv.dice(&format!("client {n} in round {round}"));
+                workload.start(kv, n, Arc::clone(&stop), dice)
+            };
+            let workers = (0..self.clients).map(start).collect();
+
+            kv.sleep(CALM);
+            if self.has_no_faults() {
+                kv.sleep(LOAD);
+            } else {
+                faults::inject(kv, self, round, LOAD);
+            }
+            kv.sleep(AFTERWARDS);
+
+            stop.store(true, Ordering::Relaxed);
+            workload.finish(kv, workers);
             kv.expect_short_logs_at_rest();
         }
     }
@@ -90,34 +111,65 @@ impl Campaign {
         self.has_no_faults() && kv.setup().conditions == Conditions::reliable()
     }
 
-    fn round(self, kv: &KvCluster, round: u64, reader: &mut Client) {
-        let stop = Arc::new(AtomicBool::new(false));
-        let workers: Vec<Begun<String>> = (0..self.clients)
-            .map(|n| {
-                let (stop, keys) = (Arc::clone(&stop), self.keys());
-                let mut dice = kv.dice(&format!("client {n} in round {round}"));
-                kv.client().begin(move |client| {
-                    if self.own_keys {
-                        work_on_own_key(client, &n.to_string(), &stop, &mut dice)
-                    } else {
-                        work_on_shared_keys(client, keys, &stop, &mut dice)
-                    }
-                })
-            })
-            .collect();
+    /// Returns the number of keys, which is small enough for clients to share them.
+    fn keys(self) -> u64 {
+        if self.own_keys { self.clients } else { self.clients.div_ceil(3) }
+    }
+}
 
-        kv.sleep(CALM);
-        if self.has_no_faults() {
-            kv.sleep(LOAD);
-        } else {
-            faults::inject(kv, self, round, LOAD);
-        }
-        kv.sleep(AFTERWARDS);
-        stop.store(true, Ordering::Relaxed);
+/// What the clients of a [`Campaign`] do.
+pub trait Workload {
+    /// A client at work.
+    type Worker;
+
+    /// Starts the client with this number in a round. It must be a new client of the world, since the
+    /// campaign pauses one of the newest. It works until `stop` is set.
+    fn start(
+        &mut self,
+        kv: &KvCluster,
+        number: u64,
+        stop: Arc<AtomicBool>,
+        dice: Rng,
+    ) -> Self::Worker;
+
+    /// Waits for the clients of a round, and checks the results. The faults are over by then.
+    fn finish(&mut self, kv: &KvCluster, workers: Vec<Self::Worker>);
+}
+
+/// The workload of parts 4A and 4B.
+struct Appends {
+    campaign: Campaign,
+    /// Reads the keys after each round.
+    reader: Client,
+}
+
+impl Workload for Appends {
+    /// Its result is the last value of the client's own key.
+    type Worker = Begun<String>;
+
+    fn start(
+        &mut self,
+        kv: &KvCluster,
+        number: u64,
+        stop: Arc<AtomicBool>,
+        mut dice: Rng,
+    ) -> Begun<String> {
+        let campaign = self.campaign;
+        kv.client().begin(move |client| {
+            if campaign.own_keys {
+                work_on_own_key(client, &number.to_string(), &stop, &mut dice)
+            } else {
+                work_on_shared_keys(client, campaign.keys(), &stop, &mut dice)
+            }
+        })
+    }
+
+    fn finish(&mut self, kv: &KvCluster, workers: Vec<Begun<String>>) {
+        let Appends { campaign, reader } = self;
         for (n, worker) in (0..).zip(workers) {
             let done = worker.operations();
             let last = worker.wait();
-            if self.is_calm(kv) && done < FEWEST && !kv.world().has_deadlines_of_go() {
+            if campaign.is_calm(kv) && done < FEWEST && !kv.world().has_deadlines_of_go() {
                 Failure::liveness(titles::LITTLE_PROGRESS)
                     .expected(format!(
                         "on a healthy cluster each client completes at least {FEWEST} operations in {}",
@@ -127,20 +179,15 @@ impl Campaign {
                     .hint("what a request waits for, and whether clients wait for each other")
                     .raise();
             }
-            if self.own_keys {
+            if campaign.own_keys {
                 reader.expect(&n.to_string(), &last);
             }
         }
-        if !self.own_keys {
-            for key in 0..self.keys() {
+        if !campaign.own_keys {
+            for key in 0..campaign.keys() {
                 reader.get(&key.to_string());
             }
         }
-    }
-
-    /// Returns the number of keys, which is small enough for clients to share them.
-    fn keys(self) -> u64 {
-        if self.own_keys { self.clients } else { self.clients.div_ceil(3) }
     }
 }
 

@@ -6,7 +6,8 @@
 //!
 //! - [`KvCluster`] has the methods of [`Cluster`], clients, and expectations.
 //! - [`Client`] is a clerk whose operations are recorded.
-//! - [`Campaign`] runs rounds of load with faults, as most stories do.
+//! - [`Campaign`] runs rounds of load with faults, as most stories do. A [`Workload`] brings the clients of another
+//!   service to it.
 
 mod campaign;
 mod client;
@@ -33,7 +34,7 @@ use crate::report::Failure;
 use crate::text::at;
 
 pub use self::linearizability::check_linearizable;
-pub use campaign::Campaign;
+pub use campaign::{Campaign, Workload};
 pub use client::{Begun, Client};
 pub use labworld::names::is_client;
 use sizes::Sizes;

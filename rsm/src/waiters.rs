@@ -1,0 +1,52 @@
+//! Which caller waits for which entry.
+
+use std::collections::BTreeMap;
+
+use labrt::channel::{self, Receiver, Sender};
+use raft::{EntryId, LogIndex, Term};
+
+/// The callers that wait for the outputs of their entries. Each has a channel: a waiter that is
+/// removed without an output finds it disconnected.
+pub(crate) struct Waiters<T> {
+    by_index: BTreeMap<LogIndex, Waiter<T>>,
+}
+
+struct Waiter<T> {
+    /// The term in which this server appended the entry.
+    term: Term,
+    output: Sender<T>,
+}
+
+impl<T: Send + 'static> Waiters<T> {
+    pub(crate) fn new() -> Waiters<T> {
+        Waiters { by_index: BTreeMap::new() }
+    }
+
+    /// Adds a waiter for an entry that was just appended. It replaces a waiter of an earlier term
+    /// at the same index.
+    pub(crate) fn add(&mut self, entry: EntryId) -> Receiver<T> {
+        let (output, receiver) = channel::bounded(1);
+        self.by_index.insert(entry.index, Waiter { term: entry.term, output });
+        receiver
+    }
+
+    /// Passes the output of an applied entry to the caller that submitted it, if that waits here.
+    pub(crate) fn complete(&mut self, entry: EntryId, output: T) {
+        let Some(waiter) = self.by_index.remove(&entry.index) else { return };
+        // With another term, a new leader has put another operation at this index (§5.3).
+        if waiter.term == entry.term {
+            // This fails only if the caller has given up.
+            let _ = waiter.output.send(output);
+        }
+    }
+
+    /// Removes the waiters up to and including `index`, whose entries will not be applied here.
+    pub(crate) fn remove_through(&mut self, index: LogIndex) {
+        self.by_index = self.by_index.split_off(&index.next());
+    }
+
+    /// Removes all waiters.
+    pub(crate) fn clear(&mut self) {
+        self.by_index.clear();
+    }
+}
