@@ -1,0 +1,233 @@
+//! A counter that the student's layer replicates, and what its callers may expect.
+
+use std::ops::Deref;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use labrt::channel::{self, Receiver, RecvTimeoutError};
+use labrt::node::Node;
+use labrt::sim;
+use labrt::time::Instant;
+use labtester::KvCluster;
+use labworld::text::{at, span};
+use labworld::{Env, Failure, ServerId, World};
+use parking_lot::Mutex;
+use raft::Term;
+use rsm::Rsm;
+
+use crate::ledger::{Counter, Increment, Ledger, Record};
+use crate::servers::{self, Server, Shape};
+
+/// The limit for anything that a connected majority has to do, including an election.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+
+/// The hint for a call of `submit` that outlasts its server's leadership.
+pub(crate) const AFTER_STEPPING_DOWN: &str =
+    "how submit learns that its server no longer leads: nothing may ever be applied at its index";
+
+/// The hint for a call of `submit` that misses its output.
+const MISSED_OUTPUT: &str = "what happens if the entry is applied before submit has begun to wait \
+                             for it, and that the apply loop wakes the right caller";
+
+/// A cluster of counters, to which it dereferences. Clones are handles to the same cluster.
+#[derive(Clone)]
+pub(crate) struct Counters {
+    cluster: KvCluster,
+    ledger: Arc<Mutex<Ledger>>,
+    /// The latest life of each server.
+    lives: Arc<Mutex<Vec<Option<Arc<Life>>>>>,
+}
+
+struct Life {
+    node: Node,
+    rsm: Rsm<Counter>,
+}
+
+/// A call of `submit`, in a task on its server.
+pub(crate) struct Submit {
+    op: Increment,
+    /// Disconnected once the call has returned, or its server has crashed.
+    ended: Receiver<()>,
+}
+
+impl Submit {
+    /// Waits until the call has ended, at most until `deadline`. Returns whether it has.
+    pub(crate) fn ends_by(&self, deadline: Instant) -> bool {
+        let left = deadline.saturating_duration_since(Instant::now());
+        self.ended.recv_timeout(left) != Err(RecvTimeoutError::Timeout)
+    }
+}
+
+impl Deref for Counters {
+    type Target = KvCluster;
+
+    fn deref(&self) -> &KvCluster {
+        &self.cluster
+    }
+}
+
+impl Counters {
+    pub(crate) fn start(world: &World, shape: Shape) -> Counters {
+        let ledger = Arc::new(Mutex::new(Ledger::new(shape.servers)));
+        let lives = Arc::new(Mutex::new(vec![None; shape.servers]));
+        let shared_ledger = Arc::clone(&ledger);
+        let shared_lives = Arc::clone(&lives);
+        let boot = move |Env { me, node, peers, persister }| {
+            let counter =
+                Counter::new(me, persister.snapshot_size() > 0, Arc::clone(&shared_ledger));
+            let rsm = Rsm::new(peers, me.0, persister, shape.max_raft_state, counter);
+            let life = Arc::new(Life { node, rsm });
+            // Dropping a life runs the student's code, which must not happen under the tester's lock.
+            let earlier = shared_lives.lock()[me.0].replace(Arc::clone(&life));
+            drop(earlier);
+
+            let raft = life.rsm.raft().clone();
+            Server {
+                raft: raft.clone(),
+                service: Box::new(move || raft.service()),
+                kill: Box::new(move || life.rsm.kill()),
+            }
+        };
+        Counters { cluster: servers::start(world, shape, boot), ledger, lives }
+    }
+
+    /// Submits a new operation to a server, and returns immediately.
+    pub(crate) fn submit(&self, server: ServerId) -> Submit {
+        let life = self.lives.lock()[server.0].clone().expect("every server has been started");
+        let ledger = Arc::clone(&self.ledger);
+        let op = ledger.lock().add(server);
+        self.world().measures().commands.fetch_add(1, Ordering::Relaxed);
+        let (running, ended) = channel::bounded(0);
+        life.node.clone().spawn(move || {
+            let result = life.rsm.submit(op);
+            ledger.lock().returned(op, result);
+            drop(running);
+        });
+        Submit { op, ended }
+    }
+
+    /// Submits `count` operations to a server at the same time.
+    pub(crate) fn submit_many(&self, server: ServerId, count: usize) -> Vec<Submit> {
+        (0..count).map(|_| self.submit(server)).collect()
+    }
+
+    /// Returns what has happened to a call so far.
+    pub(crate) fn record(&self, submit: &Submit) -> Record {
+        self.ledger.lock().record(submit.op)
+    }
+
+    /// Submits operations to the leader until one succeeds, and returns the counter after it.
+    pub(crate) fn increment(&self) -> usize {
+        let deadline = Instant::now() + PATIENCE;
+        let mut last = "no connected server led".to_owned();
+        while Instant::now() < deadline {
+            if let Some((term, leader)) = self.leader_now() {
+                let submit = self.submit(leader);
+                self.expect_return(&submit, PATIENCE, "on a connected server", AFTER_STEPPING_DOWN);
+                match self.record(&submit).returned.map(|returned| returned.result) {
+                    Some(Ok(receipt)) => return receipt.count,
+                    Some(Err(error)) => last = format!("the last, to {leader}, returned {error:?}"),
+                    None => {}
+                }
+                self.expect_no_missed_output(&submit, term);
+            }
+            self.sleep(Duration::from_millis(20));
+        }
+        Failure::liveness("no submit succeeds")
+            .expected(format!("with a connected majority, a submit to the leader succeeds within {}", span(PATIENCE)))
+            .observed(format!("none had {}; {last}", at(sim::elapsed())))
+            .hint("how long submit waits for its entry, and how the apply loop passes the output to it")
+            .raise()
+    }
+
+    /// Checks a call that has failed: its output must not have been ready long before, on a server
+    /// that has led `term` all along.
+    fn expect_no_missed_output(&self, submit: &Submit, term: Term) {
+        /// A call may time out just as its entry is applied.
+        const RACE: Duration = Duration::from_millis(50);
+        let Record { server, executed_here: Some(executed), returned: Some(returned), .. } =
+            self.record(submit)
+        else {
+            return;
+        };
+        if returned.at < executed + RACE || self.look(server) != Some((term, true)) {
+            return;
+        }
+        Failure::liveness("submit missed the output of its operation")
+            .servers([server])
+            .expected("submit returns the output if its server executes the operation, and still leads")
+            .observed(format!(
+                "{server} executed operation {} {}, but submit returned an error {}. {server} led {term} throughout",
+                submit.op.0,
+                at(executed),
+                at(returned.at)
+            ))
+            .hint(MISSED_OUTPUT)
+            .raise()
+    }
+
+    /// Checks that a call returns within `limit` from now. `when` says why it has to.
+    pub(crate) fn expect_return(&self, submit: &Submit, limit: Duration, when: &str, hint: &str) {
+        self.expect_returns(std::slice::from_ref(submit), limit, when, hint);
+    }
+
+    /// Checks that all of these calls return within `limit` from now. `when` says why they have to.
+    pub(crate) fn expect_returns(
+        &self,
+        submits: &[Submit],
+        limit: Duration,
+        when: &str,
+        hint: &str,
+    ) {
+        let deadline = Instant::now() + limit;
+        let Some(submit) = submits.iter().find(|submit| !submit.ends_by(deadline)) else { return };
+        let Record { server, submitted, executed_here, .. } = self.record(submit);
+        let (fate, hint) = match executed_here {
+            Some(executed) => (format!("executed it {}", at(executed)), MISSED_OUTPUT),
+            None => ("has not executed it".to_owned(), hint),
+        };
+        Failure::liveness("submit does not return")
+            .servers([server])
+            .expected(format!("submit returns within {} {when}", span(limit)))
+            .observed(format!(
+                "operation {} was submitted to {server} {}, and still waits {}. {server} {fate}",
+                submit.op.0,
+                at(submitted),
+                at(sim::elapsed())
+            ))
+            .hint(hint)
+            .raise()
+    }
+
+    /// Increments the counter, and checks that every connected server gets that far.
+    pub(crate) fn expect_agreement(&self) {
+        let count = self.increment();
+        let _check = self.world().check(&format!("all connected counters reach {count}"));
+        let deadline = Instant::now() + PATIENCE;
+        for server in self.reachable() {
+            while self.ledger.lock().count_of(server) < count {
+                if Instant::now() > deadline {
+                    self.falls_behind(server, count).raise();
+                }
+                self.sleep(Duration::from_millis(10));
+            }
+        }
+    }
+
+    fn falls_behind(&self, server: ServerId, count: usize) -> Failure {
+        let own = self.ledger.lock().count_of(server);
+        Failure::liveness("a server does not execute committed operations")
+            .servers([server])
+            .expected(format!("every connected server executes a committed operation within {}", span(PATIENCE)))
+            .observed(format!("the leader's counter reached {count}, but that of {server} is {own}, {}", at(sim::elapsed())))
+            .hint("that the apply loop executes operations and restores snapshots even if no caller waits, and never blocks")
+    }
+
+    /// Crashes all servers, and starts them again after a second.
+    pub(crate) fn restart_all(&self) {
+        self.servers().for_each(|server| self.crash(server));
+        self.sleep(Duration::from_secs(1));
+        self.servers().for_each(|server| self.start_again(server));
+    }
+}

@@ -1,0 +1,82 @@
+//! Generated runs: one round of a campaign, in a setting that the seed chooses.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use labrpc::{Conditions, DelayRange};
+use labrt::node::Node;
+use labrt::rand::Rng;
+use labrt::{sim, time};
+use labtester::KvCluster;
+use labtester::kv::{Campaign, Workload};
+use labworld::World;
+use parking_lot::Mutex;
+use rand::RngExt as _;
+
+use crate::servers::{LIMIT, RELIABLE, Shape};
+
+/// A fast network on which many requests arrive twice, or after their callers have moved on.
+const ECHOING: Conditions = Conditions {
+    duplicate: 0.2,
+    duplicate_delay: DelayRange::millis(0, 1000),
+    late_request: 0.05,
+    late_request_delay: DelayRange::millis(10, 1000),
+    ..RELIABLE
+};
+
+/// Chooses the number of servers, the limit of their logs, and the network.
+pub(crate) fn shape(world: &World) -> Shape {
+    let mut dice = world.dice("shape");
+    let conditions = [&RELIABLE, &labworld::UNRELIABLE, &ECHOING][dice.random_range(0..3)];
+    Shape {
+        servers: [3, 3, 4, 5][dice.random_range(0..4)],
+        max_raft_state: [None, Some(LIMIT / 2), Some(LIMIT)][dice.random_range(0..3)],
+        conditions,
+    }
+}
+
+/// Runs a workload through crashes, partitions or both, while the student's tasks are held up.
+pub(crate) fn run(cluster: &KvCluster, workload: &mut impl Workload) {
+    let mut dice = cluster.dice("campaign");
+    let campaign = Campaign::of(dice.random_range(2..=4)).rounds(1);
+    let campaign = match dice.random_range(0..3) {
+        0 => campaign.crashes(),
+        1 => campaign.partitions(),
+        _ => campaign.crashes().partitions(),
+    };
+
+    // A task that a server has just started may not run for a long time, and any other for a moment.
+    let mut started = BTreeSet::new();
+    hold_up_tasks(cluster.world(), move |dice| {
+        let node = Node::current();
+        let is_starting = started.insert((node.name(), node.incarnation()));
+        if is_starting && dice.random_bool(0.5) {
+            return Duration::from_millis(dice.random_range(0..1000));
+        }
+        if dice.random_bool(0.02) {
+            return Duration::from_millis(dice.random_range(0..10));
+        }
+        Duration::ZERO
+    });
+    campaign.run_workload(cluster, workload);
+}
+
+/// Lets the tasks of `rsm` and `kvrsm` sleep for the time that `length` returns, whenever they hold
+/// no lock and are about to use a lock or a channel.
+pub(crate) fn hold_up_tasks(
+    world: &World,
+    length: impl FnMut(&mut Rng) -> Duration + Send + 'static,
+) {
+    let dice = Mutex::new(world.dice("hold-ups"));
+    let length = Mutex::new(length);
+    // Every folder, so that the moment after a call of Raft counts too.
+    sim::at_gaps_and_wakeups("", move |gap| {
+        if !gap.before.file().contains("rsm/src") {
+            return;
+        }
+        let length = length.lock()(&mut dice.lock());
+        if !length.is_zero() {
+            time::sleep(length);
+        }
+    });
+}

@@ -1,0 +1,433 @@
+//! Part 4D: the key/value service with versions, replicated (Raft 7, 8). Every test ends with a check
+//! that the history of its clients is linearizable.
+
+use std::time::Duration;
+
+use kvcheck::{KvClient, Load};
+use kvrsm::{KvClerk as _, Version};
+use labrpc::Conditions;
+use labrt::sim;
+use labrt::time::Instant;
+use labrun::Test;
+use labtester::kv::Campaign;
+use labworld::text::{at, span};
+use labworld::{Begun, Client, Failure, ServerId, World};
+
+use crate::generated;
+use crate::servers::{Shape, lab};
+use crate::service::{LONGEST_PAUSE, Service};
+
+const FIVE: Shape = Shape::of(5);
+
+/// The limit for an operation on a majority that has lost its leader. On an unreliable network, it may
+/// need several elections.
+const WITH_ELECTIONS: Duration = Duration::from_secs(30);
+
+#[track_caller]
+const fn lab_4d(title: &'static str) -> Test {
+    lab("4D", title, &["raft", "rsm", "kvrsm"])
+}
+
+/// Runs a campaign on this many keys, with the time limits of the Go tests.
+fn run(world: &World, shape: Shape, campaign: Campaign, keys: usize) {
+    let service = Service::start(world, shape);
+    service.use_limits_of_go();
+    let load = Load { longest_pause: LONGEST_PAUSE, ..Load::on_keys(keys) };
+    campaign.run_workload(&service, &mut service.racers(load));
+}
+
+/// A client sees the effect of each of its puts (Raft 8).
+#[test]
+fn basic() {
+    lab_4d("one client").points(2).run(|world| {
+        run(world, FIVE, Campaign::of(1).rounds(1), 1);
+    });
+}
+
+/// An operation waits only until a majority has stored it (Raft 8).
+#[test]
+fn speed() {
+    lab_4d("ops complete fast enough").points(2).run(|world| expect_speed(world, Shape::of(3)));
+}
+
+/// Lets one client put a thousand values, one after the other. Only their total time is limited, so
+/// one election in between does no harm.
+fn expect_speed(world: &World, shape: Shape) {
+    const PUTS: u32 = 1000;
+    /// Three operations in each heartbeat interval of 100 ms, as in the Go tests.
+    const MEAN: Duration = Duration::from_micros(33_334);
+    let service = Service::start(world, shape);
+    let client = service.client().with(Client::unshrinkable);
+    client.expect_get("k", None);
+
+    let began = Instant::now();
+    for n in 0..PUTS {
+        // If the leader changes, the result may be `Maybe`; the get below counts the puts.
+        let _ = client.put("k", &n.to_string(), Version(n.into()));
+    }
+    let took = began.elapsed();
+    client.expect_get("k", Some((&(PUTS - 1).to_string(), Version(PUTS.into()))));
+    if took > MEAN * PUTS {
+        Failure::budget("operations are slow")
+            .expected(format!(
+                "{PUTS} puts one after the other take at most {} each, on average",
+                span(MEAN)
+            ))
+            .observed(format!("they took {} each", span(took / PUTS)))
+            .hint(
+                "that start sends the entry immediately, that submit is woken instead of polling, \
+                 and that the clerk remembers the leader",
+            )
+            .raise();
+    }
+}
+
+/// Of the puts that race for one version, exactly one takes effect (Raft 8).
+#[test]
+fn concurrent() {
+    lab_4d("many clients").points(2).run(|world| {
+        run(world, FIVE, Campaign::of(5).rounds(1), 1);
+    });
+}
+
+/// A put takes effect at most once, although messages are lost, repeated and late (Raft 8).
+#[test]
+fn unreliable() {
+    lab_4d("unreliable net, many clients").points(2).run(|world| {
+        run(world, FIVE.unreliable(), Campaign::of(5).rounds(2), 1);
+    });
+}
+
+/// During a partition, the majority executes operations and the minority executes none. When it ends,
+/// the clients that waited are served (Raft 8).
+#[test]
+fn one_partition() {
+    lab_4d("progress in majority; completion after heal").points(2).run(|world| {
+        let service = Service::start(world, FIVE);
+        service.client().overwrite("k", "before");
+        let old = service.expect_settled_leader();
+        let minority = [old, service.after(old, 2)];
+        world.set_conditions(labworld::UNRELIABLE);
+        service.partition(|server| usize::from(minority.contains(&server)));
+
+        let served = client_of_majority(&service, &service.all_but(&minority));
+        served.overwrite("k", "in the majority");
+        let put = service.client_of(&minority).begin(|client| {
+            let _ = client.put("k", "in the minority", Version(2));
+        });
+        let get = service.client_of(&minority).begin(|client| drop(client.get("k")));
+        world.sleep(Duration::from_secs(1));
+        expect_waiting(world, &put, "a put");
+        expect_waiting(world, &get, "a get");
+        served.expect_get("k", Some(("in the majority", Version(2))));
+
+        // No other client does anything until these are served, so no new entry wakes their requests.
+        world.set_conditions(Conditions::reliable());
+        service.heal();
+        service.settle();
+        let healed = Instant::now();
+        put.client().connect();
+        get.client().connect();
+        let hint = "what wakes a request when its server stops leading, and which server the clerk tries next";
+        let limit = Duration::from_secs(4);
+        put.expect_within(limit, healed, "after the partition, a put in the minority", hint);
+        get.expect_within(limit, healed, "after the partition, a get in the minority", hint);
+        service.client().expect_get("k", Some(("in the minority", Version(3))));
+    });
+}
+
+fn expect_waiting(world: &World, begun: &Begun<()>, what: &str) {
+    if begun.has_ended() && world.all_faults_applied() {
+        let failure = Failure::safety("a minority completed an operation")
+            .expected("no operation completes without a majority (Raft 5.3, 8)")
+            .observed(format!(
+                "{what} of {} had returned {}",
+                begun.client().name(),
+                at(sim::elapsed())
+            ))
+            .hint(
+                "what an operation, including a get, waits for, and that the clerk never gives up",
+            );
+        world.fail(failure);
+    }
+}
+
+/// Creates a client that reaches only a majority, which must serve it in spite of the faults.
+fn client_of_majority(service: &Service, majority: &[ServerId]) -> KvClient {
+    service.client_of(majority).with(|client| client.with_promise(WITH_ELECTIONS))
+}
+
+/// No put of a single client is lost while partitions change every second (Raft 8).
+#[test]
+fn many_partitions_one_client() {
+    lab_4d("partitions, one client").points(2).run(|world| {
+        run(world, FIVE, Campaign::of(1).rounds(2).partitions(), 1);
+    });
+}
+
+/// The service is linearizable while partitions change every second (Raft 8).
+#[test]
+fn many_partitions_many_clients() {
+    lab_4d("partitions, many clients").points(2).run(|world| {
+        run(world, FIVE, Campaign::of(5).rounds(2).partitions(), 1);
+    });
+}
+
+/// Puts that a client saw complete survive crashes, even of all servers (Raft 8).
+#[test]
+fn persist_one_client() {
+    lab_4d("restarts, one client").points(2).run(|world| {
+        run(world, FIVE, Campaign::of(1).rounds(2).crashes(), 1);
+    });
+}
+
+/// The service is linearizable for many clients while servers crash (Raft 8).
+#[test]
+fn persist_concurrent() {
+    lab_4d("restarts, many clients").points(2).run(|world| {
+        run(world, FIVE, Campaign::of(5).rounds(2).crashes(), 1);
+    });
+}
+
+/// The service is linearizable with crashes, on an unreliable network (Raft 8).
+#[test]
+fn persist_concurrent_unreliable() {
+    lab_4d("unreliable net, restarts, many clients").points(2).run(|world| {
+        run(world, FIVE.unreliable(), Campaign::of(5).rounds(2).crashes(), 1);
+    });
+}
+
+/// The service is linearizable with crashes and partitions at the same time (Raft 8).
+#[test]
+fn persist_partition() {
+    lab_4d("restarts, partitions, many clients").points(2).run(|world| {
+        run(world, FIVE, Campaign::of(5).rounds(2).crashes().partitions(), 1);
+    });
+}
+
+/// The service is linearizable with crashes, partitions and an unreliable network (Raft 8).
+#[test]
+fn persist_partition_unreliable() {
+    lab_4d("unreliable net, restarts, partitions").points(3).run(|world| {
+        run(world, FIVE.unreliable(), Campaign::of(5).crashes().partitions(), 1);
+    });
+}
+
+/// The service is linearizable with all faults, fifteen clients, seven servers and a hundred keys (Raft 8).
+#[test]
+fn persist_partition_unreliable_linearizable() {
+    lab_4d("the same, 15 clients and 7 servers").points(3).run(|world| {
+        run(
+            world,
+            Shape::of(7).unreliable(),
+            Campaign::of(15).rounds(2).crashes().partitions(),
+            100,
+        );
+    });
+}
+
+/// A server that was unreachable gets the keys and their versions from a snapshot, and serves them when
+/// it leads (Raft 7).
+#[test]
+fn snapshot_rpc() {
+    lab_4d("InstallSnapshot RPC").points(3).run(|world| {
+        let service = Service::start(world, Shape::of(3).snapshots());
+        let [s0, s1, s2] = [0, 1, 2].map(ServerId);
+        let without = |absent: ServerId| {
+            service.partition(|server| usize::from(server == absent));
+            client_of_majority(&service, &service.all_but(&[absent]))
+        };
+        let expect_old_keys = |client: &KvClient| {
+            client.expect_get("a", Some(("again", Version(2))));
+            client.expect_get("0", Some((&long_value(0), Version(1))));
+            client.expect_get("49", Some((&long_value(49), Version(1))));
+        };
+        service.client().overwrite("a", "once");
+
+        // Far more than fits in a server's log.
+        let client = without(s2);
+        client.overwrite("a", "again");
+        for n in 0..50 {
+            client.overwrite(&n.to_string(), &long_value(n));
+        }
+        service.expect_short_logs_at_rest();
+
+        // Now S2 is needed for a majority, and only a snapshot can bring it up to date.
+        let client = without(s1);
+        client.overwrite("b", "new");
+        expect_old_keys(&client);
+
+        // S1 lacks `b`, so S2 has to lead (Raft 5.4.1).
+        let client = without(s0);
+        expect_old_keys(&client);
+        client.overwrite("b", "newer");
+
+        service.heal();
+        service.settle();
+        let client = service.client();
+        expect_old_keys(&client);
+        client.expect_get("b", Some(("newer", Version(2))));
+        service.expect_short_logs_at_rest();
+    });
+}
+
+fn long_value(n: u32) -> String {
+    format!("{n:.<100}")
+}
+
+/// A snapshot contains the keys, not the operations that led to them (Raft 7).
+#[test]
+fn snapshot_size() {
+    lab_4d("snapshot size is reasonable").points(2).run(|world| {
+        let service = Service::start(world, Shape::of(3).snapshots());
+        let client = service.client();
+        for n in 0..400 {
+            client.overwrite("k", &(n % 2).to_string());
+        }
+        service.expect_short_logs_at_rest();
+        service.expect_snapshots_within(500, "one key, with its value and version");
+    });
+}
+
+/// Taking snapshots does not slow operations down (Raft 7).
+#[test]
+fn snapshot_speed() {
+    lab_4d("ops with snapshots are fast enough").points(2).run(|world| {
+        expect_speed(world, Shape::of(3).snapshots());
+    });
+}
+
+/// A server restarts from a snapshot and the log after it, with all versions (Raft 7).
+#[test]
+fn snapshot_recover() {
+    lab_4d("restarts, snapshots, one client").points(2).run(|world| {
+        run(world, FIVE.snapshots(), Campaign::of(1).rounds(2).crashes(), 1);
+    });
+}
+
+/// Servers restart from their snapshots while they serve twenty clients (Raft 7, 8).
+#[test]
+fn snapshot_recover_many_clients() {
+    lab_4d("restarts, snapshots, many clients").points(2).run(|world| {
+        run(world, FIVE.snapshots(), Campaign::of(20).rounds(2).crashes(), 1);
+    });
+}
+
+/// The service is linearizable with snapshots, on an unreliable network (Raft 7, 8).
+#[test]
+fn snapshot_unreliable() {
+    lab_4d("unreliable net, snapshots, many clients").points(2).run(|world| {
+        run(world, FIVE.snapshots().unreliable(), Campaign::of(5).rounds(2), 1);
+    });
+}
+
+/// A put takes effect at most once, even if its first attempt is in a snapshot by now (Raft 7, 8).
+#[test]
+fn snapshot_unreliable_recover() {
+    lab_4d("unreliable net, restarts, snapshots").points(2).run(|world| {
+        run(world, FIVE.snapshots().unreliable(), Campaign::of(5).crashes(), 1);
+    });
+}
+
+/// The service is linearizable with snapshots, crashes, partitions and an unreliable network (Raft 7, 8).
+#[test]
+fn snapshot_unreliable_recover_concurrent_partition() {
+    lab_4d("unreliable net, restarts, partitions, snapshots").points(3).run(|world| {
+        run(world, FIVE.snapshots().unreliable(), Campaign::of(5).crashes().partitions(), 1);
+    });
+}
+
+/// The service is linearizable with snapshots, all faults, fifteen clients, seven servers and a hundred
+/// keys (Raft 7, 8).
+#[test]
+fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
+    lab_4d("the same, 15 clients and 7 servers").points(3).run(|world| {
+        run(
+            world,
+            Shape::of(7).snapshots().unreliable(),
+            Campaign::of(15).rounds(2).crashes().partitions(),
+            100,
+        );
+    });
+}
+
+/// Gets and puts have the results that they have on one server, including for absent keys and for
+/// versions that do not match.
+#[test]
+fn results_are_those_of_one_server() {
+    lab_4d("absent keys and wrong versions").points(2).run(|world| {
+        let service = Service::start(world, Shape::of(3));
+        // This clerk need not resend, so `Maybe` cannot hide the server's answers.
+        let leader = service.expect_settled_leader();
+        let servers = [&[leader], &service.all_but(&[leader])[..]].concat();
+        let client = service.client_with(&servers).with(Client::unshrinkable);
+
+        // The check of the history decides whether the result of each put is correct.
+        client.expect_get("k", None);
+        let _ = client.put("k", "first", Version::ABSENT);
+        let _ = client.put("k", "too old", Version::ABSENT);
+        let _ = client.put("k", "too new", Version(9));
+        client.expect_get("k", Some(("first", Version(1))));
+        let _ = client.put("absent", "too new", Version(1));
+        client.expect_get("absent", None);
+        let _ = client.put("k", "", Version(1));
+        client.expect_get("k", Some(("", Version(2))));
+    });
+}
+
+/// A put that its leader could not commit may be committed by the next, so a clerk must not report it
+/// as rejected, although no message to or from the client was lost (Raft 5.4.2, 8).
+#[test]
+fn the_next_leader_commits_a_put_that_was_given_up() {
+    lab_4d("a put outlives its leader").points(2).run(|world| {
+        let service = Service::start(world, Shape::of(3));
+        let client = service.client();
+        let old = service.expect_settled_leader();
+        client.expect_get("k", None);
+
+        // The followers store the put, but the leader never hears that.
+        world.disturb();
+        let followers = service.all_but(&[old]);
+        let lost: Vec<_> = followers.iter().map(|&from| service.lose_replies(from, old)).collect();
+        let put = client.begin(|client| client.put("k", "given up", Version::ABSENT));
+        world.sleep(Duration::from_millis(150));
+        service.disconnect(old);
+        drop(lost);
+        service.expect_one_leader();
+
+        service.connect(old);
+        service.settle();
+        let _ = put.wait();
+        client.expect_get("k", Some(("given up", Version(1))));
+    });
+}
+
+/// A clerk finds the new leader if the one that it knows never answers again (Raft 8).
+#[test]
+fn a_client_finds_the_new_leader() {
+    lab_4d("a client whose leader is gone").points(2).run(|world| {
+        let service = Service::start(world, FIVE);
+        let client = service.client().with(|client| client.with_promise(WITH_ELECTIONS));
+        world.set_deadline_hint("which server the clerk tries after a call without a reply");
+        client.overwrite("k", "with the first leader");
+        service.crash(service.expect_one_leader());
+        client.expect_get("k", Some(("with the first leader", Version(1))));
+
+        // This time, a put is the first to find out.
+        service.crash(service.expect_one_leader());
+        let _ = client.put("k", "with the third", Version(1));
+        client.expect_get("k", Some(("with the third", Version(2))));
+    });
+}
+
+/// The service is linearizable for any keys, values and versions, whatever happens to servers and
+/// messages (Raft 7, 8).
+#[test]
+fn generated_runs() {
+    lab_4d("generated runs").points(5).runs_per_seed(4).virtual_time_only().run(|world| {
+        let service = Service::start(world, generated::shape(world));
+        world.set_patience(WITH_ELECTIONS);
+        let load = Load::generate(&mut world.dice("load"), LONGEST_PAUSE);
+        generated::run(&service, &mut service.racers(load));
+    });
+}

@@ -1,0 +1,254 @@
+//! The tester's state machine, and the record of what happened to each operation.
+//!
+//! Every operation has an id, and is submitted once. So each call of `apply`, and each result of
+//! `submit`, can be checked at the moment at which it happens.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use labrt::sim;
+use labworld::text::at;
+use labworld::{Failure, ServerId};
+use parking_lot::Mutex;
+use rsm::{StateMachine, SubmitError};
+use serde::{Deserialize, Serialize};
+
+/// Adds 1 to the counter. Its number is its id: operations are numbered as they are submitted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Increment(pub(crate) usize);
+
+/// The output of an [`Increment`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Receipt {
+    op: Increment,
+    /// The counter after it.
+    pub(crate) count: usize,
+}
+
+/// One life of one server's state machine.
+pub(crate) struct Counter {
+    server: ServerId,
+    count: usize,
+    /// `true` if the server started with a snapshot on its disk, and has restored none so far.
+    lacks_snapshot: bool,
+    has_restored: bool,
+    ledger: Arc<Mutex<Ledger>>,
+}
+
+/// What all servers have done.
+pub(crate) struct Ledger {
+    /// By id.
+    records: Vec<Record>,
+    /// The operations in the order in which the fastest server executed them.
+    order: Vec<Increment>,
+    /// The counter of each server.
+    counts: Vec<usize>,
+}
+
+/// What happened to one operation.
+#[derive(Clone)]
+pub(crate) struct Record {
+    /// The server to which it was submitted.
+    pub(crate) server: ServerId,
+    pub(crate) submitted: Duration,
+    /// When that server executed it.
+    pub(crate) executed_here: Option<Duration>,
+    /// What `submit` returned, and when.
+    pub(crate) returned: Option<Return>,
+    /// The counter after it, once any server has executed it.
+    pub(crate) count: Option<usize>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Return {
+    pub(crate) result: Result<Receipt, SubmitError>,
+    pub(crate) at: Duration,
+}
+
+impl Counter {
+    pub(crate) fn new(server: ServerId, has_snapshot: bool, ledger: Arc<Mutex<Ledger>>) -> Counter {
+        ledger.lock().counts[server.0] = 0;
+        Counter { server, count: 0, lacks_snapshot: has_snapshot, has_restored: false, ledger }
+    }
+
+    /// Returns the failure of a server that executes `op` out of turn.
+    fn out_of_order(&self, op: Increment, ledger: &Ledger) -> Failure {
+        let Counter { server, count, .. } = self;
+        let (title, instead) = match ledger.records[op.0].count {
+            Some(first) if first <= *count => {
+                ("a server executed an operation twice", format!("it was number {first} already"))
+            }
+            Some(first) => (
+                "a server skipped operations",
+                format!("it was number {first} when it was first executed"),
+            ),
+            None => (
+                "servers executed different operations",
+                format!("that number belongs to operation {}", ledger.order[*count].0),
+            ),
+        };
+        let hint = if self.lacks_snapshot {
+            "that new restores the snapshot in the persister, before anything can be applied"
+        } else if self.has_restored {
+            "that the index passed to Raft's snapshot is that of the last operation in it, and that \
+             snapshots are restored in turn with the commands around them"
+        } else {
+            "that every message from Raft, including a snapshot, is applied once and in order, on \
+             followers too"
+        };
+        Failure::safety(title)
+            .servers([*server])
+            .expected(
+                "every server executes each committed operation once, in log order (Raft 5.3, 7)",
+            )
+            .observed(format!(
+                "{server} executed operation {} as number {}, {}; {instead}",
+                op.0,
+                count + 1,
+                at(sim::elapsed())
+            ))
+            .hint(hint)
+            .always()
+    }
+}
+
+impl StateMachine for Counter {
+    type Op = Increment;
+    type Output = Receipt;
+
+    fn apply(&mut self, op: Increment) -> Receipt {
+        let mut ledger = self.ledger.lock();
+        let Some(record) = ledger.records.get(op.0) else {
+            Failure::safety("a server executed an operation that nobody submitted")
+                .servers([self.server])
+                .expected(
+                    "the state machine gets exactly the operations that were passed to submit",
+                )
+                .observed(format!("{} executed {op:?}, {}", self.server, at(sim::elapsed())))
+                .hint("that a command is decoded as the type as which it was encoded")
+                .raise()
+        };
+        if self.count == ledger.order.len() && record.count.is_none() {
+            ledger.order.push(op);
+        }
+        if ledger.order.get(self.count) != Some(&op) {
+            self.out_of_order(op, &ledger).raise();
+        }
+
+        self.count += 1;
+        ledger.counts[self.server.0] = self.count;
+        let record = &mut ledger.records[op.0];
+        record.count = Some(self.count);
+        if record.server == self.server {
+            record.executed_here.get_or_insert(sim::elapsed());
+        }
+        record.expect_refusal_to_hold(op);
+        Receipt { op, count: self.count }
+    }
+
+    fn snapshot(&self) -> Vec<u8> {
+        format!("count {}", self.count).into_bytes()
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) {
+        let mut ledger = self.ledger.lock();
+        let text = String::from_utf8_lossy(snapshot);
+        let count = text.strip_prefix("count ").and_then(|count| count.parse().ok());
+        let Some(count) = count.filter(|count| *count <= ledger.order.len()) else {
+            Failure::safety("restore got bytes that are no snapshot")
+                .servers([self.server])
+                .expected("restore gets exactly the bytes that the snapshot of a state machine returned")
+                .observed(format!("{} restored {} other bytes, {}", self.server, snapshot.len(), at(sim::elapsed())))
+                .hint("that an empty snapshot in the persister means that there is none, and what is added to a snapshot's bytes")
+                .always()
+                .raise()
+        };
+        self.count = count;
+        self.lacks_snapshot = false;
+        self.has_restored = true;
+        ledger.counts[self.server.0] = count;
+    }
+}
+
+impl Ledger {
+    pub(crate) fn new(servers: usize) -> Ledger {
+        Ledger { records: Vec::new(), order: Vec::new(), counts: vec![0; servers] }
+    }
+
+    /// Returns a new operation, which is about to be submitted to this server.
+    pub(crate) fn add(&mut self, server: ServerId) -> Increment {
+        let submitted = sim::elapsed();
+        self.records.push(Record {
+            server,
+            submitted,
+            executed_here: None,
+            returned: None,
+            count: None,
+        });
+        Increment(self.records.len() - 1)
+    }
+
+    /// Records and checks what `submit` has returned.
+    pub(crate) fn returned(&mut self, op: Increment, result: Result<Receipt, SubmitError>) {
+        self.records[op.0].returned = Some(Return { result, at: sim::elapsed() });
+        let record = &self.records[op.0];
+        record.expect_refusal_to_hold(op);
+
+        let Ok(receipt) = result else { return };
+        if receipt.op == op {
+            return;
+        }
+        let other = &self.records[receipt.op.0];
+        Failure::safety("submit returned the output of another operation")
+            .servers([record.server])
+            .expected("submit returns the output of its own operation, or an error (Raft 8)")
+            .observed(format!(
+                "operation {} was submitted to {} {}. It returned {} with the output of operation {}, \
+                 which was submitted to {} {}",
+                op.0,
+                record.server,
+                at(record.submitted),
+                at(sim::elapsed()),
+                receipt.op.0,
+                other.server,
+                at(other.submitted)
+            ))
+            .hint(
+                "how submit recognizes its entry: a new leader may put another at that index, and a \
+                 counter gives the same ids on another server, or after a restart",
+            )
+            .always()
+            .raise()
+    }
+
+    pub(crate) fn record(&self, op: Increment) -> Record {
+        self.records[op.0].clone()
+    }
+
+    pub(crate) fn count_of(&self, server: ServerId) -> usize {
+        self.counts[server.0]
+    }
+}
+
+impl Record {
+    /// Checks that the operation was not both refused and executed.
+    fn expect_refusal_to_hold(&self, op: Increment) {
+        let Some(Return { result: Err(SubmitError::NotLeader), at: refused }) = self.returned
+        else {
+            return;
+        };
+        let Some(count) = self.count else { return };
+        Failure::safety("an operation was executed although submit returned NotLeader")
+            .servers([self.server])
+            .expected("NotLeader means that the operation is in no log; otherwise the error is Unknown")
+            .observed(format!(
+                "{} returned NotLeader for operation {} {}, and it was executed as number {count}",
+                self.server,
+                op.0,
+                at(refused)
+            ))
+            .hint("which error submit returns once start has accepted the operation: the next leader may commit it")
+            .always()
+            .raise()
+    }
+}

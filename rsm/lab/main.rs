@@ -1,0 +1,16 @@
+//! The graded tests of parts 4C and 4D, one module for each.
+//!
+//! - `servers.rs` starts a cluster, whose Rafts are checked as in Lab 3.
+//! - `counters.rs` replicates a counter with `rsm`, and `ledger.rs` checks what it executes.
+//! - `service.rs` runs `kvrsm` and its clients; `kvcheck` checks what the clients see.
+//! - `generated.rs` makes up the settings and faults of generated runs.
+
+#![expect(non_snake_case, reason = "`cargo test 4C` finds a part by its module's name")]
+
+mod counters;
+mod generated;
+mod kvrsm_4D;
+mod ledger;
+mod rsm_4C;
+mod servers;
+mod service;
