@@ -235,15 +235,15 @@ impl Peer {
         while !self.killed() {
             select! {
                 recv(election) -> _ => self.on_election_timeout(),
-                recv(heartbeat) -> _ => self.on_heartbeat_timeout(),
+                recv(heartbeat) -> _ => self.beat(&mut self.inner.lock()),
             }
         }
     }
 
-    fn on_heartbeat_timeout(self: &Arc<Self>) {
-        let mut inner = self.inner.lock();
-        self.continue_handover(&mut inner);
-        self.broadcast_heartbeat(&inner);
+    /// Reads call this as well. Frequent ones keep the heartbeat timer from firing.
+    pub(crate) fn beat(self: &Arc<Self>, inner: &mut Inner) {
+        self.continue_handover(inner);
+        self.broadcast_heartbeat(inner);
     }
 
     /// Appends an item to the leader's log.

@@ -54,7 +54,7 @@ impl Peer {
                 }
             } else if inner.read_round < ticket && inner.is_confirmed_since(inner.read_round) {
                 inner.read_round = inner.serial + 1;
-                self.broadcast_heartbeat(&inner);
+                self.beat(&mut inner);
             }
             if self.read_cond.wait_until(&mut inner, deadline).timed_out() {
                 return Err(Refused::Unconfirmed);
