@@ -212,8 +212,7 @@ pub struct Point<Id = Position> {
     pub state: u64,
     /// In a hunt, a hash of how the logs of all servers differ.
     pub shape: u64,
-    /// The number of the point that this one directly follows from: the server's last save, or the last new message
-    /// that it received. It is 0 if there is none.
+    /// Unused, and always 0.
     pub cause: u32,
 }
 

@@ -162,17 +162,14 @@ impl Explorer {
                 self.scope.observe(&cluster, what, &mut run);
             }
             if decision != Decision::Lost {
-                let cause = run.servers[from.0].cause;
-                run.track_in_flight(&sent, cause, decision);
+                run.track_in_flight(&sent, decision);
             }
             return decision;
         }
         drop(run);
 
         let decision = decide(what, self.offer(what));
-        let mut run = self.run.lock();
-        let point = run.points;
-        run.track_in_flight(&sent, point, decision);
+        self.run.lock().track_in_flight(&sent, decision);
         decision
     }
 
@@ -205,8 +202,7 @@ impl Explorer {
         };
         let Some(message) = message else { return };
         if let NetEventKind::RequestDelivered | NetEventKind::ReplyDelivered = event.kind {
-            let receiver = &mut self.run.lock().servers[message.to.0];
-            (receiver.cause, receiver.received) = (message.point, Some(message));
+            self.run.lock().servers[message.to.0].received = Some(message);
         }
         if event.kind == NetEventKind::ReplyDelivered
             && let (Some(caller), Some(replier)) = (server(event.from), server(event.to))
@@ -283,21 +279,15 @@ impl Explorer {
             run.forced_at = at;
             run.outages.choose(choice, what, at);
         }
-        let RunState { servers, points, shape, .. } = &mut *run;
+        let RunState { servers, shape, .. } = &mut *run;
         let shape = *shape.get_or_insert_with(|| shape::of(servers));
-        let cause = match what {
-            Trigger::Saved { server, .. } | Trigger::Answered { caller: server, .. } => {
-                std::mem::replace(&mut servers[server.0].cause, *points)
-            }
-            _ => servers[what.server().0].cause,
-        };
         match (chosen, what) {
             (Some(Choice::Deafen), Trigger::Message { to, .. }) => servers[to.0].deaf = Some(at),
             (Some(Choice::Propose), _) => self.scope.propose(),
             _ => {}
         }
         drop(run);
-        let point = Point { at, what, choices, chosen, state, shape, cause };
+        let point = Point { at, what, choices, chosen, state, shape, cause: 0 };
         if chosen.is_some() {
             tracing::info!(target: topic::FAULT, "{point}");
         }

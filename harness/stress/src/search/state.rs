@@ -58,8 +58,7 @@ pub(super) struct Message {
     pub(super) hash: u64,
     pub(super) kind: MessageKind,
     pub(super) to: ServerId,
-    /// The point at which it left (its cause, if it was held), and the term of its sender then.
-    pub(super) point: u32,
+    /// The term of its sender when it left.
     pub(super) term: Term,
     pub(super) is_late: bool,
 }
@@ -80,8 +79,6 @@ pub(super) struct Server {
     pub(super) log: Log,
     /// The last entry that it has applied since its start.
     pub(super) applied: EntryId,
-    /// The point that its next step follows from.
-    pub(super) cause: u32,
     /// The last new message that it has received since its start.
     pub(super) received: Option<Message>,
 }
@@ -111,12 +108,12 @@ impl RunState {
         self.outages.decide(sent.from, sent.to, now)
     }
 
-    /// Records that a new message, which follows from `point`, is leaving.
-    pub(super) fn track_in_flight(&mut self, sent: &Sent, point: u32, decision: Decision) {
+    /// Records that a new message is leaving.
+    pub(super) fn track_in_flight(&mut self, sent: &Sent, decision: Decision) {
         let Sent { from, to, kind, hash, .. } = *sent;
         let term = self.servers[from.0].term;
         let is_late = matches!(decision, Decision::Late(_));
-        self.leaving = Some(Message { hash, kind, to, point, term, is_late });
+        self.leaving = Some(Message { hash, kind, to, term, is_late });
     }
 
     /// Returns `true` if a server is isolated, and another has applied an entry of a newer term than any in its log.
