@@ -1,0 +1,162 @@
+//! Configurations: how the tester changes them, and what must hold of every one that it reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use labrpc::harness::resend;
+use labrt::sim;
+use rand::seq::IndexedRandom;
+use shardapi::{Config, ConfigNum, GroupId, Shard};
+
+use crate::journal::{EventKind, Proposal, Published};
+use crate::service::{Sharded, wait_until};
+use crate::wire::OldRequest;
+use crate::{Operator, explain};
+
+impl Sharded {
+    /// Stores the first configuration, which another controller's `query` must then return.
+    pub fn init_config(&self, first: &Config) {
+        let by = self.operator().client.name().to_owned();
+        let proposal = Proposal { config: first.clone(), by, at: sim::elapsed() };
+        self.journal.lock().proposals.push(proposal);
+        let config = first.clone();
+        self.ask(self.operator(), "init_config", move |it| it.init_config(&config));
+        self.query();
+    }
+
+    /// Returns the current configuration, according to a controller that changes nothing itself.
+    pub fn query(&self) -> Config {
+        self.query_of(&self.regulars().observer)
+    }
+
+    /// Returns what a controller's `query` returns, and checks that it is linearizable.
+    ///
+    /// Numbers only grow, so three rules are enough: the result was proposed, it is the only one
+    /// with its number, and it is no older than any result before this call.
+    pub fn query_of(&self, operator: &Operator) -> Config {
+        let known = self.journal.lock().published.last().map(|latest| latest.config.num);
+        let config = self.ask(operator, "query", |it| it.query());
+
+        let mut journal = self.journal.lock();
+        let name = operator.client.name();
+        let earlier = journal.published(config.num).map(|earlier| earlier.config.clone());
+        let failure = if !journal.proposals.iter().any(|proposal| proposal.config == config) {
+            explain::invented_config(name, &config)
+        } else if let Some(known) = known.filter(|&known| config.num < known) {
+            explain::old_config(&journal, name, config.num, known)
+        } else if let Some(earlier) = earlier.as_ref().filter(|&earlier| *earlier != config) {
+            explain::two_configs(&journal, earlier, &config)
+        } else {
+            if earlier.is_none() {
+                journal.published.push(Published { config: config.clone(), seen: sim::elapsed() });
+            }
+            return config;
+        };
+        drop(journal);
+        failure.raise()
+    }
+
+    /// Checks that a configuration with this number has been published, and returns the current
+    /// one. `when` says why it must be, such as "its controller has returned".
+    pub fn expect_published(&self, num: ConfigNum, when: &str) -> Config {
+        let config = self.query();
+        if config.num < num {
+            let failure = explain::not_published(&self.journal.lock(), num, when);
+            failure.raise();
+        }
+        config
+    }
+
+    /// Carries out a change that nothing interrupts, and that has no rival.
+    pub fn change_to(&self, new: &Config) {
+        self.begin_change(self.operator(), new, None).expect_return();
+        self.expect_published(new.num, "change_config_to has returned, and had no rival");
+    }
+
+    /// Returns the configuration after the latest known one, in which a group has joined.
+    pub fn with_joined(&self, group: GroupId) -> Config {
+        self.journal.lock().current().join(group, Sharded::servers_of(group))
+    }
+
+    /// Returns the configuration after the latest known one, in which a group has left.
+    pub fn with_left(&self, group: GroupId) -> Config {
+        self.journal.lock().current().leave(group)
+    }
+
+    /// Returns the configuration after the latest known one, in which a member has got these shards.
+    pub fn with_moved(&self, shards: &[Shard], to: GroupId) -> Config {
+        let mut config = self.journal.lock().current().clone();
+        config.num = config.num.next();
+        for shard in shards {
+            config.owners[shard.0] = to;
+        }
+        config
+    }
+
+    /// Starts a group if it is not up, and lets it join.
+    pub fn join(&self, group: GroupId) {
+        self.start_group(group);
+        self.change_to(&self.with_joined(group));
+    }
+
+    /// Lets a group leave, and shuts it down.
+    pub fn leave(&self, group: GroupId) {
+        self.change_to(&self.with_left(group));
+        self.stop(group);
+    }
+
+    /// Returns the methods that controllers have called on groups, in the order of their first use.
+    pub fn methods_of_controllers(&self) -> Vec<&'static str> {
+        let mut methods = Vec::new();
+        for request in self.wire.old_requests() {
+            if !methods.contains(&request.method) {
+                methods.push(request.method);
+            }
+        }
+        methods
+    }
+
+    /// Delivers the requests with this method that controllers have sent so far once more, as a
+    /// slow network or a slow controller would: at most `most` of them, in a random order.
+    pub fn resend_old_requests(&self, method: &str, most: usize) {
+        let mut requests = self.wire.old_requests();
+        requests.retain(|request| request.method == method);
+        let mut dice = self.world.dice(&format!("old requests at {:?}", sim::elapsed()));
+        self.resend(requests.sample(&mut dice, most));
+    }
+
+    /// Delivers all requests that controllers have sent to groups for one change once more.
+    pub fn resend_change(&self, num: ConfigNum) {
+        self.resend(self.wire.old_requests().iter().filter(|request| request.num == num));
+    }
+
+    fn resend<'a>(&self, requests: impl Iterator<Item = &'a OldRequest>) {
+        let mut batches = BTreeMap::<_, Vec<&OldRequest>>::new();
+        for request in requests.filter(|request| self.is_up(request.group)) {
+            batches.entry((request.group, request.method)).or_default().push(request);
+        }
+        let echo = &self.regulars().echo;
+        for ((group, method), batch) in batches {
+            let leader = echo.end(self.group(group).name_of(self.leader_of(group)));
+            let nums: BTreeSet<u64> = batch.iter().map(|request| request.num.0).collect();
+            let nums: Vec<String> = nums.iter().map(ToString::to_string).collect();
+            let text =
+                format!("{group} got old {method} requests again, of config {}", nums.join("/"));
+            self.note(EventKind::Resent, group, text);
+
+            for request in batch {
+                self.world.count("an old request is delivered");
+                let leader = leader.clone();
+                let bytes = Arc::clone(&request.bytes);
+                // Any reply is fine, and so is none.
+                let call = echo.begin(move || resend(&leader, method, &bytes));
+                wait_until(Duration::from_secs(1), || call.has_ended());
+            }
+        }
+    }
+
+    fn operator(&self) -> &Operator {
+        &self.regulars().operator
+    }
+}

@@ -1,0 +1,282 @@
+//! Clients of the service: their keys, their operations, and how long these may take.
+
+use std::time::Duration;
+
+use kvapi::{KvClerk, Version, Versioned};
+use kvcheck::KvClient;
+use labrt::rand::Rng;
+use labrt::sim;
+use labworld::client::PATIENCE;
+use labworld::{Begun, World};
+use rand::RngExt;
+use rand::distr::Alphanumeric;
+use shardapi::{Config, GroupId, SHARDS, Shard};
+
+use crate::explain;
+use crate::journal::{Awaited, Sighting, Visit};
+use crate::service::{Sharded, wait_until};
+
+/// Some keys of every shard, called `k0`, `k1`, ...
+pub(crate) struct Keys {
+    by_shard: Vec<ShardKeys>,
+}
+
+pub(crate) struct ShardKeys {
+    /// Written throughout a run.
+    pub(crate) hot: String,
+    /// Written at the start, and then only read: it survives only if moves carry it along.
+    cold: String,
+    /// Written at the start, and not read until the end. So a server that still has its value
+    /// has kept the shard, and not just the reply to some client.
+    pub(crate) tracer: String,
+    pub(crate) tracer_value: String,
+    /// Absent, unless a test needs a large value.
+    pub(crate) spare: String,
+}
+
+impl Keys {
+    pub(crate) fn new(world: &World) -> Keys {
+        let mut dice = world.dice("tracers");
+        let keys_of = |shard| {
+            let mut keys = (0..).map(|n| format!("k{n}")).filter(|key| Shard::of(key) == shard);
+            let mut next = || keys.next().expect("there is no last key");
+            let tracer_value = random_text(&mut dice, 20);
+            ShardKeys { hot: next(), cold: next(), tracer: next(), tracer_value, spare: next() }
+        };
+        Keys { by_shard: Shard::all().map(keys_of).collect() }
+    }
+
+    pub(crate) fn of(&self, shard: Shard) -> &ShardKeys {
+        &self.by_shard[shard.0]
+    }
+}
+
+/// Returns letters and digits that do not compress well.
+pub(crate) fn random_text(dice: &mut Rng, length: usize) -> String {
+    dice.sample_iter(Alphanumeric).take(length).map(char::from).collect()
+}
+
+/// A clerk that has been idle since it used a configuration, and may still believe in it.
+pub struct OldClerk {
+    /// The clerk.
+    pub clerk: KvClient,
+    /// The configuration that was current at its last operation.
+    pub config: Config,
+}
+
+/// Operations of one clerk, in a task of their own.
+#[must_use = "the operations must end"]
+pub struct Request {
+    service: Sharded,
+    task: Begun<()>,
+}
+
+impl Request {
+    /// Returns `true` if all operations have ended.
+    pub fn has_ended(&self) -> bool {
+        self.task.has_ended()
+    }
+
+    /// Waits for as long as the operations take if nothing is in their way. They need not end.
+    pub fn give_a_chance(&self) {
+        let millis = if self.service.world.is_reliable() { 20 } else { 300 };
+        wait_until(Duration::from_millis(millis), || self.has_ended());
+    }
+
+    /// Waits for the end of the operations. From now on, each may take [`PATIENCE`].
+    pub fn expect_end(self) {
+        let Sharded { world, journal, .. } = &self.service;
+        let client = self.task.client().name();
+        let _checking = world.check(&format!("the operations of {client}"));
+        while !self.has_ended() {
+            let done = self.task.operations();
+            if !wait_until(PATIENCE, || self.has_ended() || self.task.operations() > done) {
+                let failure = explain::stuck_clerk(&journal.lock(), client, PATIENCE);
+                world.fail(failure);
+            }
+        }
+    }
+}
+
+impl Sharded {
+    /// Creates a clerk on a new node.
+    pub fn new_clerk(&self) -> KvClient {
+        // Each put uses the version from earlier operations, so shrinking must not leave any out.
+        let client = self.world.client().unshrinkable();
+        let dialer = self.world.network().dialer(client.node());
+        let clerk = client.run(|| (self.solution.clerk)(dialer, self.store_clerk(&client)));
+        self.history.wrap(client, clerk)
+    }
+
+    /// Creates a clerk, and lets it read a key of this shard, which must be served.
+    pub fn old_clerk(&self, shard: Shard) -> OldClerk {
+        let clerk = self.new_clerk();
+        self.begin_read(&clerk, shard).expect_end();
+        OldClerk { clerk, config: self.journal.lock().current().clone() }
+    }
+
+    /// Calls `action` in a task on the clerk's node.
+    pub fn begin(
+        &self,
+        clerk: &KvClient,
+        action: impl FnOnce(&Sharded, &KvClient) + Send + 'static,
+    ) -> Request {
+        let service = self.clone();
+        let own = clerk.clone();
+        Request {
+            service: self.clone(),
+            task: clerk.client().begin(move || action(&service, &own)),
+        }
+    }
+
+    /// Like [`begin`](Self::begin) on the tester's own clerk, and waits for the end.
+    pub fn run(&self, action: impl FnOnce(&Sharded, &KvClient) + Send + 'static) {
+        self.begin(&self.regulars().clerk, action).expect_end();
+    }
+
+    /// Begins a get of the key that is written most in this shard.
+    pub fn begin_read(&self, clerk: &KvClient, shard: Shard) -> Request {
+        self.begin(clerk, move |service, clerk| {
+            service.get(clerk, &service.keys.of(shard).hot);
+        })
+    }
+
+    /// Begins a [`write`](Self::write).
+    pub fn begin_write(&self, clerk: &KvClient, shard: Shard) -> Request {
+        self.begin(clerk, move |service, clerk| service.write(clerk, shard))
+    }
+
+    /// Writes a new value to a key of this shard, and reads the key.
+    pub fn write(&self, clerk: &KvClient, shard: Shard) {
+        let key = &self.keys.of(shard).hot;
+        let value = format!("{}@{}", clerk.client().name(), sim::elapsed().as_micros());
+        self.put(clerk, key, &value);
+        self.get(clerk, key);
+    }
+
+    /// Reads a key. Fails immediately if it is older than an earlier operation has seen it, while
+    /// the cause is still near. All else is checked with the whole history.
+    pub fn get(&self, clerk: &KvClient, key: &str) -> Option<Versioned> {
+        let before = self.journal.lock().latest_sighting(key).cloned();
+        let (entry, visit) = self.visit(clerk, key, false, || clerk.get(key));
+        let version = entry.as_ref().map_or(Version::ABSENT, |entry| entry.version);
+        let sighting = Sighting { version, is_put: false, visit };
+        if let Some(before) = before.filter(|before| before.version > version) {
+            let failure = explain::went_back(&self.journal.lock(), key, &before, &sighting);
+            failure.raise();
+        }
+        self.journal.lock().add_sighting(key, sighting);
+        entry
+    }
+
+    /// Writes a key, at the highest version that any client has seen.
+    pub fn put(&self, clerk: &KvClient, key: &str, value: &str) {
+        let version = self.journal.lock().version_of(key);
+        self.put_at(clerk, key, value, version);
+    }
+
+    fn put_at(&self, clerk: &KvClient, key: &str, value: &str, version: Version) {
+        let (result, visit) = self.visit(clerk, key, true, || clerk.put(key, value, version));
+        // Whether an error is correct is checked with the whole history.
+        if result.is_ok() {
+            let sighting = Sighting { version: version.next(), is_put: true, visit };
+            self.journal.lock().add_sighting(key, sighting);
+        }
+    }
+
+    fn visit<T>(
+        &self,
+        clerk: &KvClient,
+        key: &str,
+        is_put: bool,
+        operation: impl FnOnce() -> T,
+    ) -> (T, Visit) {
+        let client = clerk.client().name().to_owned();
+        let from = sim::elapsed();
+        let awaited = Awaited { key: key.to_owned(), is_put, since: from };
+        self.journal.lock().awaited.insert(client.clone(), awaited);
+        let result = operation();
+        (result, Visit { client, from, to: sim::elapsed() })
+    }
+
+    /// Creates the keys of every shard.
+    pub(crate) fn fill(&self) {
+        self.run(|service, clerk| {
+            for shard in Shard::all() {
+                let ShardKeys { hot, cold, tracer, tracer_value, .. } = service.keys.of(shard);
+                service.put(clerk, tracer, tracer_value);
+                service.put(clerk, hot, "first");
+                // Twice, since version 1 is also what a key gets if a move creates it anew.
+                for value in ["first", "second"] {
+                    service.put(clerk, cold, value);
+                    service.get(clerk, cold);
+                }
+            }
+        });
+    }
+
+    /// Checks that a new clerk can read and write every shard, and that nothing is lost. An old
+    /// clerk would not notice that a shard has stayed with its old owner.
+    pub fn verify(&self) {
+        let clerk = self.new_clerk();
+        self.begin(&clerk, |service, clerk| service.use_shards(clerk, Shard::all())).expect_end();
+    }
+
+    /// Like [`verify`](Self::verify), for some shards, and with the tester's own clerk.
+    pub fn verify_shards(&self, shards: Vec<Shard>) {
+        self.run(|service, clerk| service.use_shards(clerk, shards));
+    }
+
+    fn use_shards(&self, clerk: &KvClient, shards: impl IntoIterator<Item = Shard>) {
+        for shard in shards {
+            self.get(clerk, &self.keys.of(shard).cold);
+            self.write(clerk, shard);
+        }
+    }
+
+    /// Reads absent keys, and writes at versions that keys do not have. The history checks the results.
+    pub fn try_wrong_versions(&self) {
+        self.run(|service, clerk| {
+            for shard in Shard::all() {
+                let absent = &service.keys.of(shard).spare;
+                service.put_at(clerk, absent, "lost", Version(1));
+                service.get(clerk, absent);
+                service.put_at(clerk, &service.keys.of(shard).cold, "stale", Version(1));
+            }
+        });
+    }
+
+    pub(crate) fn read_tracers(&self) {
+        self.run(|service, clerk| {
+            for shard in Shard::all() {
+                service.get(clerk, &service.keys.of(shard).tracer);
+            }
+        });
+    }
+
+    /// Stops a group of the configuration, and checks that exactly the shards of the other groups
+    /// can be read. Then restarts it, and the waiting gets must end.
+    pub fn outage(&self, group: GroupId) {
+        let config = self.query();
+        self.stop(group);
+        let mut waiting = Vec::with_capacity(SHARDS);
+        for shard in config.shards_of(group) {
+            waiting.push((shard, self.begin_read(&self.new_clerk(), shard)));
+        }
+        self.verify_shards(Shard::all().filter(|&shard| config.owner(shard) != group).collect());
+
+        self.world.sleep(Duration::from_secs(2));
+        for (shard, get) in &waiting {
+            if get.has_ended() {
+                let client = get.task.client().name();
+                let failure = explain::answered_in_outage(&self.journal.lock(), client, *shard);
+                self.world.fail_given_the_faults(failure);
+            }
+        }
+
+        self.restart(group);
+        for (_, get) in waiting {
+            get.expect_end();
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! What groups keep on their disks: a shard that has moved away must leave the snapshots.
+
+use std::time::Duration;
+
+use labdisk::harness::Disk as _;
+use labrt::sim;
+use shardapi::{GroupId, Shard};
+
+use crate::clerks::random_text;
+use crate::explain;
+use crate::service::Sharded;
+
+/// A write that forces snapshots has this share of the limit on the Raft state.
+const WRITES_PER_LIMIT: usize = 2;
+
+/// How many times the limit is written at most, to get one snapshot. Part 4D allows a log of eight.
+const MOST_LIMITS: usize = 10;
+
+/// How often a check of the disks is made before it fails, a second apart. A controller may leave
+/// its deletes to a task of their own.
+const ATTEMPTS: usize = 3;
+
+impl Sharded {
+    /// Writes to a group until each of its servers has saved a new snapshot, and returns whether
+    /// they have. The group must be up, and no shard may be moving.
+    ///
+    /// Returns `false` without trying if the group owns no shard, or takes no snapshots.
+    pub fn force_snapshot(&self, group: GroupId) -> bool {
+        let Some(limit) = self.setting.max_raft_state else { return false };
+        let Some(shard) = self.journal.lock().current().shards_of(group).next() else {
+            return false;
+        };
+        let cluster = self.group(group);
+        let counts =
+            || -> Vec<u64> { cluster.persisters().iter().map(|disk| disk.snapshots()).collect() };
+        let before = counts();
+
+        let mut dice = self.world.dice(&format!("ballast at {:?}", sim::elapsed()));
+        for _ in 0..WRITES_PER_LIMIT * MOST_LIMITS {
+            let ballast = random_text(&mut dice, limit / WRITES_PER_LIMIT);
+            self.run(move |service, clerk| {
+                let key = &service.keys.of(shard).hot;
+                service.put(clerk, key, &ballast);
+                service.get(clerk, key);
+            });
+            if counts().iter().zip(&before).all(|(now, before)| now > before) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Checks that no group of the configuration keeps a shard that it has given away. All changes
+    /// must be complete.
+    ///
+    /// It looks for the values of the tracers in new snapshots. That finds nothing in an encoding
+    /// that changes them, so it accuses no correct server; the test `delete_basic` compares sizes.
+    pub fn expect_moved_data_deleted(&self) {
+        let config = self.query();
+        for &group in config.groups.keys() {
+            self.expect_deleted_at(group);
+        }
+    }
+
+    fn expect_deleted_at(&self, group: GroupId) {
+        let given_away: Vec<Shard> = {
+            let journal = self.journal.lock();
+            let has_owned =
+                |shard| journal.published.iter().any(|it| it.config.owner(shard) == group);
+            Shard::all()
+                .filter(|&it| has_owned(it) && journal.current().owner(it) != group)
+                .collect()
+        };
+        if given_away.is_empty() {
+            return;
+        }
+        for attempt in 1..=ATTEMPTS {
+            if !self.force_snapshot(group) {
+                return;
+            }
+            let Some(&shard) = given_away.iter().find(|&&shard| self.all_keep(group, shard)) else {
+                return;
+            };
+            if attempt == ATTEMPTS {
+                let key = &self.keys.of(shard).tracer;
+                let failure = explain::not_deleted(&self.journal.lock(), group, key);
+                self.world.fail(failure);
+            }
+            self.world.sleep(Duration::from_secs(1));
+        }
+    }
+
+    /// Returns `true` if the snapshots of all servers of a group contain a shard's tracer. One alone
+    /// may be that of a follower that lags behind.
+    fn all_keep(&self, group: GroupId, shard: Shard) -> bool {
+        let tracer = &self.keys.of(shard).tracer_value;
+        let disks = self.group(group).persisters();
+        disks.iter().all(|disk| String::from_utf8_lossy(&disk.read_snapshot()).contains(tracer))
+    }
+
+    /// Makes a group take new snapshots, and returns the size of the smallest one, in bytes.
+    pub fn snapshot_size(&self, group: GroupId) -> usize {
+        // The first one may have been begun before this call.
+        for _ in 0..2 {
+            if !self.force_snapshot(group) {
+                self.world.fail(explain::no_snapshot(group, MOST_LIMITS));
+            }
+        }
+        let disks = self.group(group).persisters();
+        disks.iter().map(|disk| disk.snapshot_size()).min().expect("a group has servers")
+    }
+
+    /// Writes a value of this length to a new key of every shard.
+    pub fn add_large_values(&self, length: usize) {
+        let mut dice = self.world.dice("large values");
+        self.run(move |service, clerk| {
+            for shard in Shard::all() {
+                let key = &service.keys.of(shard).spare;
+                service.put(clerk, key, &random_text(&mut dice, length));
+                // A design may remember each client's last operation on a shard.
+                service.write(clerk, shard);
+            }
+        });
+    }
+}

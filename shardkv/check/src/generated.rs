@@ -1,0 +1,199 @@
+//! Runs that the seed makes up: changes that are interrupted anywhere, among all other faults.
+
+use labrt::rand::Rng;
+use labworld::World;
+use rand::RngExt;
+use rand::seq::{IndexedRandom, IteratorRandom};
+use shardapi::{Config, GroupId, SHARDS, Shard};
+
+use crate::clerks::OldClerk;
+use crate::interrupted::Interrupted;
+use crate::operator::Job;
+use crate::service::{Setting, Sharded, Store};
+use crate::solution::Solution;
+
+/// The number of changes in a run.
+const CHANGES: usize = 6;
+
+/// The groups of a run. They are few, so that shards often return to where they have been.
+const GROUPS: [GroupId; 3] = [GroupId(1), GroupId(2), GroupId(3)];
+
+/// What becomes of an interrupted controller, in each part of the lab.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fate {
+    /// It continues (5A).
+    Resumed,
+    /// It is killed, and another one takes over (5B).
+    Killed,
+    /// Another one takes over, and it continues some changes later (5C).
+    Superseded,
+}
+
+/// Plays one run.
+pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
+    let mut dice = world.dice("generated run");
+    let network = if dice.random_bool(0.3) { Setting::UNRELIABLE } else { Setting::RELIABLE };
+    let setting = Setting {
+        store: if dice.random_bool(0.25) { Store::Replicated } else { Store::Single },
+        doubtful_puts: dice.random(),
+        max_raft_state: [None, Some(500), Some(1000), Some(4000)][dice.random_range(0..4)],
+        ..network
+    };
+    let service = Sharded::start(world, solution, setting);
+    let writers = service.start_writers(SHARDS);
+
+    let mut story = Story { service, dice, fate, old_clerks: Vec::new(), superseded: Vec::new() };
+    for _ in 0..CHANGES {
+        story.change();
+        story.aftermath();
+    }
+    for job in story.superseded {
+        job.expect_return();
+    }
+    writers.stop();
+    story.service.finish();
+}
+
+struct Story {
+    service: Sharded,
+    dice: Rng,
+    fate: Fate,
+    /// Clerks that have been idle since various configurations.
+    old_clerks: Vec<OldClerk>,
+    /// Controllers that are paused in changes which others have completed.
+    superseded: Vec<Job>,
+}
+
+impl Story {
+    /// Carries out one change, with faults in its middle.
+    fn change(&mut self) {
+        let old = self.service.query();
+        let new = self.propose(&old);
+        let moves = old.moves_to(&new);
+        let step = *moves.choose(&mut self.dice).expect("every proposal moves a shard");
+        for _ in 0..4 {
+            self.old_clerks.push(self.service.old_clerk(step.shard));
+        }
+
+        // About three calls for each shard, and some to read, record, publish and find leaders.
+        let call = self.dice.random_range(1..=3 * moves.len() + 7);
+        let mut change = Interrupted::at_call(&self.service, &new, call);
+        let victim = if self.dice.random_bool(0.6) { step.from } else { step.to };
+        self.strike(victim);
+
+        let mut challengers = self.old_clerks.split_off(self.old_clerks.len() - 2);
+        challengers.extend(self.take_clerk_that_expects(step.shard, step.to));
+        change.challenge(step, challengers);
+        self.service.heal(victim);
+        if self.dice.random_bool(0.3) {
+            change.expect_others_served();
+        }
+        self.end(change, &old);
+    }
+
+    /// Returns a next configuration that moves at least one shard, and starts the groups in it.
+    fn propose(&mut self, old: &Config) -> Config {
+        loop {
+            let group = *GROUPS.choose(&mut self.dice).expect("there are groups");
+            let new = if !old.groups.contains_key(&group) {
+                self.service.start_group(group);
+                self.service.with_joined(group)
+            } else if old.groups.len() > 1 && self.dice.random_bool(0.25) {
+                self.service.with_left(group)
+            } else {
+                let shards = self.shards_for(group, old);
+                self.service.with_moved(&shards, group)
+            };
+            if !old.moves_to(&new).is_empty() {
+                return new;
+            }
+        }
+    }
+
+    /// Returns up to three shards of other groups: if possible, some that this group has had before.
+    fn shards_for(&mut self, group: GroupId, config: &Config) -> Vec<Shard> {
+        let foreign = || Shard::all().filter(|&shard| config.owner(shard) != group);
+        let count = self.dice.random_range(1..=3);
+        let journal = self.service.journal.lock();
+        let has_had =
+            |&shard: &Shard| journal.journeys(shard).iter().any(|it| it.step.from == group);
+        let returning = foreign().filter(has_had).sample(&mut self.dice, count);
+        if returning.is_empty() { foreign().sample(&mut self.dice, count) } else { returning }
+    }
+
+    /// Injects at most one fault, which [`Sharded::heal`] ends.
+    fn strike(&mut self, group: GroupId) {
+        let service = &self.service;
+        match self.dice.random_range(0..8) {
+            0 | 1 => {
+                service.restart(group);
+                service.leader_of(group);
+            }
+            2 | 3 => service.await_other_leader(group, service.crash_leader(group)),
+            4 => service.await_other_leader(group, service.isolate_leader(group)),
+            5 => service.restart_store(),
+            6 => self.resend(),
+            _ => {}
+        }
+    }
+
+    fn end(&mut self, change: Interrupted, old: &Config) {
+        match self.fate {
+            Fate::Resumed => change.resume(),
+            Fate::Killed => {
+                let second_pause =
+                    self.dice.random_bool(0.4).then(|| self.dice.random_range(1..12));
+                change.kill_and_recover(second_pause);
+            }
+            Fate::Superseded => {
+                // If the change is published, the rival is not used, and its number is out of date.
+                let is_open = self.service.query().num == old.num;
+                let rival = if is_open { self.propose(old) } else { change.new.clone() };
+                self.superseded.push(change.supersede(&rival));
+            }
+        }
+    }
+
+    /// Lets the past catch up with the groups, and checks that it does no harm.
+    fn aftermath(&mut self) {
+        let config = self.service.query();
+        for group in GROUPS {
+            if self.service.is_up(group) && !config.groups.contains_key(&group) {
+                self.service.stop(group);
+            }
+        }
+
+        if self.dice.random_bool(0.3) {
+            let group = *config.groups.keys().choose(&mut self.dice).expect("there is a group");
+            self.service.force_snapshot(group);
+            self.service.restart(group);
+        }
+        if self.dice.random_bool(0.7) {
+            self.resend();
+        }
+        if !self.superseded.is_empty() && self.dice.random_bool(0.6) {
+            let position = self.dice.random_range(0..self.superseded.len());
+            self.superseded.remove(position).expect_return();
+            self.service.query();
+        }
+
+        // A clerk asks for a shard where it used to be.
+        let old = self.old_clerks.remove(self.dice.random_range(0..self.old_clerks.len()));
+        if let Some(step) = old.config.moves_to(&config).choose(&mut self.dice) {
+            let begin = if self.dice.random() { Sharded::begin_read } else { Sharded::begin_write };
+            begin(&self.service, &old.clerk, step.shard).expect_end();
+        }
+        self.service.verify();
+    }
+
+    fn resend(&mut self) {
+        if let Some(method) = self.service.methods_of_controllers().choose(&mut self.dice) {
+            self.service.resend_old_requests(method, 8);
+        }
+    }
+
+    fn take_clerk_that_expects(&mut self, shard: Shard, at: GroupId) -> Option<OldClerk> {
+        let position = self.old_clerks.iter().position(|old| old.config.owner(shard) == at)?;
+        Some(self.old_clerks.remove(position))
+    }
+}

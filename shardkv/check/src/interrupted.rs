@@ -1,0 +1,199 @@
+//! A change whose controller is paused after one of its calls, and what must hold meanwhile.
+
+use shardapi::{Config, ConfigNum, GroupId, Move, Shard};
+
+use crate::clerks::{OldClerk, Request};
+use crate::operator::Job;
+use crate::service::Sharded;
+
+/// More calls than any controller needs to move two shards on a reliable network.
+const MOST_CALLS: usize = 60;
+
+/// A change that has stopped in the middle, or was complete before it could.
+#[must_use = "the change must be ended"]
+pub struct Interrupted {
+    service: Sharded,
+    /// The paused controller; `None` once it has been taken.
+    job: Option<Job>,
+    was_paused: bool,
+    /// The configuration that it was changing to.
+    pub new: Config,
+    /// The moves of the change.
+    pub moves: Vec<Move>,
+    /// Operations that may have to wait until the change is complete.
+    waiting: Vec<Request>,
+}
+
+impl Interrupted {
+    /// Begins a change on a new controller, and waits until that has sent this many calls.
+    pub fn at_call(service: &Sharded, new: &Config, call: usize) -> Interrupted {
+        let moves = service.query().moves_to(new);
+        let job = service.begin_change(&service.new_controller(), new, Some(call));
+        let was_paused = job.await_pause();
+        if was_paused {
+            service.world.count("a controller is interrupted");
+        }
+        let service = service.clone();
+        Interrupted {
+            service,
+            job: Some(job),
+            was_paused,
+            new: new.clone(),
+            moves,
+            waiting: Vec::new(),
+        }
+    }
+
+    /// Returns `false` if the controller returned before it had sent that many calls.
+    pub fn was_paused(&self) -> bool {
+        self.was_paused
+    }
+
+    /// Checks that the shards which stay at the groups of the change can be read and written.
+    pub fn expect_others_served(&self) {
+        let is_involved =
+            |group: GroupId| self.moves.iter().any(|it| it.from == group || it.to == group);
+        let stays = |shard: Shard| self.moves.iter().all(|step| step.shard != shard);
+        let others =
+            Shard::all().filter(|&shard| stays(shard) && is_involved(self.new.owner(shard)));
+        self.service.verify_shards(others.collect());
+    }
+
+    /// Lets old clerks use a moving shard at both of its groups, of which at most one may answer.
+    ///
+    /// A clerk that remembers the new owner from an earlier stay writes first. The others then read
+    /// and write at the old owner, in turn.
+    pub fn challenge(&mut self, step: Move, clerks: Vec<OldClerk>) {
+        let (ahead, behind): (Vec<_>, Vec<_>) =
+            clerks.into_iter().partition(|old| old.config.owner(step.shard) == step.to);
+        for old in ahead {
+            self.let_wait(self.service.begin_write(&old.clerk, step.shard));
+        }
+        for (position, old) in behind.iter().enumerate() {
+            let begin = if position % 2 == 0 { Sharded::begin_read } else { Sharded::begin_write };
+            self.let_wait(begin(&self.service, &old.clerk, step.shard));
+        }
+    }
+
+    fn let_wait(&mut self, request: Request) {
+        request.give_a_chance();
+        self.waiting.push(request);
+    }
+
+    /// Lets the controller continue, and waits until its change is published.
+    pub fn resume(mut self) {
+        self.take_job().expect_return();
+        self.service
+            .expect_published(self.new.num, "change_config_to has returned, and had no rival");
+        self.expect_waiting_served();
+    }
+
+    /// Kills the controller, and lets a new one take over. If `second_pause` is given, the first
+    /// successor is killed as well, after that many calls.
+    pub fn kill_and_recover(mut self, second_pause: Option<usize>) {
+        let job = self.take_job();
+        let has_begun = job.has_called_a_group();
+        job.kill();
+        if second_pause.is_some() {
+            let successor =
+                self.service.begin_recovery(&self.service.new_controller(), second_pause);
+            successor.await_pause();
+            successor.kill();
+        }
+        self.service.take_over(&self.new, has_begun);
+        self.expect_waiting_served();
+    }
+
+    /// Lets a new controller take over, and returns the old one, which is still paused. If the
+    /// change was not recorded, the new controller proposes `rival` for its number.
+    pub fn supersede(mut self, rival: &Config) -> Job {
+        let job = self.take_job();
+        self.service.take_over(rival, job.has_called_a_group());
+        self.expect_waiting_served();
+        job
+    }
+
+    fn take_job(&mut self) -> Job {
+        self.job.take().expect("a change is ended once")
+    }
+
+    fn expect_waiting_served(self) {
+        for request in self.waiting {
+            request.expect_end();
+        }
+    }
+}
+
+impl Sharded {
+    /// Starts a new controller, which must get a configuration with the number of `proposal`
+    /// published. `has_begun` is `true` if its predecessor had called a group for that number.
+    pub fn take_over(&self, proposal: &Config, has_begun: bool) {
+        let successor = self.new_controller();
+        self.begin_recovery(&successor, None).expect_return();
+        if has_begun {
+            let when = "recover() has returned, and an earlier controller had called a group";
+            self.expect_published(proposal.num, when);
+        } else if self.query_of(&successor).num < proposal.num {
+            // The predecessor's record may still be in flight, and win.
+            self.begin_change(&successor, proposal, None).expect_return();
+            self.begin_recovery(&successor, None).expect_return();
+            self.expect_published(
+                proposal.num,
+                "change_config_to and then recover() have returned",
+            );
+        }
+    }
+}
+
+/// What else happens while a controller is paused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Meanwhile {
+    /// Nothing.
+    Nothing,
+    /// The leader of the old owner crashes, and another is elected.
+    NewLeader,
+    /// The requests of the previous change in the same direction arrive again.
+    OldRequests,
+}
+
+/// Moves two shards between two groups again and again, and pauses the controller one call later
+/// each time, until it gets through. `end` must complete each change, after the checks of the pause.
+pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMut(Interrupted)) {
+    let groups = [GroupId(1), GroupId(2)];
+    service.join(groups[1]);
+    let shards: Vec<Shard> = service.query().shards_of(groups[0]).take(2).collect();
+
+    // A clerk for each shard that remembers it at the group to which it moves next.
+    let mut ahead: Vec<OldClerk> = Vec::new();
+    for call in 1..=MOST_CALLS {
+        let owner = service.query().owner(shards[0]);
+        let other = if owner == groups[0] { groups[1] } else { groups[0] };
+        let old_clerks =
+            || -> Vec<OldClerk> { shards.iter().map(|&it| service.old_clerk(it)).collect() };
+        let mut challengers =
+            [std::mem::replace(&mut ahead, old_clerks()), old_clerks(), old_clerks()];
+
+        let mut change = Interrupted::at_call(service, &service.with_moved(&shards, other), call);
+        let was_paused = change.was_paused();
+        match meanwhile {
+            Meanwhile::Nothing => {}
+            Meanwhile::NewLeader => service.await_other_leader(owner, service.crash_leader(owner)),
+            Meanwhile::OldRequests => service.resend_change(ConfigNum(change.new.num.0 - 2)),
+        }
+        for step in change.moves.clone().into_iter().rev() {
+            change.challenge(step, challengers.iter_mut().filter_map(Vec::pop).collect());
+        }
+        service.heal(owner);
+        change.expect_others_served();
+
+        end(change);
+        service.verify_shards(shards.clone());
+        service.expect_moved_data_deleted();
+        if !was_paused {
+            return;
+        }
+    }
+    service
+        .world
+        .not_checked(&format!("what happens after more than {MOST_CALLS} calls of a change"));
+}

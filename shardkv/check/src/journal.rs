@@ -1,0 +1,196 @@
+//! What the tester knows about a run. Plain data: nothing here is a step of the simulation.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use kvapi::Version;
+use labrpc::MessageKind;
+use labrt::sim;
+use labworld::topic;
+use shardapi::{Config, ConfigNum, GroupId, Move, Shard};
+
+#[derive(Default)]
+pub(crate) struct Journal {
+    /// Every configuration that a controller was given, in order.
+    pub(crate) proposals: Vec<Proposal>,
+    /// The configurations that `query` has returned, by number.
+    pub(crate) published: Vec<Published>,
+    /// What the tester has done to groups and controllers, in order.
+    pub(crate) events: Vec<Event>,
+    /// The calls of `change_config_to` and `recover`, in order.
+    pub(crate) turns: Vec<Turn>,
+    /// The messages of each client and controller, in order.
+    pub(crate) contacts: BTreeMap<String, Vec<Contact>>,
+    /// For each key, the operations that showed its highest version so far, in order.
+    pub(crate) sightings: BTreeMap<String, Vec<Sighting>>,
+    /// The operation that each client is waiting for.
+    pub(crate) awaited: BTreeMap<String, Awaited>,
+}
+
+pub(crate) struct Proposal {
+    pub(crate) config: Config,
+    pub(crate) by: String,
+    pub(crate) at: Duration,
+}
+
+pub(crate) struct Published {
+    pub(crate) config: Config,
+    /// When `query` first returned it.
+    pub(crate) seen: Duration,
+}
+
+pub(crate) struct Event {
+    pub(crate) at: Duration,
+    pub(crate) kind: EventKind,
+    /// The group that it happened to; `None` if it happened to a controller.
+    pub(crate) group: Option<GroupId>,
+    pub(crate) text: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum EventKind {
+    /// All servers of a group were stopped.
+    Stopped,
+    /// All servers of a group started again from their disks.
+    Restarted,
+    /// A group's leader crashed, or was cut off from its followers.
+    LeaderLost,
+    /// Requests that controllers had sent earlier were delivered again.
+    Resent,
+    /// A controller was paused, killed or cut off.
+    Interrupted,
+    /// A controller went on after a pause, or began to recover a change.
+    Continued,
+    /// A controller's put in the store ended with `Maybe`.
+    Doubt,
+}
+
+/// One call of `change_config_to` or `recover`.
+pub(crate) struct Turn {
+    pub(crate) controller: String,
+    pub(crate) what: String,
+    pub(crate) from: Duration,
+    /// When it returned, or its controller was killed.
+    pub(crate) to: Option<Duration>,
+}
+
+/// A request of a client, or a reply to it, when it is sent.
+pub(crate) struct Contact {
+    pub(crate) at: Duration,
+    pub(crate) kind: MessageKind,
+    /// `None` for the configuration store.
+    pub(crate) group: Option<GroupId>,
+    pub(crate) method: &'static str,
+}
+
+/// An operation of a client, as far as it is needed to find the group that answered it.
+#[derive(Clone)]
+pub(crate) struct Visit {
+    pub(crate) client: String,
+    pub(crate) from: Duration,
+    pub(crate) to: Duration,
+}
+
+/// An operation that showed that a key had reached a version.
+#[derive(Clone)]
+pub(crate) struct Sighting {
+    pub(crate) version: Version,
+    pub(crate) is_put: bool,
+    pub(crate) visit: Visit,
+}
+
+pub(crate) struct Awaited {
+    pub(crate) key: String,
+    pub(crate) is_put: bool,
+    pub(crate) since: Duration,
+}
+
+/// A move of a shard, with its times.
+pub(crate) struct Journey {
+    pub(crate) step: Move,
+    pub(crate) num: ConfigNum,
+    pub(crate) proposed: Duration,
+    /// `None` while `query` has not returned its configuration.
+    pub(crate) published: Option<Duration>,
+}
+
+impl Journal {
+    /// Adds an event, and writes it to the log of the run.
+    pub(crate) fn note(&mut self, kind: EventKind, group: Option<GroupId>, text: String) {
+        tracing::info!(target: topic::TEST, "{text}");
+        self.events.push(Event { at: sim::elapsed(), kind, group, text });
+    }
+
+    /// Returns the latest configuration that `query` has returned.
+    pub(crate) fn current(&self) -> &Config {
+        &self.published.last().expect("the service has been started").config
+    }
+
+    /// Returns the configuration with this number, if `query` has returned it.
+    pub(crate) fn published(&self, num: ConfigNum) -> Option<&Published> {
+        self.published.iter().rfind(|published| published.config.num == num)
+    }
+
+    pub(crate) fn proposals_for(&self, num: ConfigNum) -> impl Iterator<Item = &Proposal> {
+        self.proposals.iter().filter(move |proposal| proposal.config.num == num)
+    }
+
+    /// Returns `true` if a change that is not published yet would move this shard.
+    pub(crate) fn is_moving(&self, shard: Shard) -> bool {
+        let current = self.current();
+        let mut pending = self.proposals_for(current.num.next());
+        pending.any(|proposal| proposal.config.owner(shard) != current.owner(shard))
+    }
+
+    /// Returns the moves of a shard in order: those that were published, and then one that is
+    /// proposed, if there is any.
+    pub(crate) fn journeys(&self, shard: Shard) -> Vec<Journey> {
+        let mut journeys = Vec::new();
+        for Published { config: old, .. } in &self.published {
+            let num = old.num.next();
+            let published = self.published(num);
+            let proposal = self.proposals_for(num).find(|proposal| {
+                let has_lost = published.is_some_and(|winner| winner.config != proposal.config);
+                !has_lost && proposal.config.owner(shard) != old.owner(shard)
+            });
+            if let Some(Proposal { config, at, .. }) = proposal {
+                journeys.push(Journey {
+                    step: Move { shard, from: old.owner(shard), to: config.owner(shard) },
+                    num,
+                    proposed: *at,
+                    published: published.map(|published| published.seen),
+                });
+            }
+        }
+        journeys
+    }
+
+    /// Returns the messages of a client from a moment on.
+    pub(crate) fn contacts_since(&self, client: &str, since: Duration) -> &[Contact] {
+        let all = self.contacts.get(client).map_or(&[][..], Vec::as_slice);
+        &all[all.partition_point(|contact| contact.at < since)..]
+    }
+
+    /// Returns the last group that replied during an operation.
+    pub(crate) fn answered_by(&self, visit: &Visit) -> Option<GroupId> {
+        let contacts = self.contacts_since(&visit.client, visit.from).iter().rev();
+        let mut replies = contacts.filter(|it| it.kind == MessageKind::Reply && it.at <= visit.to);
+        replies.find_map(|reply| reply.group)
+    }
+
+    /// Returns the latest operation that has shown the highest known version of a key.
+    pub(crate) fn latest_sighting(&self, key: &str) -> Option<&Sighting> {
+        self.sightings.get(key)?.last()
+    }
+
+    /// Returns a version that a key has reached: the highest one that any client has seen.
+    pub(crate) fn version_of(&self, key: &str) -> Version {
+        self.latest_sighting(key).map_or(Version::ABSENT, |sighting| sighting.version)
+    }
+
+    pub(crate) fn add_sighting(&mut self, key: &str, sighting: Sighting) {
+        if sighting.version >= self.version_of(key) {
+            self.sightings.entry(key.to_owned()).or_default().push(sighting);
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! A controller on a node of its own, and the faults that can happen to it.
+
+use std::panic::Location;
+use std::sync::Arc;
+use std::time::Duration;
+
+use kvapi::{KvClerk, PutError, Version, Versioned};
+use labrt::rand::Rng;
+use labrt::sim;
+use labworld::{Client, topic};
+use parking_lot::Mutex;
+use rand::RngExt;
+use shardapi::{Config, ConfigNum};
+
+use crate::explain;
+use crate::journal::{EventKind, Journal, Proposal, Turn};
+use crate::service::{Sharded, wait_until};
+use crate::solution::Controller;
+
+/// How long a method of a controller may take while the store and the groups are up. A change of
+/// twelve shards makes some forty calls, a fifth of which fail on an unreliable network.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Enough for a request to be executed on a reliable network.
+const TO_TAKE_EFFECT: Duration = Duration::from_millis(5);
+
+/// A controller under test, which runs one method at a time. Clones are handles to the same one.
+#[derive(Clone)]
+pub struct Operator {
+    pub(crate) client: Client,
+    pub(crate) controller: Arc<dyn Controller>,
+}
+
+/// A call of `change_config_to` or `recover`, in a task of its own.
+#[must_use = "its controller must return, or be killed"]
+pub struct Job {
+    service: Sharded,
+    client: Client,
+    /// Its position in the journal.
+    turn: usize,
+    /// The number of the change that it is about.
+    num: ConfigNum,
+}
+
+impl Operator {
+    /// Returns the controller's node and links.
+    pub fn client(&self) -> &Client {
+        &self.client
+    }
+}
+
+impl Sharded {
+    /// Creates a controller on a new node.
+    pub fn new_controller(&self) -> Operator {
+        let client = self.world.client();
+        let controller = client.run(|| {
+            let mut store = self.store_clerk(&client);
+            if self.setting.doubtful_puts {
+                store = Arc::new(DoubtfulStore {
+                    store,
+                    controller: client.name().to_owned(),
+                    dice: Mutex::new(self.world.dice(&format!("doubts of {}", client.name()))),
+                    journal: Arc::clone(&self.journal),
+                });
+            }
+            (self.solution.controller)(self.world.network().dialer(client.node()), store)
+        });
+        Operator { client, controller }
+    }
+
+    /// Begins a change. The controller is paused when it has sent `pause_at` calls, if that is given.
+    pub fn begin_change(&self, operator: &Operator, new: &Config, pause_at: Option<usize>) -> Job {
+        let by = operator.client.name().to_owned();
+        let proposal = Proposal { config: new.clone(), by, at: sim::elapsed() };
+        self.journal.lock().proposals.push(proposal);
+
+        let what = format!("change_config_to({})", new.num);
+        let config = new.clone();
+        self.begin_job(operator, what, new.num, pause_at, move |it| it.change_config_to(&config))
+    }
+
+    /// Begins a call of `recover`; otherwise like [`begin_change`](Self::begin_change).
+    pub fn begin_recovery(&self, operator: &Operator, pause_at: Option<usize>) -> Job {
+        let mut journal = self.journal.lock();
+        let text = format!("controller {} called recover()", operator.client.name());
+        journal.note(EventKind::Continued, None, text);
+        let num = journal.proposals.iter().map(|proposal| proposal.config.num).max();
+        drop(journal);
+
+        let num = num.unwrap_or(ConfigNum::FIRST);
+        self.begin_job(operator, "recover()".to_owned(), num, pause_at, |it| it.recover())
+    }
+
+    fn begin_job(
+        &self,
+        operator: &Operator,
+        what: String,
+        num: ConfigNum,
+        pause_at: Option<usize>,
+        method: impl FnOnce(&dyn Controller) + Send + 'static,
+    ) -> Job {
+        let Operator { client, controller } = operator.clone();
+        let name = client.name().to_owned();
+        tracing::info!(target: topic::TEST, "{name} calls {what}");
+        self.wire.watch(client.node(), num, pause_at);
+
+        let turn = {
+            let turns = &mut self.journal.lock().turns;
+            turns.push(Turn { controller: name, what, from: sim::elapsed(), to: None });
+            turns.len() - 1
+        };
+        let journal = Arc::clone(&self.journal);
+        // Not `Client::begin`, with which the story visits the node, and could be paused with it.
+        let task = move || {
+            method(&*controller);
+            journal.lock().turns[turn].to = Some(sim::elapsed());
+        };
+        client.node().spawn_detached("controller".into(), Location::caller(), task);
+        Job { service: self.clone(), client, turn, num }
+    }
+
+    /// Calls a method of a controller that needs only the store, and returns its result.
+    pub(crate) fn ask<T: Send + 'static>(
+        &self,
+        operator: &Operator,
+        what: &str,
+        method: impl FnOnce(&dyn Controller) -> T + Send + 'static,
+    ) -> T {
+        let Operator { client, controller } = operator.clone();
+        let began = sim::elapsed();
+        let task = client.begin(move || method(&*controller));
+        if !wait_until(PATIENCE, || task.has_ended()) {
+            let failure = explain::stuck_in_store(&self.journal.lock(), client.name(), what, began);
+            self.world.fail(failure);
+        }
+        task.wait()
+    }
+}
+
+impl Job {
+    /// Returns the name of its controller's node.
+    pub fn controller(&self) -> &str {
+        self.client.name()
+    }
+
+    /// Returns `true` if the method has returned.
+    pub fn has_returned(&self) -> bool {
+        self.service.journal.lock().turns[self.turn].to.is_some()
+    }
+
+    /// Returns `true` if the controller has sent a request to a group during this call.
+    pub fn has_called_a_group(&self) -> bool {
+        let journal = self.service.journal.lock();
+        let contacts = journal.contacts_since(self.controller(), journal.turns[self.turn].from);
+        contacts.iter().any(|contact| contact.group.is_some())
+    }
+
+    /// Waits until the controller has sent a request to a group, or has returned.
+    pub fn await_call_to_a_group(&self) {
+        self.expect(|| self.has_called_a_group() || self.has_returned());
+    }
+
+    /// Waits until the controller is paused, and its last request has had time to take effect.
+    /// Returns `false` if the method has returned before that call.
+    pub fn await_pause(&self) -> bool {
+        let is_paused = || self.service.wire.has_paused(self.controller());
+        self.expect(|| is_paused() || self.has_returned());
+        self.service.world.sleep(TO_TAKE_EFFECT);
+        is_paused()
+    }
+
+    /// Lets a paused controller continue. It does not know how much time has passed.
+    pub fn resume(&self) {
+        if self.service.wire.has_paused(self.controller()) {
+            self.note(EventKind::Continued, "was resumed");
+        }
+        self.service.wire.cancel_pause(self.controller());
+        self.client.node().resume();
+    }
+
+    /// Cuts the controller off from the store and from all groups.
+    pub fn disconnect(&self) {
+        self.note(EventKind::Interrupted, "was cut off");
+        self.client.disconnect();
+    }
+
+    /// Ends a [`disconnect`](Self::disconnect).
+    pub fn reconnect(&self) {
+        self.note(EventKind::Continued, "was reconnected");
+        self.client.connect();
+    }
+
+    /// Ends the controller wherever it is. Requests that it has sent may still arrive.
+    pub fn kill(self) {
+        self.note(EventKind::Interrupted, "was killed");
+        self.service.journal.lock().turns[self.turn].to.get_or_insert(sim::elapsed());
+        self.client.node().kill();
+    }
+
+    /// Waits until the method returns, after resuming the controller if it is paused.
+    pub fn expect_return(self) {
+        self.resume();
+        self.expect(|| self.has_returned());
+    }
+
+    fn expect(&self, has_progressed: impl FnMut() -> bool) {
+        let Sharded { world, journal, .. } = &self.service;
+        let _checking = world.check(&format!("controller {}", self.controller()));
+        if !wait_until(PATIENCE, has_progressed) {
+            let failure = explain::stuck_controller(&journal.lock(), self.turn, self.num, PATIENCE);
+            world.fail(failure);
+        }
+    }
+
+    fn note(&self, kind: EventKind, what: &str) {
+        let text = format!("controller {} {what}", self.controller());
+        self.service.journal.lock().note(kind, None, text);
+    }
+}
+
+/// A clerk of the store that often reports `Maybe`, as any clerk does after it has resent a put.
+struct DoubtfulStore {
+    store: Arc<dyn KvClerk>,
+    controller: String,
+    dice: Mutex<Rng>,
+    journal: Arc<Mutex<Journal>>,
+}
+
+impl KvClerk for DoubtfulStore {
+    fn get(&self, key: &str) -> Option<Versioned> {
+        self.store.get(key)
+    }
+
+    fn put(&self, key: &str, value: &str, version: Version) -> Result<(), PutError> {
+        let result = self.store.put(key, value, version);
+        let truth = match result {
+            Ok(()) => "had taken effect",
+            Err(PutError::WrongVersion) => "had no effect",
+            Err(PutError::NoKey | PutError::Maybe) => return result,
+        };
+        if self.dice.lock().random() {
+            return result;
+        }
+        let text = format!(
+            "{}'s put of {key:?} in the store returned Maybe, and {truth}",
+            self.controller
+        );
+        self.journal.lock().note(EventKind::Doubt, None, text);
+        Err(PutError::Maybe)
+    }
+}

@@ -1,0 +1,353 @@
+//! The service under test: its configuration store, its groups, and their faults.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use kvapi::KvClerk;
+use kvcheck::KvClient;
+use labrpc::{Conditions, Service};
+use labrt::{sim, time};
+use labtester::Cluster;
+use labtester::cluster::{Boot, BootService, ServiceKind, Setup};
+use labworld::{Client, Env, Running, ServerId, World};
+use parking_lot::Mutex;
+use shardapi::{Config, GroupId};
+
+use crate::clerks::Keys;
+use crate::journal::{EventKind, Journal};
+use crate::operator::Operator;
+use crate::solution::Solution;
+use crate::wire::Wire;
+use crate::{explain, picture};
+
+/// The network of the tests that are called unreliable. As in the Go tests, one message in ten is
+/// lost, and requests take up to 26 ms. In addition, one request in fifty arrives up to 5 s late.
+///
+/// The network makes no second copies, so a clerk may trust a refusal. The tester itself repeats
+/// the requests of controllers: see [`Sharded::resend_old_requests`].
+pub const UNRELIABLE: Conditions = Conditions::unreliable().with_late_requests(0.02);
+
+/// The number of servers in a group, and in the replicated store.
+const SERVERS: usize = 3;
+
+/// The name of the group that stores the configurations.
+const STORE: &str = "store";
+
+/// The circumstances of a run.
+#[derive(Debug, Clone, Copy)]
+#[must_use]
+pub struct Setting {
+    /// `true` if the network is [`UNRELIABLE`].
+    pub loses_messages: bool,
+    /// The configuration store.
+    pub store: Store,
+    /// `true` if half of the controllers' puts end with `Maybe`, whether or not they took effect.
+    pub doubtful_puts: bool,
+    /// The limit of each server's Raft state in bytes; `None` for no snapshots.
+    pub max_raft_state: Option<usize>,
+}
+
+impl Setting {
+    /// A reliable network, the single store, and a snapshot after every few dozen operations.
+    pub const RELIABLE: Setting = Setting {
+        loses_messages: false,
+        store: Store::Single,
+        doubtful_puts: false,
+        max_raft_state: Some(1000),
+    };
+
+    /// Like [`RELIABLE`](Self::RELIABLE), on the network [`UNRELIABLE`].
+    pub const UNRELIABLE: Setting = Setting { loses_messages: true, ..Setting::RELIABLE };
+}
+
+/// The service that stores the configurations.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Store {
+    /// The server of Lab 2, which never crashes.
+    Single,
+    /// Three servers of part 4D.
+    Replicated,
+}
+
+/// A sharded service with its clients. Clones are handles to the same service.
+///
+/// Each method that waits has a deadline of its own, and must be called only when the groups that
+/// it needs are up.
+#[derive(Clone)]
+pub struct Sharded {
+    pub(crate) world: World,
+    pub(crate) solution: &'static Solution,
+    pub(crate) setting: Setting,
+    pub(crate) journal: Arc<Mutex<Journal>>,
+    pub(crate) wire: Arc<Wire>,
+    pub(crate) history: kvcheck::Clients,
+    pub(crate) keys: Arc<Keys>,
+    groups: Arc<Mutex<Groups>>,
+    /// `None` for the single store.
+    replicated_store: Option<Cluster>,
+    /// Set as soon as the rest exists, which creates them.
+    regulars: Arc<OnceLock<Regulars>>,
+}
+
+#[derive(Default)]
+struct Groups {
+    started: BTreeMap<GroupId, Cluster>,
+    stopped: BTreeSet<GroupId>,
+}
+
+/// The clients that the tester uses throughout a run.
+pub(crate) struct Regulars {
+    /// The controller of the changes that nothing interrupts.
+    pub(crate) operator: Operator,
+    /// The controller that only answers `query`.
+    pub(crate) observer: Operator,
+    pub(crate) clerk: KvClient,
+    /// The node that sends old requests.
+    pub(crate) echo: Client,
+}
+
+struct SingleStore(Service);
+
+impl Running for SingleStore {
+    fn service(&self) -> Service {
+        self.0.clone()
+    }
+}
+
+impl Sharded {
+    /// Starts the store and the first group, stores the first configuration, and writes some keys
+    /// of every shard.
+    pub fn start(world: &World, solution: &'static Solution, setting: Setting) -> Sharded {
+        let service = Sharded::without_groups(world, solution, setting);
+        service.start_group(GroupId::FIRST);
+        service.init_config(&Config::first(Sharded::servers_of(GroupId::FIRST)));
+        service.fill();
+        service
+    }
+
+    /// Starts only the configuration store, which is empty.
+    pub fn without_groups(world: &World, solution: &'static Solution, setting: Setting) -> Sharded {
+        // Whether an operation can end depends on its shard, so the world's deadlines do not apply.
+        world.disturb();
+        if setting.loses_messages {
+            world.begin_with(UNRELIABLE);
+        }
+
+        let replicated_store = match setting.store {
+            Store::Single => {
+                let boot =
+                    |_: Env| Arc::new(SingleStore((solution.single_store)())) as Arc<dyn Running>;
+                world.start_group(STORE, 1, boot);
+                None
+            }
+            Store::Replicated => {
+                // Configurations are long, so the store gets a limit of its own.
+                let limit = setting.max_raft_state.map(|_| 4000);
+                let boot = move |env| (solution.replicated_store)(env, limit);
+                Some(start_cluster(world, STORE, solution, limit, Arc::new(boot)))
+            }
+        };
+
+        let journal = Arc::new(Mutex::new(Journal::default()));
+        let wire = Arc::new(Wire::new(Arc::clone(&journal)));
+        let interceptor = Arc::clone(&wire);
+        world.network().intercept(move |message| interceptor.intercept(message));
+
+        let history = kvcheck::Clients::new(world);
+        let for_reports = Arc::clone(&journal);
+        history.amend_with(move |failure, history, mistake| {
+            explain::violation(&for_reports.lock(), failure, history, mistake)
+        });
+        let for_picture = Arc::clone(&journal);
+        world.record(move |run| picture::draw(&for_picture.lock(), run));
+
+        let service = Sharded {
+            world: world.clone(),
+            solution,
+            setting,
+            journal,
+            wire,
+            history,
+            keys: Arc::new(Keys::new(world)),
+            groups: Arc::default(),
+            replicated_store,
+            regulars: Arc::default(),
+        };
+        let regulars = Regulars {
+            operator: service.new_controller(),
+            observer: service.new_controller(),
+            clerk: service.new_clerk(),
+            echo: world.client(),
+        };
+        service.regulars.get_or_init(|| regulars);
+        service
+    }
+
+    /// Ends a story, in which every change must be complete and the groups of the configuration up.
+    /// Checks that moved data was deleted, and that no key was lost. The whole history is checked afterwards.
+    pub fn finish(&self) {
+        self.expect_moved_data_deleted();
+        self.verify();
+        self.read_tracers();
+    }
+
+    /// Returns the names of a group's servers.
+    pub fn servers_of(group: GroupId) -> Vec<String> {
+        (0..SERVERS).map(|server| format!("{group}.S{server}")).collect()
+    }
+
+    /// Starts a group for the first time, or again if it is stopped. Does nothing if it is up.
+    pub fn start_group(&self, group: GroupId) {
+        if self.groups.lock().started.contains_key(&group) {
+            if !self.is_up(group) {
+                self.restart(group);
+            }
+            return;
+        }
+        let solution = self.solution;
+        let limit = self.setting.max_raft_state;
+        let boot = move |env| (solution.server)(env, group, limit);
+        let cluster =
+            start_cluster(&self.world, &group.to_string(), solution, limit, Arc::new(boot));
+        self.groups.lock().started.insert(group, cluster);
+    }
+
+    /// Returns the servers of a group that has been started.
+    pub fn group(&self, group: GroupId) -> Cluster {
+        self.groups.lock().started[&group].clone()
+    }
+
+    /// Returns `true` if a group has been started, and is not stopped.
+    pub fn is_up(&self, group: GroupId) -> bool {
+        let groups = self.groups.lock();
+        groups.started.contains_key(&group) && !groups.stopped.contains(&group)
+    }
+
+    /// Crashes all servers of a group.
+    pub fn stop(&self, group: GroupId) {
+        self.groups.lock().stopped.insert(group);
+        self.note(EventKind::Stopped, group, format!("{group} was shut down"));
+        let cluster = self.group(group);
+        for server in cluster.servers() {
+            cluster.crash(server);
+        }
+    }
+
+    /// Starts all servers of a group again from their disks, after crashing those that are up.
+    pub fn restart(&self, group: GroupId) {
+        self.groups.lock().stopped.remove(&group);
+        self.note(EventKind::Restarted, group, format!("{group} restarted"));
+        restart_all(&self.group(group));
+    }
+
+    /// Crashes the leader of a group, and returns it. It stays down.
+    pub fn crash_leader(&self, group: GroupId) -> ServerId {
+        let leader = self.leader_of(group);
+        self.note(EventKind::LeaderLost, group, format!("the leader of {group} crashed"));
+        self.group(group).crash(leader);
+        leader
+    }
+
+    /// Cuts the leader of a group off from its followers until [`heal`](Self::heal), and returns
+    /// it. Clients still reach it.
+    pub fn isolate_leader(&self, group: GroupId) -> ServerId {
+        let leader = self.leader_of(group);
+        self.note(EventKind::LeaderLost, group, format!("the leader of {group} was isolated"));
+        self.group(group).partition(|server| usize::from(server == leader));
+        leader
+    }
+
+    /// Ends the faults of a group's leader.
+    pub fn heal(&self, group: GroupId) {
+        let cluster = self.group(group);
+        cluster.heal();
+        for server in cluster.servers() {
+            if !cluster.is_up(server) {
+                cluster.restart(server);
+                cluster.connect(server);
+            }
+        }
+    }
+
+    /// Waits until a group has a leader other than this one, or as long as that may take.
+    pub fn await_other_leader(&self, group: GroupId, old: ServerId) {
+        let cluster = self.group(group);
+        let has_other = || cluster.leader_now().is_some_and(|(_, leader)| leader != old);
+        wait_until(Duration::from_secs(3), has_other);
+    }
+
+    /// Restarts all servers of the store, if it is the replicated one.
+    pub fn restart_store(&self) {
+        if let Some(store) = &self.replicated_store {
+            restart_all(store);
+        }
+    }
+
+    /// Returns the leader of a group, as soon as there is one.
+    pub(crate) fn leader_of(&self, group: GroupId) -> ServerId {
+        let cluster = self.group(group);
+        wait_until(Duration::from_secs(5), || cluster.leader_now().is_some());
+        cluster.leader_now().map_or_else(|| cluster.expect_one_leader(), |(_, leader)| leader)
+    }
+
+    /// Creates a clerk of the configuration store, on a client's node.
+    pub(crate) fn store_clerk(&self, client: &Client) -> Arc<dyn KvClerk> {
+        let end = |server| client.end(&format!("{STORE}.S{server}"));
+        match self.setting.store {
+            Store::Single => (self.solution.single_store_clerk)(end(0)),
+            Store::Replicated => {
+                (self.solution.replicated_store_clerk)((0..SERVERS).map(end).collect())
+            }
+        }
+    }
+
+    pub(crate) fn regulars(&self) -> &Regulars {
+        self.regulars.get().expect("they are created with the service")
+    }
+
+    pub(crate) fn note(&self, kind: EventKind, group: GroupId, text: String) {
+        self.journal.lock().note(kind, Some(group), text);
+    }
+}
+
+fn start_cluster(
+    world: &World,
+    name: &str,
+    solution: &Solution,
+    max_raft_state: Option<usize>,
+    boot: Arc<BootService>,
+) -> Cluster {
+    let setup = Setup {
+        system: solution.raft,
+        servers: SERVERS,
+        conditions: Conditions::reliable(), // leaves those of the world as they are
+        service: ServiceKind::Kv { max_raft_state },
+    };
+    labrunner::start_cluster(world, name, &setup, Boot::Service(boot))
+}
+
+/// Crashes all servers before it starts any, so that nothing survives but their disks.
+fn restart_all(cluster: &Cluster) {
+    for server in cluster.servers() {
+        cluster.crash(server);
+    }
+    for server in cluster.servers() {
+        cluster.restart(server);
+        cluster.connect(server);
+    }
+}
+
+/// Waits until a condition holds, for at most `limit`, and returns whether it does. The longer it
+/// has waited, the less often it looks.
+pub(crate) fn wait_until(limit: Duration, mut holds: impl FnMut() -> bool) -> bool {
+    let began = sim::elapsed();
+    while !holds() {
+        let waited = sim::elapsed().saturating_sub(began);
+        if waited >= limit {
+            return false;
+        }
+        time::sleep((waited / 8).clamp(Duration::from_micros(500), Duration::from_millis(50)));
+    }
+    true
+}

@@ -1,0 +1,42 @@
+//! The code under test, as the tester sees it.
+
+use std::sync::Arc;
+
+use kvapi::KvClerk;
+use labrpc::{ClientEnd, Dialer, Service};
+use labtester::system::{KvServer, System};
+use labworld::Env;
+use shardapi::{Config, GroupId};
+
+/// How the parts of a solution are created. Each function is called on the node of what it creates.
+#[derive(Debug, Clone, Copy)]
+pub struct Solution {
+    /// The Raft below the groups. The timeline boots it to read their disks.
+    pub raft: System,
+    /// Starts a server of a group. The last argument is the limit of its Raft state.
+    pub server: fn(Env, GroupId, Option<usize>) -> Arc<dyn KvServer>,
+    /// Creates a controller from a clerk of the configuration store.
+    pub controller: fn(Dialer, Arc<dyn KvClerk>) -> Arc<dyn Controller>,
+    /// Creates a clerk, with a controller of its own, from a clerk of the configuration store.
+    pub clerk: fn(Dialer, Arc<dyn KvClerk>) -> Arc<dyn KvClerk>,
+    /// Starts the server of Lab 2.
+    pub single_store: fn() -> Service,
+    /// Creates a clerk of Lab 2.
+    pub single_store_clerk: fn(ClientEnd) -> Arc<dyn KvClerk>,
+    /// Starts a server of part 4D.
+    pub replicated_store: fn(Env, Option<usize>) -> Arc<dyn KvServer>,
+    /// Creates a clerk of part 4D.
+    pub replicated_store_clerk: fn(Vec<ClientEnd>) -> Arc<dyn KvClerk>,
+}
+
+/// A controller. The methods are those of the lab's `Controller`.
+pub trait Controller: Send + Sync {
+    /// Stores the first configuration.
+    fn init_config(&self, first: &Config);
+    /// Returns the current configuration.
+    fn query(&self) -> Config;
+    /// Moves shards, and publishes a configuration.
+    fn change_config_to(&self, new: &Config);
+    /// Completes a change that another controller has begun.
+    fn recover(&self);
+}

@@ -1,0 +1,152 @@
+//! Watches the calls of clerks and controllers, without understanding them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use labrpc::{Decision, MessageKind, Outgoing};
+use labrt::node::Node;
+use labrt::sim;
+use labrt::sync::Condvar;
+use labrt::time::Instant;
+use labworld::names;
+use parking_lot::Mutex;
+use shardapi::{ConfigNum, GroupId};
+
+use crate::journal::{Contact, EventKind, Journal};
+
+pub(crate) struct Wire {
+    journal: Arc<Mutex<Journal>>,
+    controllers: Mutex<BTreeMap<String, Watched>>,
+    /// Every request of a controller to a group so far, each once.
+    old_requests: Mutex<Vec<OldRequest>>,
+    /// Notified whenever a controller calls a group.
+    step: Condvar,
+    /// Guards nothing; a condition variable needs one.
+    step_lock: labrt::sync::Mutex<()>,
+}
+
+/// A controller, during one call of `change_config_to` or `recover`.
+struct Watched {
+    node: Node,
+    /// The number of the change that is under way.
+    num: ConfigNum,
+    calls: usize,
+    /// The number of the call after which it is paused, from 1.
+    pause_at: Option<usize>,
+}
+
+/// A request that a controller has sent to a group.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct OldRequest {
+    /// The number of the change that was under way.
+    pub(crate) num: ConfigNum,
+    pub(crate) group: GroupId,
+    pub(crate) method: &'static str,
+    pub(crate) bytes: Arc<[u8]>,
+}
+
+impl Wire {
+    pub(crate) fn new(journal: Arc<Mutex<Journal>>) -> Wire {
+        Wire {
+            journal,
+            controllers: Mutex::default(),
+            old_requests: Mutex::default(),
+            step: Condvar::new(),
+            step_lock: labrt::sync::Mutex::new(()),
+        }
+    }
+
+    /// Counts the calls of a controller from now on, and pauses its node when it has sent the one
+    /// with the number `pause_at`.
+    pub(crate) fn watch(&self, node: &Node, num: ConfigNum, pause_at: Option<usize>) {
+        let watched = Watched { node: node.clone(), num, calls: 0, pause_at };
+        self.controllers.lock().insert(node.name().to_string(), watched);
+    }
+
+    /// Returns `true` if a controller has reached the call after which it is paused.
+    pub(crate) fn has_paused(&self, controller: &str) -> bool {
+        let controllers = self.controllers.lock();
+        let watched = &controllers[controller];
+        watched.pause_at.is_some_and(|call| watched.calls >= call)
+    }
+
+    /// Ensures that a controller is not paused later on.
+    pub(crate) fn cancel_pause(&self, controller: &str) {
+        if let Some(watched) = self.controllers.lock().get_mut(controller) {
+            watched.pause_at = None;
+        }
+    }
+
+    /// Waits until a controller calls a group, and returns `false` if the deadline comes first.
+    pub(crate) fn await_step(&self, deadline: Instant) -> bool {
+        !self.step.wait_until(&mut self.step_lock.lock(), deadline).timed_out()
+    }
+
+    /// Ends all calls of [`await_step`](Self::await_step).
+    pub(crate) fn wake_all(&self) {
+        self.step.notify_all();
+    }
+
+    pub(crate) fn old_requests(&self) -> Vec<OldRequest> {
+        self.old_requests.lock().clone()
+    }
+
+    /// Records a message that is about to be sent. Runs in the task that sends it.
+    pub(crate) fn intercept(&self, message: &Outgoing<'_>) -> Decision {
+        let (client, server) = match message.kind {
+            MessageKind::Request => (message.from, message.to),
+            MessageKind::Reply => (message.to, message.from),
+        };
+        if !names::is_client(client) {
+            return Decision::Default;
+        }
+        let group = group_of(server);
+        let contact =
+            Contact { at: sim::elapsed(), kind: message.kind, group, method: message.method };
+        self.journal.lock().contacts.entry(client.to_owned()).or_default().push(contact);
+        if message.kind == MessageKind::Request {
+            self.count_if_of_controller(message, group);
+        }
+        Decision::Default
+    }
+
+    fn count_if_of_controller(&self, request: &Outgoing<'_>, group: Option<GroupId>) {
+        let mut controllers = self.controllers.lock();
+        let Some(watched) = controllers.get_mut(request.from) else { return };
+        watched.calls += 1;
+        let call = watched.calls;
+        let num = watched.num;
+        let to_pause = (watched.pause_at == Some(call)).then(|| watched.node.clone());
+        drop(controllers); // what follows may let other tasks run
+
+        if let Some(group) = group {
+            self.keep(OldRequest {
+                num,
+                group,
+                method: request.method,
+                bytes: request.bytes.into(),
+            });
+            self.wake_all();
+        }
+        if let Some(node) = to_pause {
+            let Outgoing { from, to, method, .. } = request;
+            let text = format!("controller {from} was paused after sending {method} to {to}");
+            self.journal.lock().note(EventKind::Interrupted, None, text);
+            node.pause();
+        }
+    }
+
+    fn keep(&self, request: OldRequest) {
+        let mut old_requests = self.old_requests.lock();
+        let mut recent = old_requests.iter().rev().take_while(|old| old.num == request.num);
+        if !recent.any(|old| *old == request) {
+            old_requests.push(request);
+        }
+    }
+}
+
+/// Returns the group of a server such as `G2.S0`, or `None` for a server of the store.
+fn group_of(server: &str) -> Option<GroupId> {
+    let (group, _) = names::split(server);
+    group.strip_prefix('G')?.parse().ok().map(GroupId)
+}

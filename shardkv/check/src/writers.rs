@@ -1,0 +1,78 @@
+//! Clients that write to every shard in the background.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use kvcheck::KvClient;
+use labrt::time::{self, Instant};
+use rand::RngExt;
+use rand::seq::IteratorRandom;
+use shardapi::{SHARDS, Shard};
+
+use crate::clerks::Request;
+use crate::service::Sharded;
+
+/// The longest time between two writes of a writer whose shards do not move.
+const IDLE: Duration = Duration::from_secs(2);
+
+/// About the time that a call takes on a reliable network.
+const ROUND_TRIP: Duration = Duration::from_micros(1200);
+
+/// Clients that write and read until they are stopped.
+///
+/// A put that is far from a freeze in the log finds no bug, and costs as much as any other. So
+/// writers are mostly idle, but whenever a controller calls a group, those with a moving shard race it.
+#[must_use = "writers must be stopped"]
+pub struct Writers {
+    service: Sharded,
+    is_stopped: Arc<AtomicBool>,
+    tasks: Vec<Request>,
+}
+
+impl Sharded {
+    /// Starts this many writers. They divide the shards among them; if there are more writers than
+    /// shards, some share a key.
+    pub fn start_writers(&self, count: usize) -> Writers {
+        let is_stopped = Arc::new(AtomicBool::new(false));
+        let mut tasks = Vec::new();
+        for writer in 0..count {
+            let shards: Vec<Shard> = (writer % SHARDS..SHARDS).step_by(count).map(Shard).collect();
+            let is_stopped = Arc::clone(&is_stopped);
+            tasks.push(self.begin(&self.new_clerk(), move |service, clerk| {
+                service.keep_writing(clerk, &shards, &is_stopped);
+            }));
+        }
+        Writers { service: self.clone(), is_stopped, tasks }
+    }
+
+    fn keep_writing(&self, clerk: &KvClient, shards: &[Shard], is_stopped: &AtomicBool) {
+        let mut dice = self.world.dice(&format!("writer {}", clerk.client().name()));
+        let mut idle_until = Instant::now();
+        while !is_stopped.load(Ordering::Relaxed) {
+            let shard = if self.wire.await_step(idle_until) {
+                let journal = self.journal.lock();
+                shards.iter().copied().filter(|&shard| journal.is_moving(shard)).choose(&mut dice)
+            } else {
+                shards.iter().copied().choose(&mut dice)
+            };
+            let Some(shard) = shard else { continue };
+
+            // The put gets into the log just before the controller's request, or just after it.
+            time::sleep(dice.random_range(Duration::ZERO..ROUND_TRIP / 2));
+            self.write(clerk, shard);
+            idle_until = Instant::now() + dice.random_range(Duration::ZERO..IDLE);
+        }
+    }
+}
+
+impl Writers {
+    /// Stops the writers. Their last operations must end, so every shard must be served.
+    pub fn stop(self) {
+        self.is_stopped.store(true, Ordering::Relaxed);
+        self.service.wire.wake_all();
+        for task in self.tasks {
+            task.expect_end();
+        }
+    }
+}
