@@ -56,11 +56,16 @@ impl Search<'_> {
         // Removing one event can make another unnecessary, so this is repeated.
         loop {
             let before = size(&left);
-            self.without(&mut kept, &mut left.faults, |kept| &mut kept.faults);
+            self.without(&mut kept, &mut left, |kept| &mut kept.faults, |all| &mut all.faults);
             if self.failure.always {
-                self.without(&mut kept, &mut left.commands, |kept| &mut kept.commands);
+                self.without(
+                    &mut kept,
+                    &mut left,
+                    |kept| &mut kept.commands,
+                    |all| &mut all.commands,
+                );
             }
-            self.without(&mut kept, &mut left.messages, |kept| &mut kept.messages);
+            self.without(&mut kept, &mut left, |kept| &mut kept.messages, |all| &mut all.messages);
             if size(&left) == before || self.is_late() {
                 break;
             }
@@ -89,13 +94,16 @@ impl Search<'_> {
         })
     }
 
-    /// Removes events of one kind that the failure does not need. `selection` returns their part of a subset.
+    /// Removes events of one kind that the failure does not need. `selection` returns their part of a subset,
+    /// and `kind` their part of what happened.
     fn without<T: Clone + Ord + Sync>(
         &self,
         kept: &mut Subset,
-        left: &mut Events<T>,
+        left: &mut Happened,
         selection: fn(&mut Subset) -> &mut Option<BTreeSet<T>>,
+        kind: fn(&mut Happened) -> &mut Events<T>,
     ) {
+        let left = kind(left);
         let base = kept.clone();
         let with = |events: &[(T, Duration, String)]| {
             let mut subset = base.clone();
@@ -105,9 +113,16 @@ impl Search<'_> {
         };
         *left = self.reduce(left, with);
         *kept = with(left);
-        // The run may no longer fail, because a list also excludes what happens after the end of the original run.
-        if *kept != base && !self.fails(kept) {
-            *kept = base;
+        if *kept == base || self.fails(kept) {
+            return;
+        }
+        // The list is that of the original run. Since then, leaving out events of other kinds has brought about new
+        // ones, which the list excludes and the failure needs. So try again with those of the current run.
+        *kept = base.clone();
+        let Some(mut current) = self.repeat(&base, true) else { return };
+        *left = self.reduce(kind(&mut current.happened), with);
+        if self.fails(&with(left)) {
+            *kept = with(left);
         }
     }
 
