@@ -18,7 +18,7 @@ use raftapi::ServerId;
 
 use crate::finding::Act;
 use crate::hints;
-use crate::model::{Extension, Micros, Role, Run};
+use crate::model::{EventKind, Extension, Micros, Role, Run};
 use crate::titles::Symptom;
 use evidence::Evidence;
 pub(crate) use evidence::waiting_since;
@@ -86,6 +86,10 @@ impl Diagnosis {
     /// Returns what kept this run from making progress, if that can be inferred.
     pub fn of(run: &Run) -> Option<Diagnosis> {
         let verdict = run.verdict.as_ref()?;
+        // A server that the test has told to stop owes no progress.
+        if run.events.iter().any(|event| event.what == EventKind::Killed) {
+            return None;
+        }
         let evidence = &Evidence::of(run, verdict.at);
         if !run.extensions.is_empty() {
             // Every extension changes when elections are held. Only these two leave replication as it is.
