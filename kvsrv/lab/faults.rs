@@ -6,6 +6,7 @@ use std::time::Duration;
 use labrpc::{Conditions, Decision, DelayRange, MessageKind, Outgoing};
 use labrt::rand::Rng;
 use labrt::{sim, time};
+use labworld::choices::Verb;
 use labworld::{Client, World};
 use parking_lot::Mutex;
 use rand::RngExt as _;
@@ -65,7 +66,10 @@ fn generate_conditions(dice: &mut Rng) -> Conditions {
 
 /// Loses chosen messages of one client. Messages are chosen by their position, so this works with
 /// any RPCs.
-pub(crate) struct Losses(Arc<Mutex<Plan>>);
+pub(crate) struct Losses {
+    world: World,
+    plan: Arc<Mutex<Plan>>,
+}
 
 #[derive(Default)]
 struct Plan {
@@ -90,26 +94,38 @@ impl Losses {
             }
             shared.lock().decide(message)
         });
-        Losses(plan)
+        Losses { world: world.clone(), plan }
     }
 
     /// Loses the next `count` messages of this kind.
     pub(crate) fn lose_next(&self, kind: MessageKind, count: u32) {
-        *self.0.lock() = Plan { kind: Some(kind), left: count, ..Plan::default() };
+        self.begin(
+            Plan { kind: Some(kind), left: count, ..Plan::default() },
+            &format!("the next {count} of kind {kind}"),
+        );
     }
 
     /// Lets `spared` messages through, and loses all later ones until [`end`](Self::end).
     pub(crate) fn lose_all_after(&self, spared: u32) {
-        *self.0.lock() = Plan { spared, left: u32::MAX, ..Plan::default() };
+        self.begin(
+            Plan { spared, left: u32::MAX, ..Plan::default() },
+            &format!("all messages after {spared}"),
+        );
+    }
+
+    /// Begins the losses, unless shrinking leaves this fault out.
+    fn begin(&self, plan: Plan, what: &str) {
+        let happens = self.world.choices().fault(Verb::Deafen, || what.to_owned());
+        *self.plan.lock() = if happens { plan } else { Plan::default() };
     }
 
     /// Returns `true` once a message has been lost.
     pub(crate) fn have_begun(&self) -> bool {
-        self.0.lock().has_begun
+        self.plan.lock().has_begun
     }
 
     pub(crate) fn end(&self) {
-        *self.0.lock() = Plan::default();
+        *self.plan.lock() = Plan::default();
     }
 }
 

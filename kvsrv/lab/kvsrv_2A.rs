@@ -132,7 +132,7 @@ fn unreliable_net() {
             client.expect_get("k", Some((&value, Version(n + 1))));
         }
 
-        if maybes == 0 {
+        if maybes == 0 && world.all_faults_applied() {
             let failure = Failure::safety("no put returned Maybe")
                 .expected("a put returns Maybe if its reply is lost, and its resend is rejected")
                 .observed(format!("none of {PUTS} puts did, although replies were lost"))

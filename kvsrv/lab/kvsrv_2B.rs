@@ -127,7 +127,11 @@ fn a_rival_acts_while_a_client_is_cut_off() {
                     world.sleep(Duration::from_millis(1));
                 }
                 if !losses.have_begun() {
-                    break;
+                    // The turn had no more messages, unless shrinking has left out this loss.
+                    if world.all_faults_applied() {
+                        break;
+                    }
+                    continue;
                 }
 
                 // If the rival stays, it holds the lock until the client has had time to react.

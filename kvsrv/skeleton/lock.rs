@@ -9,7 +9,8 @@ use kvapi::KvClerk;
 pub struct Lock {
     clerk: Arc<dyn KvClerk>,
     name: String,
-    // Part 2B: add what this handle needs to recognize its own puts. `labrt::rand::rng()` returns random numbers.
+    // Part 2B: add what else a handle needs. With `use rand::RngExt`, `labrt::rand::rng().random()`
+    // returns a random number.
 }
 
 impl Lock {

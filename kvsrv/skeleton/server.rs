@@ -17,7 +17,8 @@ pub struct KvServer {
 
 #[derive(Debug, Default)]
 struct State {
-    // Part 2A: add the keys, with their values and versions.
+    // Part 2A: add the keys, with their values and versions. Use a `BTreeMap`, or
+    // `labrt::collections::HashMap`: the order of std's differs in every run.
 }
 
 impl KvServer {

@@ -204,14 +204,17 @@ impl KvClient {
         }
     }
 
-    fn fail_last(&self, title: &str, expected: &Output) -> ! {
+    /// Fails because of the client's last operation.
+    fn fail_last(&self, title: &str, expected: &Output) {
+        self.clients.expect_linearizable();
         let history = self.clients.history();
         let last = history.operations().iter().rfind(|op| *op.client == *self.client.name());
         let failure = Failure::safety(title)
             .expected(format!("the result is {expected}"))
             .observed(last.map_or_else(String::new, describe))
             .hint("which replies the clerk passes on unchanged, and which become Maybe");
-        self.clients.world.fail(failure)
+        // What a story expects may depend on its faults, as a `Maybe` does.
+        self.clients.world.fail_given_the_faults(failure);
     }
 
     /// Runs an operation of the clerk, and records it. Returns `None` if it is left out.
