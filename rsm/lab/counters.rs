@@ -71,6 +71,9 @@ impl Counters {
     pub(crate) fn start(world: &World, shape: Shape) -> Counters {
         let ledger = Arc::new(Mutex::new(Ledger::new(shape.servers)));
         let lives = Arc::new(Mutex::new(vec![None; shape.servers]));
+        let drawn = Arc::clone(&ledger);
+        world.record(move |run| drawn.lock().draw(run));
+
         let shared_ledger = Arc::clone(&ledger);
         let shared_lives = Arc::clone(&lives);
         let boot = move |Env { me, node, peers, persister }| {

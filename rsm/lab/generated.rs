@@ -1,6 +1,6 @@
 //! Generated runs: one round of a campaign, in a setting that the seed chooses.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use labrpc::{Conditions, DelayRange};
@@ -45,12 +45,20 @@ pub(crate) fn run(cluster: &KvCluster, workload: &mut impl Workload) {
         _ => campaign.crashes().partitions(),
     };
 
-    // A task that a server has just started may not run for a long time, and any other for a moment.
-    let mut started = BTreeSet::new();
-    hold_up_tasks(cluster.world(), move |dice| {
+    hold_up_new_tasks(cluster.world());
+    campaign.run_workload(cluster, workload);
+}
+
+/// Holds up the first tasks of each life of a server for up to a second, and occasionally any other
+/// for a moment.
+pub(crate) fn hold_up_new_tasks(world: &World) {
+    const FIRST: u32 = 3;
+    let mut steps = BTreeMap::new();
+    hold_up_tasks(world, move |dice| {
         let node = Node::current();
-        let is_starting = started.insert((node.name(), node.incarnation()));
-        if is_starting && dice.random_bool(0.5) {
+        let step = steps.entry((node.name(), node.incarnation())).or_insert(0);
+        *step += 1;
+        if *step <= FIRST && dice.random_bool(0.5) {
             return Duration::from_millis(dice.random_range(0..1000));
         }
         if dice.random_bool(0.02) {
@@ -58,7 +66,6 @@ pub(crate) fn run(cluster: &KvCluster, workload: &mut impl Workload) {
         }
         Duration::ZERO
     });
-    campaign.run_workload(cluster, workload);
 }
 
 /// Lets the tasks of `rsm` and `kvrsm` sleep for the time that `length` returns, whenever they hold

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use labrecord::model::{Operation, Run, micros};
 use labrt::sim;
 use labworld::text::at;
 use labworld::{Failure, ServerId};
@@ -219,6 +220,30 @@ impl Ledger {
             )
             .always()
             .raise()
+    }
+
+    /// Adds the calls of `submit` to the timeline, in a row for each server.
+    pub(crate) fn draw(&self, run: &mut Run) {
+        for (id, record) in self.records.iter().enumerate() {
+            let answer = record.returned.map(|returned| match returned.result {
+                Ok(receipt) => receipt.count.to_string(),
+                Err(error) => format!("{error:?}"),
+            });
+            run.operations.push(Operation {
+                client: format!("on {}", record.server),
+                key: "counter".to_owned(),
+                call: format!("submit operation {id}"),
+                reads: false,
+                replaces: false,
+                value: None,
+                answer,
+                from: micros(record.submitted),
+                to: record.returned.map(|returned| micros(returned.at)),
+                point: record.executed_here.map(micros),
+                mark: None,
+                entries: Vec::new(),
+            });
+        }
     }
 
     pub(crate) fn record(&self, op: Increment) -> Record {

@@ -214,6 +214,23 @@ fn an_old_leader_catches_up_by_a_snapshot() {
     });
 }
 
+/// A restarted server restores its snapshot before it executes anything, whichever of its tasks runs
+/// first (Raft 7).
+#[test]
+fn a_server_restores_before_it_applies() {
+    lab_4c("restarts with slow tasks").points(1).virtual_time_only().run(|world| {
+        let counters = Counters::start(world, THREE.snapshots());
+        for _ in 0..300 {
+            counters.increment();
+        }
+        generated::hold_up_new_tasks(world);
+        for _ in 0..20 {
+            counters.start_again(counters.after(counters.expect_one_leader(), 1));
+            counters.expect_agreement();
+        }
+    });
+}
+
 /// A call gets its output even if its entry is applied before it begins to wait (Raft 8).
 #[test]
 fn an_entry_may_be_applied_before_submit_waits() {
@@ -263,7 +280,7 @@ fn a_call_gets_no_other_operations_output() {
 /// error, whatever happens to servers and messages (Raft 5, 7, 8).
 #[test]
 fn generated_runs() {
-    lab_4c("generated runs").points(5).runs_per_seed(4).virtual_time_only().run(|world| {
+    lab_4c("generated runs").points(4).runs_per_seed(4).virtual_time_only().run(|world| {
         let counters = Counters::start(world, generated::shape(world));
         generated::run(&counters, &mut Callers(counters.clone()));
     });
