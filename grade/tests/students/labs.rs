@@ -159,6 +159,6 @@ fn the_submitted_reference_earns_all_points() {
     let run = ["run", "ada/submission.tar.gz", "--policy=policy.toml"];
     graded(&folder, &[&run[..], &places].concat());
     let grade = read_grade(&folder.join("out"), "ada");
-    assert_eq!(grade.parts().count(), labs.all().iter().map(|lab| lab.parts.len()).sum());
+    assert_eq!(grade.parts().count(), labs.all().iter().flat_map(|lab| &lab.parts).count());
     assert!(grade.tests.iter().all(TestGrade::is_clean), "{}", scores(&grade));
 }
