@@ -51,7 +51,9 @@ impl Peer {
     pub(crate) fn invite(self: &Arc<Self>, inner: &mut Inner, heir: usize) {
         inner.has_invited = true;
         let invitation = Invitation { leader_term: inner.term };
-        self.go(move |rf| drop(rf.ends[heir].call(&invitation)));
+        self.go(move |rf| {
+            let _ = rf.ends[heir].call(&invitation);
+        });
     }
 
     pub(crate) fn invitation_handler(self: &Arc<Self>, invitation: &Invitation) {
