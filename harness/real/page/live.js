@@ -3,7 +3,7 @@
 const byId = (id) => document.getElementById(id);
 const termColour = (term) => `oklch(0.8 0.12 ${90 + 40 * term})`;
 const callColour = (method) => ["vote", "append", "install"].find((word) => method.toLowerCase().includes(word)) ?? "client";
-let previous;
+let previous, drawnLogs;
 
 function shape(name, attributes) {
   const element = document.createElementNS("http://www.w3.org/2000/svg", name);
@@ -25,7 +25,7 @@ function build(servers) {
     });
     shape("circle", { id: `circle-${from}`, class: "server", cx: x, cy: y, r: 24 });
     shape("text", { x, y }).textContent = `S${from}`;
-    byId("servers").insertRow().innerHTML = `<th>S${from}<td class=role><td><td>${"<button></button>".repeat(4)}<td><td>`;
+    byId("servers").insertRow().innerHTML = `<th>S${from}<td class=role><td><td>${"<button></button>".repeat(4)}<td>`;
   });
 }
 
@@ -35,8 +35,8 @@ function roleOf({ addresses, paused, status }) {
   return status.leads ? "leader" : status.campaigns ? "candidate" : "follower";
 }
 
-function drawServer(server, n, { servers, links }) {
-  const { term, commit, last, tail } = server.status;
+function drawServer(server, n, { links }) {
+  const { term, commit, last } = server.status;
   const role = roleOf(server), down = role === "down", row = byId("servers").rows[n];
   row.dataset.role = row.cells[1].textContent = role;
   row.cells[2].textContent = down ? "" : `T${term}`;
@@ -48,16 +48,27 @@ function drawServer(server, n, { servers, links }) {
     button.dataset.action = `${verb}/${n}`;
     button.disabled = down && place % 2 === 1;
   });
-  // All logs begin at the same index, so that they can be compared.
-  const first = Math.max(1, ...servers.map(({ status }) => status.last - 19));
-  row.cells[5].innerHTML = Array.from({ length: last - first + 1 }, (_, place) => {
-    const index = first + place, term = tail.at(index - last - 1);
-    const style = `background: ${term ? termColour(term) : "var(--line)"}; opacity: ${index <= commit ? 1 : 0.4}`;
-    return `<span class=entry style="${style}">${term ?? "·"}</span>`;
-  }).join("");
   Object.assign(byId(`circle-${n}`).style, {
     fill: termColour(term), strokeWidth: role === "leader" ? 5 : 1, opacity: down || server.paused ? 0.25 : 1,
   });
+}
+
+/// Draws the ends of the logs. All begin at the same index, so that they can be compared.
+function drawLogs(servers) {
+  const first = Math.max(1, ...servers.map(({ status }) => status.last - 19));
+  const indexes = Array.from({ length: 20 }, (_, place) => first + place);
+  const labels = indexes.map((index, place) => `<span class=index>${place % 5 === 0 ? index : ""}</span>`);
+  const rows = servers.map(({ status: { commit, last, tail } }, n) => {
+    const entries = indexes.filter((index) => index <= last).map((index) => {
+      const term = tail.at(index - last - 1);
+      const style = `background: ${term ? termColour(term) : "var(--line)"}; opacity: ${index <= commit ? 1 : 0.4}`;
+      return `<span class=entry title="index ${index}" style="${style}">${term ?? "·"}</span>`;
+    });
+    return `<b>S${n}</b>${entries.join("")}`;
+  });
+  const html = `<b>index</b>${labels.join("")}${rows.join("")}`;
+  // Only on a change, so that a tooltip stays.
+  if (html !== drawnLogs) byId("log-rows").innerHTML = drawnLogs = html;
 }
 
 /// Sends a dot along a link for each method that was called since the last state. Returns the calls in flight.
@@ -85,6 +96,7 @@ events.onmessage = ({ data }) => {
   const state = JSON.parse(data);
   if (!previous) build(state.servers);
   state.servers.forEach((server, n) => drawServer(server, n, state));
+  drawLogs(state.servers);
   const flight = state.links.map((row, from) => row.map((link, to) => (from === to ? [] : drawLink(link, from, to))));
   byId("flight").textContent = flight.flat(2).join("\n");
   const leaders = state.servers.flatMap((server, n) => (roleOf(server) === "leader" ? [`S${n} leads T${server.status.term}`] : []));
@@ -94,6 +106,7 @@ events.onmessage = ({ data }) => {
 
 async function act({ target }) {
   if (!target.dataset.action) return;
+  byId("run").textContent = target.dataset.action.startsWith("write") ? "writing ..." : "";
   const response = await fetch(target.dataset.action, { method: "POST" });
   byId("run").textContent = await response.text();
 }

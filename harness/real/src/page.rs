@@ -5,7 +5,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use labhost::http::{self, respond};
@@ -34,7 +34,7 @@ pub fn serve(cluster: Arc<Cluster>) -> Result<String> {
             Some(("GET", "")) => respond(to, "200 OK", "html", Some(&PAGE.concat())),
             Some(("GET", "events")) => stream(&cluster, to),
             Some(("POST", action)) => match act(&cluster, action) {
-                Ok(()) => respond(to, "200 OK", "plain", Some("")),
+                Ok(result) => respond(to, "200 OK", "plain", Some(&result)),
                 Err(error) => respond(to, "400 Bad Request", "plain", Some(&format!("{error:#}"))),
             },
             _ => respond(to, "403 Forbidden", "plain", Some("open the URL that raftd has printed")),
@@ -52,8 +52,8 @@ fn stream(cluster: &Cluster, to: &mut Connection) -> io::Result<()> {
     }
 }
 
-/// Performs an action such as `kill/2` or `cut/0/1`.
-fn act(cluster: &Cluster, action: &str) -> Result<()> {
+/// Performs an action such as `kill/2` or `cut/0/1`, and returns what the page should say.
+fn act(cluster: &Cluster, action: &str) -> Result<String> {
     let mut words = action.split('/');
     let verb = words.next().unwrap_or_default();
     let server = |word: &str| word.parse().ok().filter(|server| cluster.servers().contains(server));
@@ -68,13 +68,21 @@ fn act(cluster: &Cluster, action: &str) -> Result<()> {
             cluster.set_link(other, server, link);
         }),
         ("cut" | "repair", &[from, to]) => cluster.set_link(from, to, link),
-        ("write", &[server]) => {
-            // A write may wait indefinitely, and a browser makes only a few requests at a time.
-            let mut connection = cluster.connect(server)?;
-            std::thread::spawn(move || resp::call(&mut connection, &["SET", "page", "hello"]));
-        }
+        ("write", &[server]) => return write(cluster, server),
         ("heal", []) => cluster.heal()?,
         _ => bail!("no such action"),
     }
-    Ok(())
+    Ok(String::new())
+}
+
+fn write(cluster: &Cluster, server: usize) -> Result<String> {
+    // A write may wait indefinitely, and a browser makes only a few requests at a time.
+    const PATIENCE: Duration = Duration::from_secs(2);
+    let mut connection = cluster.connect(server)?;
+    connection.get_mut().socket().set_idle_limit(Some(PATIENCE))?;
+    let began = Instant::now();
+    Ok(match resp::call(&mut connection, &["SET", "page", "hello"]) {
+        Ok(_) => format!("the write through S{server} took {} ms", began.elapsed().as_millis()),
+        Err(_) => format!("the write through S{server} got no reply; it may still take effect"),
+    })
 }

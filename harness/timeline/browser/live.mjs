@@ -44,6 +44,7 @@ try {
     console.log(`${fault} S${old}: S${leader} leads after ${Date.now() - began} ms`);
     if (fault === "kill") assert.ok(Date.now() - began < 1000 * within);
     await button(`write/${leader}`).click();
+    await tab.locator("#run", { hasText: `the write through S${leader}` }).waitFor();
     await tab.locator(".entry").first().waitFor();
     if (picture) await tab.screenshot({ path: picture });
     await button(`${repair}/${old}`).click();
@@ -51,6 +52,11 @@ try {
   }
   await button("cut/0/1").click();
   await button("repair/0/1").waitFor();
+  const box = (selector) => tab.locator(selector).boundingBox();
+  await tab.setViewportSize({ width: 1366, height: 768 });
+  assert.ok((await box("table")).x > (await box("#cluster")).width, "the table is beside the graph");
+  await tab.setViewportSize({ width: 800, height: 768 });
+  assert.ok(await tab.locator("#live").evaluate((live) => live.scrollWidth <= live.clientWidth), "all fits a narrow window");
   assert.deepEqual(errors, []);
 } finally {
   raftd.kill();
