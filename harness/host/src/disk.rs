@@ -35,7 +35,7 @@ use crate::log::TOPIC;
 
 /// The log of a Raft that appends may grow by the snapshot's size divided by this, beyond the service's limit (§7).
 /// Each byte then costs this many bytes of snapshots, however much is stored. A longer log would need more memory.
-const SNAPSHOT_PER_LOG: usize = 4;
+const SNAPSHOT_PER_LOG: usize = 8;
 
 /// The same for a Raft that passes its whole log to every save, and so gets slower as the log grows.
 const SNAPSHOT_PER_WHOLE_LOG: usize = 64;

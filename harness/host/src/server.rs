@@ -61,6 +61,7 @@ where
 {
     log::install(config.me, config.servers.len())?;
     net::raise_file_limit();
+    tune_allocator();
     // Clerks draw their ids from this seed, so no two processes may have the same.
     let seed = getrandom::u64().map_err(|error| anyhow!("no random numbers: {error}"))?;
     let engine =
@@ -69,6 +70,26 @@ where
     let main = move || Node::new(&name).run(|| run(system, lab6, &config, start))?;
     sim::run(engine, main).result.map_err(|failure| anyhow!("{failure}"))?
 }
+
+/// Keeps glibc from holding on to freed memory. By default it keeps buffers of up to 32 MiB, and what one thread has
+/// freed is of no use to most others.
+#[cfg(target_env = "gnu")]
+#[expect(unsafe_code, reason = "the standard library has no interface to the allocator's settings")]
+fn tune_allocator() {
+    // Above the largest command, so that commands still reuse their buffers.
+    const LARGE: i32 = 5 << 20;
+    for (setting, value) in [
+        (libc::M_MMAP_THRESHOLD, LARGE),
+        (libc::M_TRIM_THRESHOLD, 2 * LARGE),
+        (libc::M_ARENA_MAX, 2),
+    ] {
+        // SAFETY: `mallopt` takes only numbers, and this server has not started a thread yet.
+        unsafe { libc::mallopt(setting, value) };
+    }
+}
+
+#[cfg(not(target_env = "gnu"))]
+fn tune_allocator() {}
 
 /// Makes a panic in any task end the process before it unwinds, so that no other task sees half an update.
 fn exit_on_panic(supervised: bool) {

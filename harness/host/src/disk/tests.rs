@@ -299,6 +299,6 @@ fn the_log_of_a_raft_that_appends_may_grow_with_the_snapshot() {
     disk.save_shared(vec![0; 2000], &Bytes::from(vec![0; 6400]));
     assert_eq!(disk.raft_state_size(), 2000 - 100);
     disk.save_appended(0, &[], &[0]);
-    assert_eq!(disk.raft_state_size(), 2001 - 1600);
+    assert_eq!(disk.raft_state_size(), 2001 - 800);
     std::fs::remove_dir_all(&folder).unwrap();
 }
