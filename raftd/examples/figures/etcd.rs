@@ -1,13 +1,15 @@
-//! A cluster of etcd, and enough of gRPC for two of its calls. Its JSON gateway would be simpler, but slower.
+//! A cluster of etcd, and enough of gRPC for three of its calls. Its JSON gateway would be simpler, but slower.
 
+use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use labhost::net::{self, Connection};
 
-use crate::{Client, Store, folder};
+use crate::folder;
+use crate::store::{Client, Store};
 
 pub(crate) struct Etcd {
     port: u16,
@@ -49,15 +51,13 @@ impl Drop for Etcd {
 }
 
 impl Store for Etcd {
-    fn client(&self, server: usize) -> Result<Box<dyn Client>> {
+    fn connect_within(&self, server: usize, timeout: Duration) -> Result<Box<dyn Client>> {
         let address = net::loopback(self.port + u16::try_from(server)?);
-        let connection = net::connect(address, None, Duration::from_secs(10))?;
-        let mut client =
-            Grpc { connection, stream: 1, output: b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".into() };
-        client.queue(SETTINGS, 0, 0, &[]);
-        client.queue(WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
-        client.leads()?;
-        Ok(Box::new(client))
+        Ok(Box::new(Grpc::new(net::connect(address, None, timeout)?)))
+    }
+
+    fn process(&self, server: usize) -> Result<u32> {
+        Ok(self.servers[server].id())
     }
 
     fn kill(&mut self, server: usize) -> Result<()> {
@@ -71,58 +71,126 @@ impl Store for Etcd {
     }
 }
 
-// Frame types and flags of HTTP/2 (RFC 9113).
+// Frame types, flags and defaults of HTTP/2 (RFC 9113).
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
+const RESET: u8 = 3;
 const SETTINGS: u8 = 4;
+const PING: u8 = 6;
 const WINDOW_UPDATE: u8 = 8;
 const ACK: u8 = 1;
 const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
+const MAX_FRAME: usize = 16_384;
+const FIRST_WINDOW: usize = 65_535;
 
-/// It ignores the pings with which etcd estimates bandwidth, which saves etcd some work.
+/// A connection with any number of calls in flight.
 struct Grpc {
     connection: Connection,
-    stream: u32,
     output: Vec<u8>,
+    /// The stream of the latest call.
+    stream: u32,
+    /// How many more bytes may be sent on the connection, and on the latest stream.
+    windows: [usize; 2],
+    /// What has arrived on the streams that have not ended.
+    partial: BTreeMap<u32, Vec<u8>>,
+    /// The messages of the streams that have ended.
+    replies: Vec<Vec<u8>>,
 }
 
 impl Grpc {
-    fn queue(&mut self, kind: u8, flags: u8, stream: u32, payload: &[u8]) {
-        let length = (payload.len() as u64).to_be_bytes();
-        self.output.extend([&length[5..], &[kind, flags], &stream.to_be_bytes(), payload].concat());
+    fn new(connection: Connection) -> Grpc {
+        let mut grpc = Grpc {
+            connection,
+            output: b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".into(),
+            stream: 1,
+            windows: [FIRST_WINDOW; 2],
+            partial: BTreeMap::new(),
+            replies: Vec::new(),
+        };
+        grpc.queue(SETTINGS, 0, 0, &[]);
+        grpc.queue(WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
+        grpc
     }
 
-    fn call(&mut self, path: &str, message: &[u8]) -> Result<Vec<u8>> {
-        // POST, http, :path and content-type, by their numbers in HPACK's static table.
-        let headers =
-            [short(&[0x83, 0x86, 4], path.as_bytes()), short(&[15, 16], b"application/grpc")];
-        self.queue(HEADERS, END_HEADERS, self.stream, &headers.concat());
-        self.queue(DATA, END_STREAM, self.stream, &short(&[0; 4], message));
+    fn queue(&mut self, kind: u8, flags: u8, stream: u32, payload: &[u8]) {
+        let length = (payload.len() as u64).to_be_bytes();
+        for part in [&length[5..], &[kind, flags], &stream.to_be_bytes(), payload] {
+            self.output.extend_from_slice(part);
+        }
+    }
+
+    fn begin(&mut self, path: &str, message: &[u8]) -> Result<()> {
         self.stream += 2;
-        self.connection.get_mut().send(&std::mem::take(&mut self.output))?;
-        let mut reply = Vec::new();
+        self.windows[1] = FIRST_WINDOW;
+        // POST, http, :path and content-type, by their numbers in HPACK's static table.
+        let headers = [sized(&[0x83, 0x86, 4], path), sized(&[15, 16], "application/grpc")];
+        self.queue(HEADERS, END_HEADERS, self.stream, &headers.concat());
+        let body = [&[0][..], &u32::try_from(message.len())?.to_be_bytes(), message].concat();
+        let mut rest = body.as_slice();
+        while !rest.is_empty() {
+            let size = rest.len().min(MAX_FRAME).min(self.windows[0]).min(self.windows[1]);
+            if size == 0 {
+                self.receive_frame()?;
+                continue;
+            }
+            let flags = if size == rest.len() { END_STREAM } else { 0 };
+            self.queue(DATA, flags, self.stream, &rest[..size]);
+            self.windows = self.windows.map(|window| window - size);
+            rest = &rest[size..];
+        }
+        Ok(())
+    }
+
+    fn receive_frame(&mut self) -> Result<()> {
+        if self.connection.buffer().is_empty() {
+            self.connection.get_mut().send(&std::mem::take(&mut self.output))?;
+        }
+        let mut head = [0; 9];
+        self.connection.read_exact(&mut head)?;
+        let [_, high, low, kind, flags, stream @ ..] = head;
+        let stream = u32::from_be_bytes(stream);
+        let mut payload = vec![0; u16::from_be_bytes([high, low]).into()];
+        self.connection.read_exact(&mut payload)?;
+        match (kind, flags) {
+            (DATA, _) => self.partial.entry(stream).or_default().append(&mut payload),
+            (HEADERS, _) if flags & END_STREAM != 0 => {
+                let body = self.partial.remove(&stream).context("etcd has refused a request")?;
+                self.replies.push(body[5..].to_vec());
+            }
+            (RESET, _) => bail!("etcd has reset a stream"),
+            (SETTINGS, 0) => self.queue(SETTINGS, ACK, 0, &[]),
+            (PING, 0) => self.queue(PING, ACK, 0, &payload),
+            (WINDOW_UPDATE, _) if stream == 0 || stream == self.stream => {
+                let more = u32::from_be_bytes(payload.as_slice().try_into()?);
+                self.windows[usize::from(stream != 0)] += more as usize;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self) -> Result<Vec<u8>> {
         loop {
-            let mut head = [0; 9];
-            self.connection.read_exact(&mut head)?;
-            let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
-            self.connection.read_exact(&mut payload)?;
-            match (head[3], head[4]) {
-                (DATA, _) => reply.append(&mut payload),
-                (SETTINGS, 0) => self.queue(SETTINGS, ACK, 0, &[]),
-                (HEADERS, flags) if flags & END_STREAM != 0 => break,
-                _ => {}
+            match self.replies.pop() {
+                Some(reply) => return Ok(reply),
+                None => self.receive_frame()?,
             }
         }
-        ensure!(reply.len() > 5, "etcd has refused {path}");
-        Ok(reply.split_off(5))
     }
 }
 
-/// Returns a prefix, a length of one byte, and that many bytes.
-fn short(prefix: &[u8], bytes: &[u8]) -> Vec<u8> {
-    let length = i8::try_from(bytes.len()).expect("a short message");
-    [prefix, &length.to_be_bytes(), bytes].concat()
+/// Returns a prefix, the length of a text as a variable-length integer, and the text.
+fn sized(prefix: &[u8], text: &str) -> Vec<u8> {
+    let mut bytes = prefix.to_vec();
+    let mut length = text.len();
+    while length >= 128 {
+        bytes.push(length.to_le_bytes()[0] | 128);
+        length >>= 7;
+    }
+    bytes.push(length.to_le_bytes()[0]);
+    bytes.extend_from_slice(text.as_bytes());
+    bytes
 }
 
 /// Returns the bytes of a field of a short protobuf message.
@@ -141,14 +209,26 @@ fn field(mut message: &[u8], number: u8) -> Result<&[u8]> {
 }
 
 impl Client for Grpc {
-    fn put(&mut self, key: &str, value: &str) -> Result<()> {
-        let request = [short(&[0x0a], key.as_bytes()), short(&[0x12], value.as_bytes())];
-        self.call("/etcdserverpb.KV/Put", &request.concat()).map(drop)
+    fn request(&mut self, key: &str, value: Option<&str>) -> Result<()> {
+        let key = sized(&[0x0a], key);
+        match value {
+            Some(value) => {
+                self.begin("/etcdserverpb.KV/Put", &[key, sized(&[0x12], value)].concat())
+            }
+            None => self.begin("/etcdserverpb.KV/Range", &key),
+        }
     }
 
-    fn leads(&mut self) -> Result<bool> {
-        let status = self.call("/etcdserverpb.Maintenance/Status", &[])?;
+    fn reply(&mut self) -> Result<()> {
+        self.finish().map(drop)
+    }
+
+    fn state(&mut self) -> Result<(u64, bool)> {
+        self.begin("/etcdserverpb.Maintenance/Status", &[])?;
+        let status = self.finish()?;
         let (member, leader) = (field(field(&status, 1)?, 2)?, field(&status, 4));
-        Ok(leader.is_ok_and(|leader| leader == member))
+        let digits = field(&status, 6)?.iter().rev();
+        let term = digits.fold(0, |term, digit| term << 7 | u64::from(digit & 127));
+        Ok((term, leader.is_ok_and(|leader| leader == member)))
     }
 }

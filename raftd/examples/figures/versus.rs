@@ -8,76 +8,135 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
 use labgob::Bytes;
+use labhost::net;
 use labhost::wire::{Member, Peer};
-use labhost::{Config, net};
 use labrpc::{Rpc, Service};
 use labrt::sim::{self, Engine};
+use nix::sys::signal::Signal::{self, SIGCONT, SIGKILL, SIGSTOP};
 use serde::{Deserialize, Serialize};
 
 use crate::etcd::Etcd;
-use crate::{Store, eventually, percentile, raftd};
+use crate::store::{Load, Store, Until};
+use crate::{eventually, percentile, raftd};
 
 const NAMES: [&str; 2] = ["raftd", "etcd"];
 
-pub(crate) fn puts() -> Result<()> {
-    let stores: [&dyn Store; 2] =
-        [&raftd(21_000, Config::MAX_RAFT_STATE)?, &Etcd::start(21_010, &[])?];
-    let keys = 1000;
-    for clients in [1, 16, 256] {
-        let mut results: [(Vec<Duration>, Duration); 2] = Default::default();
-        for store in stores {
-            store.load(256, 100, &|n, _| (n < keys).then_some(n))?;
-        }
-        for side in [0, 1].repeat(5) {
-            let (times, total) =
-                stores[side].load(clients, 100, &|n, at| (at.as_secs() < 1).then_some(n % keys))?;
-            results[side].0.extend(times);
-            results[side].1 += total;
-        }
-        for (name, (mut times, total)) in NAMES.into_iter().zip(results) {
-            let rate = times.len() as f64 / total.as_secs_f64();
-            let [p50, p99] = [50, 99].map(|percent| percentile(&mut times, percent));
-            println!(
-                "puts, {clients} clients, {keys} keys, {name}: {rate:.0}/s, p50 {p50:.2?}, p99 {p99:.2?}"
+/// Compares puts and linearizable gets of a kilobyte, with this much stored.
+pub(crate) fn speed(megabytes: usize) -> Result<()> {
+    let stores: [&dyn Store; 2] = [&raftd(21_000)?, &Etcd::start(21_010, &[])?];
+    let filling = Load::filling(1000 * megabytes);
+    let mut terms = Vec::new();
+    for store in stores {
+        terms.push(store.term()?);
+        store.run(filling, Until::Requests(filling.keys))?;
+    }
+    for (name, size) in [("puts", filling.size), ("gets", None)] {
+        for (connections, depth) in [(1, 1), (16, 1), (256, 1), (4, 64), (1, 64)] {
+            print!(
+                "{megabytes} MB stored, {name}, {connections} connections with {depth} in flight"
             );
+            compare(stores, Load { connections, depth, size, ..filling })?;
+        }
+    }
+    for ((name, store), term) in NAMES.into_iter().zip(stores).zip(terms) {
+        println!(
+            "{name}: memory {} MB, {} elections",
+            store.peak_megabytes()?,
+            store.term()? - term
+        );
+    }
+    Ok(())
+}
+
+/// Prints the requests per second, and the CPU time of all servers for each.
+fn compare(stores: [&dyn Store; 2], load: Load) -> Result<()> {
+    #[derive(Default)]
+    struct Total {
+        requests: usize,
+        time: Duration,
+        cpu: Duration,
+    }
+    let mut totals = [Total::default(), Total::default()];
+    for side in [0, 1].repeat(4) {
+        let before = stores[side].cpu()?;
+        let (requests, time) = stores[side].run(load, Until::Time(Duration::from_millis(500)))?;
+        totals[side].requests += requests;
+        totals[side].time += time;
+        totals[side].cpu += stores[side].cpu()?.saturating_sub(before);
+    }
+    for (name, Total { requests, time, cpu }) in NAMES.into_iter().zip(totals) {
+        let rate = requests as f64 / time.as_secs_f64();
+        print!("; {name} {rate:.0}/s, CPU {:.0?}", cpu.div_f64(requests as f64));
+    }
+    println!();
+    Ok(())
+}
+
+/// Has 50 clients put large values to one key, as `redis-benchmark` does.
+pub(crate) fn large() -> Result<()> {
+    for (size, puts) in [(1_000_000, 100), (4_000_000, 50)] {
+        let etcd = Etcd::start(21_010, &["--max-request-bytes=5000000"])?;
+        let stores: [&dyn Store; 2] = [&raftd(21_000)?, &etcd];
+        for (name, store) in NAMES.into_iter().zip(stores) {
+            let term = store.term()?;
+            let load = Load { connections: 50, depth: 1, size: Some(size), keys: 1 };
+            print!("{puts} puts of {size} bytes, {name}: ");
+            match store.run(load, Until::Requests(puts)) {
+                Ok((_, time)) => print!("{time:.1?}"),
+                Err(error) => print!("{error}"),
+            }
+            println!(", memory {} MB, {} elections", store.peak_megabytes()?, store.term()? - term);
         }
     }
     Ok(())
 }
 
+/// Measures the time from a fault until a put through a follower is acknowledged.
 pub(crate) fn failover() -> Result<()> {
     // etcd draws its timeout in whole heartbeats: this gives 400 to 790 ms, and the reference has 400 to 800 ms.
     let flags = &[
         "--election-timeout=400",
         "--heartbeat-interval=10",
         "--initial-election-tick-advance=false",
+        "--pre-vote",
     ];
-    let stores: [&mut dyn Store; 2] = [&mut raftd(21_020, 0)?, &mut Etcd::start(21_030, flags)?];
-    let mut results = [Vec::new(), Vec::new()];
-    for side in [0, 1].repeat(100) {
-        let store = &mut *stores[side];
-        let mut clients = Vec::new();
-        for server in 0..3 {
-            clients.push(eventually(|| store.client(server).ok())?);
-            eventually(|| clients[server].put("caught", "up").ok())?;
+    let stores: [&mut dyn Store; 2] = [&mut raftd(21_020)?, &mut Etcd::start(21_030, flags)?];
+    for (signal, victim, rank) in
+        [(SIGKILL, "leader", 0), (SIGSTOP, "leader", 0), (SIGSTOP, "follower", 1)]
+    {
+        let mut results = [Vec::new(), Vec::new()];
+        for side in [0, 1].repeat(21) {
+            results[side].push(outage(&mut *stores[side], signal, rank)?);
         }
-        let leader = store.find_leader()?;
-        clients.remove(leader).put("timers", "reset")?;
-        let killed = Instant::now();
-        store.kill(leader)?;
-        eventually(|| clients.iter_mut().position(|client| matches!(client.leads(), Ok(true))))?;
-        results[side].push(killed.elapsed());
-        store.restart(leader)?;
-    }
-    for (name, mut times) in NAMES.into_iter().zip(results) {
-        // With 100 samples, the true median is between these two with a confidence of 95 %.
-        let [low, high] = [40, 60].map(|percent| percentile(&mut times, percent));
-        let [p50, p99] = [50, 99].map(|percent| percentile(&mut times, percent));
-        println!(
-            "without a leader, {name}: p50 {p50:.0?} ({low:.0?} to {high:.0?}), p99 {p99:.0?}"
-        );
+        for (name, mut times) in NAMES.into_iter().zip(results) {
+            let [p50, most] = [50, 100].map(|percent| percentile(&mut times, percent));
+            println!("{signal} of a {victim}, {name}: p50 {p50:.0?}, longest {most:.0?}");
+        }
     }
     Ok(())
+}
+
+/// Sends a signal to the server with this rank after the leader, and times a put through the last one.
+fn outage(store: &mut dyn Store, signal: Signal, rank: usize) -> Result<Duration> {
+    // etcd drops a put that it has forwarded to a dead leader, so the client tries again soon.
+    const RETRY: Duration = Duration::from_millis(50);
+    for server in 0..3 {
+        eventually(|| store.connect_within(server, 10 * RETRY).ok()?.put("caught", "up").ok())?;
+    }
+    let leader = store.find_leader()?;
+    let victim = (leader + rank) % 3;
+    store.client(leader)?.put("timers", "reset")?;
+    let began = Instant::now();
+    store.signal(victim, signal)?;
+    eventually(|| store.connect_within((leader + 2) % 3, RETRY).ok()?.put("after", "fault").ok())?;
+    let time = began.elapsed();
+    if signal == SIGKILL {
+        store.kill(victim)?;
+        store.restart(victim)?;
+    } else {
+        store.signal(victim, SIGCONT)?;
+    }
+    Ok(time)
 }
 
 #[derive(Serialize, Deserialize)]
