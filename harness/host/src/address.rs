@@ -40,7 +40,7 @@ impl Address {
         self.connect_unless(tls, timeout, None)
     }
 
-    /// Like [`connect`](Self::connect), but stops waiting when `give_up` says so.
+    /// Like [`connect`](Self::connect), but stops waiting when `give_up` returns `true`.
     pub(crate) fn connect_unless(
         &self,
         tls: Option<(&Tls, &str)>,

@@ -37,7 +37,7 @@ use crate::log::TOPIC;
 /// Each byte then costs this many bytes of snapshots, however much is stored. A longer log would need more memory.
 const SNAPSHOT_PER_LOG: usize = 8;
 
-/// The same for a Raft that passes its whole log to every save, and so gets slower as the log grows.
+/// The divisor for a Raft that passes its whole log to every save, and so gets slower as the log grows.
 const SNAPSHOT_PER_WHOLE_LOG: usize = 64;
 
 /// A folder that this process has locked.

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, RaftView, ServerId, Term};
 use raftext::{Applied, Change, Configuration, ExtendedView, Extension, Options, Refused};
 
-/// Whether a server uses the extensions of Lab 6. Its folder remembers that. Servers that differ refuse each other.
+/// The choice to use the extensions of Lab 6, which a folder remembers. Servers that differ refuse each other.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Start {

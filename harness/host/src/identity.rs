@@ -42,7 +42,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Reads or creates the identity of a locked folder. `can_extend` says whether the solution has Lab 6.
+    /// Reads or creates the identity of a locked folder. `can_extend` is `true` if the solution has Lab 6.
     pub(crate) fn open(
         folder: &Path,
         me: usize,

@@ -60,7 +60,7 @@ pub fn connect(
     connect_unless(address, tls, timeout, None)
 }
 
-/// Like [`connect`], but stops waiting when `give_up` says so.
+/// Like [`connect`], but stops waiting when `give_up` returns `true`.
 pub(crate) fn connect_unless(
     address: SocketAddr,
     tls: Option<(&Tls, &str)>,

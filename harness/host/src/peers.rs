@@ -36,7 +36,7 @@ pub(crate) struct Peers {
     others: Vec<Mutex<Other>>,
     /// The handlers of this server, once it has started.
     pub(crate) local: OnceLock<Service>,
-    /// Whether this server believed to be the leader a moment ago.
+    /// `true` if this server believed that it was the leader a moment ago.
     pub(crate) leads: AtomicBool,
 }
 

@@ -177,7 +177,7 @@ impl Peer {
         Ok(reply)
     }
 
-    /// Makes a call, but stops waiting for the reply when `give_up` says so.
+    /// Makes a call, but stops waiting for the reply when `give_up` returns `true`.
     pub(crate) fn call_unless(
         &self,
         method: &str,
