@@ -33,6 +33,8 @@ pub struct Explanation {
     pub unrelated: Option<Finding>,
     /// What to check, the most likely first.
     hints: Vec<&'static str>,
+    /// `true` if the servers go beyond Figure 2, so that the cause may be one that only the test knows.
+    is_extended: bool,
 }
 
 impl Explanation {
@@ -59,7 +61,16 @@ impl Explanation {
                 && found.at + SAME_STEP > verdict.at
         };
         let earlier = cause.filter(|found| !is_failure(found)).cloned();
-        Explanation { violation: cause.cloned(), earlier, diagnosis, lock, unrelated, hints }
+        let is_extended = !run.extensions.is_empty();
+        Explanation {
+            violation: cause.cloned(),
+            earlier,
+            diagnosis,
+            lock,
+            unrelated,
+            hints,
+            is_extended,
+        }
     }
 
     /// Returns the [`cause`](Self::cause) of a failure from a recording that ends before it, if that shows it already.
@@ -97,6 +108,7 @@ impl Explanation {
         let own = std::mem::take(&mut report.hint);
         match report.kind {
             _ if hints.is_empty() => hints.push(own),
+            _ if self.is_extended => hints.insert(0, own),
             // The place of a panic, or the advice of a test of costs, which is more exact than a pattern in messages.
             Verdict::Panic => hints.insert(0, own),
             Verdict::Budget if self.earlier.is_none() => hints.insert(0, own),

@@ -87,7 +87,7 @@ pub(crate) enum Way {
 
 /// Returns the number of servers that are a majority.
 pub(crate) fn majority(run: &Run) -> usize {
-    run.servers / 2 + 1
+    labrecord::Quorum::of_all(run.servers).needed()
 }
 
 /// Returns `true` if the servers have a service of their own, whose calls of `start` and `snapshot` are not recorded.
