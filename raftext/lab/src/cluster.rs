@@ -206,8 +206,15 @@ impl ExtCluster {
             Failure::liveness(&format!("{name}() blocked"))
                 .servers([server])
                 .expected(format!("{name}() returns immediately, within {}", span(PROMPT)))
-                .observed(format!("on {server} it took {}, and returned {}", span(took), at(sim::elapsed())))
-                .hint("that it only begins its work, and waits neither for another server nor for the service")
+                .observed(format!(
+                    "on {server} it took {}, and returned {}",
+                    span(took),
+                    at(sim::elapsed())
+                ))
+                .hint(
+                    "that it only begins its work, and waits neither for another server nor for \
+                     the service",
+                )
                 .raise();
         }
         // Once `kill` has been called, the answer may be anything.

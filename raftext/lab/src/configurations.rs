@@ -138,7 +138,8 @@ impl Configurations {
         }
         let before = &self.latest().configuration;
         let step = format!(
-            "{server} delivered {configuration} as {id}, {}; the configuration before it is {before}",
+            "{server} delivered {configuration} as {id}, {}; the configuration before it is \
+             {before}",
             at(now)
         );
         let checked = self
@@ -159,9 +160,14 @@ impl Configurations {
             return Ok(());
         }
         Err(Failure::safety("a configuration is invalid")
-            .expected("a configuration has a voter, only peers as members, and no learner that votes")
+            .expected(
+                "a configuration has a voter, only peers as members, and no learner that votes",
+            )
             .observed(step)
-            .hint("which requests are refused as invalid, and that a promoted server is no longer a learner"))
+            .hint(
+                "which requests are refused as invalid, and that a promoted server is no longer a \
+                 learner",
+            ))
     }
 
     /// Checks that the leader of `term` was asked for every difference to the latest configuration.
@@ -178,8 +184,8 @@ impl Configurations {
         });
         Err(Failure::safety("a configuration has a change that nobody asked for")
             .expected(
-                "a leader makes only the changes that it has accepted in its term, and completes a \
-                 joint configuration (dissertation 4.1, 4.3)",
+                "a leader makes only the changes that it has accepted in its term, and completes \
+                 a joint configuration (dissertation 4.1, 4.3)",
             )
             .observed(format!(
                 "{step}. The role of {server} differs, but the leader of {term} accepted {last}"
@@ -198,7 +204,7 @@ impl Configurations {
                 continue;
             }
             let voters = |side: Vec<ServerId>, of: &Configuration| {
-                list(&Vec::from_iter(side.into_iter().filter(|server| of.is_voter(*server))))
+                list(&side.into_iter().filter(|server| of.is_voter(*server)).collect::<Vec<_>>())
             };
             let (left, right) = (voters(left, old), voters(right, new));
             return Err(Failure::safety("two consecutive configurations have disjoint majorities")
@@ -206,8 +212,13 @@ impl Configurations {
                     "every majority of a configuration shares a server with every majority of the \
                      next (dissertation 4.1, 4.3)",
                 )
-                .observed(format!("{step}. A majority of the old is {left}, and one of the new is {right}"))
-                .hint("that a change adds or removes one voter, or else passes through a joint configuration"));
+                .observed(format!(
+                    "{step}. A majority of the old is {left}, and one of the new is {right}"
+                ))
+                .hint(
+                    "that a change adds or removes one voter, or else passes through a joint \
+                     configuration",
+                ));
         }
         Ok(())
     }

@@ -12,15 +12,15 @@ use crate::hints::{ELECTION_WITH_PRE_VOTE, WHO_COUNTS, WRONG_CONFIGURATION};
 /// How many of the last requests a report lists.
 const SHOWN: usize = 4;
 
-const OWN_TERM_FIRST: &str = "that a leader begins a change only after it has committed an entry of \
-    its own term: until then, another log may hold a change that can still be committed (the \
+const OWN_TERM_FIRST: &str = "that a leader begins a change only after it has committed an entry \
+    of its own term: until then, another log may hold a change that can still be committed (the \
     correction of 2015 to dissertation 4.1)";
 
-const ONE_AT_A_TIME: &str = "that a leader begins a change only when the previous one is committed, \
-    and is not joint";
+const ONE_AT_A_TIME: &str = "that a leader begins a change only when the previous one is \
+    committed, and is not joint";
 
-const NOT_A_VOTE: &str = "that a pre-vote is never counted as a vote, and that a vote for the target \
-    of a transfer follows all other rules";
+const NOT_A_VOTE: &str = "that a pre-vote is never counted as a vote, and that a vote for the \
+    target of a transfer follows all other rules";
 
 /// Adds the last changes of the voters to a disagreement between servers.
 pub(crate) fn add_changes(shared: &Shared, failure: Failure) -> Failure {
@@ -36,27 +36,28 @@ pub(crate) fn add_changes(shared: &Shared, failure: Failure) -> Failure {
         return if is_about_votes { failure.hint(hint) } else { failure };
     }
 
-    let mut observed = failure.observed.clone();
+    let mut lines = vec![failure.observed.clone()];
     let mut hints = Vec::new();
     for (place, request) in changes.iter().enumerate().skip(changes.len().saturating_sub(SHOWN)) {
         let Request { server, term, change, at: when, .. } = request;
         let leader =
             term.map_or(server.to_string(), |term| format!("{server}, the leader of {term},"));
-        observed += &format!("\n{leader} accepted to {} {}", describe(change), at(*when));
+        let mut line = format!("{leader} accepted to {} {}", describe(change), at(*when));
         if term.is_some_and(|term| request.applied_term < term) {
-            observed += ", before any entry of its term was applied";
+            line += ", before any entry of its term was applied";
             hints.push(OWN_TERM_FIRST);
         } else if place > 0
             && follows_too_soon(&history.configurations, changes[place - 1], request)
         {
-            observed += ", before its previous change was complete";
+            line += ", before its previous change was complete";
             hints.push(ONE_AT_A_TIME);
         }
+        lines.push(line);
     }
     hints.sort_unstable();
     hints.dedup();
     hints.extend([WHO_COUNTS, WRONG_CONFIGURATION]);
-    failure.observed(observed).hint(hints.join("\ncheck "))
+    failure.observed(lines.join("\n")).hint(hints.join("\ncheck "))
 }
 
 /// Returns the accepted requests for other voters, without repetitions.
@@ -65,7 +66,7 @@ fn changes_of_voters(configurations: &Configurations) -> Vec<&Request> {
         let current = &configurations.in_force_at(request.at).configuration;
         matches!(&request.change, Change::SetVoters(voters) if *voters != current.voters)
     };
-    let mut changes = Vec::from_iter(configurations.requests().filter(asks_for_others));
+    let mut changes: Vec<_> = configurations.requests().filter(asks_for_others).collect();
     changes.dedup_by_key(|request| (request.term, request.change.clone()));
     changes
 }

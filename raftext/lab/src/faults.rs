@@ -80,7 +80,7 @@ impl ExtCluster {
         // A little less than the bound, so that a server may round its lease to milliseconds.
         let fast = (0.98 * ratio).sqrt().max(1.0);
         let rate = |server| (server, if server == slow { 1.0 / fast } else { fast });
-        self.set_clocks(&Vec::from_iter(self.servers().map(rate)))
+        self.set_clocks(&self.servers().map(rate).collect::<Vec<_>>())
     }
 
     /// Gives the newest leader a command after each `interval`, until the result is dropped.

@@ -109,7 +109,8 @@ impl ExtCluster {
                      for it (dissertation 9.6)",
                 )
                 .observed(format!(
-                    "{server} is in {own} {now}, although no majority can have agreed to a term after {term}"
+                    "{server} is in {own} {now}, although no majority can have agreed to a term \
+                     after {term}"
                 ))
                 .hint(hint),
         );
@@ -125,7 +126,10 @@ impl ExtCluster {
         Failure::safety("a leader was elected without votes")
             .servers([candidate])
             .term(term)
-            .expected("a candidate needs the votes of a majority in its term, and a pre-vote is not a vote (dissertation 9.6)")
+            .expected(
+                "a candidate needs the votes of a majority in its term, and a pre-vote is not a \
+                 vote (dissertation 9.6)",
+            )
             .observed(format!(
                 "no request for a vote in {term} has arrived; {} the servers are: {}",
                 at(sim::elapsed()),
@@ -146,7 +150,7 @@ impl ExtCluster {
                 continue;
             }
             let (since, now) = (at(since), at(sim::elapsed()));
-            let others = Vec::from_iter(side.iter().copied().filter(|server| *server != leader));
+            let others: Vec<_> = side.iter().copied().filter(|server| *server != leader).collect();
             let configuration = self.configuration();
             return self.fail_given_the_faults(
                 Failure::liveness("a leader without a majority keeps accepting commands")
@@ -162,7 +166,10 @@ impl ExtCluster {
                          replies from {}, and it accepted a command as {id} {now}",
                         list(&others)
                     ))
-                    .hint("when a leader checks its quorum, and which replies it counts: only recent ones, and only those of voters"),
+                    .hint(
+                        "when a leader checks its quorum, and which replies it counts: only \
+                         recent ones, and only those of voters",
+                    ),
             );
         }
     }
@@ -193,10 +200,7 @@ impl ExtCluster {
             _ => "a connected majority makes no progress",
         };
         Failure::liveness(title)
-            .expected(format!(
-                "a command is committed within {} while {situation} (dissertation 6.2, 9.6)",
-                span(patience)
-            ))
+            .expected(format!("a command is committed within {} while {situation}", span(patience)))
             .observed(failure.observed)
             .hint(hint)
             .raise();
@@ -209,6 +213,6 @@ impl ExtCluster {
             Some((term, false)) => format!("{server} not leading in {term}"),
             None => format!("{server} down"),
         };
-        Vec::from_iter(self.servers().map(describe)).join(", ")
+        self.servers().map(describe).collect::<Vec<_>>().join(", ")
     }
 }

@@ -17,7 +17,7 @@
 //!
 //! - [`lab`] declares a test, and gives its story an [`ExtCluster`].
 //! - Its methods are in one file for each part: `leaders`, `transfers`, `reads` with `service`, and
-//!   `membership` with `configurations`. `faults` has what all parts use.
+//!   `membership` with `configurations` and `majorities`. `faults` has what all parts use.
 //! - `explanations` adds this lab's causes to the failures of Lab 3, and `tracks` draws members and
 //!   leases in the timeline.
 //! - [`generated`] has the runs that a seed makes up.
@@ -31,6 +31,7 @@ pub mod generated;
 pub mod hints;
 mod lab;
 mod leaders;
+mod majorities;
 mod membership;
 mod reads;
 mod server;

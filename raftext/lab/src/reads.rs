@@ -214,7 +214,8 @@ impl ExtCluster {
                  before the read began (dissertation 6.4)",
             )
             .observed(format!(
-                "{} applied {} {}; {server}{role} was asked {}, and returned {index} {answered}{circumstances}",
+                "{} applied {} {}; {server}{role} was asked {}, and returned {index} \
+                 {answered}{circumstances}",
                 write.by,
                 write.id,
                 at(write.at),
@@ -257,8 +258,9 @@ impl ExtCluster {
 /// A read has not returned in time.
 pub(crate) struct StillWaits;
 
-const OWN_TERM: &str = "that a leader takes its commit index for a read only after it has committed \
-    an entry of its own term, even under a lease; before that, its commit index may be behind";
+const OWN_TERM: &str = "that a leader takes its commit index for a read only after it has \
+    committed an entry of its own term, even under a lease: before that, its commit index may be \
+    behind; and that it returns its commit index, not lastApplied";
 const CONFIRMED: &str = "which replies confirm a read: those of a majority of the voters, in the \
     leader's term, to requests that were sent after the read arrived";
 const NO_LEASE: &str = "that a leader asks a majority before it answers; without max_clock_ratio, \
@@ -266,8 +268,9 @@ const NO_LEASE: &str = "that a leader asks a majority before it answers; without
 const FOLLOWER: &str = "that a follower returns an index that the leader has confirmed after this \
     read arrived, and neither its own commit index nor the answer to an earlier read; and how the \
     leader confirms the reads of followers";
-const AFTER_TRANSFER: &str = "that a leader uses no lease from a transfer until the end of its term, \
-    even if the transfer seems to have failed: TimeoutNow may still arrive, and voters do not wait for the lease then";
-const LEASE: &str = "the whole argument for a lease: it starts when the acknowledged requests were \
-    sent, lasts E / max_clock_ratio, and is compared with the clock at each read; and no voter grants a vote within E of \
-    hearing from a leader, or of its own start";
+const AFTER_TRANSFER: &str = "that a leader uses no lease from a transfer until the end of its \
+    term, even if the transfer seems to have failed: TimeoutNow may still arrive, and voters do \
+    not wait for the lease then";
+const LEASE: &str = "the whole argument for a lease: it starts when the acknowledged requests \
+    were sent, lasts E / max_clock_ratio, and is compared with the clock at each read; and no \
+    voter grants a vote within E of hearing from a leader, or of its own start";

@@ -84,7 +84,7 @@ fn draw_role(run: &mut Run, server: ServerId, from: Duration, configuration: &Co
         () if configuration.is_member(server) => "learner",
         () => "outside",
     };
-    run.server_track(server.0, "member").begin(micros(from), format!("{role} {configuration}"));
+    run.server_track(server.0, "member").begin(micros(from), format!("{role}: {configuration}"));
 }
 
 /// Draws each lease until the end that its holder has last shown, as if its clock were accurate.

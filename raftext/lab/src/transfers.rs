@@ -73,7 +73,8 @@ impl ExtCluster {
         if leads && new_term == term.next() {
             return self.expect_progress(
                 &format!("{target} leads after a transfer"),
-                "that a transfer ends when the term changes, so that a leader that returns to power accepts commands",
+                "that a transfer ends when the term changes, so that a leader that returns to \
+                 power accepts commands",
             );
         }
 
@@ -86,16 +87,17 @@ impl ExtCluster {
         } else if new_term == term {
             (
                 "the target started no election",
-                "when TimeoutNow is sent: at the request if the target has the whole log, and otherwise at the \
-                 reply that completes it, even for a snapshot; that the leader refuses commands meanwhile; and \
-                 that the target skips the pre-vote, which the others would refuse",
+                "when TimeoutNow is sent: at the request if the target has the whole log, and \
+                 otherwise at the reply that completes it, even for a snapshot; that the leader \
+                 refuses commands meanwhile; and that the target skips the pre-vote, which the \
+                 others would refuse",
             )
         } else {
             (
                 "the target did not win the next term",
-                "that voters, the old leader included, answer the target although they have a leader; that \
-                 TimeoutNow is sent only when the target has the whole log; and that the leader accepts no \
-                 command from the request on",
+                "that voters, the old leader included, answer the target although they have a \
+                 leader; that TimeoutNow is sent only when the target has the whole log; and that \
+                 the leader accepts no command from the request on",
             )
         };
         let (began, now, states) = (at(began), at(sim::elapsed()), self.describe_states());

@@ -34,7 +34,7 @@ impl Cluster {
     pub fn first_majority(&self, servers: &[ServerId]) -> Option<Vec<ServerId>> {
         let quorum = self.quorum();
         let voters = servers.iter().copied().filter(|server| quorum.has(server.0));
-        let majority = Vec::from_iter(voters.take(quorum.needed()));
+        let majority: Vec<_> = voters.take(quorum.needed()).collect();
         (majority.len() == quorum.needed()).then_some(majority)
     }
 

@@ -50,7 +50,7 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
     let soft_cut = dice.random_bool(0.5).then(|| {
         let outside = cluster.all_but(&side);
         let pairs = side.iter().flat_map(|one| outside.iter().map(|other| (*one, *other)));
-        cluster.cut_between(&Vec::from_iter(pairs))
+        cluster.cut_between(&pairs.collect::<Vec<_>>())
     });
     if soft_cut.is_none() {
         cluster.split_off(&side);

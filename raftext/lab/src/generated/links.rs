@@ -43,7 +43,7 @@ impl Cut {
 
     fn leaves_a_connected_majority(&self, cluster: &ExtCluster) -> bool {
         (0..1_u32 << cluster.len()).any(|set| {
-            let group = Vec::from_iter(cluster.servers().filter(|it| (set >> it.0) & 1 == 1));
+            let group: Vec<_> = cluster.servers().filter(|it| (set >> it.0) & 1 == 1).collect();
             let reaches_all =
                 |one: &ServerId| group.iter().all(|other| self.connects(*one, *other));
             cluster.is_majority(&group) && group.iter().all(reaches_all)
@@ -55,7 +55,7 @@ pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
     let leader = cluster.expect_calm();
     let term = cluster.term_of(leader);
     let cut = Cut::draw(cluster, leader, dice);
-    let names = Vec::from_iter(cut.0.iter().map(|(from, to)| format!("{from} to {to}")));
+    let names: Vec<_> = cut.0.iter().map(|(from, to)| format!("{from} to {to}")).collect();
     let situation = format!("these links are cut: {}", names.join(", "));
     let _cut = cluster.lose_messages_on(cut.0.clone());
     let _load = dice.random_bool(0.5).then(|| cluster.keep_writing(TIMEOUT / 3));

@@ -26,8 +26,8 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
         cluster.sleep(10 * MOMENT);
     }
     let is_slow = |_: &ServerId| dice.random_bool(0.1);
-    let _stalls =
-        Vec::from_iter(cluster.servers().filter(is_slow).map(|it| cluster.stall_service(it)));
+    let _stalls: Vec<_> =
+        cluster.servers().filter(is_slow).map(|it| cluster.stall_service(it)).collect();
 
     let mut last_side = Vec::new();
     for _ in 0..dice.random_range(3..7) {

@@ -111,7 +111,7 @@ impl fmt::Display for Setting {
         if let Some(voters) = self.plan.voters.filter(|voters| *voters < self.plan.servers) {
             write!(f, ", {voters} of them voters at first")?;
         }
-        let mut scenes = Vec::from_iter(self.scenes.iter().map(ToString::to_string));
+        let mut scenes: Vec<_> = self.scenes.iter().map(ToString::to_string).collect();
         scenes.dedup();
         write!(f, ": {}", scenes.join(", "))?;
         if let Some(ratio) = self.plan.max_clock_ratio {

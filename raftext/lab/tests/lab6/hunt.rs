@@ -4,5 +4,7 @@ use raftext_lab::{generated, lab};
 /// membership and hand over their leadership (3.10, 4, 6.4).
 #[test]
 fn raftext() {
-    lab("hunt", "hunt in a changing cluster").hunted().run(|cluster| generated::hunt(cluster));
+    lab("hunt", "hunt in a changing cluster").hunted().run(|cluster| {
+        generated::hunt(cluster);
+    });
 }

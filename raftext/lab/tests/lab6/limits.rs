@@ -13,7 +13,8 @@ fn a_removed_server_may_be_stopped_immediately() {
         cluster.crash(removed);
         cluster.expect_progress(
             "two of the three voters that are left are connected",
-            "whether a configuration takes effect when it is appended. If it does only when it is applied, this is a known limit",
+            "whether a configuration takes effect when it is appended. If it does only when it is \
+             applied, this is a known limit",
         );
     });
 }

@@ -65,7 +65,7 @@ fn a_leader_without_a_majority_steps_down() {
     lab("6A", "check-quorum").points(3).servers(4).run(|cluster| {
         for companions in [0, 1] {
             let leader = cluster.expect_calm();
-            let side = Vec::from_iter((0..=companions).map(|steps| cluster.after(leader, steps)));
+            let side: Vec<_> = (0..=companions).map(|steps| cluster.after(leader, steps)).collect();
             cluster.split_off(&side);
             cluster.expect_to_give_up(leader, &side);
             cluster.heal();
@@ -203,7 +203,7 @@ fn a_late_pre_vote_is_not_a_vote() {
 
             // Whichever server asks first gets one pre-vote at once, and the other late.
             let delay = |asker| cluster.delay_replies(cluster.after(asker, 1), asker, LATE);
-            let _late = Vec::from_iter(cluster.servers().map(delay));
+            let _late: Vec<_> = cluster.servers().map(delay).collect();
             cluster.heal();
             let is_candidate = |server: &ServerId| cluster.term_of(*server) > term;
             let candidate = cluster.wait_for(2 * TIMEOUT, || cluster.servers().find(is_candidate));

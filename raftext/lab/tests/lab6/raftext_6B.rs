@@ -10,7 +10,7 @@ use raftext_lab::{HEARTBEAT, PROMPT_TRANSFER, SLOW_TRANSFER, TIMEOUT, lab};
 /// server that has handed its leadership on can take it back (3.10).
 #[test]
 fn leadership_goes_round() {
-    lab("6B", "transfers in a circle").points(3).servers(5).run(|cluster| {
+    lab("6B", "transfers in a circle").points(4).servers(5).run(|cluster| {
         for _ in 0..7 {
             let leader = cluster.expect_calm();
             cluster.expect_transfer(leader, cluster.after(leader, 1), PROMPT_TRANSFER);
@@ -150,6 +150,6 @@ fn odd_requests_do_no_harm() {
 /// transfers work once the faults have ended (3.10).
 #[test]
 fn generated_runs() {
-    let lab = lab("6B", "generated runs").points(4);
+    let lab = lab("6B", "generated runs").points(5);
     lab.generated(Part::Transfer, 10).run(|cluster| generated::play(cluster, Part::Transfer));
 }

@@ -13,8 +13,8 @@ mod leases;
 /// A leader answers reads, even if it is new and nobody writes (6.4).
 #[test]
 fn a_leader_answers_reads() {
-    const HINT: &str = "that a leader commits a no-op if it has no entry of its term, sends to its \
-        followers when a read arrives, and wakes the reads that wait";
+    const HINT: &str = "that a leader commits a no-op if it has no entry of its term, sends to \
+        its followers when a read arrives, and wakes the reads that wait";
     lab("6C", "reads at the leader").points(2).run(|cluster| {
         let first = cluster.expect_settled_leader();
         cluster.expect_read(first, "the first leader has had no command", HINT);
@@ -61,7 +61,7 @@ fn a_replaced_leader_answers_no_read() {
         for companions in [0, 1] {
             let old = cluster.expect_calm();
             cluster.read_index(old);
-            let side = Vec::from_iter((0..=companions).map(|steps| cluster.after(old, steps)));
+            let side: Vec<_> = (0..=companions).map(|steps| cluster.after(old, steps)).collect();
             let _slow = cluster.slow_down(old);
             cluster.split_off(&side);
             cluster.write_behind(old);
@@ -80,7 +80,7 @@ fn old_replies_confirm_no_new_read() {
         for earlier_reads in [0, 1, 3] {
             let old = cluster.expect_calm();
             let hold = |follower| cluster.delay_replies(follower, old, HELD);
-            let held = Vec::from_iter(cluster.all_but(&[old]).into_iter().map(hold));
+            let held: Vec<_> = cluster.all_but(&[old]).into_iter().map(hold).collect();
             // The replies to a heartbeat, and to the requests for these reads.
             cluster.sleep(Duration::from_millis(110));
             let _slow = cluster.slow_down(old);
@@ -154,6 +154,6 @@ fn reads_block_nothing() {
 /// of Lab 3, with transfers, and with leases in half of the runs (6.4).
 #[test]
 fn generated_runs() {
-    let lab = lab("6C", "generated runs").points(4);
+    let lab = lab("6C", "generated runs").points(5);
     lab.generated(Part::Reads, 10).run(|cluster| generated::play(cluster, Part::Reads));
 }

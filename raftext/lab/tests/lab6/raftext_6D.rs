@@ -35,7 +35,7 @@ fn a_cluster_grows_and_shrinks() {
 /// A server that is gone for good is replaced, and then the cluster survives the loss of another (4.2).
 #[test]
 fn a_dead_server_is_replaced() {
-    lab("6D", "a dead server is replaced").points(2).servers(4).voters(3).run(|cluster| {
+    lab("6D", "a dead server is replaced").points(1).servers(4).voters(3).run(|cluster| {
         let dead = cluster.expect_calm();
         cluster.crash(dead);
         let leader = cluster.expect_members(&cluster.all_but(&[dead]), &[]);
@@ -92,7 +92,8 @@ fn a_leader_removes_itself() {
 #[test]
 fn removed_servers_do_not_disturb() {
     const HINT: &str = "that the leader, and a server that has heard from it within the shortest \
-        election timeout, neither grant a vote or a pre-vote nor adopt the asker's term, whoever asks";
+        election timeout, neither grant a vote or a pre-vote nor adopt the asker's term, whoever \
+        asks";
     lab("6D", "removed servers keep running").points(2).servers(5).run(|cluster| {
         let leader = cluster.expect_calm();
         let [unaware, aware] = [1, 2].map(|steps| cluster.after(leader, steps));

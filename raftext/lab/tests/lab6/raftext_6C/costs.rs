@@ -30,7 +30,8 @@ fn reads_write_nothing() {
             changes(),
             0,
             "a read leaves no trace in the log or on a disk (dissertation 6.4)",
-            "that a leader appends at most one no-op in its term, and that rounds of reads are not saved",
+            "that a leader appends at most one no-op in its term, and that rounds of reads are \
+             not saved",
         );
     });
 }
@@ -52,8 +53,10 @@ fn a_read_takes_one_round_trip() {
             &format!("milliseconds for {READS} reads in a row"),
             u64::try_from(took).unwrap_or(u64::MAX),
             READS * 30,
-            "a read takes one round trip, here 10 ms, or two if requests are under way already (dissertation 6.4)",
-            "that a leader sends to its followers as soon as a read arrives, and wakes the read when a majority has replied",
+            "a read takes one round trip, here 10 ms, or two if requests are under way already \
+             (dissertation 6.4)",
+            "that a leader sends to its followers as soon as a read arrives, and wakes the read \
+             when a majority has replied",
         );
     });
 }
@@ -77,7 +80,8 @@ fn concurrent_reads_share_messages() {
             cluster.stats().requests - before,
             u64::from(READS) / 2,
             "one round of requests confirms all reads that arrived before it (dissertation 6.4)",
-            "that reads that arrive during a round wait for the next one together, instead of each starting its own",
+            "that reads that arrive during a round wait for the next one together, instead of \
+             each starting its own",
         );
     });
 }
@@ -100,8 +104,10 @@ fn a_lease_saves_the_round_trip() {
             &format!("of {READS} reads that wait although leases are allowed"),
             waited,
             READS / 4,
-            "replies to heartbeats renew the lease, so hardly any read has to wait (dissertation 6.4.1)",
-            "that a leader uses its lease if max_clock_ratio is set, and that each majority of replies renews it",
+            "replies to heartbeats renew the lease, so hardly any read has to wait (dissertation \
+             6.4.1)",
+            "that a leader uses its lease if max_clock_ratio is set, and that each majority of \
+             replies renews it",
         );
     });
 }

@@ -36,7 +36,7 @@ fn a_lease_starts_with_the_request() {
             let _drift = cluster.slow_down(old);
             let late = DelayRange::millis(millis, millis);
             let delay = |follower| cluster.delay_replies(follower, old, late);
-            let delayed = Vec::from_iter(cluster.all_but(&[old]).into_iter().map(delay));
+            let delayed: Vec<_> = cluster.all_but(&[old]).into_iter().map(delay).collect();
             cluster.begin_read(old);
             cluster.sleep(Duration::from_millis(170));
             cluster.split_off(&[old]);
@@ -51,7 +51,10 @@ fn a_lease_starts_with_the_request() {
 #[test]
 fn a_lease_expires_during_a_pause() {
     lab("6C", "a lease and a pause").points(1).leases(RATIO).run(|cluster| {
-        cluster.suspect("that each read compares the end of the lease with the clock, and does not rely on a timer");
+        cluster.suspect(
+            "that each read compares the end of the lease with the clock, and does not rely on a \
+             timer",
+        );
         cluster.relax_deadlines();
         for _ in 0..4 {
             let old = cluster.expect_calm();
@@ -103,7 +106,10 @@ fn voters_respect_the_lease() {
 #[test]
 fn a_restarted_voter_respects_the_lease() {
     lab("6C", "a lease and a restart").points(1).leases(RATIO).run(|cluster| {
-        cluster.suspect("that a server grants no vote within E of its start: it may have renewed a lease just before it crashed");
+        cluster.suspect(
+            "that a server grants no vote within E of its start: it may have renewed a lease just \
+             before it crashed",
+        );
         let mut dice = cluster.dice("restarts");
         for _ in 0..6 {
             let old = cluster.expect_calm();
@@ -136,7 +142,7 @@ fn a_transfer_ends_the_lease() {
         let _unheard = cluster.lose_messages_on(vec![(target, old)]);
         let _late = cluster.delay_requests(old, target, LATE);
         cluster.transfer(old, target);
-        cluster.sleep(LATE.min - TIMEOUT);
+        cluster.sleep(LATE.min.saturating_sub(TIMEOUT));
         cluster.write_behind(old);
     });
 }

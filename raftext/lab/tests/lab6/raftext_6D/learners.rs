@@ -111,8 +111,8 @@ fn a_learner_may_not_know_that_it_votes() {
 /// wait for it.
 #[test]
 fn a_learner_catches_up_before_it_votes() {
-    const HINT: &str = "that a learner is promoted only if it has replied recently, and has nearly \
-        the whole log";
+    const HINT: &str = "that a learner is promoted only if it has replied recently, and has \
+        nearly the whole log";
     lab("6D", "a lagging learner").points(2).servers(4).voters(3).run(|cluster| {
         let learner = S[3];
         for has_ever_replied in [false, true] {

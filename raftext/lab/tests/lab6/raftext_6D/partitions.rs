@@ -8,22 +8,25 @@ use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
 
 use super::S;
 
-/// An isolated leader cannot make itself a majority by removing the others one by one: it begins a
+/// A leader in a minority cannot make itself a majority by removing the others one by one: it begins a
 /// change only when the previous one is committed (4.1).
 #[test]
 fn an_isolated_leader_cannot_shrink_its_cluster() {
     lab("6D", "a leader removes the others").points(2).servers(5).run(|cluster| {
-        let old = cluster.expect_calm();
-        cluster.split_off(&[old]);
-        for keep in [4, 3, 2, 1, 1] {
-            let voters = (0..keep).map(|steps| cluster.after(old, steps));
-            cluster.change(old, &Change::SetVoters(voters.collect()));
-            cluster.sleep(Duration::from_millis(1));
+        for companions in [0, 1] {
+            let old = cluster.expect_members(&S[..5], &[]);
+            let first = |count| (0..count).map(|steps| cluster.after(old, steps));
+            let side: Vec<ServerId> = first(1 + companions).collect();
+            cluster.split_off(&side);
+            for keep in [4, 3, 2, 1, 1] {
+                cluster.change(old, &Change::SetVoters(first(keep).collect()));
+                cluster.sleep(Duration::from_millis(2));
+            }
+            cluster.expect_no_commit_by_a_minority(old, &side);
+            cluster.write_behind(old);
+            cluster.heal();
+            cluster.expect_members_to_follow();
         }
-        cluster.expect_no_commit_by_a_minority(old, &[old]);
-        cluster.write_behind(old);
-        cluster.heal();
-        cluster.expect_members_to_follow();
     });
 }
 
@@ -112,9 +115,11 @@ fn an_overwritten_change_is_forgotten() {
             cluster.sleep(HEARTBEAT);
 
             // Without snapshots, the others repair these logs with entries.
-            let stalls = Vec::from_iter(
-                cluster.all_but(&[old, companion]).into_iter().map(|it| cluster.stall_service(it)),
-            );
+            let stalls: Vec<_> = cluster
+                .all_but(&[old, companion])
+                .into_iter()
+                .map(|it| cluster.stall_service(it))
+                .collect();
             if let Some(new) =
                 cluster.wait_for_leader(&cluster.all_but(&[old, companion]), 4 * TIMEOUT)
             {

@@ -1,0 +1,180 @@
+//! Part 6D: which servers may commit an entry, elect a leader, or campaign (dissertation 4.1 to 4.3).
+
+use labrt::rand::Rng;
+use labrt::sim;
+use labrt::time::Duration;
+use labtester::Failure;
+use labtester::text::{at, command as show, list};
+use raftapi::{EntryId, LogIndex, ServerId, Term};
+use raftext::Configuration;
+use rand::seq::SliceRandom as _;
+
+use crate::configurations::{can_decide, quorums};
+use crate::hints::{WHO_COUNTS, WHO_DECIDES, WRONG_CONFIGURATION};
+use crate::{ExtCluster, HEARTBEAT, TIMEOUT};
+
+const WHO_CAMPAIGNS: &str = "which servers start an election when their timer expires or \
+    TimeoutNow arrives: neither a learner, even if its configuration is not committed yet, nor a \
+    spare server";
+
+impl ExtCluster {
+    /// Gives a server a command, and checks that it is not committed unless the servers on this
+    /// `side` of a partition are a majority. The partition must stay for the time of the call, and
+    /// no server may crash.
+    pub fn expect_no_commit_by_a_minority(&self, server: ServerId, side: &[ServerId]) {
+        let applied = self.checker().ask(|history| history.applied.progress(server));
+        let Some(id) = self.propose(server) else { return };
+        self.sleep(HEARTBEAT);
+        self.check_committed_by(side, id, applied.unwrap_or_default());
+    }
+
+    /// Checks the configurations after `index` that servers on this `side` of a partition were the
+    /// first to apply. The partition must have begun before any of them was appended, and still last.
+    pub fn expect_no_change_by_a_minority(&self, index: LogIndex, side: &[ServerId]) {
+        let ids: Vec<_> = self.history().configurations.since(index).map(|it| it.id).collect();
+        for id in ids.into_iter().filter(|id| id.index > index) {
+            self.check_committed_by(side, id, id.index.prev());
+        }
+    }
+
+    /// Checks an entry that can have reached only this `side`, in case it was applied there. Its
+    /// leader had applied everything up to `applied` when it appended it.
+    fn check_committed_by(&self, side: &[ServerId], id: EntryId, applied: LogIndex) {
+        let first = self.checker().ask(|history| {
+            let applied = &history.applied;
+            let command =
+                applied.at(id.index).filter(|_| applied.term_at(id.index) == Some(id.term))?;
+            Some((show(command), applied.first(id.index)?))
+        });
+        let Some((entry, (by, when))) = first.filter(|(_, (by, _))| side.contains(by)) else {
+            return;
+        };
+
+        // Which of these counted for the entry depends on when configurations take effect.
+        let possible: Vec<Configuration> = {
+            let history = self.history();
+            let since = history.configurations.since(applied);
+            since.map(|committed| committed.configuration.clone()).collect()
+        };
+        if possible.iter().any(|configuration| can_decide(configuration, side)) {
+            return;
+        }
+        let possible =
+            possible.iter().map(ToString::to_string).collect::<Vec<_>>().join(", or of ");
+        self.fail_given_the_faults(
+            Failure::safety("an entry was committed without a majority of the voters")
+                .servers([by])
+                .index(id.index)
+                .expected(
+                    "an entry is committed by a majority of the voters; during joint consensus, \
+                     by one of each set (dissertation 4.1, 4.3)",
+                )
+                .observed(format!(
+                    "{by} applied {entry} as {id} {}, which can only have reached {}: no majority \
+                     of {possible}",
+                    at(when),
+                    list(side)
+                ))
+                .hint(format!("{WHO_COUNTS}\ncheck {WRONG_CONFIGURATION}")),
+        );
+    }
+
+    /// Checks that exactly the majorities of the latest configuration decide: the leader commits
+    /// nothing with a minority and all servers that do not vote, no other leader is elected among
+    /// these, and a bare majority makes progress alone. All servers must be up and connected.
+    pub fn expect_majorities_to_decide(&self, leader: ServerId, dice: &mut Rng) {
+        let (configuration, mut voters) = (self.configuration(), self.voters());
+        let needed = quorums(&configuration).map(labtester::Quorum::needed).max().unwrap_or(1);
+        voters.shuffle(dice);
+        voters.sort_by_key(|voter| *voter != leader);
+
+        if needed > 1 {
+            let side = self.all_but(&voters[needed - 1..]);
+            let term = self.term_of(leader);
+            self.split_off(&side);
+            self.expect_no_commit_by_a_minority(leader, &side);
+            self.expect_to_give_up(leader, &side);
+            self.expect_no_leader_among(&side, term);
+        }
+
+        voters.shuffle(dice);
+        let majority = &voters[..needed];
+        self.link_only(majority);
+        let situation = format!("only {} of {configuration} are connected", list(majority));
+        self.expect_progress(&situation, WHO_DECIDES);
+        self.heal();
+    }
+
+    /// Checks for two election timeouts that none of these servers, which are no majority, is
+    /// elected after `term`.
+    fn expect_no_leader_among(&self, side: &[ServerId], term: Term) {
+        let is_new = |(led, leader): &(Term, ServerId)| *led > term && side.contains(leader);
+        let found = self.wait_for(2 * TIMEOUT, || self.leaders().into_iter().find(is_new));
+        let Some((term, leader)) = found else { return };
+        self.fail_given_the_faults(
+            Failure::safety("a leader was elected without a majority of the voters")
+                .servers([leader])
+                .term(term)
+                .expected(
+                    "a candidate needs the votes of a majority of the voters (dissertation 4.1, \
+                     4.2.1)",
+                )
+                .observed(format!(
+                    "the configuration is {}; {leader} leads {term} {}, while only {} reach each \
+                     other",
+                    self.configuration(),
+                    at(sim::elapsed()),
+                    list(side)
+                ))
+                .hint(format!("{WHO_COUNTS}\ncheck {WRONG_CONFIGURATION}")),
+        );
+    }
+
+    /// Checks for `length` that no server leaves `term`. Only servers without a vote may be able to
+    /// reach a majority.
+    pub fn expect_no_campaign(&self, term: Term, length: Duration) {
+        let is_ahead = |server: &ServerId| self.term_of(*server) > term;
+        let Some(server) = self.wait_for(length, || self.servers().find(is_ahead)) else { return };
+        let configuration = self.configuration();
+        let (title, hint) = if configuration.is_voter(server) {
+            ("a term rose without the pre-votes of a majority", WHO_COUNTS)
+        } else {
+            ("a server that is not a voter campaigns", WHO_CAMPAIGNS)
+        };
+        self.fail_given_the_faults(
+            Failure::liveness(title)
+                .servers([server])
+                .expected(
+                    "only a voter starts an election, and only with the pre-votes of a majority \
+                     of the voters (dissertation 4.2.1, 9.6)",
+                )
+                .observed(format!(
+                    "the configuration is {configuration}, and no two voters reach each other; \
+                     {server} went from {term} to {} {}",
+                    self.term_of(server),
+                    at(sim::elapsed())
+                ))
+                .hint(hint),
+        );
+    }
+
+    /// Checks that a leader can be a voter by its own log.
+    pub(crate) fn check_is_voter(&self, leader: ServerId, term: Term, when: Duration) {
+        if !self.history().configurations.was_never_a_voter(leader) {
+            return;
+        }
+        Failure::safety("a server that is not a voter leads")
+            .servers([leader])
+            .term(term)
+            .expected("a learner or a spare server starts no election (dissertation 4.2.1)")
+            .observed(format!(
+                "{leader} leads {term} {}, but no leader was ever asked to make it a voter; the \
+                 configuration is {}",
+                at(when),
+                self.configuration()
+            ))
+            .hint(WHO_CAMPAIGNS)
+            .always()
+            .raise();
+    }
+}
