@@ -12,6 +12,7 @@
 //! and `scenarios seek NAME` finds a seed with that outcome. `cargo test -p scenarios` fails if the committed figures
 //! differ from those that would be drawn.
 
+mod extensions;
 mod figure;
 mod figure_8;
 mod partition;
@@ -28,13 +29,16 @@ use std::{env, fs};
 use play::about;
 use scenario::Scenario;
 
-static ALL: [Scenario; 6] = [
+static ALL: [Scenario; 9] = [
     split_vote::SCENARIO,
     repair::SCENARIO,
     figure_8::LOST,
     figure_8::SAVED,
     snapshot::SCENARIO,
     partition::SCENARIO,
+    extensions::PRE_VOTE,
+    extensions::TRANSFER,
+    extensions::READ_INDEX,
 ];
 
 const USAGE: &str = "\

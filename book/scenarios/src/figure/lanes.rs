@@ -165,7 +165,8 @@ impl Stretch<'_> {
         let colour = match method {
             "Raft.RequestVote" => VOTE,
             "Raft.InstallSnapshot" => INSTALL,
-            _ => APPEND,
+            "Raft.AppendEntries" => APPEND,
+            _ => PLAIN,
         };
         self.draw_leg(svg, layout, (call.from, call.to), &call.request, colour, Stroke::Solid);
         if let Some(reply) = call.reply.as_ref().filter(|reply| self.window.contains(&reply.sent)) {

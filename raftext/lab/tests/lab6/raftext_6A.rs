@@ -201,14 +201,14 @@ fn a_late_pre_vote_is_not_a_vote() {
             cluster.link_only(&[]);
             cluster.sleep(3 * TIMEOUT);
 
-            // Whichever server asks first gets one pre-vote at once, and the other late.
+            // Whichever server asks first gets one pre-vote immediately, and the other late.
             let delay = |asker| cluster.delay_replies(cluster.after(asker, 1), asker, LATE);
             let _late: Vec<_> = cluster.servers().map(delay).collect();
             cluster.heal();
             let is_candidate = |server: &ServerId| cluster.term_of(*server) > term;
             let candidate = cluster.wait_for(2 * TIMEOUT, || cluster.servers().find(is_candidate));
 
-            // Its requests for votes are still on their way.
+            // Its requests for votes are still in flight.
             cluster.link_only(&[]);
             cluster.sleep(HEARTBEAT);
             if let Some(candidate) = candidate {

@@ -117,7 +117,7 @@ fn an_old_request_starts_no_election() {
 }
 
 /// A transfer to the leader itself, or to a server that does not exist, changes nothing. Two
-/// requests at once leave a cluster that works (3.10).
+/// requests together leave a cluster that works (3.10).
 #[test]
 fn odd_requests_do_no_harm() {
     const HINT: &str = "that a transfer to the leader itself, or to a server that is not a voter, \

@@ -65,7 +65,7 @@ fn a_read_takes_one_round_trip() {
 #[test]
 fn concurrent_reads_share_messages() {
     const READS: u32 = 200;
-    lab("6C", "many reads at once").points(1).run(|cluster| {
+    lab("6C", "many reads together").points(1).run(|cluster| {
         cluster.set_conditions(SLOW);
         let leader = cluster.expect_calm();
         let before = cluster.stats().requests;
