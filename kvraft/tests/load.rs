@@ -1,5 +1,7 @@
 //! Large values, on links and disks whose time depends on the number of bytes. The labs do not demand this.
 
+#![expect(clippy::unwrap_used, reason = "helpers of tests")]
+
 mod common;
 
 use std::sync::Arc;

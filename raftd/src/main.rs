@@ -197,7 +197,7 @@ fn run(command: Command) -> Result<ExitCode> {
         Command::Get { key, server } => server.call(&["GET".into(), key])?,
         Command::Put(Write { key, value, server }) => server.call(&["SET".into(), key, value])?,
         Command::Append(Write { key, value, server }) => {
-            server.call(&["APPEND".into(), key, value])?
+            server.call(&["APPEND".into(), key, value])?;
         }
         Command::Member { action, server } => server.call(&action.words())?,
         Command::Certs { folder, hosts } => tls::make_certs(&folder, &hosts)?,

@@ -158,9 +158,8 @@ impl Session<'_> {
         loop {
             let mut rest = self.connection.buffer();
             let size = rest.len();
-            let has_arrived = |_: &mut &[u8], bytes| match bytes <= size {
-                true => Ok(()),
-                false => Err(ErrorKind::UnexpectedEof.into()),
+            let has_arrived = |_: &mut &[u8], bytes| {
+                if bytes <= size { Ok(()) } else { Err(ErrorKind::UnexpectedEof.into()) }
             };
             // What is incomplete or malformed here is read again, after these commands are answered.
             let Ok(request) = resp::read_command(&mut rest, MAX_COMMAND, has_arrived) else {

@@ -107,7 +107,7 @@ impl Cluster {
         let state = Shared::new(State::new(options.servers));
         let processes = (0..options.servers).map(|_| Mutex::default()).collect();
         let founders = options.servers - spares;
-        let cluster = Cluster { options, founders, state, processes, lock };
+        let cluster = Cluster { options, state, founders, processes, lock };
         for me in cluster.servers() {
             fs::write(cluster.path(me, ".toml"), cluster.config(name.trim(), me)?)?;
         }

@@ -126,8 +126,12 @@ pub(crate) fn kills() -> Result<()> {
                     is_changing.store(true, SeqCst);
                     let commands =
                         [&["MEMBER", "ADD", "3", &spare][..], &["MEMBER", "REMOVE", "3"]];
-                    let is_done = |command: &&&[&str]| resp::call(&mut operator, command).is_ok();
-                    changes += commands.iter().cycle().take_while(is_done).count();
+                    for command in commands.iter().cycle() {
+                        if resp::call(&mut operator, command).is_err() {
+                            break;
+                        }
+                        changes += 1;
+                    }
                     is_changing.store(false, SeqCst);
                 });
             }

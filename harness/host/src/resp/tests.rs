@@ -26,7 +26,7 @@ fn malformed_commands_are_refused() {
 #[test]
 fn a_command_that_is_too_large_is_skipped() {
     let long = encode_command(&["APPEND", "12345", ""]);
-    let many = encode_command(&[""; 1025]);
+    let many = encode_command(&vec![""; 1025]);
     let input = [long, many, b"*-1\r\nPING\n".to_vec()].concat();
     let mut rest = input.as_slice();
     let ping = Request::Words(vec![b"PING".to_vec()]);
