@@ -22,12 +22,14 @@ sweep: ## run every test on many seeds: make sweep PART={{first part}} RUNS=1000
 	$(GRADE) sweep $(PART) --fresh --runs $(RUNS)
 
 # lab 3: from here
+.PHONY: hunt
 hunt: TIME := 1m
 hunt: ## steer faults towards rare states: make hunt TIME=10m ONLY=raft
 	$(GRADE) sweep --hunt --fresh --time $(TIME) $(ONLY)
 
 # lab 3: to here
 # lab 4: from here
+.PHONY: real cluster
 real: ## test the service in real processes, with sockets, disks and faults (needs Lab 4)
 	cargo test real
 
@@ -47,4 +49,4 @@ book: ## build the lab book in both languages: target/book/index.html (needs mdB
 doc: ## open the documentation of the lab's crates in a browser
 	cargo doc --open --no-deps $(addprefix -p ,$(CRATES) {{libraries}} labrt labrpc labgob)
 
-.PHONY: help $(PARTS) lint sweep hunt real cluster doctor submit book doc
+.PHONY: help $(PARTS) lint sweep doctor submit book doc

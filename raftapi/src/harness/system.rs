@@ -23,6 +23,10 @@ pub struct System {
 
 impl System {
     /// Returns a system of a Raft alone, for a lab that does not use the key/value service.
+    ///
+    /// # Panics
+    ///
+    /// Its functions `kv` and `clerk` panic.
     pub const fn of_raft(raft: NewRaft) -> System {
         System {
             raft,
@@ -46,7 +50,11 @@ pub trait RaftServer: Send + Sync {
     fn service(&self) -> Service;
     /// Returns its term, and whether it believes that it is the leader.
     fn get_state(&self) -> (Term, bool);
-    /// Gives the server a command, which it refuses unless it believes that it is the leader.
+    /// Gives the server a command.
+    ///
+    /// # Errors
+    ///
+    /// The server refuses it unless it believes that it is the leader.
     fn start(&self, command: Vec<u8>) -> Result<EntryId, NotLeader>;
     /// Passes the server a snapshot of its service's state up to an index.
     fn snapshot(&self, index: LogIndex, snapshot: Vec<u8>);
