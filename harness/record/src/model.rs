@@ -354,7 +354,7 @@ pub enum EventKind {
 }
 
 impl EventKind {
-    /// Describes an event of this server in words, if it can be a step on the way to a failure.
+    /// Describes an event of this server in words, if it can be a step that leads to a failure.
     pub fn describe(&self, server: usize) -> Option<String> {
         Some(match self {
             EventKind::Started => format!("S{server} starts from its disk"),

@@ -325,14 +325,16 @@ impl<'a> Campaigns<'a> {
             let first = calls.iter().find(|call| call.answered.is_some())?;
             // A request that follows sooner is a retry within the same election.
             let timed_out = first.sent + micros(SHORTEST_TIMEOUT);
-            let again: Vec<_> = calls.iter().filter(|it| it.to == first.to && it.sent > timed_out).collect();
+            let again: Vec<_> =
+                calls.iter().filter(|it| it.to == first.to && it.sent > timed_out).collect();
             let last = again.last()?.sent;
             let goes_on = last + LONGEST > self.evidence.until && last > first.sent + LONGEST / 2;
             if !is_last_campaign || !goes_on || again.len() + 1 < OFTEN {
                 return None;
             }
             Some(NEW_TERM.because(format!(
-                "{server} asked {} for its vote {} times in {}, always in {term}, although it had a reply",
+                "{server} asked {} for its vote {} times in {}, always in {term}, although it had \
+                 a reply",
                 first.to,
                 again.len() + 1,
                 span(last - first.sent)

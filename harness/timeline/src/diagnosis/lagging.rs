@@ -115,7 +115,8 @@ pub(super) fn is_sent_nothing(evidence: &Evidence, calls: &[&Exchange]) -> Optio
         return None;
     }
     let text = format!(
-        "{leader} has sent {follower} neither entries nor a snapshot for {}, although it can reach it",
+        "{leader} has sent {follower} neither entries nor a snapshot for {}, although it can \
+         reach it",
         span(evidence.until - since)
     );
     let Some(lost) = last.filter(|call| call.answered.is_none()) else {

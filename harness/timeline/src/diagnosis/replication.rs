@@ -78,7 +78,8 @@ const TOLD: Hint = Hint::new(Role::Follower, Act::Commit, hints::LEARNS_COMMIT);
 const COMMITTED: Hint = Hint::new(
     Role::Leader,
     Act::Apply,
-    "what a server does when its commitIndex advances (Figure 2, All Servers): it applies the entries up to it",
+    "what a server does when its commitIndex advances (Figure 2, All Servers): it applies the \
+     entries up to it",
 );
 const WOKEN: Hint = Hint::new(
     Role::Follower,
@@ -95,12 +96,14 @@ pub(super) const HANDLERS: Hint = Hint::new(
 const LATE_REPLY: Hint = Hint::new(
     Role::Leader,
     Act::Progress,
-    "what a leader does with a late reply (5.3): matchIndex never decreases, and nextIndex stays above it",
+    "what a leader does with a late reply (5.3): matchIndex never decreases, and nextIndex stays \
+     above it",
 );
 const IN_FLIGHT: Hint = Hint::new(
     Role::Leader,
     Act::Request,
-    "what a leader sends (5.3, 7): only what the follower lacks, and not again while it is in flight",
+    "what a leader sends (5.3, 7): only what the follower lacks, and not again while it is in \
+     flight",
 );
 
 /// Finds the requests that explain why the budget for this resource was exceeded.

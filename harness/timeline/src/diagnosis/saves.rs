@@ -13,7 +13,8 @@ const ONE_SAVE: Hint = Hint::new(Role::Follower, Act::Save, hints::SNAPSHOT_SAVE
 const DISCARDS: Hint = Hint::new(
     Role::Follower,
     Act::Snapshot,
-    "what snapshot() saves (7): lastIncludedIndex, lastIncludedTerm, and only the entries after them",
+    "what snapshot() saves (7): lastIncludedIndex, lastIncludedTerm, and only the entries after \
+     them",
 );
 
 struct Save {

@@ -109,7 +109,8 @@ impl Commits {
         let ends_snapshot = snapshots.one_ends_at(prev.index);
         let which = if ends_snapshot { ", the last one in a snapshot," } else { "" };
         let text = format!(
-            "{server} sends {other} prevLogIndex {} with prevLogTerm {}, but that entry{which} has {}",
+            "{server} sends {other} prevLogIndex {} with prevLogTerm {}, but that entry{which} \
+             has {}",
             prev.index.0, prev.term.0, applied.term
         );
         // Only a view shows whether the snapshot was labelled correctly.

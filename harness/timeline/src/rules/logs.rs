@@ -169,7 +169,8 @@ impl Logs {
             return;
         };
         let text = format!(
-            "{server} rejects AppendEntries from {leader} that follow {prev}, although {has} that entry"
+            "{server} rejects AppendEntries from {leader} that follow {prev}, although {has} that \
+             entry"
         );
         context.report(Rule::Consistency, Act::Append, text).index(prev.index).hint(hint);
     }
@@ -214,7 +215,8 @@ impl Logs {
         // its leader, and terms never decrease along a log.
         if last.term == term || memory.entry(sent).is_some_and(|sent| last.term < sent.term) {
             let text = format!(
-                "{server} has been sent entries up to {sent} in {term}, but its log ends with {last}"
+                "{server} has been sent entries up to {sent} in {term}, but its log ends with \
+                 {last}"
             );
             context.report(Rule::Consistency, Act::Append, text).index(last.index);
         }

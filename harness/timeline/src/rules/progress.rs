@@ -162,7 +162,8 @@ fn check_new_indexes(
     } else if lacked.is_some() {
         let last = peer.memory.last_entry();
         format!(
-            "{server} assumes that {id} has its log up to {matched}, but {id}'s log ends with {last}"
+            "{server} assumes that {id} has its log up to {matched}, but {id}'s log ends with \
+             {last}"
         )
     } else if next <= matched {
         format!(

@@ -117,12 +117,14 @@ impl Snapshots {
         } else if matches && last < old_last {
             wrong = last.next();
             format!(
-                "{does} a snapshot up to {index}, and also drops the entries after it, up to {old_last}"
+                "{does} a snapshot up to {index}, and also drops the entries after it, up to \
+                 {old_last}"
             )
         } else if matches && last > old_last && is_own && !log_may_grow(context) {
             wrong = last;
             format!(
-                "takes a snapshot up to {index}, and its log, which ended at {old_last}, now ends at {last}"
+                "takes a snapshot up to {index}, and its log, which ended at {old_last}, now ends \
+                 at {last}"
             )
         } else if new.commit() < index {
             format!("has a snapshot up to {index}, but commits only up to {}", new.commit())

@@ -470,7 +470,8 @@ impl Timing {
         self.last_requests.insert(other, Request { hasty, ..request });
         if hasty == 3 || (gap < AGAIN && hasty == 1) {
             let text = format!(
-                "{server} sends {other} one empty request after another, the last two {:.1} ms apart",
+                "{server} sends {other} one empty request after another, the last two {:.1} ms \
+                 apart",
                 ms(gap)
             );
             context.report(Rule::Speech, Act::Request, text).hint(hints::TOO_OFTEN);
@@ -494,7 +495,8 @@ fn check_silence(context: &mut Context, follower: ServerId, last: Request) {
         ("; its last call to that server was not answered in time", hints::HANGING_CALL)
     };
     let text = format!(
-        "{server} leads {} and sends nothing to {follower} for {:.0} ms, although it can reach it{why}",
+        "{server} leads {} and sends nothing to {follower} for {:.0} ms, although it can reach \
+         it{why}",
         context.memory().term(),
         ms(at - since.at)
     );

@@ -471,7 +471,8 @@ impl InferredServer {
             let votes = self.voters.get(&term).map_or(0, BTreeSet::len) + 1;
             if votes < majority(context.run) && !context.history().campaigns.contains(&term) {
                 let text = format!(
-                    "{server} sends requests as the leader of {term}, in which it has not asked for votes"
+                    "{server} sends requests as the leader of {term}, in which it has not asked \
+                     for votes"
                 );
                 context
                     .report(Rule::Majority, Act::Elected, text)
@@ -617,7 +618,8 @@ impl InferredServer {
         self.last_asked = message.came();
         if term < asked && !may_ignore_candidate(context, message) {
             let text = format!(
-                "{server} receives a request from {other}, which is in {asked}, but answers in {term}"
+                "{server} receives a request from {other}, which is in {asked}, but answers in \
+                 {term}"
             );
             let act = act_of(message.method);
             self.outdated_reply =
@@ -689,7 +691,8 @@ impl InferredServer {
             && request.has_entries()
         {
             let text = format!(
-                "{server} acknowledges {last} to {other}, but has saved nothing since it received that entry"
+                "{server} acknowledges {last} to {other}, but has saved nothing since it received \
+                 that entry"
             );
             if overlaps {
                 let text =

@@ -71,7 +71,7 @@ impl Script {
                     Some(FailureReport { kind, title, at, subject, ..FailureReport::default() });
             }
             ["awaits"] => {
-                self.0.checks.push(Check { from: at, to: at, what: String::new(), ok: false })
+                self.0.checks.push(Check { from: at, to: at, what: String::new(), ok: false });
             }
             ["allows", extension] => self.0.extensions.push(parse(extension).unwrap()),
             ["waits", task] => self.0.waiting.push(parse(task).unwrap()),

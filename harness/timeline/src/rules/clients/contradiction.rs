@@ -252,13 +252,15 @@ impl<'a> Clients<'a> {
             && before_second <= Some(snapshot.last)
         {
             let text = format!(
-                "{}, which includes “{call}” of {client} as {first}, but executes it again as {second}",
+                "{}, which includes “{call}” of {client} as {first}, but executes it again as \
+                 {second}",
                 snapshot.describe(server)
             );
             self.report(snapshot.at, server, snapshot.act, text).index(second.index);
         } else if let Some(at) = self.applied_by(server, second, left) {
             let text = format!(
-                "S{server} executes {second}, “{call}” of {client}, which it had executed as {first}"
+                "S{server} executes {second}, “{call}” of {client}, which it had executed as \
+                 {first}"
             );
             self.report(at, server, Act::Execute, text).index(second.index).hint(hints::DUPLICATES);
         }
@@ -342,7 +344,8 @@ impl<'a> Clients<'a> {
         }
         let Some(at) = self.applied_by(server, entry, left) else {
             let text = format!(
-                "S{server} answers {read} before it has applied {entry}, {write}, which had returned"
+                "S{server} answers {read} before it has applied {entry}, {write}, which had \
+                 returned"
             );
             self.report(left, server, Act::Answer, text).index(entry.index).hint(hints::READS);
             return;
@@ -361,7 +364,8 @@ impl<'a> Clients<'a> {
         }
 
         let lacks = format!(
-            "S{server} receives {entry}, {write}, from Raft, but its answer to {read} at {} lacks it",
+            "S{server} receives {entry}, {write}, from Raft, but its answer to {read} at {} lacks \
+             it",
             seconds(left)
         );
         let reads = self.run.operations.iter().filter(|op| op.reads && op.key == get.key);

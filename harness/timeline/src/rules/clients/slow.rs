@@ -122,7 +122,7 @@ impl Clients<'_> {
         })
     }
 
-    /// Reports clerks that keep asking the wrong server, or ask without a pause.
+    /// Reports clerks that keep asking a server that cannot help, or ask without a pause.
     pub(super) fn check_clerks(&mut self) {
         let mut delays = Vec::new();
         for (&peer, calls) in &self.calls {
@@ -136,7 +136,8 @@ impl Clients<'_> {
                 sticky = if is_unanswered && before.to == call.to { sticky + 1 } else { 0 };
                 if sticky == STICKY && self.operation(call).is_some_and(|op| self.matters(op)) {
                     let text = format!(
-                        "{name} calls S{} again, although it has not answered the last {STICKY} calls",
+                        "{name} calls S{} again, although it has not answered the last {STICKY} \
+                         calls",
                         call.to
                     );
                     add(call, text, hints::NEXT_SERVER);
