@@ -65,6 +65,18 @@ impl<'a> Background<'a> {
         self.events.iter().any(|event| event.kind == kind)
     }
 
+    /// Returns `true` if a server of the move's groups may have started from a snapshot since the
+    /// move began. What it has forgotten then can show much later.
+    fn may_have_restored(&self) -> bool {
+        let Some(Journey { step, proposed, .. }) = &self.journey else {
+            return self.has(EventKind::Restarted);
+        };
+        events_in(self.journal, *proposed..=Duration::MAX).iter().any(|event| {
+            matches!(event.kind, EventKind::Restarted | EventKind::LeaderLost)
+                && [Some(step.from), Some(step.to)].contains(&event.group)
+        })
+    }
+
     /// Returns the sentence that names the key, its shard and its move.
     fn whereabouts(&self) -> String {
         let key = self.key;
@@ -128,7 +140,7 @@ impl<'a> Background<'a> {
         if !self.rivals().is_empty() {
             clauses.insert(0, ONE_WINNER);
         }
-        if self.has(EventKind::Restarted) {
+        if self.may_have_restored() {
             clauses.push(SNAPSHOTS);
         }
         clauses.join("; and ")

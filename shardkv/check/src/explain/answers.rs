@@ -40,7 +40,7 @@ pub(crate) fn went_back(
     // A group that believes in its initial state again answers for shards that it does not have.
     if after.version == Version::ABSENT
         && second == Some(GroupId::FIRST)
-        && !background.has(EventKind::Restarted)
+        && !background.may_have_restored()
         && let Some(event) = last_restart(journal, GroupId::FIRST)
     {
         restart = format!(" Earlier, {} {}.", event.text, at(event.at));
@@ -94,10 +94,14 @@ fn hint_for_lost(background: &Background<'_>, before: &Sighting, after: &Sightin
          after the install, and a change is published only after every install has succeeded"
     } else if was_moving && after.version > Version(1) {
         "how a put could succeed at the old owner, and not be among the frozen keys: a freeze copies \
-         them when it is applied, and a put is checked against the shard's status when it is applied"
+         them when it is applied, and a put is checked against the shard's status when it is applied; \
+         and that a repeated install changes nothing"
+    } else if was_moving {
+        "that the old owner refuses puts from the freeze on, and decides that when a put is applied; \
+         that a repeated install changes nothing; and that keys move together with their versions"
     } else {
-        "that keys move together with their versions, and that an install replaces what the group \
-         had of the shard"
+        "that keys move together with their versions, and that only the first install of a move \
+         replaces what the group has of the shard"
     }
 }
 
@@ -195,7 +199,7 @@ pub(crate) fn not_deleted(journal: &Journal, group: GroupId, key: &str) -> Failu
         the number of the freeze is carried out"
             .to_owned();
     if background.has(EventKind::Interrupted) {
-        hint += "; also if the change is taken over";
+        hint += "; also if the controller is interrupted";
     }
     if background.has(EventKind::Resent) {
         hint += "; and that an old install cannot bring the keys back";

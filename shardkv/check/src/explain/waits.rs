@@ -116,7 +116,7 @@ pub(crate) fn stuck_clerk(journal: &Journal, client: &str, limit: Duration) -> F
             hint += "; and that the controller never gives a step up, however long a group is down";
         }
         if background.has(EventKind::Interrupted) {
-            hint += "; and that the keys are deleted only after the install, so that a successor finds them";
+            hint += "; and that the keys are deleted only after the install has succeeded";
         }
         if background.has(EventKind::Resent) {
             hint = format!("{hint}; and {REPEATED_STEP}");
