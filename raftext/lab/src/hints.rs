@@ -1,9 +1,10 @@
 //! Hints that several tests share. Each completes "check".
 
 /// If no leader is elected although a majority could.
-pub const ELECTION_WITH_PRE_VOTE: &str = "when a pre-vote is granted: a server protects its \
-    leader only for an election timeout after it last heard from it, and not once it has timed \
-    out or stepped down itself; and that a majority of pre-votes starts a real election";
+pub const ELECTION_WITH_PRE_VOTE: &str = "when a pre-vote is granted: a server protects its leader \
+    only for an election timeout after it last heard from it, and neither a request for a pre-vote \
+    nor its own timeout renews that; that a yes counts even if the voter's term is older; and that \
+    a majority of pre-votes starts a real election";
 
 /// If a term rises, or an election is delayed, although no pre-vote has succeeded.
 pub const ASKING_CHANGES_NOTHING: &str = "that every election begins with a pre-vote, even after \

@@ -325,6 +325,6 @@ const STAYS_JOINT: &str = "that a leader appends the new configuration once the 
     committed, even if an earlier leader began the change; that snapshots and restarts keep both \
     sets of a joint configuration; and that both sets get the log";
 
-const NOT_COMPLETED: &str = "what makes a leader refuse a change, and that this ends; that it \
-    sends to a new member at once, which accepts entries before it knows that it is one; and that \
-    committed configurations are delivered";
+const NOT_COMPLETED: &str = "what makes a leader refuse a change, and that this ends; that every \
+    leader sends to every learner, new or inherited, which accepts entries before it knows that it \
+    is one; and that committed configurations are delivered";

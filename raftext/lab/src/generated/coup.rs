@@ -5,14 +5,15 @@ use labrpc::DelayRange;
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use labstress::generated::pick;
+use raftapi::ServerId;
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 
-use super::Part;
-use crate::{ExtCluster, TIMEOUT};
+use super::{Part, Setting};
+use crate::{Drift, ExtCluster, TIMEOUT};
 
-pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
-    let has_reads = part >= Part::Reads;
+pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
+    let has_reads = setting.part >= Part::Reads;
     cluster.heal();
     let Some(old) = cluster.wait_for_leader(&cluster.all_but(&[]), 3 * TIMEOUT) else { return };
     cluster.propose(old);
@@ -26,7 +27,7 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
     if head_start.is_some() {
         cluster.sleep(TIMEOUT.mul_f64(dice.random()));
     }
-    let _drift = (has_reads && dice.random_bool(0.8)).then(|| cluster.slow_down(old));
+    let _drift = (has_reads && dice.random_bool(0.8)).then(|| slow_down(cluster, old, setting));
     let interval = Duration::from_millis(pick(dice, &[(1, 20), (1, 150)]));
     let reads = (has_reads && dice.random_bool(0.5)).then(|| cluster.keep_reading(old, interval));
 
@@ -70,4 +71,13 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
     drop(pause);
     cluster.sleep(late.max.mul_f64(dice.random_range(0.0..0.5)));
     drop((soft_cut, head_start));
+}
+
+fn slow_down(cluster: &ExtCluster, old: ServerId, setting: &Setting) -> Drift {
+    // The background holds up tasks by their server's clock. With a very slow one, they would stay
+    // stopped long after the faults have ended.
+    if setting.is_rough && cluster.clock_ratio().is_none() {
+        return cluster.set_clocks(&[(old, 0.6)]);
+    }
+    cluster.slow_down(old)
 }

@@ -48,7 +48,7 @@ pub fn play(cluster: &ExtCluster, part: Part) {
         let dice = &mut cluster.dice(&format!("generated/scene {n}"));
         match scene {
             Scene::Links => links::play(cluster, dice),
-            Scene::Coup => coup::play(cluster, part, dice),
+            Scene::Coup => coup::play(cluster, &setting, dice),
             Scene::Rivals => rivals::play(cluster, &setting, dice),
             Scene::Storm => storm(cluster, part, dice),
         }

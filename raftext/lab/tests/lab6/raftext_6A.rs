@@ -96,7 +96,8 @@ fn a_leader_with_a_bare_majority_stays() {
             cluster.disconnect_each(away);
             cluster.expect_to_stay(leader, 3 * TIMEOUT, "two of five servers are away", HINT);
             cluster.connect_each(away);
-            cluster.expect_to_stay(leader, TIMEOUT, "two of five servers return", HINT);
+            let situation = "two of five servers return";
+            cluster.expect_to_stay(leader, TIMEOUT, situation, ASKING_CHANGES_NOTHING);
         }
     });
 }
@@ -116,7 +117,8 @@ fn a_connected_majority_makes_progress() {
                 vec![(old, second), (old, third), (old, fifth), (fifth, first), (fifth, third)];
             cut.extend(fifth_is_isolated.then_some((fifth, second)));
             let _cut = cluster.cut_between(&cut);
-            cluster.expect_progress("three of five servers are fully connected", HINT);
+            let hint = format!("{HINT}\ncheck {ELECTION_WITH_PRE_VOTE}");
+            cluster.expect_progress("three of five servers are fully connected", &hint);
 
             let leader = cluster.expect_settled_leader();
             cluster.expect_to_stay(leader, 2 * TIMEOUT, "two servers reach only a few", PROTECTED);

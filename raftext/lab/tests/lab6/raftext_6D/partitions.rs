@@ -24,6 +24,7 @@ fn an_isolated_leader_cannot_shrink_its_cluster() {
             }
             cluster.expect_no_commit_by_a_minority(old, &side);
             cluster.write_behind(old);
+            cluster.sleep(HEARTBEAT);
             cluster.heal();
             cluster.expect_members_to_follow();
         }
