@@ -230,6 +230,15 @@ fn progress_join() {
             change.await_call_to_a_group();
             world.sleep(Duration::from_millis(500));
             service.verify_shards(staying.clone());
+            if service.query().num == new.num {
+                let failure = Failure::safety("a change is published before its shards have moved")
+                    .expected(
+                        "query returns a configuration only when all its shards are installed",
+                    )
+                    .observed(format!("query returns {}, but {blocker} is down", new.num))
+                    .hint("that the controller publishes after its last install");
+                world.fail_given_the_faults(failure);
+            }
             service.restart(blocker);
             expect_quick_reads(world, &service, &staying, 50, Duration::from_secs(4));
             change.expect_return();
