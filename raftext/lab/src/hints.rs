@@ -9,7 +9,8 @@ pub const ELECTION_WITH_PRE_VOTE: &str = "when a pre-vote is granted: a server p
 /// If a term rises, or an election is delayed, although no pre-vote has succeeded.
 pub const ASKING_CHANGES_NOTHING: &str = "that every election begins with a pre-vote, even after \
     one that failed; and that asking for a pre-vote or granting it changes no term, no vote, no \
-    timer of the voter, and not the time at which it last heard from a leader";
+    timer of the voter, and not the time at which it last heard from a leader; and that a leader \
+    grants none";
 
 /// If a leader with a majority is deposed.
 pub const PROTECTED: &str = "who grants a pre-vote: neither the leader itself, nor a server that \
@@ -36,6 +37,6 @@ pub const WHO_COUNTS: &str = "who counts towards a majority: no learner, no remo
 
 /// If no leader is elected after a change was interrupted.
 pub const MAY_CAMPAIGN: &str = "who may campaign: every voter of its latest configuration, and a \
-    server that an uncommitted configuration removes; that servers grant votes whatever their own \
-    configuration says; and where a server takes its configuration from, after a deletion, a \
-    snapshot or a restart";
+    server that an uncommitted configuration removes; that a candidate asks the voters of both \
+    sets; that servers grant votes whatever their own configuration says; and where a server takes \
+    its configuration from, after a deletion, a snapshot or a restart";

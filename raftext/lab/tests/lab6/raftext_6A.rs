@@ -85,8 +85,8 @@ fn a_leader_without_a_majority_steps_down() {
 #[test]
 fn a_leader_with_a_bare_majority_stays() {
     const HINT: &str = "that check-quorum counts the leader itself and every reply of its term, \
-        even a rejection; that it looks back a whole election timeout; and that a new leader has \
-        that much time for its first replies";
+        even a rejection; that it looks back a whole election timeout; that a new leader has \
+        that much time for its first replies; and that a leader grants no pre-vote";
     lab("6A", "a bare majority is enough").points(1).servers(5).run(|cluster| {
         let delay = DelayRange::millis(5, 20);
         cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
