@@ -4,7 +4,7 @@
 //!  "raftd 1\n" │ mark │ owner │ snapshot │ Raft state │ change │ change │ ... │ zeros
 //! ```
 //!
-//! Each part between the version and the zeros is a [`frame`]. From the Raft state on, its number is the *generation*:
+//! Each part between the version and the zeros is a [`frame`](crate::frame). From the Raft state on, its number is the *generation*:
 //! the number of saves so far.
 //!
 //! - A save with a new snapshot writes a new file, syncs it, renames it, and syncs the folder. If the Raft has prepared
