@@ -38,7 +38,8 @@ impl Layout {
         let left = ((3 * base_x + y - base_y + 1) / 3, (3 * base_y + base_x - x + 1) / 3);
         let right = (2 * base_x - left.0, 2 * base_y - left.1);
         svg.shape(format!("M{x} {y}L{} {} {} {}Z", left.0, left.1, right.0, right.1), colour);
-        self.ends.push(head(tip));
+        // The corners of a slanted head reach further than its middle suggests.
+        self.ends.push(Area { size: (HEAD + 3, HEAD + 3), ..head(tip) });
 
         // Many arrows begin or end at the same caller, so signs are nearer to the other end.
         let tenths = if stroke == Stroke::Solid { 6 } else { 3 };
