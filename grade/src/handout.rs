@@ -190,6 +190,10 @@ fn check(root: &Path, folder: &Path) -> Result<()> {
 /// Checks that the pages which students read first show the report that they will see first.
 fn samples_are_current(folder: &Path, lab: &Lab, report: &str) -> Result<()> {
     let title = report.lines().next().unwrap_or_default();
+    // The samples of an earlier lab show that lab's own tests.
+    if !lab.parts.iter().any(|part| title.starts_with(&format!("part {part} "))) {
+        return Ok(());
+    }
     let in_book = |language| format!("book/{language}/src/{}", lab.page);
     for page in ["README.md".to_owned(), in_book("en"), in_book("zh")] {
         let text = fs::read_to_string(folder.join(&page)).unwrap_or_default();
