@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use labdisk::ServerId;
+use labrecord::Quorum;
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use rand::RngExt as _;
@@ -45,8 +46,11 @@ pub struct Split {
     pub cut_off: Option<ServerId>,
 }
 
-/// Injects random faults into a group. Each method blocks until the phase is over, so it needs a task of its own:
-/// see [`Phase::start`].
+/// The share of crashes after which the server restarts immediately, while messages to it are still under way.
+const IMMEDIATE_RESTARTS: f64 = 0.3;
+
+/// Injects random faults into a group. A method that repeats a fault blocks until the phase is over, so it needs a task
+/// of its own: see [`Phase::start`].
 #[derive(Clone)]
 pub struct Driver {
     group: Group,
@@ -64,7 +68,7 @@ impl Driver {
         Driver { group: group.clone(), phase: phase.clone(), target: Arc::new(target) }
     }
 
-    /// Repeats a fault. `begin` returns what ends it, or `None` if it cannot happen now.
+    /// Repeats a fault. `begin` returns what ends it, or `None` if there is nothing to end.
     pub fn repeat<End: FnOnce()>(
         &self,
         every: Every,
@@ -86,14 +90,15 @@ impl Driver {
         (self.target)().filter(|_| is_aimed).unwrap_or(anybody)
     }
 
-    /// Returns a partition that is aimed at the target with probability `aim`, and otherwise random.
-    pub fn split(&self, aim: f64, dice: &mut Rng) -> Split {
+    /// Returns a partition that is aimed at the target with probability `aim`, and otherwise random. If it is aimed,
+    /// the side of the target has at most `largest` servers, but at least the target.
+    pub fn split(&self, aim: f64, largest: usize, dice: &mut Rng) -> Split {
         let all = self.group.len();
         let mut sides: Vec<usize> = (0..all).map(|_| dice.random_range(0..2)).collect();
         let cut_off = if dice.random_bool(aim) { (self.target)() } else { None };
         if let Some(target) = cut_off {
             sides.fill(0);
-            let companions = dice.random_range(0..all.div_ceil(2));
+            let companions = dice.random_range(0..largest.max(1));
             let first = dice.random_range(0..all);
             for n in 0..companions {
                 sides[(first + n) % all] = 1;
@@ -103,10 +108,11 @@ impl Driver {
         Split { sides, cut_off }
     }
 
-    /// Keeps partitioning the group, and healing it.
+    /// Keeps partitioning the group, and healing it. An aimed partition leaves the target in a minority.
     pub fn partitions(&self, every: Every, aim: f64, dice: &mut Rng) {
+        let minority = self.group.len() - Quorum::of_all(self.group.len()).needed();
         self.repeat(every, dice, |dice| {
-            let Split { sides, .. } = self.split(aim, dice);
+            let Split { sides, .. } = self.split(aim, minority, dice);
             self.group.partition(|server| sides[server.0]);
             Some(|| self.group.heal())
         });
@@ -117,10 +123,15 @@ impl Driver {
         self.repeat(every, dice, |dice| {
             let victim = Some(self.victim(aim, dice)).filter(|victim| self.group.is_up(*victim))?;
             self.group.crash(victim);
-            Some(move || {
+            let restart = move || {
                 self.group.restart_if_down(victim);
                 self.group.connect(victim);
-            })
+            };
+            if dice.random_bool(IMMEDIATE_RESTARTS) {
+                restart();
+                return None;
+            }
+            Some(restart)
         });
     }
 }

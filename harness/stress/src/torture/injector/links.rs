@@ -21,9 +21,10 @@ fn involves(server: ServerId) -> impl Fn(ServerId, ServerId) -> bool {
 impl FaultInjector {
     pub(super) fn part(&self, every: Every, dice: &mut Rng) {
         let effects = &self.shared.effects;
+        let half = self.cluster.len().div_ceil(2);
         self.driver.repeat(every, dice, |dice| {
             let Split { sides, cut_off } =
-                self.driver.split(self.shared.environment.isolate_leader, dice);
+                self.driver.split(self.shared.environment.isolate_leader, half, dice);
             let aimed_at = effects.last_event();
             self.cluster.partition(|server| sides[server.0]);
             let since = effects.last_event();
