@@ -25,15 +25,20 @@ pub struct Leader {
     pub since: Duration,
 }
 
+// The tester calls these after many messages. Inlined, they are optimized with it, which this crate is not.
 impl Leaders {
     /// Records that a server leads a term. Returns `true` if it is the first that is seen to.
+    #[inline]
     pub fn record(&mut self, term: Term, server: ServerId, now: Duration) -> bool {
         let is_first = !self.0.contains_key(&term);
-        self.0.entry(term).or_insert(Leader { server, since: now });
+        if is_first {
+            self.0.insert(term, Leader { server, since: now });
+        }
         is_first
     }
 
     /// Returns the first leader of a term.
+    #[inline]
     pub fn of(&self, term: Term) -> Option<Leader> {
         self.0.get(&term).copied()
     }
@@ -44,6 +49,7 @@ impl Leaders {
     }
 
     /// Returns the first leader of a term, unless that is this server.
+    #[inline]
     pub fn rival(&self, term: Term, server: ServerId) -> Option<Leader> {
         self.of(term).filter(|first| first.server != server)
     }
