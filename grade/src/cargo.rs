@@ -54,7 +54,7 @@ impl Build {
 
     /// Builds the graded tests of a lab.
     pub fn tests_of(&self, lab: &Lab) -> Result<TestBinary> {
-        self.run_with_progress(self.command_for(lab))
+        self.run_for(lab, self.command_for(lab))
     }
 
     /// Like [`tests`](Self::tests), but [`OPTIMIZED`].
@@ -71,7 +71,16 @@ impl Build {
     pub(crate) fn tests_of_in(&self, lab: &Lab, target: &Path) -> Result<TestBinary> {
         let mut cargo = self.command_for(lab);
         cargo.env("CARGO_TARGET_DIR", target);
-        self.run_with_progress(cargo)
+        self.run_for(lab, cargo)
+    }
+
+    /// Like [`run_with_progress`](Self::run_with_progress), but names a lab that has a test binary of its own.
+    fn run_for(&self, lab: &Lab, cargo: Command) -> Result<TestBinary> {
+        if lab.shares_binary_with(&Labs::default().all()[0]) {
+            return self.run_with_progress(cargo);
+        }
+        let _phase = phase(&format!("building the tests of {}", lab.parts.join(", ")), None);
+        self.run(cargo)
     }
 
     pub(crate) fn run_with_progress(&self, cargo: Command) -> Result<TestBinary> {

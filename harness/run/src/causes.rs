@@ -25,6 +25,8 @@ pub(crate) struct Cause {
     report: Report,
     /// `true` if these tests have only exceeded budgets.
     is_cost: bool,
+    /// `true` if the seed made up the story of the first test.
+    is_generated: bool,
     /// The earliest part with such a failure.
     part: String,
     tests: usize,
@@ -38,6 +40,7 @@ impl Cause {
             // Each test of costs has its own advice, whatever pattern the messages have.
             rule: rule.filter(|_| !is_cost || record.earlier.is_some()),
             is_cost,
+            is_generated: record.environment.is_some(),
             signature: record.signature.clone()?,
             test: record.test.clone(),
             report: record.report.clone()?,
@@ -102,8 +105,10 @@ extern "C" fn print_summary() {
 /// Lists the causes, beginning with the one to start with. A single failure needs no summary.
 fn summary(causes: &mut [Cause]) -> String {
     let tests: usize = causes.iter().map(|cause| cause.tests).sum();
-    // Being correct comes before being cheap, and later parts build on earlier ones.
-    causes.sort_by_key(|cause| (cause.is_cost, cause.part.clone(), Reverse(cause.tests)));
+    // Being correct comes before being cheap, later parts build on earlier ones, and a script is easier to follow.
+    causes.sort_by_key(|cause| {
+        (cause.is_cost, cause.part.clone(), cause.is_generated, Reverse(cause.tests))
+    });
     let Some((first, others)) = causes.split_first().filter(|_| tests > 1) else {
         return String::new();
     };
@@ -141,6 +146,7 @@ mod tests {
         };
         let (signature, test, part) = (title.to_owned(), test.to_owned(), part.to_owned());
         Cause {
+            is_generated: test.starts_with("generated"),
             rule,
             signature,
             test,
@@ -169,6 +175,16 @@ mod tests {
   then       e: too many bytes
 ";
         assert_eq!(summary(&mut causes), expected);
+    }
+
+    #[test]
+    fn within_a_part_a_script_comes_before_a_generated_run() {
+        let generated = Cause { tests: 2, ..cause("3B", "generated_runs", "a lost entry", None) };
+        let scripts = ["3B", "3C"].map(|part| cause(part, part, "no agreement", None));
+        let mut causes = Vec::from_iter([generated].into_iter().chain(scripts));
+        summary(&mut causes);
+        let order: Vec<&str> = causes.iter().map(|cause| &*cause.test).collect();
+        assert_eq!(order, ["3B", "generated_runs", "3C"]);
     }
 
     #[test]

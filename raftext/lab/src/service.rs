@@ -117,7 +117,7 @@ impl Client {
         let life = cluster.life(leader)?;
         let Some(id) = cluster.start(leader, &command) else {
             // A server that crashes in `start` may have accepted the command.
-            // Its node is dead at once, before the cluster has learned of the crash.
+            // Its node is dead immediately, before the cluster has learned of the crash.
             let has_crashed = !life.node.is_alive() || !cluster.is_running(leader);
             while has_crashed && self.phase.sleep(TIMEOUT) {}
             return None;
