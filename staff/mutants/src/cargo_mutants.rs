@@ -4,16 +4,18 @@
 //! replaces each function's result, and so finds lines that no test checks. It would build the workspace for each edit;
 //! here all edits share one build, behind switches.
 //!
-//! A survivor needs a better test, or a line in SURVIVORS.md that says why no test can notice it.
+//! A survivor needs a better test, or a line in its lab's SURVIVORS.md that says why no test can notice it. A line that
+//! names only a file leaves that file out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use grade::cargo;
-use grade::labs::Labs;
+use grade::labs::{Lab, Labs};
 use grade::print::print;
 use serde::Deserialize;
 
@@ -37,24 +39,45 @@ pub(crate) fn run(options: &Options, package: &str, sources: &Sources) -> Result
     let list = ["mutants", "--list", "--json", "--diff", "--no-config", "-p", package];
     let list = cargo::run(&options.root, &list, &[]);
     let list = list.context("cargo-mutants is needed: cargo install --locked cargo-mutants")?;
-    let lab = sources.labs.all().iter().find(|lab| lab.crates.iter().any(|name| name == package));
-    let lab = lab.with_context(|| format!("no lab has a crate {package}"))?;
-    let edits = patches(serde_json::from_slice(&list)?, &lab.parts[0], &sources.labs)?;
+    let edits = patches(serde_json::from_slice(&list)?, &options.root, &sources.labs)?;
+    let survivors = survivors(&options.root, &sources.labs);
+    let explained = explained(&survivors);
     let is_chosen = |edit: &&Mutant| {
-        options.only.is_empty() || options.only.iter().any(|only| edit.what.contains(only))
+        let is_left_out = edit.what.split(':').next().is_some_and(|file| explained.contains(file));
+        let is_named = |only: &String| edit.what.contains(only);
+        !is_left_out && (options.only.is_empty() || options.only.iter().any(is_named))
     };
     let chosen: Vec<&Mutant> = edits.iter().filter(is_chosen).collect();
     ensure!(!chosen.is_empty(), "there are no edits with {}", options.only.join(", "));
     let outcomes = campaign::run(options, &chosen, sources, None, line)?;
-    let survivors = fs::read_to_string(options.root.join(&lab.mutants).join("SURVIVORS.md"));
-    let (text, good) = sums(&outcomes, &survivors.unwrap_or_default());
+    let (text, good) = sums(&outcomes, &explained);
     print(&format!("\n{text}"));
     Ok(good)
 }
 
-fn patches(list: Vec<Edit>, part: &str, labs: &Labs) -> Result<Vec<Mutant>> {
+/// Returns the lab whose tests are for a file: the first whose skeleton has its module, or else the first of its crate.
+fn lab_of<'a>(file: &str, root: &Path, labs: &'a Labs) -> Result<&'a Lab> {
+    let (package, path) = file.split_once("/src/").unwrap_or((file, ""));
+    let module = Path::new(path.split('/').next().unwrap_or(path)).with_extension("rs");
+    let mut of_crate = labs.all().iter().filter(|lab| lab.crates.iter().any(|it| it == package));
+    let has_module = |lab: &&Lab| {
+        lab.skeleton.get(package).is_some_and(|folder| root.join(folder).join(&module).exists())
+    };
+    let lab = of_crate.clone().find(has_module).or_else(|| of_crate.next());
+    lab.with_context(|| format!("no lab has a crate {package}"))
+}
+
+/// Returns the text of the SURVIVORS.md of all labs.
+fn survivors(root: &Path, labs: &Labs) -> String {
+    let homes: BTreeSet<&String> = labs.all().iter().map(|lab| &lab.mutants).collect();
+    let read = |home| fs::read_to_string(root.join(home).join("SURVIVORS.md")).ok();
+    homes.into_iter().filter_map(read).collect()
+}
+
+fn patches(list: Vec<Edit>, root: &Path, labs: &Labs) -> Result<Vec<Mutant>> {
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     let patch = |Edit { name, file, diff }| {
+        let part = &lab_of(&file, root, labs)?.parts[0];
         // Line and column change often, so equal names are numbered instead.
         let what = name.splitn(4, ':').nth(3).unwrap_or(&name).trim();
         let what = format!("{file}: {what}");
@@ -98,8 +121,7 @@ fn line(edit: &Mutant, outcome: &PatchResult) -> String {
 }
 
 /// Formats how many edits were caught, and the differences from SURVIVORS.md. Also returns whether there are none.
-fn sums(outcomes: &[(&Mutant, PatchResult)], survivors: &str) -> (String, bool) {
-    let explained = explained(survivors);
+fn sums(outcomes: &[(&Mutant, PatchResult)], explained: &BTreeSet<&str>) -> (String, bool) {
     let [mut caught, mut unviable, mut survive] = [0; 3];
     let mut text = String::new();
     for (edit, outcome) in outcomes {
@@ -132,6 +154,12 @@ fn sums(outcomes: &[(&Mutant, PatchResult)], survivors: &str) -> (String, bool) 
 mod tests {
     use super::*;
 
+    fn workspace() -> (std::path::PathBuf, Labs) {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let labs = Labs::read(&root).unwrap();
+        (root, labs)
+    }
+
     fn edit(line: u32) -> Edit {
         Edit {
             name: format!("raft/src/a.rs:{line}:9: replace < with == in f"),
@@ -143,7 +171,8 @@ mod tests {
 
     #[test]
     fn edits_become_patches() {
-        let patches = patches(vec![edit(1), edit(2)], "3A", &Labs::default()).unwrap();
+        let (root, labs) = workspace();
+        let patches = patches(vec![edit(1), edit(2)], &root, &labs).unwrap();
         let changed = patches[0].apply(|_| Some("a < b\nc < d\n")).unwrap();
         assert_eq!(changed["raft/src/a.rs"], "a < b\nc == d\n");
         let names: Vec<&str> = patches.iter().map(|patch| patch.what.as_str()).collect();
@@ -153,11 +182,23 @@ mod tests {
     }
 
     #[test]
+    fn an_edit_is_tested_by_the_lab_that_has_its_module() {
+        let (root, labs) = workspace();
+        let lab = |file| lab_of(file, &root, &labs).map(|lab| lab.name.as_str()).ok();
+        assert_eq!(["raft/src/raft.rs", "raft/src/log.rs"].map(lab), [Some("3"); 2]);
+        let extensions = ["raft/src/extensions.rs", "raft/src/extensions/reads.rs"];
+        assert_eq!(extensions.map(lab), [Some("6"); 2]);
+        assert_eq!(["kvraft/src/rsm/mod.rs", "grade/src/lib.rs"].map(lab), [Some("4"), None]);
+    }
+
+    #[test]
     fn every_survivor_names_a_function_that_exists() {
-        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        let survivors = fs::read_to_string(root.join(crate::HOME).join("SURVIVORS.md")).unwrap();
+        let (root, labs) = workspace();
+        let survivors = survivors(&root, &labs);
         let is_stale = |edit: &&str| {
-            let (file, change) = edit.split_once(": ").unwrap();
+            let Some((file, change)) = edit.split_once(": ") else {
+                return !root.join(edit).exists();
+            };
             // `replace < with == in Log::contains #2`, or `replace Raft::view -> Option<RaftView> with None`.
             let path = change.rsplit_once(" in ").map_or(change, |(_, path)| path);
             let path = path.split(" -> ").next().unwrap().split(" with ").next().unwrap();

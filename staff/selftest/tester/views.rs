@@ -142,3 +142,11 @@ fn a_wrong_view_is_not_held_against_a_right_server() {
         history.remarks()[0].starts_with("Raft::view() returns None, so these were not checked: ")
     );
 }
+
+#[test]
+fn servers_that_have_sent_nothing_are_not_said_to_hide_their_views() {
+    labsystem::lab("self", "a short life").run(|cluster| {
+        cluster.finish();
+        assert_eq!(*cluster.measures().notes.lock(), [""; 0]);
+    });
+}

@@ -287,8 +287,11 @@ impl Cluster {
         if !sim::active() || self.len() == 1 {
             return;
         }
-        let has_led = !self.checker().ask(|history| history.elections.leaders().is_empty());
-        if has_led && !self.purposes().knows(Purpose::Append) {
+        // Servers that never had a leader may have sent nothing, whatever their design.
+        if self.checker().ask(|history| history.elections.leaders().is_empty()) {
+            return;
+        }
+        if !self.purposes().knows(Purpose::Append) {
             self.not_checked(
                 "that followers do not campaign: leaders called no other method than candidates do",
             );
