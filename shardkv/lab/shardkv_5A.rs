@@ -197,8 +197,8 @@ fn expect_quick_reads(
             let failure = Failure::liveness("shards that do not move are served slowly")
                 .expected(format!("{count} gets take at most {limit:?}, if their groups are up and their shards stay"))
                 .observed(format!("the get of {shard} ended {:.1?} after the first one began", began.elapsed()))
-                .hint("what a get waits for, and that the clerk pauses only when it has tried all \
-                     servers of the group");
+                .hint("what a get waits for, that the clerk remembers each group's leader, and that it \
+                     pauses only when it has tried all servers of the group");
             world.fail(failure);
         }
     }

@@ -9,7 +9,7 @@ use crate::group::Groups;
 /// Reads and changes the configuration. It is a library, not a server: whatever must outlive a
 /// controller belongs in the configuration store, under keys of your choice.
 pub struct Controller {
-    /// The configuration store, which is empty at first. It runs one operation at a time.
+    /// The configuration store, which is empty at first. Only one task at a time may call it.
     store: Arc<dyn KvClerk>,
     groups: Groups,
 }
@@ -40,8 +40,8 @@ impl Controller {
     ///
     /// Part 5B: this controller may fail at any moment, so first record what it is about to do.
     ///
-    /// Part 5C: if another controller was first to take that number, this must have no effect. If
-    /// another controller completes this change, this must return, and do no harm.
+    /// Part 5C: if another controller was first to take that number, `new` must have no effect.
+    /// If another controller completes this change, this must return, and do no harm.
     pub fn change_config_to(&self, new: &Config) {
         let _ = (new, &self.groups);
         todo!("Part 5A: move the shards, and publish the new configuration")

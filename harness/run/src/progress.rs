@@ -92,7 +92,13 @@ impl Drop for Progress {
 
 /// Returns the number of tests that this process will run. libtest does not tell them, but lists them on request.
 fn selected_tests() -> u64 {
-    let list = |program| Command::new(program).arg("--list").args(env::args_os().skip(1)).output();
+    let runs_ignored = env::args_os().any(|it| it == "--ignored" || it == "--include-ignored");
+    let ignored = if runs_ignored { 0 } else { listed_tests(&["--list", "--ignored"]) };
+    listed_tests(&["--list"]).saturating_sub(ignored)
+}
+
+fn listed_tests(options: &[&str]) -> u64 {
+    let list = |program| Command::new(program).args(options).args(env::args_os().skip(1)).output();
     let listed = env::current_exe().and_then(list).map(|output| output.stdout).unwrap_or_default();
     // The tests in `real` and `from_real` are usually skipped before they get here.
     let counts = |line: &&str| line.ends_with(": test") && !line.contains("real::");

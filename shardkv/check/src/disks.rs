@@ -16,6 +16,10 @@ const WRITES_PER_LIMIT: usize = 2;
 /// How many times the limit is written at most, to get one snapshot. Part 4D allows a log of eight.
 const MOST_LIMITS: usize = 10;
 
+/// How long idle servers get for a snapshot. A design may look at the size of its log only now and
+/// then; part 4D allows it a second.
+const IDLE: Duration = Duration::from_secs(2);
+
 /// How often a check of the disks is made before it fails, a second apart. A controller may leave
 /// its deletes to a task of their own.
 const ATTEMPTS: usize = 3;
@@ -34,6 +38,7 @@ impl Sharded {
         let counts =
             || -> Vec<u64> { cluster.persisters().iter().map(|disk| disk.snapshots()).collect() };
         let before = counts();
+        let have_saved = || counts().iter().zip(&before).all(|(now, before)| now > before);
 
         let mut dice = self.world.dice(&format!("ballast at {:?}", sim::elapsed()));
         for _ in 0..WRITES_PER_LIMIT * MOST_LIMITS {
@@ -43,11 +48,15 @@ impl Sharded {
                 service.put(clerk, key, &ballast);
                 service.get(clerk, key);
             });
-            if counts().iter().zip(&before).all(|(now, before)| now > before) {
+            if have_saved() {
                 return true;
             }
         }
-        false
+        let deadline = sim::elapsed() + IDLE;
+        while !have_saved() && sim::elapsed() < deadline {
+            self.world.sleep(IDLE / 20);
+        }
+        have_saved()
     }
 
     /// Checks that no group of the configuration keeps a shard that it has given away. All changes

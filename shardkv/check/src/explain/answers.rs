@@ -224,7 +224,7 @@ pub(crate) fn no_snapshot(group: GroupId, limits: usize) -> Failure {
     Failure::budget("a group takes no snapshots")
         .expected("every server takes a snapshot when its Raft state approaches max_raft_state")
         .observed(format!(
-            "after puts of {limits} times that size, a server of {group} had saved none"
+            "after puts of {limits} times that size, and a pause, a server of {group} had saved none"
         ))
         .hint("that max_raft_state is passed on to rsm, and that part 4C passes")
 }
