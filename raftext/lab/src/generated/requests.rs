@@ -19,7 +19,25 @@ pub(super) fn make_any(cluster: &ExtCluster, leader: ServerId, part: Part, dice:
         1 if part >= Part::Reads => cluster.begin_read(anybody),
         2 if part >= Part::Reads => cluster.begin_read(leader),
         3..7 if part >= Part::Membership => change_any(cluster, leader, dice),
+        7 if part == Part::Membership => transfer_and_remove(cluster, leader, anybody, dice),
         _ => _ = cluster.propose(leader),
+    }
+}
+
+/// Asks a leader for a transfer to a server and for its removal, in either order, so that one
+/// request finds the other in progress.
+fn transfer_and_remove(cluster: &ExtCluster, leader: ServerId, server: ServerId, dice: &mut Rng) {
+    let voters = cluster.configuration().voters;
+    let others: Vec<ServerId> = voters.into_iter().filter(|voter| *voter != server).collect();
+    let transfers_first = dice.random_bool(0.5);
+    if transfers_first {
+        cluster.transfer(leader, server);
+    }
+    if !others.is_empty() {
+        cluster.change_voters(leader, &others);
+    }
+    if !transfers_first {
+        cluster.transfer(leader, server);
     }
 }
 

@@ -130,7 +130,7 @@ fn a_connected_majority_makes_progress() {
 /// timer, is no sign of a leader, and is no promise to refuse others (9.6).
 #[test]
 fn a_server_that_cannot_win_delays_no_election() {
-    lab("6A", "pre-votes change nothing").points(2).servers(5).run(|cluster| {
+    lab("6A", "pre-votes change nothing").points(1).servers(5).run(|cluster| {
         let old = cluster.expect_calm();
         let [asker, best, third, fourth] = [1, 2, 3, 4].map(|steps| cluster.after(old, steps));
         // Of the three servers that can elect a leader, only one can win.
@@ -142,6 +142,28 @@ fn a_server_that_cannot_win_delays_no_election() {
         let _impatient = cluster.set_clocks(&[(asker, 12.0)]);
         let situation = format!("{asker}, whose clock runs fast, reaches only {best}");
         cluster.expect_progress(&situation, ASKING_CHANGES_NOTHING);
+    });
+}
+
+/// A server whose log is too short to win gets no pre-vote, even if there is no leader (9.6).
+#[test]
+fn a_short_log_gets_no_pre_vote() {
+    const HINT: &str = "that a pre-vote is granted only if the asker's log is at least as \
+        up-to-date as the voter's";
+    lab("6A", "pre-votes and logs").points(1).run(|cluster| {
+        let leader = cluster.expect_calm();
+        let [behind, ahead] = [1, 2].map(|steps| cluster.after(leader, steps));
+        cluster.disconnect(behind);
+        cluster.expect_agreement_of(2);
+        cluster.crash(leader);
+        let mute = cluster.lose_requests_of(&[ahead]);
+        cluster.sleep(HEARTBEAT);
+        let term = cluster.term_of(ahead);
+        cluster.connect(behind);
+        cluster.sleep(4 * TIMEOUT);
+        cluster.expect_no_term_after(term, &[behind], HINT);
+        drop(mute);
+        cluster.expect_progress("two of three servers are connected", ELECTION_WITH_PRE_VOTE);
     });
 }
 
