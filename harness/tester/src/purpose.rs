@@ -1,5 +1,6 @@
 //! What each RPC method is for, inferred from who first calls it. Students choose the names, so these prove nothing.
 
+use labrecord::model::Extension;
 use labrpc::{NetEvent, NetEventKind};
 use labrt::sim;
 use labrt::time::Duration;
@@ -123,11 +124,13 @@ impl Cluster {
         let snapshots = sim::observe(|| self.persister(sender).snapshots());
         let sender_has_snapshot = snapshots != Some(0);
         let call = FirstCall { method: event.method, sender, sender_has_snapshot, when: event.at };
-        if self.observe_state(sender).is_some_and(|(_, leads)| leads) {
+        let state = self.observe_state(sender);
+        // Before the very first call, only a sole voter can lead.
+        let may_lead_alone = state.is_none() && self.allows(Extension::Membership);
+        if state.is_some_and(|(_, leads)| leads) {
             self.purposes().saw_leader(sender);
-        } else if !self.purposes().known.is_empty() {
-            // Its lock may be held, or it may show its new role a moment after it acts on it. (No server
-            // can lead before the very first call.)
+        } else if may_lead_alone || !self.purposes().known.is_empty() {
+            // Its lock may be held, or it may show its new role a moment after it acts on it.
             return self.purposes().pending.push(call);
         }
         self.decide_purpose(call);
