@@ -9,6 +9,7 @@ use labrt::rand::Rng;
 use labrt::time::Instant;
 use labrt::{sim, thread};
 use labrun::Test;
+use labstress::generated::{Load, OtherService};
 use labtester::KvCluster;
 use labtester::kv::Workload;
 use labworld::text::at;
@@ -167,7 +168,7 @@ fn restart_submit() {
 /// Snapshots keep the log short, and a server restarts from its snapshot (Raft 7).
 #[test]
 fn snapshot() {
-    lab_4c("snapshots, and a restart").points(3).run(|world| {
+    lab_4c("snapshots, and a restart").points(2).run(|world| {
         let counters = Counters::start(world, THREE.snapshots());
         // Enough for a log of more than twice the limit, however small its entries are.
         for _ in 0..600 {
@@ -178,6 +179,26 @@ fn snapshot() {
         expect_state_at_most(&counters, 2 * LIMIT);
         counters.restart_all();
         counters.expect_agreement();
+    });
+}
+
+/// A log that has grown far beyond its limit becomes short again (Raft 7).
+#[test]
+fn snapshots_resume_after_a_burst() {
+    lab_4c("a burst of operations").points(1).run(|world| {
+        let counters = Counters::start(world, THREE.snapshots());
+        // These are all in the log before the first is committed.
+        let leader = counters.expect_settled_leader();
+        counters.disconnect(leader);
+        counters.submit_many(leader, 600);
+        world.sleep(Duration::from_millis(10));
+        counters.connect(leader);
+        for _ in 0..600 {
+            counters.increment();
+        }
+        counters.expect_agreement();
+        world.sleep(Duration::from_secs(1));
+        expect_state_at_most(&counters, 2 * LIMIT);
     });
 }
 
@@ -280,10 +301,56 @@ fn a_call_gets_no_other_operations_output() {
 /// error, whatever happens to servers and messages (Raft 5, 7, 8).
 #[test]
 fn generated_runs() {
-    lab_4c("generated runs").points(4).runs_per_seed(4).virtual_time_only().run(|world| {
+    lab_4c("generated runs").points(2).runs_per_seed(4).virtual_time_only().run(|world| {
         let counters = Counters::start(world, generated::shape(world));
         generated::run(&counters, &mut Callers(counters.clone()));
     });
+}
+
+/// The same holds if leaders are short-lived, servers return from far behind and then lead, and tasks
+/// are stopped while Raft goes on (Raft 5.4, 7, 8).
+#[test]
+fn generated_scenes() {
+    let lab = lab_4c("generated runs with aimed faults").points(2).runs_per_seed(30);
+    lab.time_limit(Duration::from_mins(10)).virtual_time_only().run(|world| {
+        let run = OtherService::draw("rsm/src");
+        let shape = Shape { max_raft_state: run.max_raft_state(), ..Shape::of(run.servers()) };
+        let counters = Counters::start(world, shape);
+        run.play(&counters, Calls { counters: counters.clone(), open: Vec::new(), last: 0 });
+    });
+}
+
+/// Calls on the servers that a scene chooses.
+struct Calls {
+    counters: Counters,
+    /// The calls that may still wait.
+    open: Vec<Submit>,
+    /// The position of the first of those that were given last.
+    last: usize,
+}
+
+impl Load for Calls {
+    fn give(&mut self, server: ServerId, count: u64, _: &mut Rng) {
+        self.last = self.open.len();
+        self.open.extend((0..count).map(|_| self.counters.submit(server)));
+    }
+
+    fn wait(&mut self, patience: Duration) {
+        let deadline = Instant::now() + patience;
+        for submit in &self.open[self.last..] {
+            submit.ends_by(deadline);
+        }
+    }
+
+    fn expect_progress(&mut self, servers: &[ServerId], _: &mut Rng) {
+        self.counters.expect_agreement();
+        // A call on an isolated leader may wait.
+        if servers.len() == self.counters.len() {
+            let when = "once the faults are over";
+            self.counters.expect_returns(&self.open, PATIENCE, when, AFTER_STEPPING_DOWN);
+            (self.open, self.last) = (Vec::new(), 0);
+        }
+    }
 }
 
 /// Callers that submit to any server, and wait only briefly before they submit again.

@@ -84,7 +84,7 @@ fn snapshot_size() {
 }
 
 /// Snapshots are taken when the Raft state nears its limit: not much later, and not all the time. They delay no
-/// operation (Raft 7).
+/// operation, and resume after one that exceeds the limit by itself (Raft 7).
 #[test]
 fn snapshots_are_taken_near_the_limit() {
     const ROUNDS: u64 = 100;
@@ -100,6 +100,11 @@ fn snapshots_are_taken_near_the_limit() {
             ROUNDS * 2,
             "even one for every two operations is more than the limit of the Raft state requires",
         );
+
+        kv.allow_long_logs();
+        kv.client().put("x", &".".repeat(10 * LIMIT));
+        overwrite_one_key(kv, ROUNDS);
+        kv.expect_short_logs_at_rest();
     });
 }
 

@@ -14,6 +14,7 @@ mod background;
 mod clients;
 mod commands;
 mod ending;
+mod other_service;
 mod scenes;
 mod setting;
 mod stage;
@@ -26,9 +27,11 @@ use labtester::{Cluster, KvCluster, topic};
 pub use self::background::Background;
 use self::clients::Clients;
 use self::commands::Commands;
+pub use self::other_service::OtherService;
 use self::setting::Setting;
 pub use self::setting::{Part, pick};
-use self::stage::{Load, Stage};
+pub use self::stage::Load;
+use self::stage::Stage;
 use crate::torture::injector::FaultInjector;
 
 /// The limit on the virtual time of a run, some minutes of which may be idle.

@@ -16,7 +16,7 @@ use crate::torture::injector::FaultInjector;
 pub(super) const TIMEOUT: Duration = Duration::from_millis(1300);
 
 /// The work that a run gives the servers: commands in Lab 3, operations of clients in Lab 4.
-pub(super) trait Load {
+pub trait Load {
     /// Gives a server this many commands, and does not wait for them.
     fn give(&mut self, server: ServerId, count: u64, dice: &mut Rng);
 

@@ -67,7 +67,8 @@ impl FaultInjector {
                 let _ = bell.send(());
             }
         });
-        sim::at_gaps_and_wakeups("raft/src", move |gap| stops.reach(gap)); // also matches kvraft/src
+        let folder = self.shared.environment.gaps_in.unwrap_or("raft/src"); // also matches kvraft/src
+        sim::at_gaps_and_wakeups(folder, move |gap| stops.reach(gap));
     }
 }
 

@@ -1,0 +1,38 @@
+//! The generated runs of Lab 4, for a service of another lab.
+
+use labrt::rand::seed;
+use labtester::Cluster;
+
+use super::setting::{Part, Payload, Setting};
+use super::{Load, play};
+
+/// A generated run for any service on Raft. The caller starts a cluster of the size that the seed has chosen, and
+/// supplies the operations.
+pub struct OtherService(Setting);
+
+impl OtherService {
+    /// Draws the setting of the present run. Tasks are stopped in source files whose path contains `folder`.
+    pub fn draw(folder: &'static str) -> OtherService {
+        let mut setting = Setting::draw(seed(), Part::CompactService);
+        setting.environment.gaps_in = Some(folder);
+        if !matches!(setting.payload, Payload::Many(_)) {
+            setting.payload = Payload::Plain;
+        }
+        OtherService(setting)
+    }
+
+    /// Returns the number of servers.
+    pub fn servers(&self) -> usize {
+        self.0.environment.servers
+    }
+
+    /// Returns the limit of the saved Raft state, in bytes.
+    pub fn max_raft_state(&self) -> Option<usize> {
+        self.0.environment.max_raft_state
+    }
+
+    /// Plays the run.
+    pub fn play(self, cluster: &Cluster, load: impl Load + 'static) {
+        play(cluster, self.0, Box::new(load));
+    }
+}
