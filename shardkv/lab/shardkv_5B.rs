@@ -104,7 +104,7 @@ fn killed_at_every_call() {
         let service = Sharded::start(world, &SOLUTION, Setting::RELIABLE);
         let mut dice = world.dice("successors");
         at_every_call(&service, Meanwhile::OldRequests, |change| {
-            change.kill_and_recover(dice.random_bool(0.3).then(|| dice.random_range(1..12)));
+            change.kill_and_recover(dice.random_bool(0.3).then(|| dice.random_range(1..12)), None);
         });
         service.finish();
     });

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use kvapi::{KvClerk, Version, Versioned};
 use kvcheck::KvClient;
+use labrpc::Conditions;
 use labrt::rand::Rng;
-use labrt::sim;
+use labrt::{sim, time};
 use labworld::client::PATIENCE;
 use labworld::{Begun, World};
 use rand::RngExt;
@@ -83,6 +84,11 @@ impl Request {
         wait_until(Duration::from_millis(millis), || self.has_ended());
     }
 
+    /// Lets the clerk of a [stalled write](Sharded::begin_stalled_write) continue.
+    pub fn resume(&self) {
+        self.service.wire.resume(self.task.client().node());
+    }
+
     /// Waits for the end of the operations. From now on, each may take [`PATIENCE`].
     pub fn expect_end(self) {
         let Sharded { world, journal, .. } = &self.service;
@@ -144,6 +150,31 @@ impl Sharded {
     /// Begins a [`write`](Self::write).
     pub fn begin_write(&self, clerk: &KvClient, shard: Shard) -> Request {
         self.begin(clerk, move |service, clerk| service.write(clerk, shard))
+    }
+
+    /// Begins a write on a new clerk. The reply to its first attempt is lost, and the clerk is
+    /// paused before it can notice, until [`Request::resume`]. The shard must be served.
+    pub fn begin_stalled_write(&self, shard: Shard) -> Request {
+        let OldClerk { clerk, config } = self.old_clerk(shard);
+        let set_replies = |conditions| {
+            for server in Sharded::servers_of(config.owner(shard)) {
+                self.world.network().set_link_conditions(
+                    &server,
+                    clerk.client().name(),
+                    conditions,
+                );
+            }
+        };
+        set_replies(Some(Conditions { reply_loss: 1.0, ..Conditions::reliable() }));
+        self.wire.pause_after_next_request(clerk.client().node());
+        let write = self.begin(&clerk, move |service, clerk| {
+            // The story visits the node to start this task, and must not be paused with it.
+            time::sleep(Duration::from_millis(1));
+            service.write(clerk, shard);
+        });
+        write.give_a_chance();
+        set_replies(None);
+        write
     }
 
     /// Writes a new value to a key of this shard, and reads the key.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use labdisk::harness::Disk as _;
 use labrt::sim;
+use labworld::ServerId;
 use shardapi::{GroupId, Shard};
 
 use crate::clerks::random_text;
@@ -23,6 +24,9 @@ const IDLE: Duration = Duration::from_secs(2);
 /// How often a check of the disks is made before it fails, a second apart. A controller may leave
 /// its deletes to a task of their own.
 const ATTEMPTS: usize = 3;
+
+/// The same, if only some servers have the keys: they may be followers that lag behind.
+const ATTEMPTS_FOR_SOME: usize = 8;
 
 impl Sharded {
     /// Writes to a group until each of its servers has saved a new snapshot, and returns whether
@@ -83,28 +87,35 @@ impl Sharded {
         if given_away.is_empty() {
             return;
         }
-        for attempt in 1..=ATTEMPTS {
+        for attempt in 1.. {
             if !self.force_snapshot(group) {
                 return;
             }
-            let Some(&shard) = given_away.iter().find(|&&shard| self.all_keep(group, shard)) else {
+            let kept = given_away.iter().map(|&shard| (shard, self.keepers(group, shard)));
+            let Some((shard, keepers)) = kept.max_by_key(|(_, keepers)| keepers.len()) else {
                 return;
             };
-            if attempt == ATTEMPTS {
+            let is_everywhere = keepers.len() == self.group(group).len();
+            if keepers.is_empty() {
+                return;
+            }
+            if attempt >= if is_everywhere { ATTEMPTS } else { ATTEMPTS_FOR_SOME } {
                 let key = &self.keys.of(shard).tracer;
-                let failure = explain::not_deleted(&self.journal.lock(), group, key);
+                let some = (!is_everywhere).then_some(&*keepers);
+                let failure = explain::not_deleted(&self.journal.lock(), group, key, some);
                 self.world.fail(failure);
             }
             self.world.sleep(Duration::from_secs(1));
         }
     }
 
-    /// Returns `true` if the snapshots of all servers of a group contain a shard's tracer. One alone
-    /// may be that of a follower that lags behind.
-    fn all_keep(&self, group: GroupId, shard: Shard) -> bool {
-        let tracer = &self.keys.of(shard).tracer_value;
-        let disks = self.group(group).persisters();
-        disks.iter().all(|disk| String::from_utf8_lossy(&disk.read_snapshot()).contains(tracer))
+    /// Returns the names of the servers of a group whose snapshots contain a shard's tracer.
+    fn keepers(&self, group: GroupId, shard: Shard) -> Vec<String> {
+        let (tracer, cluster) = (&self.keys.of(shard).tracer_value, self.group(group));
+        let keeps = |server: &ServerId| {
+            String::from_utf8_lossy(&cluster.persister(*server).read_snapshot()).contains(tracer)
+        };
+        cluster.servers().filter(keeps).map(|server| cluster.name_of(server).to_owned()).collect()
     }
 
     /// Makes a group take new snapshots, and returns the size of the smallest one, in bytes.

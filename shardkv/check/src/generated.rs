@@ -39,7 +39,11 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
         max_raft_state: [None, Some(500), Some(1000), Some(4000)][dice.random_range(0..4)],
         ..network
     };
-    let service = Sharded::start(world, solution, setting);
+    let service = Sharded::without_keys(world, solution, setting);
+    if dice.random_bool(0.3) {
+        service.join(GROUPS[1]);
+    }
+    service.fill();
     let writers = service.start_writers(SHARDS);
 
     let mut story = Story { service, dice, fate, old_clerks: Vec::new(), superseded: Vec::new() };
@@ -75,6 +79,9 @@ impl Story {
             self.old_clerks.push(self.service.old_clerk(step.shard));
         }
 
+        let stalled =
+            self.dice.random_bool(0.5).then(|| self.service.begin_stalled_write(step.shard));
+
         // About three calls for each shard, and some to read, record, publish and find leaders.
         let call = self.dice.random_range(1..=3 * moves.len() + 7);
         let mut change = Interrupted::at_call(&self.service, &new, call);
@@ -88,7 +95,48 @@ impl Story {
         if self.dice.random_bool(0.3) {
             change.expect_others_served();
         }
-        self.end(change, &old);
+        if self.fate == Fate::Superseded {
+            self.exchange_sleepers();
+        }
+        if self.dice.random_bool(0.25) {
+            self.end_without_a_follower(change, &old, victim);
+        } else {
+            let away = Some(victim).filter(|_| self.dice.random_bool(0.15));
+            self.end(change, &old, away);
+        }
+        if let Some(write) = stalled {
+            write.resume();
+            write.expect_end();
+        }
+    }
+
+    /// In the middle of a change, wakes some controllers of earlier ones, and perhaps lets another fall
+    /// asleep in `recover`.
+    fn exchange_sleepers(&mut self) {
+        for sleeper in std::mem::take(&mut self.superseded) {
+            if self.dice.random() {
+                sleeper.expect_return();
+            } else {
+                self.superseded.push(sleeper);
+            }
+        }
+        if self.dice.random_bool(0.6) {
+            // What it has read in its first calls decides what it does.
+            let most = if self.dice.random() { 2 } else { 12 };
+            let call = Some(self.dice.random_range(1..=most));
+            let sleeper = self.service.begin_recovery(&self.service.new_controller(), call);
+            sleeper.await_pause();
+            self.superseded.push(sleeper);
+        }
+    }
+
+    /// Ends a change while a follower is away, which then gets the rest of it in a snapshot.
+    fn end_without_a_follower(&mut self, change: Interrupted, old: &Config, group: GroupId) {
+        self.service.disconnect_follower(group);
+        self.end(change, old, None);
+        self.service.force_snapshot(group);
+        self.service.heal(group);
+        self.service.expect_moved_data_deleted();
     }
 
     /// Returns a next configuration that moves at least one shard, and starts the groups in it.
@@ -137,13 +185,14 @@ impl Story {
         }
     }
 
-    fn end(&mut self, change: Interrupted, old: &Config) {
+    /// Ends a change. If its controller is killed, the group `away` is down for a while.
+    fn end(&mut self, change: Interrupted, old: &Config, away: Option<GroupId>) {
         match self.fate {
             Fate::Resumed => change.resume(),
             Fate::Killed => {
                 let second_pause =
                     self.dice.random_bool(0.4).then(|| self.dice.random_range(1..12));
-                change.kill_and_recover(second_pause);
+                change.kill_and_recover(second_pause, away);
             }
             Fate::Superseded => {
                 // If the change is published, the rival is not used, and its number is out of date.
@@ -175,6 +224,10 @@ impl Story {
             let position = self.dice.random_range(0..self.superseded.len());
             self.superseded.remove(position).expect_return();
             self.service.query();
+        }
+
+        if self.dice.random_bool(0.15) {
+            self.service.change_to(&self.service.with_moved(&[], GroupId::FIRST));
         }
 
         // A clerk asks for a shard where it used to be.

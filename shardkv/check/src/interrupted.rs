@@ -1,13 +1,18 @@
 //! A change whose controller is paused after one of its calls, and what must hold meanwhile.
 
+use std::time::Duration;
+
 use shardapi::{Config, ConfigNum, GroupId, Move, Shard};
 
 use crate::clerks::{OldClerk, Request};
 use crate::operator::Job;
-use crate::service::Sharded;
+use crate::service::{Sharded, wait_until};
 
 /// More calls than any controller needs to move two shards on a reliable network.
 const MOST_CALLS: usize = 60;
+
+/// Longer than a controller that gives up is likely to wait for a group.
+const OUTAGE: Duration = Duration::from_secs(35);
 
 /// A change that has stopped in the middle, or was complete before it could.
 #[must_use = "the change must be ended"]
@@ -89,8 +94,9 @@ impl Interrupted {
     }
 
     /// Kills the controller, and lets a new one take over. If `second_pause` is given, the first
-    /// successor is killed as well, after that many calls.
-    pub fn kill_and_recover(mut self, second_pause: Option<usize>) {
+    /// successor is killed as well, after that many calls. The group `away` is down for the first
+    /// part of the recovery.
+    pub fn kill_and_recover(mut self, second_pause: Option<usize>, away: Option<GroupId>) {
         let job = self.take_job();
         let has_begun = job.has_called_a_group();
         job.kill();
@@ -100,7 +106,7 @@ impl Interrupted {
             successor.await_pause();
             successor.kill();
         }
-        self.service.take_over(&self.new, has_begun);
+        self.service.take_over_despite(away, &self.new, has_begun);
         self.expect_waiting_served();
     }
 
@@ -128,11 +134,25 @@ impl Sharded {
     /// Starts a new controller, which must get a configuration with the number of `proposal`
     /// published. `has_begun` is `true` if its predecessor had called a group for that number.
     pub fn take_over(&self, proposal: &Config, has_begun: bool) {
+        self.take_over_despite(None, proposal, has_begun);
+    }
+
+    fn take_over_despite(&self, away: Option<GroupId>, proposal: &Config, has_begun: bool) {
         let successor = self.new_controller();
-        self.begin_recovery(&successor, None).expect_return();
+        if let Some(group) = away {
+            self.stop(group);
+        }
+        let recovery = self.begin_recovery(&successor, None);
+        let mut when =
+            "recover() has returned, and an earlier controller had called a group".to_owned();
+        if let Some(group) = away {
+            wait_until(OUTAGE, || recovery.has_returned());
+            self.restart(group);
+            when = format!("{when}; {group} was down when recover() began");
+        }
+        recovery.expect_return();
         if has_begun {
-            let when = "recover() has returned, and an earlier controller had called a group";
-            self.expect_published(proposal.num, when);
+            self.expect_published(proposal.num, &when);
         } else if self.query_of(&successor).num < proposal.num {
             // The predecessor's record may still be in flight, and win.
             self.begin_change(&successor, proposal, None).expect_return();

@@ -119,10 +119,20 @@ impl Sharded {
     /// Starts the store and the first group, stores the first configuration, and writes some keys
     /// of every shard.
     pub fn start(world: &World, solution: &'static Solution, setting: Setting) -> Sharded {
+        let service = Sharded::without_keys(world, solution, setting);
+        service.fill();
+        service
+    }
+
+    /// Like [`start`](Self::start), but all shards are empty.
+    pub(crate) fn without_keys(
+        world: &World,
+        solution: &'static Solution,
+        setting: Setting,
+    ) -> Sharded {
         let service = Sharded::without_groups(world, solution, setting);
         service.start_group(GroupId::FIRST);
         service.init_config(&Config::first(Sharded::servers_of(GroupId::FIRST)));
-        service.fill();
         service
     }
 
@@ -258,13 +268,21 @@ impl Sharded {
         leader
     }
 
-    /// Ends the faults of a group's leader.
+    /// Cuts a follower of a group off from all servers and clients, until [`heal`](Self::heal).
+    pub fn disconnect_follower(&self, group: GroupId) {
+        let cluster = self.group(group);
+        cluster.disconnect(cluster.after(self.leader_of(group), 1));
+    }
+
+    /// Ends the faults of a group's servers.
     pub fn heal(&self, group: GroupId) {
         let cluster = self.group(group);
         cluster.heal();
         for server in cluster.servers() {
             if !cluster.is_up(server) {
                 cluster.restart(server);
+            }
+            if !cluster.is_connected(server) {
                 cluster.connect(server);
             }
         }

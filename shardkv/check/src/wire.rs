@@ -17,6 +17,8 @@ use crate::journal::{Contact, EventKind, Journal};
 pub(crate) struct Wire {
     journal: Arc<Mutex<Journal>>,
     controllers: Mutex<BTreeMap<String, Watched>>,
+    /// The clerks that are paused when they have sent their next request to a group.
+    drowsy_clerks: Mutex<BTreeMap<String, Node>>,
     /// Every request of a controller to a group so far, each once.
     old_requests: Mutex<Vec<OldRequest>>,
     /// Notified whenever a controller calls a group.
@@ -50,6 +52,7 @@ impl Wire {
         Wire {
             journal,
             controllers: Mutex::default(),
+            drowsy_clerks: Mutex::default(),
             old_requests: Mutex::default(),
             step: Condvar::new(),
             step_lock: labrt::sync::Mutex::new(()),
@@ -61,6 +64,17 @@ impl Wire {
     pub(crate) fn watch(&self, node: &Node, num: ConfigNum, pause_at: Option<usize>) {
         let watched = Watched { node: node.clone(), num, calls: 0, pause_at };
         self.controllers.lock().insert(node.name().to_string(), watched);
+    }
+
+    /// Pauses a clerk's node when it has sent its next request to a group.
+    pub(crate) fn pause_after_next_request(&self, node: &Node) {
+        self.drowsy_clerks.lock().insert(node.name().to_string(), node.clone());
+    }
+
+    /// Resumes such a clerk, or keeps it from being paused.
+    pub(crate) fn resume(&self, node: &Node) {
+        self.drowsy_clerks.lock().remove(&*node.name());
+        node.resume();
     }
 
     /// Returns `true` if a controller has reached the call after which it is paused.
@@ -106,6 +120,10 @@ impl Wire {
         self.journal.lock().contacts.entry(client.to_owned()).or_default().push(contact);
         if message.kind == MessageKind::Request {
             self.count_if_of_controller(message, group);
+            let drowsy = group.and_then(|_| self.drowsy_clerks.lock().remove(client));
+            if let Some(node) = drowsy {
+                node.pause();
+            }
         }
         Decision::Default
     }

@@ -188,8 +188,14 @@ pub(crate) fn answered_in_outage(journal: &Journal, client: &str, shard: Shard) 
         .hint("what the clerk does when a group stays silent, and that a change moves the shards")
 }
 
-/// Reports a key that a group still has after its shard has moved away.
-pub(crate) fn not_deleted(journal: &Journal, group: GroupId, key: &str) -> Failure {
+/// Reports a key that a group still has after its shard has moved away. `some` names the servers
+/// that have it, unless all do.
+pub(crate) fn not_deleted(
+    journal: &Journal,
+    group: GroupId,
+    key: &str,
+    some: Option<&[String]>,
+) -> Failure {
     let journeys = journal.journeys(Shard::of(key));
     let left =
         journeys.iter().rfind(|journey| journey.step.from == group).expect("it was given away");
@@ -204,11 +210,17 @@ pub(crate) fn not_deleted(journal: &Journal, group: GroupId, key: &str) -> Failu
     if background.has(EventKind::Resent) {
         hint += "; and that an old install cannot bring the keys back";
     }
+    let mut servers = format!("all servers of {group}");
+    if let Some(some) = some {
+        servers = some.join(" and ");
+        "that restore replaces the whole state, and that only applied operations change it"
+            .clone_into(&mut hint);
+    }
     Failure::budget("a shard that has moved away is not deleted")
         .expected("once a change is complete, the old owner's snapshots no longer have the shard's keys")
         .observed(format!(
-            "{key:?} is in {}, which moved from {group} to {} for {}, from {} s on. The snapshots that all \
-             servers of {group} took {} still contain its value.{}",
+            "{key:?} is in {}, which moved from {group} to {} for {}, from {} s on. The snapshots that \
+             {servers} took {} still contain its value.{}",
             left.step.shard,
             left.step.to,
             left.num,
