@@ -12,5 +12,6 @@ mod generated;
 mod kvrsm_4D;
 mod ledger;
 mod rsm_4C;
+mod scenes;
 mod servers;
 mod service;

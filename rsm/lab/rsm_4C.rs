@@ -9,7 +9,7 @@ use labrt::rand::Rng;
 use labrt::time::Instant;
 use labrt::{sim, thread};
 use labrun::Test;
-use labstress::generated::{Load, OtherService};
+use labstress::generated::OtherService;
 use labtester::KvCluster;
 use labtester::kv::Workload;
 use labworld::text::at;
@@ -17,8 +17,8 @@ use labworld::{Begun, Failure, ServerId};
 use rand::RngExt as _;
 
 use crate::counters::{AFTER_STEPPING_DOWN, Counters, PATIENCE, Submit};
-use crate::generated;
 use crate::servers::{LIMIT, Shape, lab};
+use crate::{generated, scenes};
 
 const THREE: Shape = Shape::of(3);
 
@@ -312,45 +312,9 @@ fn generated_runs() {
 #[test]
 fn generated_scenes() {
     let lab = lab_4c("generated runs with aimed faults").points(2).runs_per_seed(30);
-    lab.time_limit(Duration::from_mins(10)).virtual_time_only().run(|world| {
-        let run = OtherService::draw("rsm/src");
-        let shape = Shape { max_raft_state: run.max_raft_state(), ..Shape::of(run.servers()) };
-        let counters = Counters::start(world, shape);
-        run.play(&counters, Calls { counters: counters.clone(), open: Vec::new(), last: 0 });
-    });
-}
-
-/// Calls on the servers that a scene chooses.
-struct Calls {
-    counters: Counters,
-    /// The calls that may still wait.
-    open: Vec<Submit>,
-    /// The position of the first of those that were given last.
-    last: usize,
-}
-
-impl Load for Calls {
-    fn give(&mut self, server: ServerId, count: u64, _: &mut Rng) {
-        self.last = self.open.len();
-        self.open.extend((0..count).map(|_| self.counters.submit(server)));
-    }
-
-    fn wait(&mut self, patience: Duration) {
-        let deadline = Instant::now() + patience;
-        for submit in &self.open[self.last..] {
-            submit.ends_by(deadline);
-        }
-    }
-
-    fn expect_progress(&mut self, servers: &[ServerId], _: &mut Rng) {
-        self.counters.expect_agreement();
-        // A call on an isolated leader may wait.
-        if servers.len() == self.counters.len() {
-            let when = "once the faults are over";
-            self.counters.expect_returns(&self.open, PATIENCE, when, AFTER_STEPPING_DOWN);
-            (self.open, self.last) = (Vec::new(), 0);
-        }
-    }
+    lab.time_limit(Duration::from_mins(10))
+        .virtual_time_only()
+        .run(|world| scenes::play(world, OtherService::draw()));
 }
 
 /// Callers that submit to any server, and wait only briefly before they submit again.

@@ -12,6 +12,7 @@ use super::stage::Stage;
 pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
     stage.heal();
     stage.injector.end();
+    stage.load.end_faults();
     // A fault that began at the last moment ends now.
     stage.cluster.sleep(Duration::from_millis(1));
     stage.cluster.connect_all();

@@ -11,10 +11,10 @@ use super::{Load, play};
 pub struct OtherService(Setting);
 
 impl OtherService {
-    /// Draws the setting of the present run. Tasks are stopped in source files whose path contains `folder`.
-    pub fn draw(folder: &'static str) -> OtherService {
+    /// Draws the setting of the present run. It stops no task between locks, so the caller may.
+    pub fn draw() -> OtherService {
         let mut setting = Setting::draw(seed(), Part::CompactService);
-        setting.environment.gaps_in = Some(folder);
+        setting.environment.stopping_gaps = 0.0;
         if !matches!(setting.payload, Payload::Many(_)) {
             setting.payload = Payload::Plain;
         }

@@ -35,6 +35,9 @@ pub trait Load {
         self.wait(TIMEOUT);
     }
 
+    /// Ends the faults that the load itself injects.
+    fn end_faults(&mut self) {}
+
     /// Expects these servers, a majority whose faults are over, to complete new work.
     fn expect_progress(&mut self, servers: &[ServerId], dice: &mut Rng);
 }

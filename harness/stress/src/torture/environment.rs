@@ -46,8 +46,6 @@ pub(crate) struct Environment {
     pub(crate) isolate_leader: f64,
     /// The share of the gaps between two locks at which tasks are stopped.
     pub(crate) stopping_gaps: f64,
-    /// The folder of these gaps, if it is neither Raft's nor that of Lab 4's service.
-    pub(crate) gaps_in: Option<&'static str>,
     pub(crate) slow_applies: bool,
     /// How long a service occasionally takes over a single message.
     pub(crate) longest_apply: Duration,

@@ -67,8 +67,7 @@ impl FaultInjector {
                 let _ = bell.send(());
             }
         });
-        let folder = self.shared.environment.gaps_in.unwrap_or("raft/src"); // also matches kvraft/src
-        sim::at_gaps_and_wakeups(folder, move |gap| stops.reach(gap));
+        sim::at_gaps_and_wakeups("raft/src", move |gap| stops.reach(gap)); // also matches kvraft/src
     }
 }
 

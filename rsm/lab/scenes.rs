@@ -1,0 +1,83 @@
+//! The scenes of Lab 4's generated runs, played on counters whose tasks are stopped for seconds.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use labrt::rand::Rng;
+use labrt::time::Instant;
+use labstress::generated::{Load, OtherService, pick};
+use labworld::{ServerId, World};
+use rand::RngExt as _;
+
+use crate::counters::{AFTER_STEPPING_DOWN, Counters, PATIENCE, Submit};
+use crate::generated::hold_up_tasks;
+use crate::servers::Shape;
+
+/// Long enough for a few leaders to come and go.
+const LONGEST_STOP: Duration = Duration::from_secs(5);
+
+/// Plays one run.
+pub(crate) fn play(world: &World, run: OtherService) {
+    // An increment is a fraction of the size of an operation of Lab 4.
+    let max_raft_state = run.max_raft_state().map(|limit| limit / 8);
+    let counters = Counters::start(world, Shape { max_raft_state, ..Shape::of(run.servers()) });
+
+    let share = pick(&mut world.dice("stops"), &[(1, 0.0), (1, 0.03), (2, 0.3)]);
+    let is_stopping = Arc::new(AtomicBool::new(share > 0.0));
+    let goes_on = Arc::clone(&is_stopping);
+    hold_up_tasks(world, move |dice| {
+        let stops = goes_on.load(Ordering::Relaxed) && dice.random_bool(share);
+        if stops { LONGEST_STOP.mul_f64(dice.random()) } else { Duration::ZERO }
+    });
+    run.play(
+        &counters,
+        Calls { counters: counters.clone(), open: Vec::new(), last: 0, is_stopping },
+    );
+}
+
+/// Calls on the servers that a scene chooses.
+struct Calls {
+    counters: Counters,
+    /// The calls that may still wait.
+    open: Vec<Submit>,
+    /// The position of the first of those that were given last.
+    last: usize,
+    is_stopping: Arc<AtomicBool>,
+}
+
+impl Load for Calls {
+    fn give(&mut self, server: ServerId, count: u64, _: &mut Rng) {
+        self.last = self.open.len();
+        self.open.extend((0..count).map(|_| self.counters.submit(server)));
+    }
+
+    fn wait(&mut self, patience: Duration) {
+        let deadline = Instant::now() + patience;
+        for submit in &self.open[self.last..] {
+            submit.ends_by(deadline);
+        }
+    }
+
+    /// Calls every server, since some may be about to learn that they no longer lead.
+    fn release(&mut self) {
+        self.open.extend(self.counters.servers().map(|server| self.counters.submit(server)));
+    }
+
+    fn end_faults(&mut self) {
+        self.release();
+        if self.is_stopping.swap(false, Ordering::Relaxed) {
+            self.counters.sleep(LONGEST_STOP);
+        }
+    }
+
+    fn expect_progress(&mut self, servers: &[ServerId], _: &mut Rng) {
+        self.counters.expect_agreement();
+        // A call on an isolated leader may wait.
+        if servers.len() == self.counters.len() {
+            let when = "once the faults are over";
+            self.counters.expect_returns(&self.open, PATIENCE, when, AFTER_STEPPING_DOWN);
+            (self.open, self.last) = (Vec::new(), 0);
+        }
+    }
+}
