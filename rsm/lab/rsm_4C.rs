@@ -222,9 +222,19 @@ fn expect_state_at_most(counters: &Counters, limit: usize) {
 fn an_old_leader_catches_up_by_a_snapshot() {
     lab_4c("a snapshot from Raft").points(2).run(|world| {
         let counters = Counters::start(world, THREE.snapshots());
-        let old = counters.expect_one_leader();
+        let old = counters.expect_settled_leader();
+        // The others get some of its entries, and commit them. Some callers sleep through that.
+        let deaf = counters.deafen(old);
+        let until = Instant::now() + Duration::from_millis(5);
+        generated::hold_up_tasks(world, move |dice| {
+            let stops = Instant::now() < until && dice.random_bool(0.3);
+            if stops { Duration::from_secs(4) } else { Duration::ZERO }
+        });
+        let mut stranded = counters.submit_many(old, 20);
+        world.sleep(Duration::from_millis(300));
         counters.disconnect(old);
-        let stranded = counters.submit_many(old, 5);
+        drop(deaf);
+        stranded.extend(counters.submit_many(old, 5));
         for _ in 0..300 {
             counters.increment();
         }

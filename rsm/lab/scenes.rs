@@ -20,7 +20,7 @@ const LONGEST_STOP: Duration = Duration::from_secs(5);
 /// Plays one run.
 pub(crate) fn play(world: &World, run: OtherService) {
     // An increment is a fraction of the size of an operation of Lab 4.
-    let max_raft_state = run.max_raft_state().map(|limit| limit / 8);
+    let max_raft_state = run.max_raft_state().map(|limit| limit / 24);
     let counters = Counters::start(world, Shape { max_raft_state, ..Shape::of(run.servers()) });
 
     let share = pick(&mut world.dice("stops"), &[(1, 0.0), (1, 0.03), (2, 0.3)]);
