@@ -428,6 +428,8 @@ fn generated_runs() {
         let service = Service::start(world, generated::shape(world));
         world.set_patience(WITH_ELECTIONS);
         let load = Load::generate(&mut world.dice("load"), LONGEST_PAUSE);
+        let stock = service.stock();
         generated::run(&service, &mut service.racers(load));
+        stock.read_all(&service.client());
     });
 }

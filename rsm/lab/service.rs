@@ -5,15 +5,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use kvcheck::{Clients, KvClient, Load};
+use kvapi::{KvClerk as _, Version};
+use kvcheck::{Clients, KvClient, Load, ODD_STRINGS};
 use kvrsm::{Clerk, KvServer};
 use labrt::rand::Rng;
 use labtester::KvCluster;
 use labtester::kv::Workload;
 use labworld::{Begun, Env, ServerId, World};
+use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 
-use crate::servers::{self, Server, Shape};
+use crate::servers::{self, LIMIT, Server, Shape};
 
 /// The longest pause of a client in a campaign. Half of its pauses are zero, so operations come in bursts.
 pub(crate) const LONGEST_PAUSE: Duration = Duration::from_millis(200);
@@ -68,6 +70,22 @@ impl Service {
         let client = self.client();
         client.client().reach(self.group(), servers);
         client
+    }
+
+    /// Writes keys that no client touches afterwards, and returns them. Their values are odd, and in
+    /// some runs make the state many times as large as the limit of the log.
+    pub(crate) fn stock(&self) -> Load {
+        let mut values = ODD_STRINGS.map(str::to_owned).to_vec();
+        let dice = &mut self.dice("stock");
+        if dice.random_bool(0.25) {
+            values.resize_with(dice.random_range(20..40), || ".".repeat(LIMIT));
+        }
+        let client = self.client();
+        let keys: Vec<String> = (0..values.len()).map(|n| format!("stock {n}")).collect();
+        for (key, value) in keys.iter().zip(values) {
+            let _ = client.put(key, &value, Version::ABSENT); // the history's check judges the result
+        }
+        Load { keys, ..Load::on_keys(0) }
     }
 
     /// Returns the workload in which every other client runs `load`, and the rest race for its first key.

@@ -9,6 +9,7 @@ use labrt::rand::Rng;
 use labrt::{sim, time};
 use labworld::client::PATIENCE;
 use labworld::{Begun, World};
+use parking_lot::Mutex;
 use rand::RngExt;
 use rand::distr::Alphanumeric;
 use shardapi::{Config, GroupId, SHARDS, Shard};
@@ -20,6 +21,8 @@ use crate::service::{Sharded, wait_until};
 /// Some keys of every shard, called `k0`, `k1`, ...
 pub(crate) struct Keys {
     by_shard: Vec<ShardKeys>,
+    /// The further keys, which clients have begun to create during the run.
+    created: Mutex<Vec<String>>,
 }
 
 pub(crate) struct ShardKeys {
@@ -44,7 +47,7 @@ impl Keys {
             let tracer_value = random_text(&mut dice, 20);
             ShardKeys { hot: next(), cold: next(), tracer: next(), tracer_value, spare: next() }
         };
-        Keys { by_shard: Shard::all().map(keys_of).collect() }
+        Keys { by_shard: Shard::all().map(keys_of).collect(), created: Mutex::default() }
     }
 
     pub(crate) fn of(&self, shard: Shard) -> &ShardKeys {
@@ -185,6 +188,16 @@ impl Sharded {
         self.get(clerk, key);
     }
 
+    /// Creates a further key of this shard, which is read when the story ends.
+    pub(crate) fn create(&self, clerk: &KvClient, shard: Shard) {
+        let mut created = self.keys.created.lock();
+        let mut keys = (0..).map(|n| format!("new{}.{n}", created.len()));
+        let key = keys.find(|key| Shard::of(key) == shard).expect("there is no last key");
+        created.push(key.clone());
+        drop(created);
+        self.put(clerk, &key, "");
+    }
+
     /// Reads a key. Fails immediately if it is older than an earlier operation has seen it, while
     /// the cause is still near. All else is checked with the whole history.
     pub fn get(&self, clerk: &KvClient, key: &str) -> Option<Versioned> {
@@ -277,8 +290,13 @@ impl Sharded {
         });
     }
 
-    pub(crate) fn read_tracers(&self) {
+    /// Reads the keys that nothing else reads.
+    pub(crate) fn read_the_rest(&self) {
         self.run(|service, clerk| {
+            let created = service.keys.created.lock().clone();
+            for key in &created {
+                service.get(clerk, key);
+            }
             for shard in Shard::all() {
                 service.get(clerk, &service.keys.of(shard).tracer);
             }

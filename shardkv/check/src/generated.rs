@@ -15,6 +15,9 @@ use crate::solution::Solution;
 /// The number of changes in a run.
 const CHANGES: usize = 6;
 
+/// The number of keys that a large shard gets: more than most limits on a batch.
+const MANY_KEYS: usize = 130;
+
 /// The groups of a run. They are few, so that shards often return to where they have been.
 const GROUPS: [GroupId; 3] = [GroupId(1), GroupId(2), GroupId(3)];
 
@@ -25,7 +28,7 @@ pub enum Fate {
     Resumed,
     /// It is killed, and another one takes over (5B).
     Killed,
-    /// Another one takes over, and it continues some changes later (5C).
+    /// Usually another one takes over, and it continues some changes later (5C).
     Superseded,
 }
 
@@ -79,11 +82,19 @@ impl Story {
             self.old_clerks.push(self.service.old_clerk(step.shard));
         }
 
+        if self.dice.random_bool(0.04) {
+            self.service.run(move |service, clerk| {
+                (0..MANY_KEYS).for_each(|_| service.create(clerk, step.shard))
+            });
+        }
         let stalled =
             self.dice.random_bool(0.5).then(|| self.service.begin_stalled_write(step.shard));
 
         // About three calls for each shard, and some to read, record, publish and find leaders.
-        let call = self.dice.random_range(1..=3 * moves.len() + 7);
+        let calls = 3 * moves.len() + 7;
+        // The first few decide who wins a number.
+        let is_early = self.fate == Fate::Superseded && self.dice.random_bool(0.4);
+        let call = self.dice.random_range(1..=if is_early { 3 } else { calls });
         let mut change = Interrupted::at_call(&self.service, &new, call);
         let victim = if self.dice.random_bool(0.6) { step.from } else { step.to };
         self.strike(victim);
@@ -193,6 +204,12 @@ impl Story {
                 let second_pause =
                     self.dice.random_bool(0.4).then(|| self.dice.random_range(1..12));
                 change.kill_and_recover(second_pause, away);
+            }
+            Fate::Superseded if self.dice.random_bool(0.3) => {
+                let new = change.new.clone();
+                change.resume();
+                // A controller that is asleep may have published it, and have deletes left to do.
+                self.service.take_over(&new, true);
             }
             Fate::Superseded => {
                 // If the change is published, the rival is not used, and its number is out of date.

@@ -88,8 +88,7 @@ impl Interrupted {
     /// Lets the controller continue, and waits until its change is published.
     pub fn resume(mut self) {
         self.take_job().expect_return();
-        self.service
-            .expect_published(self.new.num, "change_config_to has returned, and had no rival");
+        self.service.expect_published(self.new.num, "its only proposer has returned");
         self.expect_waiting_served();
     }
 

@@ -199,7 +199,7 @@ impl Sharded {
     pub fn finish(&self) {
         self.expect_moved_data_deleted();
         self.verify();
-        self.read_tracers();
+        self.read_the_rest();
     }
 
     /// Returns the names of a group's servers.

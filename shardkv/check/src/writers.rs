@@ -60,7 +60,11 @@ impl Sharded {
 
             // The put gets into the log just before the controller's request, or just after it.
             time::sleep(dice.random_range(Duration::ZERO..ROUND_TRIP / 2));
-            self.write(clerk, shard);
+            if dice.random_bool(0.1) {
+                self.create(clerk, shard);
+            } else {
+                self.write(clerk, shard);
+            }
             idle_until = Instant::now() + dice.random_range(Duration::ZERO..IDLE);
         }
     }
