@@ -271,7 +271,12 @@ impl Sharded {
     /// Cuts a follower of a group off from all servers and clients, until [`heal`](Self::heal).
     pub fn disconnect_follower(&self, group: GroupId) {
         let cluster = self.group(group);
-        cluster.disconnect(cluster.after(self.leader_of(group), 1));
+        self.leader_of(group);
+        // Not a deposed leader: calls that wait there may do so until it learns of its successor.
+        let follows = |server: &ServerId| cluster.look(*server).is_some_and(|(_, leads)| !leads);
+        if let Some(follower) = cluster.servers().find(follows) {
+            cluster.disconnect(follower);
+        }
     }
 
     /// Ends the faults of a group's servers.
