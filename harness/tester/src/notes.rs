@@ -26,7 +26,9 @@ impl Cluster {
         }
         if !checks.are_over.swap(true, Ordering::Relaxed) {
             let Failure { title, observed, hint, .. } = failure;
-            let note = format!("{SHOWN_BY_VIEW}{title}. {observed}. Check {hint}");
+            let group =
+                if self.name().is_empty() { "" } else { &format!("In group {}: ", self.name()) };
+            let note = format!("{SHOWN_BY_VIEW}{title}. {group}{observed}. Check {hint}");
             self.measures().notes.lock().push(note);
         }
     }
