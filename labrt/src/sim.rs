@@ -42,6 +42,23 @@ pub fn run<T: Send + 'static>(
     run_traced(config, None, main).0
 }
 
+/// Like [`run`], but for a task of another run, which stands still meanwhile. That task does not count as stuck, however
+/// long it waits: the new run has a watchdog of its own.
+///
+/// # Panics
+///
+/// Panics if the system cannot start a thread.
+pub fn run_aside<T: Send + 'static>(
+    config: Config,
+    main: impl FnOnce() -> T + Send + 'static,
+) -> Outcome<T> {
+    let outer = kernel::try_with(|kernel| Arc::clone(&kernel.progress));
+    let _waiting = outer.as_deref().map(Progress::wait_for_another_run);
+    // A thread can be in one run at a time.
+    let outcome = thread::scope(|scope| scope.spawn(|| run(config, main)).join());
+    outcome.unwrap_or_else(|panic| panic::resume_unwind(panic))
+}
+
 #[track_caller]
 fn run_traced<T: Send + 'static>(
     config: Config,

@@ -29,6 +29,8 @@ pub(crate) struct Progress {
     visits: AtomicU64,
     /// `true` while the running task works for another node than the main one.
     is_away: AtomicBool,
+    /// How often a wait for another run has begun or ended; odd during such a wait.
+    other_runs: AtomicU64,
     /// The task in each slot.
     tasks: Mutex<Vec<Identity>>,
     /// The latest labrt call of the running task.
@@ -75,6 +77,18 @@ impl Progress {
     pub(crate) fn begin_visit(&self, location: &'static Location<'static>) {
         self.visits.store(self.visits.load(Relaxed) + 1, Relaxed);
         self.at(Some(location));
+    }
+
+    /// Notes that the running task waits for another run, until the result is dropped.
+    pub(crate) fn wait_for_another_run(&self) -> impl Drop {
+        struct Waiting<'a>(&'a AtomicU64);
+        impl Drop for Waiting<'_> {
+            fn drop(&mut self) {
+                self.0.fetch_add(1, Relaxed);
+            }
+        }
+        self.other_runs.fetch_add(1, Relaxed);
+        Waiting(&self.other_runs)
     }
 
     /// Notes the latest labrt call of the running task.
@@ -138,6 +152,7 @@ pub(crate) struct Watchdog {
 struct Seen {
     steps: u64,
     visits: u64,
+    other_runs: u64,
     is_away: bool,
     at: Instant,
     thread: Option<Arc<Gauge>>,
@@ -166,6 +181,7 @@ impl Seen {
             steps: progress.steps.load(Relaxed),
             is_away: progress.is_away.load(Relaxed),
             visits: progress.visits.load(Relaxed),
+            other_runs: progress.other_runs.load(Relaxed),
         }
     }
 
@@ -262,7 +278,9 @@ impl Watchdog {
     /// Returns the state of the run, and restarts the measurements whose subject has ended.
     fn look(&mut self) -> Seen {
         let now = Seen::now(&self.progress);
-        let is_fresh = now.at - self.called > STOPPED || now.thread != self.period.thread;
+        let has_waited = now.other_runs % 2 == 1 || now.other_runs != self.period.other_runs;
+        let is_fresh =
+            has_waited || now.at - self.called > STOPPED || now.thread != self.period.thread;
         self.called = now.at;
         if is_fresh {
             self.period = now.clone();

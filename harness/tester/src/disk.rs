@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::thread;
 
 use labrpc::{ClientEnd, Network};
 use labrt::channel::{self, Receiver};
@@ -52,9 +51,7 @@ pub fn aside<T: Send + 'static>(
     run: impl FnOnce() -> Option<T> + Send + 'static,
 ) -> Option<T> {
     let config = Config { quiet: true, ..Config::with_seed(seed) };
-    #[expect(clippy::disallowed_methods, reason = "a thread can be in one run at a time")]
-    let outcome = thread::scope(|scope| scope.spawn(|| sim::run(config, run)).join());
-    outcome.ok()?.result.ok()?
+    sim::run_aside(config, run).result.ok()?
 }
 
 /// Returns the view of a server that starts from a copy of a disk, in the current run. Returns `None` if it has no

@@ -36,6 +36,16 @@ fn a_thread_that_gets_no_core_is_not_blocked() {
 }
 
 #[test]
+fn a_task_that_waits_for_another_run_is_not_blocked() {
+    use crate::sim::{self, Config};
+    let outer = Config { patience: PATIENCE, ..Config::default() };
+    let outcome = sim::run(outer, || {
+        sim::run_aside(Config::default(), || compute(10 * PATIENCE)).result.is_ok()
+    });
+    assert!(outcome.result.unwrap());
+}
+
+#[test]
 fn an_endless_loop_is_found_without_proc() {
     let mut watchdog = watchdog(None);
     let failure = loop {
