@@ -341,13 +341,15 @@ fn a_put_is_resent_to_the_new_owner() {
 }
 
 /// A leader that has been replaced answers no get from its own state, since the shard may be gone.
+/// A clerk that it turns away finds the new one.
 #[test]
 fn a_replaced_leader_answers_nothing_stale() {
     lab("5A", "a shard moves behind a leader's back").points(2).run(|world| {
         let service = start(world);
         service.start_group(G2);
         let shard = Shard(0);
-        let reader = service.old_clerk(shard).clerk;
+        let staying = Shard(SHARDS - 1);
+        let [reader, other_reader] = [shard, staying].map(|shard| service.old_clerk(shard).clerk);
 
         let old_leader = service.isolate_leader(G1);
         service.await_other_leader(G1, old_leader);
@@ -364,9 +366,12 @@ fn a_replaced_leader_answers_nothing_stale() {
         service.begin_write(&writer, shard).expect_end();
 
         let get = service.begin_read(&reader, shard);
+        let other_get = service.begin_read(&other_reader, staying);
         world.sleep(Duration::from_secs(1));
+        other_get.expect_end_or_silence();
         service.heal(G1);
         get.expect_end();
+        other_get.expect_end();
         service.finish();
     });
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kvapi::{KvClerk, Version, Versioned};
 use kvcheck::KvClient;
-use labrpc::Conditions;
+use labrpc::{Conditions, MessageKind};
 use labrt::rand::Rng;
 use labrt::{sim, time};
 use labworld::client::PATIENCE;
@@ -85,6 +85,26 @@ impl Request {
     pub fn give_a_chance(&self) {
         let millis = if self.service.world.is_reliable() { 20 } else { 300 };
         wait_until(Duration::from_millis(millis), || self.has_ended());
+    }
+
+    /// Checks that the operations end, although their clerk may ask an isolated leader first. That one
+    /// may keep a call waiting; but if it answers, the clerk must go on to another server.
+    pub fn expect_end_or_silence(&self) {
+        /// More than it takes to ask each server of a group twice.
+        const REPLIES: usize = 8;
+        let (began, client) = (sim::elapsed(), self.task.client().name());
+        if wait_until(PATIENCE, || self.has_ended()) {
+            return;
+        }
+        let journal = self.service.journal.lock();
+        let contacts = journal.contacts_since(client, began).iter();
+        let replies = contacts.filter(|it| it.kind == MessageKind::Reply && it.group.is_some());
+        if replies.count() >= REPLIES {
+            let failure = explain::stuck_clerk(&journal, client, PATIENCE)
+                .hint("that the clerk asks the next server after any error: an isolated leader never learns that it was replaced");
+            drop(journal);
+            self.service.world.fail(failure);
+        }
     }
 
     /// Lets the clerk of a [stalled write](Sharded::begin_stalled_write) continue.
