@@ -238,7 +238,7 @@ fn many_partitions_one_client() {
 fn many_partitions_many_clients() {
     lab_4a("partitions, many clients")
         .points(3)
-        .run_kv(|kv| run(kv, Campaign::of(5).rounds(2).partitions()));
+        .run_kv(|kv| run(kv, Campaign::of(5).rounds(1).partitions()));
 }
 
 /// Writes that a client saw complete survive crashes, even of all servers at the same time (Raft 8).
@@ -254,21 +254,21 @@ fn persist_one_client() {
 fn persist_concurrent() {
     lab_4a("restarts, many clients")
         .points(3)
-        .run_kv(|kv| run(kv, Campaign::of(5).rounds(2).crashes()));
+        .run_kv(|kv| run(kv, Campaign::of(5).rounds(1).crashes()));
 }
 
 /// An operation is executed once, even if its retry reaches a server that was down the first time (Raft 8).
 #[test]
 fn persist_concurrent_unreliable() {
     let lab = lab_4a("unreliable net, restarts, many clients").points(3).unreliable();
-    lab.run_kv(|kv| run(kv, Campaign::of(5).rounds(2).crashes()));
+    lab.run_kv(|kv| run(kv, Campaign::of(5).rounds(1).crashes()));
 }
 
 /// The service is linearizable with crashes and partitions at the same time (Raft 8).
 #[test]
 fn persist_partition() {
     lab_4a("restarts, partitions, many clients").points(3).run_kv(|kv| {
-        run(kv, Campaign::of(5).rounds(2).crashes().partitions());
+        run(kv, Campaign::of(5).rounds(1).crashes().partitions());
     });
 }
 

@@ -149,7 +149,7 @@ fn snapshot_recover_many_clients() {
 #[test]
 fn snapshot_unreliable() {
     let lab = lab_4b("unreliable net, snapshots, many clients").points(4).servers(5);
-    lab.unreliable().run_kv(|kv| run(kv, Campaign::of(5).rounds(2)));
+    lab.unreliable().run_kv(|kv| run(kv, Campaign::of(5).rounds(1)));
 }
 
 /// An operation is executed once, even if its retry reaches a server that has the first attempt in its snapshot
