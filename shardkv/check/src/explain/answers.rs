@@ -9,12 +9,15 @@ use labworld::Failure;
 use labworld::text::{at, seconds};
 use shardapi::{GroupId, Shard};
 
-use super::{Background, REPEATED_STEP, SNAPSHOTS};
+use super::{Background, ONE_WINNER, REPEATED_STEP, SNAPSHOTS};
 use crate::journal::{Event, EventKind, Journal, Sighting, Visit};
 
 const GIVEN_AWAY: &str = "that a group refuses gets and puts of a shard from its freeze on, also \
     after the delete, and decides that when the operation is applied; and that the clerk retries \
     a refused operation";
+
+const ATTEMPTS: &str = "which attempts the clerk counts: one that got no result from the old owner \
+    may have taken effect, and moved with the shard";
 
 /// Reports a get that found an older version than an operation that had returned before.
 pub(crate) fn went_back(
@@ -140,11 +143,8 @@ pub(crate) fn violation(
 
     let hint = match mistake.kind {
         _ if background.journey.is_none() => failure.hint.clone(),
-        Kind::RejectedAfterResend if !has_two_owners => {
-            "which attempts the clerk counts: one that got no result from the old owner may have \
-             taken effect, and moved with the shard"
-                .to_owned()
-        }
+        Kind::RejectedAfterResend if has_two_owners => format!("{ATTEMPTS}; and {GIVEN_AWAY}"),
+        Kind::RejectedAfterResend => ATTEMPTS.to_owned(),
         Kind::Invented => "that keys move together with their values and versions".to_owned(),
         _ if has_two_owners => background.hint_for_answer(GIVEN_AWAY),
         _ if background.is_during_move || background.has(EventKind::Resent) => {
@@ -209,6 +209,9 @@ pub(crate) fn not_deleted(
     }
     if background.has(EventKind::Resent) {
         hint += "; and that an old install cannot bring the keys back";
+    }
+    if !background.rivals().is_empty() {
+        hint = format!("{ONE_WINNER}; and {hint}");
     }
     let mut servers = format!("all servers of {group}");
     if let Some(some) = some {

@@ -6,7 +6,7 @@ use labworld::text::at;
 use shardapi::{Config, ConfigNum};
 
 use super::{ONE_WINNER, events_of_change, list_events};
-use crate::journal::{EventKind, Journal};
+use crate::journal::{EventKind, Journal, Turn};
 
 const PUBLISH_BY_VERSION: &str = "that a controller publishes with the version that it read \
     together with the old configuration, so that a slow one cannot overwrite a later configuration";
@@ -63,7 +63,18 @@ pub(crate) fn not_published(journal: &Journal, num: ConfigNum, when: &str) -> Fa
     let contacts = journal.contacts_since(&last.controller, last.from);
     let has_called_groups = contacts.iter().any(|contact| contact.group.is_some());
 
-    let hint = if has_called_groups {
+    let moves_nothing =
+        journal.proposals_for(num).all(|it| journal.current().moves_to(&it.config).is_empty());
+    let is_running = |turn: &&Turn| turn.to.is_none_or(|end| end > last.from);
+    let had_company = journal.turns.iter().filter(is_running).count() > 1;
+
+    let hint = if moves_nothing {
+        "that a change is published even if it moves no shard"
+    } else if has_called_groups && had_company {
+        "that the controller keeps trying until each step has succeeded, and then publishes; and \
+         what other controllers write meanwhile: a needless put raises the version, and makes the \
+         one that publishes fail"
+    } else if has_called_groups {
         "that the controller keeps trying until each step has succeeded, and then publishes; \
          and that query reads the store each time"
     } else if last.what.starts_with("recover") {

@@ -122,6 +122,11 @@ pub(crate) fn stuck_clerk(journal: &Journal, client: &str, limit: Duration) -> F
             hint = format!("{hint}; and {REPEATED_STEP}");
         }
         background.hint(&hint)
+    } else if background.is_during_move && background.has(EventKind::Interrupted) {
+        background.hint(&format!(
+            "the order of the steps, since a controller may die after any: freeze, install, delete, \
+             and only then publish; and {REPEATED_STEP}"
+        ))
     } else if background.journey.is_some() {
         background.hint(REPEATED_STEP)
     } else {
