@@ -181,7 +181,7 @@ mod tests {
     fn within_a_part_a_script_comes_before_a_generated_run() {
         let generated = Cause { tests: 2, ..cause("3B", "generated_runs", "a lost entry", None) };
         let scripts = ["3B", "3C"].map(|part| cause(part, part, "no agreement", None));
-        let mut causes = Vec::from_iter([generated].into_iter().chain(scripts));
+        let mut causes: Vec<Cause> = [generated].into_iter().chain(scripts).collect();
         summary(&mut causes);
         let order: Vec<&str> = causes.iter().map(|cause| &*cause.test).collect();
         assert_eq!(order, ["3B", "generated_runs", "3C"]);

@@ -84,7 +84,7 @@ impl Story {
 
         if self.dice.random_bool(0.04) {
             self.service.run(move |service, clerk| {
-                (0..MANY_KEYS).for_each(|_| service.create(clerk, step.shard))
+                (0..MANY_KEYS).for_each(|_| service.create(clerk, step.shard));
             });
         }
         let stalled =
