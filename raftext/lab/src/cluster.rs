@@ -15,7 +15,7 @@ use labtester::service::Hooks;
 use labtester::text::{at, span};
 use labtester::{Cluster, Extension, Failure, Quorum, task, topic};
 use labworld::{Env, World};
-use raftapi::{ApplyMsg, EntryId, LogIndex, ServerId};
+use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
 use raftext::{Configuration, Options};
 
 use crate::configurations::Configurations;
@@ -273,9 +273,12 @@ impl ExtCluster {
 impl Shared {
     fn boot(self: &Arc<Self>, env: Env, apply: Sender<ApplyMsg>) -> Arc<Server> {
         let Env { me, node, peers, persister, .. } = env;
-        let shared = Arc::clone(self);
-        let deliver =
-            move |id, configuration: &Configuration| shared.deliver(me, id, configuration);
+        let (shared, disk) = (Arc::clone(self), Arc::clone(&persister));
+        let deliver = move |id, configuration: &Configuration| {
+            if !shared.has_crashed(me, &disk) {
+                shared.deliver(me, id, configuration);
+            }
+        };
         let raft =
             Arc::new(Server::start(peers, me.0, persister, apply, self.options.clone(), deliver));
         let earlier = self.lives.lock()[me.0].replace(Life { node, raft: Arc::clone(&raft) });
@@ -289,6 +292,13 @@ impl Shared {
 
     pub(crate) fn cluster(&self) -> Option<Cluster> {
         self.cluster.get()?.upgrade()
+    }
+
+    /// Returns `true` if the life with this disk has crashed. It runs on until its `kill` returns,
+    /// and a sole voter then commits what its next life will not have.
+    fn has_crashed(&self, server: ServerId, disk: &Arc<Persister>) -> bool {
+        let is_replaced = || Some(!Arc::ptr_eq(&self.cluster()?.persister(server), disk));
+        sim::observe(is_replaced).flatten().unwrap_or(false)
     }
 
     /// Checks a configuration that a server delivers, and makes it the cluster's if it is new.
