@@ -122,6 +122,11 @@ impl Counters {
 
     /// Submits operations to the leader until one succeeds, and returns the counter after it.
     pub(crate) fn increment(&self) -> usize {
+        self.increment_in_a_term().0
+    }
+
+    /// Like [`increment`](Self::increment), and also returns the term of that leader.
+    fn increment_in_a_term(&self) -> (usize, Term) {
         let deadline = Instant::now() + PATIENCE;
         let mut last = "no connected server led".to_owned();
         while Instant::now() < deadline {
@@ -129,7 +134,7 @@ impl Counters {
                 let submit = self.submit(leader);
                 self.expect_return(&submit, PATIENCE, "on a connected server", AFTER_STEPPING_DOWN);
                 match self.record(&submit).returned.map(|returned| returned.result) {
-                    Some(Ok(receipt)) => return receipt.count,
+                    Some(Ok(receipt)) => return (receipt.count, term),
                     Some(Err(error)) => last = format!("the last, to {leader}, returned {error:?}"),
                     None => {}
                 }
@@ -205,15 +210,20 @@ impl Counters {
 
     /// Increments the counter, and checks that every connected server gets that far.
     pub(crate) fn expect_agreement(&self) {
-        let count = self.increment();
+        let (count, mut term) = self.increment_in_a_term();
         let _check = self.world().check(&format!("all connected counters reach {count}"));
-        let deadline = Instant::now() + PATIENCE;
+        let mut deadline = Instant::now() + PATIENCE;
         for server in self.reachable() {
             while self.ledger.lock().count_of(server) < count {
                 if Instant::now() > deadline {
                     self.falls_behind(server, count).raise();
                 }
                 self.sleep(Duration::from_millis(10));
+                // A new leader may not know what is committed until it has an entry of its own (Raft 5.4.2).
+                if self.leader_now().is_some_and(|(newest, _)| newest > term) {
+                    term = self.increment_in_a_term().1;
+                    deadline = Instant::now() + PATIENCE;
+                }
             }
         }
     }
