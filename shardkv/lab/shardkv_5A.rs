@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use labrpc::Conditions;
 use labrt::time::Instant;
 use labworld::{Failure, World};
 use shardapi::{Config, GroupId, SHARDS, Shard};
@@ -323,18 +322,13 @@ fn a_put_is_resent_to_the_new_owner() {
         let shard = Shard(SHARDS - 1);
         let clerk = service.old_clerk(shard).clerk;
         service.begin_read(&clerk, Shard(0)).expect_end();
-        let set_replies = |conditions| {
-            for server in Sharded::servers_of(G1) {
-                world.network().set_link_conditions(&server, clerk.client().name(), conditions);
-            }
-        };
 
-        set_replies(Some(Conditions { reply_loss: 1.0, ..Conditions::reliable() }));
+        service.set_reply_loss(G1, &clerk, true);
         let put = service.begin_write(&clerk, shard);
         put.give_a_chance();
         service.change_to(&service.with_moved(&[shard], G2));
         world.sleep(Duration::from_secs(1));
-        set_replies(None);
+        service.set_reply_loss(G1, &clerk, false);
         put.expect_end();
         service.finish();
     });

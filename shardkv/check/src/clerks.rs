@@ -175,20 +175,20 @@ impl Sharded {
         self.begin(clerk, move |service, clerk| service.write(clerk, shard))
     }
 
+    /// Sets whether all replies of a group to a clerk are lost.
+    pub fn set_reply_loss(&self, group: GroupId, clerk: &KvClient, are_lost: bool) {
+        let conditions = are_lost.then(|| Conditions { reply_loss: 1.0, ..Conditions::reliable() });
+        for server in Sharded::servers_of(group) {
+            self.world.network().set_link_conditions(&server, clerk.client().name(), conditions);
+        }
+    }
+
     /// Begins a write on a new clerk. The reply to its first attempt is lost, and the clerk is
     /// paused before it can notice, until [`Request::resume`]. The shard must be served.
     pub fn begin_stalled_write(&self, shard: Shard) -> Request {
         let OldClerk { clerk, config } = self.old_clerk(shard);
-        let set_replies = |conditions| {
-            for server in Sharded::servers_of(config.owner(shard)) {
-                self.world.network().set_link_conditions(
-                    &server,
-                    clerk.client().name(),
-                    conditions,
-                );
-            }
-        };
-        set_replies(Some(Conditions { reply_loss: 1.0, ..Conditions::reliable() }));
+        let owner = config.owner(shard);
+        self.set_reply_loss(owner, &clerk, true);
         self.wire.pause_after_next_request(clerk.client().node());
         let write = self.begin(&clerk, move |service, clerk| {
             // The story visits the node to start this task, and must not be paused with it.
@@ -196,7 +196,7 @@ impl Sharded {
             service.write(clerk, shard);
         });
         write.give_a_chance();
-        set_replies(None);
+        self.set_reply_loss(owner, &clerk, false);
         write
     }
 

@@ -18,7 +18,7 @@ pub(crate) struct Wire {
     journal: Arc<Mutex<Journal>>,
     controllers: Mutex<BTreeMap<String, Watched>>,
     /// The clerks that are paused when they have sent their next request to a group.
-    drowsy_clerks: Mutex<BTreeMap<String, Node>>,
+    clerks_to_pause: Mutex<BTreeMap<String, Node>>,
     /// Every request of a controller to a group so far, each once.
     old_requests: Mutex<Vec<OldRequest>>,
     /// Notified whenever a controller calls a group.
@@ -52,7 +52,7 @@ impl Wire {
         Wire {
             journal,
             controllers: Mutex::default(),
-            drowsy_clerks: Mutex::default(),
+            clerks_to_pause: Mutex::default(),
             old_requests: Mutex::default(),
             step: Condvar::new(),
             step_lock: labrt::sync::Mutex::new(()),
@@ -68,12 +68,12 @@ impl Wire {
 
     /// Pauses a clerk's node when it has sent its next request to a group.
     pub(crate) fn pause_after_next_request(&self, node: &Node) {
-        self.drowsy_clerks.lock().insert(node.name().to_string(), node.clone());
+        self.clerks_to_pause.lock().insert(node.name().to_string(), node.clone());
     }
 
     /// Resumes such a clerk, or keeps it from being paused.
     pub(crate) fn resume(&self, node: &Node) {
-        self.drowsy_clerks.lock().remove(&*node.name());
+        self.clerks_to_pause.lock().remove(&*node.name());
         node.resume();
     }
 
@@ -120,8 +120,8 @@ impl Wire {
         self.journal.lock().contacts.entry(client.to_owned()).or_default().push(contact);
         if message.kind == MessageKind::Request {
             self.count_if_of_controller(message, group);
-            let drowsy = group.and_then(|_| self.drowsy_clerks.lock().remove(client));
-            if let Some(node) = drowsy {
+            let to_pause = group.and_then(|_| self.clerks_to_pause.lock().remove(client));
+            if let Some(node) = to_pause {
                 node.pause();
             }
         }
