@@ -110,7 +110,7 @@ impl Applied {
                 .index(id.index)
                 .expected("a leader creates at most one entry with a given index in its term (Raft 5.3, Log Matching)")
                 .observed(format!("start() returned {id} for {earlier} on {server} and for {command} on {by}"))
-                .hint("how start() chooses the index, and whether a leader ever drops entries of its own (Leader Append-Only)"));
+                .hint("how start() chooses the index, and whether a leader ever drops entries of its own (Leader Append-Only): it steps down before it handles entries or a snapshot of a newer term"));
         }
         if let Some(entry) = self.entry(id.index)
             && entry.term == id.term

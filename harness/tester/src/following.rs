@@ -6,6 +6,7 @@
 
 use labrt::time::Duration;
 use raftapi::{ServerId, Term};
+use timeline::hints;
 pub use timeline::rules::SHORTEST_TIMEOUT;
 
 use crate::report::Failure;
@@ -205,10 +206,7 @@ fn campaigned_too_early(server: ServerId, term: Term, answer: Answer, now: Durat
             at(answered),
             at(now)
         ))
-        .hint(
-            "what resets the election timer: any AppendEntries of the current term, no matter whom \
-             this server voted for, and even if the entries are rejected",
-        )
+        .hint(hints::HEEDS_LEADER)
 }
 
 #[cfg(test)]

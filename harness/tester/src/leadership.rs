@@ -10,6 +10,7 @@ use labrt::sim;
 use labrt::time::Duration;
 use parking_lot::Mutex;
 use raftapi::{ServerId, Term};
+use timeline::hints;
 use timeline::rules::campaigns_too_soon;
 
 use crate::Resource;
@@ -105,7 +106,7 @@ impl Cluster {
             Failure::liveness("new leaders send their first heartbeat too late")
                 .expected(format!("a new leader sends heartbeats immediately, within {within} on average, so that no other server campaigns (Raft 5.2, Figure 2)"))
                 .observed(observed)
-                .hint("what a server sends when it has won an election, and when, even if it has led before")
+                .hint(hints::FIRST_HEARTBEAT)
                 .raise();
         }
     }
@@ -246,8 +247,10 @@ impl Cluster {
                      from the current leader (Raft 5.2)",
                     span(SHORTEST_TIMEOUT)
                 ))
-                .observed(format!("{follower} answered a request of {leader} {heard}, and campaigned {when}"))
-                .hint("what resets the election timer: AppendEntries and InstallSnapshot of the current leader")
+                .observed(format!(
+                    "{follower} answered a request of {leader} {heard}, and campaigned {when}"
+                ))
+                .hint(hints::HEEDS_LEADER)
                 .raise();
         }
     }

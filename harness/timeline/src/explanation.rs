@@ -122,6 +122,7 @@ impl Explanation {
             }
             // The rule that has failed is only a consequence.
             Verdict::Safety if self.earlier.is_some() => {}
+            _ if hints.contains(&own) => {}
             _ => hints.push(own),
         }
         hints.retain(|hint| !hint.is_empty());

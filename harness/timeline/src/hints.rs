@@ -1,6 +1,7 @@
 //! Where to look for the cause of a violation: a rule, not a fix. Each text follows the word "check".
 //!
-//! Failures with the same hint are reported together, so there is one hint for each kind of mistake.
+//! Failures with the same hint are reported together, so there is one hint for each kind of mistake. The tester uses
+//! the public ones too, so that a report does not say one thing twice.
 
 use crate::finding::{Act, Rule};
 use crate::model::Role;
@@ -209,9 +210,11 @@ pub(crate) const ELECTION_TIMER: &str = "\
 pub(crate) const NEW_TERM: &str = "\
     what a candidate does when its election times out (5.2): it increments currentTerm before it asks \
     again, because each server votes once in a term";
-pub(crate) const HEEDS_LEADER: &str = "\
+/// For a server that campaigns although it has a leader.
+pub const HEEDS_LEADER: &str = "\
     what resets the election timer (5.2): any AppendEntries or InstallSnapshot from the current leader, \
-    even one that is rejected; and a candidate that receives one becomes a follower";
+    even one that is rejected, and whoever got this server's vote; and a candidate that receives one \
+    becomes a follower";
 pub(crate) const HEEDS_VOTE: &str = "\
     what resets the election timer (Figure 2, Followers): granting a vote does as well";
 pub(crate) const RANDOM_TIMEOUTS: &str = "\
@@ -220,7 +223,8 @@ pub(crate) const RANDOM_TIMEOUTS: &str = "\
 pub(crate) const STEPS_DOWN: &str = "\
     when a leader steps down (5.1): when it sees a higher term, not an equal one, and not because a \
     follower rejects a request";
-pub(crate) const FIRST_HEARTBEAT: &str = "\
+/// For a new leader that is silent.
+pub const FIRST_HEARTBEAT: &str = "\
     what a server does each time it wins an election (5.2): it sends heartbeats immediately, and starts \
     or wakes whatever repeats them, even if it has led before";
 pub(crate) const HEARTBEATS: &str = "\

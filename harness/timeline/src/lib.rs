@@ -25,7 +25,7 @@ mod dialect;
 mod explanation;
 pub mod fields;
 mod finding;
-mod hints;
+pub mod hints;
 mod messages;
 mod page;
 pub mod replay;

@@ -10,6 +10,8 @@ pub const TERM_KEEPS_CHANGING: &str = "the term keeps changing";
 pub const COMMAND_REFUSED: &str = "a leader refused a command";
 /// Commands take longer than necessary.
 pub const SLOW_AGREEMENT: &str = "agreement is slow";
+/// The same, while commands keep arriving.
+pub const SLOW_UNDER_LOAD: &str = "agreement is slow under load";
 /// The test reached its limit of virtual time.
 pub const TOO_LONG: &str = labpage::TOO_LONG;
 /// A server skipped an index, or applied one twice.
@@ -67,7 +69,7 @@ impl Symptom {
         match report.title.as_str() {
             NEEDLESS_ELECTION | TERM_KEEPS_CHANGING => Symptom::LeaderReplaced,
             COMMAND_REFUSED => Symptom::CommandRefused,
-            SLOW_AGREEMENT => Symptom::SlowAgreement,
+            SLOW_AGREEMENT | SLOW_UNDER_LOAD => Symptom::SlowAgreement,
             TOO_LONG => Symptom::TimeLimit,
             SLOW_OPERATION => Symptom::SlowOperation,
             NO_LEADER | ONLY_CANDIDATE_LOSES | TERMS_DIFFER | NO_AGREEMENT | NOT_APPLIED

@@ -51,7 +51,7 @@ fn a_command_waits_for_one_round_trip_at_most() {
         cluster.set_conditions(slow_network());
         let mean = cluster.in_one_term("a hundred commands are applied", stream);
         Latency {
-            title: "agreement is slow under load",
+            title: titles::SLOW_UNDER_LOAD,
             budget: "us to agree in a stream",
             limit: 2 * (2 * DELAY),
             why: "a round trip takes half of that here",

@@ -9,7 +9,7 @@ use crate::report::{self, Attachment, Failure};
 use crate::text::at;
 
 /// The hint if all that is known is that no order exists.
-const LOOK_AT: &str = "how a retry is distinguished from a new operation, even by the next leader and after a restart; which request a result belongs to; and what a get waits for";
+const LOOK_AT: &str = "how a retry is distinguished from a new operation, even by the next leader and after a restart or a snapshot; which request a result belongs to; and what a get waits for";
 
 impl KvCluster {
     /// Checks that the history so far is linearizable: each operation appears to take effect at one instant

@@ -370,10 +370,9 @@ impl<'a> Campaigns<'a> {
     fn last_entry_of(&self, server: ServerId, now: Micros) -> Option<EntryId> {
         let last = self.by(server).flatten().filter(|it| it.sent < now).max_by_key(|it| it.sent)?;
         let heard = self.evidence.calls.iter().any(|call| {
-            call.method.is_of_leader()
-                && (call.to == server || call.from == server)
-                && call.arrived.unwrap_or(call.sent) > last.sent
-                && call.sent < now
+            let arrived = call.arrived.filter(|_| call.to == server);
+            let sent = Some(call.sent).filter(|_| call.from == server);
+            call.method.is_of_leader() && arrived.or(sent) > Some(last.sent) && call.sent < now
         });
         let changed = self.evidence.events_of(server).any(|event| {
             matches!(event.what, EventKind::Crashed | EventKind::Command { .. })

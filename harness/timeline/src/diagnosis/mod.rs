@@ -18,7 +18,7 @@ use raftapi::ServerId;
 
 use crate::finding::Act;
 use crate::hints;
-use crate::model::{EventKind, Extension, Micros, Role, Run};
+use crate::model::{EventKind, Extension, Micros, Resource, Role, Run};
 use crate::titles::Symptom;
 use evidence::Evidence;
 pub(crate) use evidence::waiting_since;
@@ -104,7 +104,9 @@ impl Diagnosis {
                 .or_else(|| elections::needless_campaign(evidence)),
             // The report is complete already.
             (Verdict::Liveness, Symptom::CommandRefused) => None,
-            (Verdict::Budget, Symptom::SlowAgreement) => slow::diagnose(evidence),
+            (Verdict::Budget, Symptom::SlowAgreement) => {
+                slow::diagnose(evidence).or_else(|| replication::waste(evidence, Resource::Time))
+            }
             (Verdict::Budget, _) => {
                 verdict.subject.resource.and_then(|it| replication::waste(evidence, it))
             }

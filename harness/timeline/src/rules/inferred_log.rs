@@ -15,6 +15,8 @@ pub(super) struct InferredLog {
     rebuilds: Vec<Rebuild>,
     /// When a restart last showed that the log was complete.
     complete: Micros,
+    /// When the server last saved a shorter Raft state without a new snapshot.
+    truncated: Micros,
 }
 
 #[derive(Clone, Copy)]
@@ -54,6 +56,12 @@ impl InferredLog {
 
     pub(super) fn had_before(&self, time: Micros, entry: EntryId) -> bool {
         self.entries.get(&entry.index).is_some_and(|held| held.entry == entry && held.shown < time)
+    }
+
+    /// Returns `true` if the server has acknowledged this entry to a leader.
+    pub(super) fn has_received(&self, entry: EntryId) -> bool {
+        let held = self.entries.get(&entry.index).filter(|held| held.entry == entry);
+        held.is_some_and(|held| held.acknowledged.is_some() && !held.is_counted)
     }
 
     pub(super) fn last_entry(&self) -> EntryId {
@@ -101,6 +109,10 @@ impl InferredLog {
         self.rebuilds.push(Rebuild { when: context.now(), role, act, does: does.into() });
     }
 
+    pub(super) fn note_truncation(&mut self, now: Micros) {
+        self.truncated = now;
+    }
+
     /// Checks the last entry with which the server has just restarted.
     pub(super) fn check_restored(&mut self, context: &mut Context, last: EntryId) {
         if self.check_saved(context, last, Act::Restart) {
@@ -126,7 +138,14 @@ impl InferredLog {
             format!("{server} {does} with {log}, although it {had} {} at {when}", lost.entry);
         // A snapshot may have replaced too much, or what follows it may not have been restored.
         let is_compacted = self.rebuilds_since(lost).any(|rebuild| rebuild.act != Act::Restart);
-        let hint = if is_compacted { hints::COMPACTED_LOG_SAVED } else { hints::LOG_SAVED };
+        let (text, hint) = if is_compacted {
+            (text, hints::COMPACTED_LOG_SAVED)
+        } else if self.truncated > lost.shown && last.index > LogIndex(0) {
+            let when = seconds(self.truncated);
+            (format!("{text}; it saved a shorter Raft state at {when}"), hints::DELETES)
+        } else {
+            (text, hints::LOG_SAVED)
+        };
         context.report(Rule::Persistence, act, text).index(lost.entry.index).hint(hint);
         false
     }

@@ -378,17 +378,26 @@ impl Timing {
     /// Reports a new leader without a view that falls silent.
     fn check_leader_stays(&mut self, context: &mut Context) {
         let Some(elected) = self.elected.take_if(|at| *at + GONE < context.at) else { return };
-        let requests = self.last_requests.values().map(|request| request.sent);
-        let Some(last) = requests.max_by_key(|sent| sent.at) else { return };
+        let last = self.last_requests.iter().max_by_key(|(_, request)| request.sent.at);
+        let Some((follower, &Request { sent, answered, .. })) = last else { return };
         // Later, it may have stepped down because no majority answered.
-        if is_current(context) && last.at < elected + LATELY {
+        if !is_current(context) || sent.at >= elected + LATELY {
+            return;
+        }
+        let (server, term) = (context.server, context.memory().term());
+        let round = self.last_requests.values().filter(|it| it.sent.at + AT_ONCE > sent.at);
+        if answered.is_none() && round.count() + 1 < context.run.servers {
             let text = format!(
-                "{} has just been elected in {} and knows of no newer term, but stops sending \
-                 requests, as if it had stepped down",
-                context.server,
-                context.memory().term()
+                "{server} leads {term} and calls {follower}, which does not answer; then it sends \
+                 nothing to the other servers"
             );
-            context.report_at(last, Rule::Elections, Act::Stepdown, text);
+            context.report_at(sent, Rule::Speech, Act::Request, text).hint(hints::HANGING_CALL);
+        } else {
+            let text = format!(
+                "{server} has just been elected in {term} and knows of no newer term, but stops \
+                 sending requests, as if it had stepped down"
+            );
+            context.report_at(sent, Rule::Elections, Act::Stepdown, text);
         }
     }
 

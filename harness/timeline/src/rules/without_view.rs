@@ -77,8 +77,8 @@ struct InferredServer {
     matches_leader: EntryId,
     /// The last request, if it ends before entries that were acknowledged in the same term.
     short_request: Option<Arrival>,
-    /// The last request that it accepted and that begins within its snapshot, with the index of its first entry.
-    overlap: Arrival,
+    /// The requests that it accepted and that begin within its snapshot, with the index of their first entries.
+    overlaps: Vec<Arrival>,
     /// The last index that its snapshot may include. It may reject entries that follow an earlier one.
     snapshot: LogIndex,
     /// The highest index that it was told is committed, has applied, or may have committed as a leader.
@@ -242,16 +242,28 @@ impl WithoutView {
         if !is_subject || context.past.has_service || started.is_some_and(|it| it.text == command) {
             return;
         }
+        // If its leader has sent an entry that `start` never returned, the leader's log was wrong already.
         let own = &self.servers[&server];
+        let has_received = started.is_none() && own.log.has_received(entry);
+        let sender = self.leaders.of(own.matches_leader.term).filter(|_| has_received);
+        let holder = sender.map_or(server, |leader| leader.server);
+        let own = &self.servers[&holder];
         let same =
             self.commands.iter().filter(|(at, it)| it.text == command && at.index <= own.snapshot);
         if let Some((original, started)) = same.min_by_key(|(entry, _)| entry.index) {
-            let overlapped = if own.overlap.index <= original.index { own.overlap.at } else { 0 };
+            let overlap = own.overlaps.iter().rfind(|it| it.index <= original.index);
+            let overlapped = overlap.map_or(0, |it| it.at);
+            let who = if holder == server { "it".to_owned() } else { server.to_string() };
             let what = format!(
-                "has its entries at the wrong indexes: it applies the command of {} at {index}",
+                "has its entries at the wrong indexes: {who} applies the command of {} at {index}",
                 original.index
             );
-            own.log.report_damage(context, started.at.max(overlapped), index, &what);
+            own.log.report_damage(
+                &mut context.of(holder),
+                started.at.max(overlapped),
+                index,
+                &what,
+            );
         } else if started.is_none() {
             let (act, role, origin) = match self.leaders.of(term).map(|leader| leader.server) {
                 Some(leader) => {
@@ -335,11 +347,12 @@ impl InferredServer {
         is_same_snapshot: bool,
     ) {
         let before = self.last_save.map_or(0, |save| save.bytes);
-        // An empty snapshot looks the same as none.
-        if bytes < before
+        // A vote that is cleared saves a byte; an entry takes at least two. An empty snapshot looks the same as none.
+        if bytes + 2 <= before
             && !context.may_be_new_snapshot(snapshot, !is_same_snapshot)
             && (snapshot > 0 || self.snapshot.0 == 0)
         {
+            self.log.note_truncation(context.at);
             self.check_truncation(context, before, bytes);
         }
         // Only a save shows that a student's service has taken a snapshot.
@@ -357,8 +370,7 @@ impl InferredServer {
     /// Checks a save that makes the Raft state shorter, without a new snapshot.
     fn check_truncation(&mut self, context: &mut Context, before: usize, bytes: usize) {
         let Some(request) = self.short_request.take() else { return };
-        // A vote that is cleared saves a byte; an entry takes at least two.
-        if request.at + SOON < context.at || bytes + 2 > before {
+        if request.at + SOON < context.at {
             return;
         }
         let last = self.log.last_entry();
@@ -469,7 +481,10 @@ impl InferredServer {
             leaders.record(term, server, Duration::from_micros(context.at));
             check_only_leader(context, leaders, term);
             let votes = self.voters.get(&term).map_or(0, BTreeSet::len) + 1;
-            if votes < majority(context.run) && !context.history().campaigns.contains(&term) {
+            // A term that nobody has told it of is that of its own campaign.
+            let has_campaigned =
+                context.history().campaigns.contains(&term) || context.history().newest_term < term;
+            if votes < majority(context.run) && !has_campaigned {
                 let text = format!(
                     "{server} sends requests as the leader of {term}, in which it has not asked \
                      for votes"
@@ -549,7 +564,7 @@ impl InferredServer {
         } else if let Some(prev) = request.prev().filter(|it| it.index < self.snapshot.min(reach))
             && may_accept
         {
-            self.overlap = Arrival { at: message.at, index: prev.index.next() };
+            self.overlaps.push(Arrival { at: message.at, index: prev.index.next() });
             let does = "accepts entries that begin before the end of its snapshot";
             self.log.note_rebuild(context, Act::Append, does);
         }
@@ -685,7 +700,7 @@ impl InferredServer {
         }
 
         let overlaps = request.prev().is_some_and(|prev| prev.index < self.snapshot)
-            && self.overlap.at >= message.came();
+            && self.overlaps.last().is_some_and(|it| it.at >= message.came());
         if let (Some(last), Some(save)) = (request.named().last(), self.last_save)
             && last > save.newest_entry
             && request.has_entries()

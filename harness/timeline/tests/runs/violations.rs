@@ -95,7 +95,7 @@ impl Script {
                 self.event(at, peer(server), parse(what).or(change.map(EventKind::State)).unwrap());
             }
             [client, verb @ ("get" | "put" | "append"), value, fields] => {
-                let reads = verb == "get";
+                let (reads, value) = (verb == "get", value.trim_matches('"'));
                 let mut operation: timeline::model::Operation = parse(&format!(
                     "client:{client},key:k,call:{verb},reads:{reads},from:{at},{fields}"
                 ))

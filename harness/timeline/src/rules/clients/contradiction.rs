@@ -75,7 +75,13 @@ impl<'a> Clients<'a> {
             }
         }
         if let Some(operation) = missing.first() {
-            self.explain_missing_write(operation, culprit, answer);
+            // If the answer lacks several writes, the oldest says the most.
+            let lacking = self.compare(culprit, answer).0;
+            let oldest = lacking.into_iter().find(|op| {
+                let entry = self.committed(op)[0];
+                !self.may_be_replaced(op, entry, culprit)
+            });
+            self.explain_missing_write(oldest.unwrap_or(operation), culprit, answer);
         }
         if self.found.is_empty() {
             let what = culprit.answer.clone().unwrap_or_else(|| "done".to_owned());
@@ -97,19 +103,25 @@ impl<'a> Clients<'a> {
         let value = get.answer.as_deref().unwrap_or_default();
         let writes =
             self.run.operations.iter().filter(|op| op.key == get.key && op.from < answer.left);
+        let is_over = |op: &Operation| op.to.is_some_and(|to| to <= get.from);
         // The entry of an empty put is not known.
         let is_reset = |op: &&Operation| {
             op.replaces && op.value.as_deref() == Some("\"\"") && op.from <= get.from
         };
-        let reset = writes.clone().filter(is_reset).map(|op| op.from).max();
-        let writes = writes.filter(|op| Some(op.from) >= reset);
+        let reset = writes.clone().filter(is_reset).max_by_key(|op| op.from);
+        let is_erased = |op: &Operation| {
+            let first = self.committed(op).first().and_then(|entry| self.applied(*entry).next());
+            first.zip(reset).is_some_and(|(it, reset)| it.at < reset.from && is_over(reset))
+        };
+        let erased = writes.clone().filter(|op| self.is_unique(op) && is_erased(op));
+        let writes = writes.filter(|op| reset.is_none_or(|reset| op.from >= reset.from));
         let mut writes: Vec<_> =
             writes.filter(|op| !op.reads && !self.committed(op).is_empty()).collect();
         writes.sort_by_cached_key(|op| self.committed(op)[0]);
         let has = |op: &Operation| shows(get, op);
-        let is_over = |op: &Operation| op.to.is_some_and(|to| to <= get.from);
         let put = writes.iter().rposition(|op| op.replaces && (is_over(op) || has(op)));
         let mut missing = writes.split_off(put.unwrap_or(0));
+        writes.extend(erased);
         writes.retain(|op| has(op) && self.committed(op).len() > 1);
         // Only the beginning of a long answer is recorded, which is where the first write belongs.
         if !value.ends_with('"') {
@@ -266,21 +278,22 @@ impl<'a> Clients<'a> {
         }
     }
 
+    /// Returns `true` if the entries of a write can be recognized by its value.
+    fn is_unique(&self, write: &Operation) -> bool {
+        let same = self.run.operations.iter().filter(|op| op.value == write.value);
+        write.value.as_ref().is_some_and(|value| value.len() > 2) && same.count() == 1
+    }
+
     /// Returns `true` if a write was answered before any server had applied it.
     fn is_answered_early(&self, operation: &Operation) -> bool {
-        // Its entries are recognized by its value, so that must be unique, and the service must store it as it is.
-        let operations = &self.run.operations;
-        let is_unique = |value: &String| {
-            value.len() > 2
-                && operations.iter().filter(|op| op.value.as_ref() == Some(value)).count() == 1
-        };
         let is_applied = |to: Micros| {
             let mut events = entries(operation).flat_map(|entry| self.applied(entry));
             events.any(|event| event.at <= to)
         };
         operation.to.is_some_and(|to| !is_applied(to))
-            && operation.value.as_ref().is_some_and(is_unique)
-            && operations.iter().any(|op| !op.entries.is_empty())
+            && self.is_unique(operation)
+            // A service may encode values, so that no entry is recognized.
+            && self.run.operations.iter().any(|op| !op.entries.is_empty())
     }
 
     fn report_early_answer(&mut self, operation: &Operation) {
@@ -376,7 +389,10 @@ impl<'a> Clients<'a> {
         } else if at + SOON > answer.came && self.may_be_stale(entry, get, answer) {
             format!("{lacks}; it received that entry and the get at about the same time")
         } else {
-            self.report(at, server, Act::Execute, lacks).index(entry.index);
+            // Unless the answer is known to be premature, which explains it as well.
+            if !self.found.iter().any(|found| found.act == Act::Answer) {
+                self.report(at, server, Act::Execute, lacks).index(entry.index);
+            }
             return;
         };
         self.report(at, server, Act::Answer, text).index(entry.index).hint(hints::READS);

@@ -28,6 +28,8 @@ pub(super) fn findings(run: &Run) -> Vec<Finding> {
     match (verdict.kind, verdict.subject.servers.first()) {
         (Verdict::Budget, Some(&server)) => clients.report_last_save(server, verdict.at),
         (Verdict::Safety, _) => clients.explain_contradiction(),
+        // Waiting makes nobody panic.
+        (Verdict::Panic, _) => {}
         _ => {
             clients.check_answers();
             clients.check_clerks();
