@@ -1,15 +1,23 @@
-//! A test whose seed stands for many short runs.
+//! The runs that one seed stands for: many short ones in a generated test, and further ones while a premise is unmet.
 
 use std::sync::atomic::Ordering;
 
 use labrecord::Seed;
+use labrt::sim::Engine;
 
 use crate::run::{Case, How, Run};
 use crate::settings::Timelines;
 
+/// How many more runs a test makes for its premises. If each run misses one with a probability of 0.2, all do so less
+/// than once in 10^13 seeds.
+const FURTHER_RUNS: u64 = 19;
+
+/// The name under which records count these runs.
+const FURTHER: &str = "runs-for-a-premise";
+
 impl Case {
     /// Makes the runs of a seed until one fails, and returns that one with its own seed. If all pass, returns the first
-    /// with the totals of all.
+    /// with the totals of all; or the first as a failure, if a premise has happened in none of them.
     ///
     /// The first run has the seed itself. So the seed of any run that failed repeats that run first.
     pub(crate) fn run_batch(&self, seed: Seed, how: &How) -> (Seed, Run) {
@@ -17,17 +25,35 @@ impl Case {
         if total.failure.is_some() {
             return (seed, total);
         }
-        for n in 1..self.test.runs_per_seed {
-            let seed = Seed::derived(&seed.to_string(), n);
+        // On the wall clock the tester sees less of a server, and further runs would take minutes.
+        let mut unmet = match how.settings.engine {
+            Engine::Simulated => self.test.premises.to_vec(),
+            Engine::Real => Vec::new(),
+        };
+        unmet.retain(|premise| !total.measures.has_witnessed(*premise));
+
+        let planned = self.test.runs_per_seed;
+        let mut runs = 1;
+        while runs < planned || !unmet.is_empty() {
+            if runs >= planned + FURTHER_RUNS {
+                // Without the totals, because its timeline must match it.
+                let first = self.run_alone(seed, how);
+                return (seed, first.into_vacuous(unmet[0].never_happened(runs)));
+            }
+            let seed = Seed::derived(&seed.to_string(), runs);
             let run = self.run_alone(seed, how);
             if run.failure.is_some() {
                 return (seed, run);
             }
+            unmet.retain(|premise| !run.measures.has_witnessed(*premise));
+            runs += 1;
             // A timeline shows the first run, and compares its trace.
-            if how.settings.timelines == Timelines::Always {
-                continue;
+            if how.settings.timelines != Timelines::Always {
+                total.add(&run);
             }
-            total.add(&run);
+        }
+        if runs > planned.max(1) {
+            total.situations.insert(FURTHER.to_owned(), runs - planned);
         }
         (seed, total)
     }

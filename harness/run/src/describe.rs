@@ -43,8 +43,10 @@ impl Case {
                 .push("the run could not be analysed; its verdict is not affected".to_owned());
         }
         let mut analysis = analysis.flatten();
-        let blame =
-            analysis.as_mut().and_then(|analysis| guarded(|| analysis.explain(&mut record)));
+        let blame = analysis
+            .as_mut()
+            .filter(|_| !run.is_vacuous)
+            .and_then(|analysis| guarded(|| analysis.explain(&mut record)));
         let blame = blame.unwrap_or_default();
         if let Some((_, lock)) = run.report.blocking_lock.as_ref().filter(|_| !blame.names_lock) {
             record.warnings.insert(0, lock.clone());

@@ -87,13 +87,21 @@ pub(crate) struct Run {
     pub(crate) happened: Happened,
     pub(crate) wall: std::time::Duration,
     pub(crate) cpu: Option<Duration>,
+    /// `true` if it has failed only because a premise never happened. No step of such a run is to blame.
+    pub(crate) is_vacuous: bool,
 }
 
 impl Run {
+    /// Makes a run that has passed fail, because a premise never happened.
+    pub(crate) fn into_vacuous(self, failure: Failure) -> Run {
+        let signature = Some(failure.title.clone());
+        Run { failure: Some(failure), signature, is_vacuous: true, ..self }
+    }
+
     /// Returns `true` if the run failed, and variations of it would help to understand why. Other failures are not
     /// about the run, or leave a stuck thread behind each time.
     pub(crate) fn is_worth_analysing(&self) -> bool {
-        self.failure.as_ref().is_some_and(|failure| {
+        self.failure.as_ref().filter(|_| !self.is_vacuous).is_some_and(|failure| {
             failure.repeats() && failure.verdict != Verdict::Tester && !unwritten::is(failure)
         })
     }
@@ -139,7 +147,18 @@ impl Case {
         };
         let happened = choices.happened();
         let situations = measures.situations();
-        Run { failure, signature, ended, report, measures, situations, happened, wall, cpu }
+        Run {
+            failure,
+            signature,
+            ended,
+            report,
+            measures,
+            situations,
+            happened,
+            wall,
+            cpu,
+            is_vacuous: false,
+        }
     }
 
     pub(crate) fn config(&self, seed: Seed, how: &How) -> Config {

@@ -4,7 +4,7 @@ use std::panic::Location;
 use std::sync::Arc;
 
 use labrt::time::Duration;
-use labworld::{Failure, Measures};
+use labworld::{Failure, Measures, Premise};
 
 use crate::kit::Kit;
 use crate::method::{Limits, Method, Quarry};
@@ -19,6 +19,7 @@ pub struct Test {
     pub(crate) part: &'static str,
     pub(crate) title: &'static str,
     pub(crate) points: u32,
+    pub(crate) premises: &'static [Premise],
     pub(crate) solution: &'static [&'static str],
     pub(crate) kit: &'static dyn Kit,
     pub(crate) estimate: Option<Estimate>,
@@ -44,6 +45,7 @@ impl Test {
             part,
             title,
             points: 0,
+            premises: &[],
             solution: &[],
             kit: &(),
             estimate: None,
@@ -59,7 +61,18 @@ impl Test {
         }
     }
 
+    /// Sets the points for passing, and what must happen for a pass to count.
+    ///
+    /// # Panics
+    ///
+    /// If there is no premise.
+    pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Test {
+        assert!(!premises.is_empty(), "a graded test needs a premise");
+        Test { points, premises, ..self }
+    }
+
     /// Sets the points for passing.
+    #[deprecated = "use `worth`, which also states the premises of the test"]
     pub const fn points(self, points: u32) -> Test {
         Test { points, ..self }
     }

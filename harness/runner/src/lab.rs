@@ -12,7 +12,7 @@ use labtester::cluster::{Boot, Cluster, ServiceKind, Setup, UNRELIABLE};
 use labtester::effort;
 use labtester::kv::KvCluster;
 use labtester::system::System;
-use labworld::World;
+use labworld::{Premise, World};
 
 use crate::kit::RAFT;
 use crate::recorder;
@@ -54,9 +54,18 @@ impl Lab {
         Lab { test: Test::new(part, title).kit(&RAFT), setup, setup_of: None, is_hunted: false }
     }
 
+    /// Sets the points for passing, and what must happen for a pass to count: see [`labtester::premises`]. Panics if
+    /// there is no premise.
+    pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Lab {
+        Lab { test: self.test.worth(points, premises), ..self }
+    }
+
     /// Sets the points for passing.
+    #[deprecated = "use `worth`, which also states the premises of the test"]
     pub const fn points(self, points: u32) -> Lab {
-        Lab { test: self.test.points(points), ..self }
+        #[expect(deprecated, reason = "so is this method")]
+        let test = self.test.points(points);
+        Lab { test, ..self }
     }
 
     /// Sets the number of servers.

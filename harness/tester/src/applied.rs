@@ -3,7 +3,7 @@
 //!
 //! This is plain data, like [`crate::elections`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use labgob::Bytes;
 use labrt::collections::HashMap;
@@ -47,6 +47,17 @@ pub struct Applied {
     unexplained: Vec<EntryId>,
     /// `true` if snapshots have no bytes, like those of a service without state.
     snapshots_are_empty: bool,
+    has_applied_after_restart: bool,
+    has_caught_up_by_snapshot: bool,
+}
+
+/// What has happened at least once, for [`crate::premises`].
+pub(crate) struct Highlights {
+    /// The number of servers that accepted a command that was applied.
+    pub(crate) committers: usize,
+    pub(crate) has_replaced_entry: bool,
+    pub(crate) has_applied_after_restart: bool,
+    pub(crate) has_caught_up_by_snapshot: bool,
 }
 
 /// A committed entry, the server that applied it first, and when.
@@ -65,6 +76,7 @@ struct Entry {
 struct Progress {
     incarnation: u32,
     up: bool,
+    has_crashed: bool,
     /// Last index applied, or included in a snapshot.
     applied: LogIndex,
     /// Last index of the newest snapshot that this server's persister was seen to hold.
@@ -180,7 +192,8 @@ impl Applied {
 
     /// Records that a server crashed. What its service had applied is lost.
     pub fn crashed(&mut self, server: ServerId) {
-        self.servers[server.0].up = false;
+        let progress = &mut self.servers[server.0];
+        (progress.up, progress.has_crashed) = (false, true);
     }
 
     /// Records that a server applied a command.
@@ -230,6 +243,7 @@ impl Applied {
         }
         let progress = &mut self.servers[server.0];
         (progress.applied, progress.has_received) = (id.index, true);
+        self.has_applied_after_restart |= progress.has_crashed;
         Ok(())
     }
 
@@ -302,6 +316,7 @@ impl Applied {
         if index < applied {
             return Err(out_of_order(server, applied, index, now));
         }
+        self.has_caught_up_by_snapshot |= self.known_progress(server).is_some() && index > applied;
         let progress = &mut self.servers[server.0];
         (progress.applied, progress.has_received) = (index, true);
         progress.installed += 1;
@@ -414,6 +429,24 @@ impl Applied {
         let is_unapplied = |id: &EntryId| id.term == term && id.index > self.highest();
         let unapplied = self.promises.iter().filter(|(id, _)| is_unapplied(id));
         unapplied.map(|(id, (command, _))| (id.index, command.len())).collect()
+    }
+
+    pub(crate) fn highlights(&self) -> Highlights {
+        let mut committers = BTreeSet::new();
+        let mut has_replaced_entry = false;
+        for (id, (_, server)) in &self.promises {
+            match self.term_at(id.index) {
+                Some(term) if term == id.term => _ = committers.insert(server),
+                Some(_) => has_replaced_entry = true,
+                None => {}
+            }
+        }
+        Highlights {
+            committers: committers.len(),
+            has_replaced_entry,
+            has_applied_after_restart: self.has_applied_after_restart,
+            has_caught_up_by_snapshot: self.has_caught_up_by_snapshot,
+        }
     }
 
     /// Returns how many snapshots this server's Raft has passed to its service.

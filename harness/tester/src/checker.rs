@@ -13,6 +13,7 @@ use crate::applied::Applied;
 use crate::coverage::Coverage;
 use crate::elections::Elections;
 use crate::inspect::Observation;
+use crate::majorities::Majorities;
 use crate::report::Failure;
 use crate::views::Views;
 
@@ -63,6 +64,8 @@ impl Deref for Measures {
 pub struct Checker {
     history: Mutex<History>,
     changed: Condvar,
+    /// Not behind a simulated lock, because observers of the network add to it.
+    pub(crate) majorities: parking_lot::Mutex<Majorities>,
     /// Adds the name of the group to a failure.
     accuse: Box<Amend>,
     /// Adds what only a lab knows.
@@ -92,6 +95,7 @@ impl Checker {
         Checker {
             history: Mutex::new(history),
             changed: Condvar::new(),
+            majorities: parking_lot::Mutex::new(Majorities::new(servers)),
             accuse: Box::new(|failure| failure),
             explain: OnceLock::new(),
         }

@@ -58,6 +58,11 @@ impl Following {
         Following { servers: vec![Server::default(); servers] }
     }
 
+    /// Records that a server starts. It cannot know what it heard before a crash, and may campaign immediately.
+    pub(crate) fn on_start(&mut self, server: ServerId) {
+        self.servers[server.0].last_answer = None;
+    }
+
     /// Records that a server sends AppendEntries. `state` returns a server's term and whether it leads, or
     /// `None` if it cannot be observed.
     pub fn on_append_sent(
@@ -247,7 +252,8 @@ mod tests {
     #[test]
     fn a_server_may_campaign_if_it_decided_before_it_answered_or_long_after() {
         // What happens after the answer at 1.1 s, and when S1 campaigns.
-        let allowed: [(fn(&mut Following), _); 5] = [
+        let allowed: [(fn(&mut Following), _); 6] = [
+            (|following| following.on_start(S1), 1150),
             (|_| {}, 1200),
             (|_| {}, 1101),
             // It has asked before.

@@ -41,7 +41,6 @@ const EVENTS_PER_LOOK: u64 = 64;
 struct Inspector {
     views: Views,
     votes: Votes,
-    following: Following,
     /// The number of events to skip before the next view is checked.
     pause: u64,
 }
@@ -52,12 +51,8 @@ pub(crate) fn observer(
     cluster: &Cluster,
 ) -> impl Fn(&NetEvent<'_>) -> Purpose + Send + Sync + use<> {
     let servers = cluster.len();
-    let inspector = Mutex::new(Inspector {
-        views: Views::new(servers),
-        votes: Votes::new(servers),
-        following: Following::new(servers),
-        pause: 0,
-    });
+    let inspector =
+        Mutex::new(Inspector { views: Views::new(servers), votes: Votes::new(servers), pause: 0 });
     // The network must not own the cluster, which owns the network.
     let cluster = cluster.downgrade();
     move |event| {
@@ -71,12 +66,19 @@ pub(crate) fn observer(
         if is_due && cluster.checks_views() {
             cluster.view_shows(check_view(inspector, &cluster, who, event.at));
         }
+        let sender = match event.kind {
+            NetEventKind::RequestDelivered => server(event.from),
+            NetEventKind::ReplyDelivered => server(event.to),
+            _ => None,
+        };
+        if let Some(sender) = sender {
+            cluster.checker().majorities.lock().on_delivered(sender, who, event.at);
+        }
         if event.kind == NetEventKind::ReplyDelivered {
             return purpose;
         }
-        if let Err(failure) =
-            check_election_timer(&mut inspector.following, &cluster, event, purpose)
-        {
+        let checked = check_election_timer(&mut cluster.following(), &cluster, event, purpose);
+        if let Err(failure) = checked {
             cluster.checker().violated(failure)
         }
         let is_vote = purpose == Purpose::Vote;

@@ -17,7 +17,8 @@
 //! /// A leader cut off from the majority commits nothing (Raft 5.3).
 //! #[test]
 //! fn isolated_leader_commits_nothing() {
-//!     lab("3B", "an isolated leader commits nothing").points(5).servers(5).run(|cluster| {
+//!     let lab = lab("3B", "an isolated leader commits nothing").worth(5, &[LEADER_REPLACED]);
+//!     lab.servers(5).run(|cluster| {
 //!         let old = cluster.expect_one_leader();
 //!         cluster.disconnect(old);
 //!         let lost = cluster.expect_accepted(old);
@@ -33,7 +34,7 @@
 //! - [`Checker`] keeps the history of the run. [`Elections`] has rules that are checked after each message, and
 //!   [`Applied`] those that are checked at each apply in the tests of Lab 3; [`Views`] has those for Rafts that
 //!   implement `view`, whose violations are [`notes`], not failures. [`Purpose`] tells what a message is for.
-//! - [`Failure`] is what a check found. A [`Recorder`] receives the events of a run.
+//! - [`Failure`] is what a check found, and [`premises`] are what must happen for a pass to count. A [`Recorder`] receives the events of a run.
 //! - Out of scope: the internals of any Raft, and everything that happens before or after a run (`labrunner`).
 
 #![expect(clippy::missing_errors_doc, reason = "a check returns the violation that it found")]
@@ -56,7 +57,9 @@ pub mod inspect;
 pub mod kv;
 pub mod leadership;
 mod log_matching;
+mod majorities;
 pub mod notes;
+pub mod premises;
 pub mod purpose;
 mod recorder;
 pub mod service;

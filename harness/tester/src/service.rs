@@ -8,11 +8,12 @@ use labrt::channel::Receiver;
 use labrt::event;
 use labrt::node::Node;
 use labrt::time::Duration;
-use labworld::{Group, names};
+use labworld::{Group, Measures, names};
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId, Term};
 use timeline::titles;
 
 use crate::checker::Checker;
+use crate::premises::SNAPSHOT_INSTALLED;
 use crate::recorder::Recorder;
 use crate::report::Failure;
 use crate::stall::Stalls;
@@ -73,7 +74,12 @@ pub(crate) type SharedHooks = Arc<OnceLock<Box<dyn Hooks>>>;
 struct Listeners {
     hooks: SharedHooks,
     recorder: Arc<dyn Recorder>,
+    measures: Arc<Measures>,
+    first_snapshots: FirstSnapshots,
 }
+
+/// The snapshot that each server last started from. Some Rafts deliver that one as well.
+pub(crate) type FirstSnapshots = Arc<parking_lot::Mutex<BTreeMap<ServerId, Bytes>>>;
 
 /// The listeners of each group. A run has only one tap, so all groups share it.
 #[derive(Default)]
@@ -84,8 +90,14 @@ impl Tap {
         let node = Node::current().name();
         let (group, name) = names::split(&node);
         let Some(server) = names::server(name) else { return };
-        let Some(Listeners { hooks, recorder }) = self.0.lock().get(group).cloned() else { return };
+        let Some(listeners) = self.0.lock().get(group).cloned() else { return };
+        let Listeners { hooks, recorder, measures, first_snapshots } = listeners;
 
+        if let ApplyMsg::Snapshot { data, .. } = message
+            && first_snapshots.lock().get(&server).is_none_or(|first| first[..] != data[..])
+        {
+            measures.witness(SNAPSHOT_INSTALLED);
+        }
         recorder.delivered(message);
         let Some(hooks) = hooks.get() else { return };
         hooks.on_message(server, message);
@@ -102,6 +114,7 @@ pub(crate) fn observe_student_service(
     group: &Group,
     hooks: &SharedHooks,
     recorder: &Arc<dyn Recorder>,
+    first_snapshots: &FirstSnapshots,
 ) {
     // The run owns the tap. The world must not, because hooks own the world.
     let tap = group.world().singleton(|| {
@@ -112,7 +125,12 @@ pub(crate) fn observe_student_service(
     });
     // There is no tap on the wall clock.
     if let Some(tap) = tap.upgrade() {
-        let listeners = Listeners { hooks: Arc::clone(hooks), recorder: Arc::clone(recorder) };
+        let listeners = Listeners {
+            hooks: Arc::clone(hooks),
+            recorder: Arc::clone(recorder),
+            measures: Arc::clone(group.world().measures()),
+            first_snapshots: Arc::clone(first_snapshots),
+        };
         tap.0.lock().insert(group.name().to_owned(), listeners);
     }
 }
@@ -157,7 +175,8 @@ impl Service {
         tracing::debug!(target: "apply", "{id} {}", show(command));
         self.recorder.applied(server, id, command);
         self.checker.tell_all(|history, now| {
-            history.applied.command(server, incarnation, id, command, now)
+            history.applied.command(server, incarnation, id, command, now)?;
+            self.checker.majorities.lock().on_applied(id, now)
         });
         let hooks = self.hooks.get();
         if let Some(hooks) = hooks {

@@ -19,8 +19,8 @@
 //!
 //! - [`World`] has the network and its conditions, random numbers, and what a report says about a run.
 //! - [`Group`] has the faults of servers and links; [`Client`] performs operations.
-//! - [`Failure`] is what a check found. [`choices`] and [`forced`] name the faults of a run, and [`recording`] keeps
-//!   its events for a timeline.
+//! - [`Failure`] is what a check found, and a [`Premise`] what must happen for a pass to count.
+//! - [`choices`] and [`forced`] name the faults of a run, and [`recording`] keeps its events for a timeline.
 //! - Out of scope: any protocol. `labtester` adds Raft's rules to a group.
 
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
@@ -32,6 +32,7 @@ pub mod forced;
 pub mod group;
 mod measures;
 pub mod names;
+mod premise;
 pub mod recording;
 pub mod report;
 pub mod task;
@@ -44,5 +45,6 @@ pub use client::{Begun, Client};
 pub use group::{Env, Group, Monitor, Program, Running};
 pub use labdisk::{Persister, ServerId, SnapshotWrite};
 pub use measures::{Counts, Measures};
+pub use premise::Premise;
 pub use report::{Attachment, Failure, Verdict};
 pub use world::{UNRELIABLE, World};

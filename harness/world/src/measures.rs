@@ -1,12 +1,14 @@
 //! The measurements of a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use labrpc::{NetEvent, NetEventKind};
 use parking_lot::Mutex;
+
+use crate::premise::Premise;
 
 /// The measurements of a run. They outlive the run, even if it fails.
 #[derive(Debug, Default)]
@@ -33,6 +35,7 @@ pub struct Measures {
     pub environment: Mutex<Option<String>>,
     counts: Mutex<BTreeMap<String, u64>>,
     counters: Mutex<Vec<Arc<dyn Counts>>>,
+    witnessed: Mutex<BTreeSet<Premise>>,
 }
 
 /// Counters of situations that a story keeps itself.
@@ -54,6 +57,17 @@ impl Measures {
         *self.environment.lock() = None;
         self.counts.lock().clear();
         self.counters.lock().clear();
+        self.witnessed.lock().clear();
+    }
+
+    /// Records that a premise has happened.
+    pub fn witness(&self, premise: Premise) {
+        self.witnessed.lock().insert(premise);
+    }
+
+    /// Returns `true` if this premise has happened in the run.
+    pub fn has_witnessed(&self, premise: Premise) -> bool {
+        self.witnessed.lock().contains(&premise)
     }
 
     /// Counts occurrences of a situation.

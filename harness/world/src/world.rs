@@ -14,6 +14,7 @@ use crate::choices::{Choices, Verb};
 use crate::client::Clients;
 use crate::group::{Group, Monitor, Observers, Program};
 use crate::measures::Measures;
+use crate::premise::Premise;
 use crate::recording::{Checking, Recording, Tape};
 use crate::report::Failure;
 use crate::{fault, topic};
@@ -242,7 +243,13 @@ impl World {
         }
     }
 
+    /// Records that a premise has happened. This is not a step of the run.
+    pub fn witness(&self, premise: Premise) {
+        self.measures().witness(premise);
+    }
+
     /// Reports that the test has not checked its claim, unless something that it relies on has happened.
+    #[deprecated = "declare a `Premise` with `worth`, and call `witness`"]
     pub fn note_premise(&self, happened: bool, what: &str) {
         if !happened && self.all_faults_applied() {
             self.not_checked(&format!("what happens if {what}: it did not occur"));

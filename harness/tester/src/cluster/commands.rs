@@ -32,7 +32,7 @@ impl Cluster {
     pub(crate) fn give(&self, server: ServerId, command: &Bytes) -> Option<EntryId> {
         let Incarnation { node, raft, .. } = &*self.awake(server)?;
         let call = self.checker().tell(|history, _| Ok(history.applied.starting(command)));
-        let began = Instant::now();
+        let (began, called_at) = (Instant::now(), labrt::sim::elapsed());
         let answer = node.run(|| raft.start(command.to_vec()));
         let took = began.elapsed();
         // Once `kill` has been called, a server may refuse a command that it has appended.
@@ -65,7 +65,13 @@ impl Cluster {
             let shown = self.observe_state(server).map(|(term, _)| (term, true));
             self.checker().tell(|history, now| {
                 history.elections.took((server, id), shown, now)?;
-                history.applied.accepted(call, server, id)
+                history.applied.accepted(call, server, id)?;
+                let mut majorities = self.checker().majorities.lock();
+                majorities.on_accepted(id, server, called_at);
+                if history.applied.term_at(id.index) == Some(id.term) {
+                    majorities.on_applied(id, now)?;
+                }
+                Ok(())
             });
             Some(id)
         } else {

@@ -8,18 +8,19 @@ use labrt::node::Node;
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use labworld::group::{LinkConditions, Nemesis};
-use labworld::{Group, World};
+use labworld::{Group, Premise, World};
 use raftapi::{Persister, ServerId};
 
 use super::Cluster;
 use crate::report::Failure;
 
 macro_rules! forward {
-    ($to:ident: $type:ident; $(fn $name:ident($($argument:ident: $of:ty),*) $(-> $result:ty)?;)*) => {
+    ($to:ident: $type:ident; $($(#[$attribute:meta])* fn $name:ident($($argument:ident: $of:ty),*) $(-> $result:ty)?;)*) => {
         #[allow(clippy::len_without_is_empty, reason = "a cluster is never empty")]
         impl Cluster {$(
             #[doc = concat!("See [`", stringify!($type), "::", stringify!($name), "`].")]
             #[inline]
+            $(#[$attribute])*
             pub fn $name(&self, $($argument: $of),*) $(-> $result)? {
                 $type::$name(self.$to(), $($argument),*)
             }
@@ -36,6 +37,9 @@ forward! {
     fn set_conditions(conditions: Conditions);
     fn all_faults_applied() -> bool;
     fn fail_given_the_faults(failure: Failure);
+    fn witness(premise: Premise);
+    #[deprecated = "declare a `Premise` with `worth`, and call `witness`"]
+    #[expect(deprecated, reason = "so is this method")]
     fn note_premise(happened: bool, what: &str);
     fn not_checked(what: &str);
 }

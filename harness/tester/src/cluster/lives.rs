@@ -101,13 +101,18 @@ impl Monitor for Owner {
             hooks.on_start(server, node);
         }
         cluster.recorder().started(server);
+        cluster.following().on_start(server);
         cluster.checker().tell(|history, now| {
             history.elections.started(server, incarnation);
             match cluster.setup().service {
                 ServiceKind::Tester { .. } => {
                     history.applied.started(server, incarnation, &persister.read_snapshot(), now)
                 }
-                ServiceKind::Kv { .. } => Ok(()),
+                ServiceKind::Kv { .. } => {
+                    let snapshot = persister.shared_snapshot();
+                    cluster.shared.first_snapshots.lock().insert(server, snapshot);
+                    Ok(())
+                }
             }
         });
     }

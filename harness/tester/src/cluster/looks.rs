@@ -21,6 +21,9 @@ impl Cluster {
         let is_new_leader = self.checker().saw(server, node.incarnation(), state);
         if is_new_leader {
             tracing::info!(target: topic::TEST, "{} leads {}", self.name_of(server), state.0);
+            let checked =
+                self.checker().majorities.lock().on_leader(server, state.0, sim::elapsed());
+            checked.unwrap_or_else(|failure| self.checker().violated(failure));
             self.purposes().saw_leader(server);
             self.check_view(server, self.observe(server));
             if let Some(hooks) = self.shared.hooks.get() {

@@ -41,6 +41,7 @@ impl Cluster {
     /// Sets who votes, and which servers get the log. Expectations of progress ignore the others; the rules of safety
     /// hold for every server.
     pub fn set_members(&self, quorum: Quorum, members: &[ServerId]) {
+        self.checker().majorities.lock().give_up();
         let mut current = self.shared.members.lock();
         current.quorum = quorum;
         current.outsiders = self.all_but(members);
@@ -53,6 +54,9 @@ impl Cluster {
     /// Permits an extension of Raft from now on: the rules that it breaks are no longer checked, neither in the run
     /// nor in its timeline.
     pub fn allow(&self, extension: Extension) {
+        if extension == Extension::Membership {
+            self.checker().majorities.lock().give_up();
+        }
         if !self.allows(extension) {
             self.shared.members.lock().extensions.push(extension);
             self.world().record(move |run| run.extensions.push(extension));

@@ -29,10 +29,11 @@ use self::members::Members;
 use crate::checker::{Checker, Measures};
 use crate::choices::Choices;
 use crate::coverage::Coverage;
+use crate::following::Following;
 use crate::inspect;
 use crate::purpose::{Purpose, Purposes};
 use crate::recorder::Recorder;
-use crate::service::{self, Hooks, SharedHooks};
+use crate::service::{self, FirstSnapshots, Hooks, SharedHooks};
 use crate::stall::Stalls;
 use crate::system::System;
 use crate::views::ViewChecks;
@@ -106,6 +107,8 @@ struct Shared {
     /// Servers that were started, and have not sent or answered anything since.
     new: ServerSet,
     hooks: SharedHooks,
+    first_snapshots: FirstSnapshots,
+    following: parking_lot::Mutex<Following>,
 }
 
 impl Deref for Cluster {
@@ -162,6 +165,8 @@ impl Cluster {
                 recorder,
                 new: ServerSet::default(),
                 hooks: Arc::default(),
+                first_snapshots: Arc::default(),
+                following: parking_lot::Mutex::new(Following::new(setup.servers)),
             }
         });
         let cluster = Cluster { shared };
@@ -174,6 +179,7 @@ impl Cluster {
                     &cluster,
                     &cluster.shared.hooks,
                     &cluster.shared.recorder,
+                    &cluster.shared.first_snapshots,
                 );
             }
         }
@@ -230,6 +236,10 @@ impl Cluster {
         &self.shared.view_checks
     }
 
+    pub(crate) fn following(&self) -> parking_lot::MutexGuard<'_, Following> {
+        self.shared.following.lock()
+    }
+
     pub(crate) fn purposes(&self) -> parking_lot::MutexGuard<'_, Purposes> {
         self.shared.purposes.lock()
     }
@@ -271,6 +281,7 @@ impl Cluster {
             self.look_at_log(server);
         }
         self.note_what_was_hidden();
+        self.witness_history();
         if let ServiceKind::Tester { .. } = self.shared.setup.service {
             let highest = self.checker().ask(|history| history.applied.highest());
             self.shared.measures.commands.store(highest.0, Ordering::Relaxed);

@@ -115,6 +115,7 @@ impl KvCluster {
     }
 
     /// Notes it if the network has lost no messages, since the test relies on that.
+    #[expect(deprecated, reason = "instructors' tests may call this")]
     pub fn expect_losses(&self) {
         let stats = self.stats();
         self.note_premise(stats.requests_lost > 0 && stats.replies_lost > 0, "messages are lost");

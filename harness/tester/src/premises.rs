@@ -1,0 +1,100 @@
+//! The [premises](Premise) that a [`Cluster`] witnesses by itself. Those about commands need the tester's own service.
+
+use labrt::sim;
+pub use labworld::Premise;
+use raftapi::harness::Disk as _;
+
+use crate::checker::History;
+use crate::cluster::Cluster;
+
+/// A server leads. Every test checks that a majority has heard from it.
+pub const LEADER_ELECTED: Premise =
+    Premise::new("a leader is elected", "what starts an election, and how votes are counted");
+
+/// Two different servers have led.
+pub const LEADER_REPLACED: Premise = Premise::new(
+    "a leader is replaced by another server",
+    "that every server starts an election when it no longer hears from a leader (Raft 5.2)",
+);
+
+/// A server has applied a command.
+pub const COMMAND_APPLIED: Premise = Premise::new(
+    "a command is committed and applied",
+    "how entries reach the followers, and what commits them (Raft 5.3)",
+);
+
+/// Commands that two different servers accepted have been applied.
+pub const TWO_LEADERS_COMMIT: Premise = Premise::new(
+    "commands are committed under two different leaders",
+    "that any server can be elected, and then accepts and replicates commands (Raft 5.2, 5.3)",
+);
+
+/// An entry that `start` returned was lost, and another was applied at its index.
+pub const ENTRY_REPLACED: Premise = Premise::new(
+    "an entry of an old leader is replaced by that of a newer one",
+    "that start() appends the command without waiting for other servers, and how conflicts are repaired (Raft 5.3)",
+);
+
+/// A server has applied a command after a restart.
+pub const RESTARTED_SERVER_APPLIES: Premise = Premise::new(
+    "a server applies commands after a restart",
+    "what is read back at the start, and how a restarted server learns the commit index",
+);
+
+/// A server has saved a snapshot.
+pub const SNAPSHOT_SAVED: Premise = Premise::new(
+    "a server saves a snapshot",
+    "when a snapshot is taken, and that it is saved (Raft 7)",
+);
+
+/// A service has received a snapshot other than the one that its server started from.
+pub const SNAPSHOT_INSTALLED: Premise = Premise::new(
+    "a follower is brought up to date by a snapshot",
+    "that a snapshot discards the entries that it includes, and what is sent to a follower that needs them (Raft 7)",
+);
+
+/// The network has lost a request or a reply.
+pub const MESSAGE_LOST: Premise =
+    Premise::new("the network loses a message", "that the servers send messages");
+
+/// A reply has arrived after the network held it back.
+pub const REPLY_LATE: Premise = Premise::new(
+    "a reply arrives late",
+    "that the servers send requests, and wait for the replies",
+);
+
+impl Cluster {
+    /// Witnesses what the history of the run shows. This is not a step of the run.
+    pub(crate) fn witness_history(&self) {
+        let witness = || {
+            let stats = self.stats();
+            let has_snapshot = |server| self.persister(server).snapshots() > 0;
+            let of_history = self.checker().ask(shown_by);
+            let others = [
+                (SNAPSHOT_SAVED, self.servers().any(has_snapshot)),
+                (MESSAGE_LOST, stats.requests_lost + stats.replies_lost > 0),
+                (REPLY_LATE, stats.late_replies > 0),
+            ];
+            for (premise, has_happened) in of_history.into_iter().chain(others) {
+                if has_happened {
+                    self.world().witness(premise);
+                }
+            }
+        };
+        sim::observe(witness).unwrap_or_else(witness);
+    }
+}
+
+fn shown_by(History { applied, elections, .. }: &History) -> [(Premise, bool); 7] {
+    let leaders = elections.leaders();
+    let highlights = applied.highlights();
+    [
+        (LEADER_ELECTED, !leaders.is_empty()),
+        (LEADER_REPLACED, leaders.iter().any(|(_, server, _)| *server != leaders[0].1)),
+        (COMMAND_APPLIED, highlights.committers > 0),
+        (TWO_LEADERS_COMMIT, highlights.committers > 1),
+        (ENTRY_REPLACED, highlights.has_replaced_entry),
+        (RESTARTED_SERVER_APPLIES, highlights.has_applied_after_restart),
+        (SNAPSHOT_INSTALLED, highlights.has_caught_up_by_snapshot),
+    ]
+}
