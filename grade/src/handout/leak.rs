@@ -24,7 +24,9 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
         secret.extend(["examples", "src", "tests"].map(|folder| format!("{name}/{folder}/")));
     }
     for lab in labs.all() {
-        secret.extend(["right", "wrong"].map(|folder| format!("{}/{folder}/", lab.mutants)));
+        secret.extend(
+            ["right", "wrong", "hollow"].map(|folder| format!("{}/{folder}/", lab.mutants)),
+        );
         hidden.push(lab.hidden());
         tests.push(format!("{}/", lab.tests));
         skeletons.extend(lab.skeleton.values().map(|folder| format!("{folder}/")));

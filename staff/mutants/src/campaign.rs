@@ -31,6 +31,7 @@ pub(crate) fn run<'a>(
         print(&line(mutant, &outcome));
         found.lock().insert(mutant.id(), outcome);
     };
+    let key = |mutant: &Mutant| sources.key(mutant) + options.fresh.as_deref().unwrap_or_default();
     let mut open = Vec::new();
     for &mutant in mutants {
         let kept = if options.recorded {
@@ -38,7 +39,7 @@ pub(crate) fn run<'a>(
         } else if options.again || options.tests.is_some() {
             None
         } else {
-            outcome::read(&folder, mutant, &sources.key(mutant), options.runs_of(mutant))
+            outcome::read(&folder, mutant, &key(mutant), options.runs_of(mutant))
         };
         match kept {
             Some(outcome) => add(mutant, outcome),
@@ -59,7 +60,7 @@ pub(crate) fn run<'a>(
             })
             .unwrap_or_else(|error| PatchResult::NotRun { problem: format!("{error:#}") });
         if matrix.is_none() && options.tests.is_none() {
-            outcome::write(&folder, mutant, &sources.key(mutant), &outcome);
+            outcome::write(&folder, mutant, &key(mutant), &outcome);
         }
         add(mutant, outcome);
         bar.inc(1);

@@ -113,6 +113,7 @@ fn line(edit: &Mutant, outcome: &PatchResult) -> String {
         }
         PatchResult::Passed { seeds } => format!("SURVIVES  {seeds} seeds"),
         PatchResult::OutOfTime { seeds } => format!("OUT OF TIME after {seeds} seeds"),
+        PatchResult::Scored { .. } => unreachable!("an edit is not a hollow solution"),
         PatchResult::NotRun { problem } => {
             format!("not run   {}", problem.lines().nth(1).unwrap_or(problem))
         }
@@ -129,7 +130,7 @@ fn sums(outcomes: &[(&Mutant, PatchResult)], explained: &BTreeSet<&str>) -> (Str
         match outcome {
             PatchResult::Failed { .. } => caught += 1,
             PatchResult::NotRun { .. } => unviable += 1,
-            PatchResult::Passed { .. } | PatchResult::OutOfTime { .. } => {
+            _ => {
                 survive += i32::from(is_explained);
             }
         }

@@ -1,8 +1,8 @@
-//! Tests of the tests: every buggy server must fail, and every correct one must pass.
+//! Tests of the tests: every buggy server must fail, every correct one must pass, and a [`hollow`] one earns little.
 //!
 //! ```text
 //!  wrong/*.patch ─┐   target/mutants/job1/                        target/mutants/results/*.json
-//!                 ├─▶ a copy of the workspace ─build─▶ tests ──▶ which tests fail, after how many seeds
+//!  hollow/*.patch ┼─▶ a copy of the workspace ─build─▶ tests ──▶ which tests fail, after how many seeds
 //!  right/*.patch ─┘   with one patch applied         of its lab   ──▶ TABLE.md, MATRIX.csv
 //! ```
 //!
@@ -23,6 +23,7 @@ mod explain;
 mod explained;
 mod fairness;
 mod false_positives;
+mod hollow;
 mod matrix;
 mod methods;
 mod mutant;
@@ -62,12 +63,15 @@ struct Options {
     /// Number of seeds of each test for a correct server.
     #[arg(long, global = true, default_value_t = 200)]
     runs: u64,
-    /// Number of seeds of each test on which a buggy server must fail.
+    /// Number of seeds of each test on which a buggy server or a hollow solution must fail.
     #[arg(long, global = true, default_value_t = 10)]
     wrong_runs: u64,
     /// Number of seeds of each test that a buggy server runs even if it has failed, for the shares in MATRIX.csv.
     #[arg(long, global = true, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     first_runs: u64,
+    /// Run only the graded tests, on seeds that derive from this word instead of those of `cargo test`.
+    #[arg(long, global = true, value_name = "WORD")]
+    fresh: Option<String>,
     /// Run a buggy server on every part of its lab, even if its own part fails it.
     #[arg(long, global = true)]
     every_part: bool,
@@ -156,7 +160,7 @@ impl Options {
     }
 
     fn runs_of(&self, mutant: &Mutant) -> u64 {
-        if mutant.is_buggy() { self.wrong_runs } else { self.runs }
+        if mutant.is_correct() { self.runs } else { self.wrong_runs }
     }
 }
 
@@ -189,6 +193,9 @@ fn run(options: &Options) -> Result<bool> {
         ensure!(all.iter().any(|mutant| matches(mutant, only)), "there is no patch {only}");
     }
     let is_chosen = |mutant: &&Mutant| {
+        if mutant.is_hollow() && !matches!(options.command, Command::Run) {
+            return false;
+        }
         if options.only.is_empty() {
             // The other commands are about the timelines and the ways of testing of Labs 3 and 4.
             let is_general = matches!(options.command, Command::Run | Command::Compare);
@@ -213,7 +220,7 @@ fn run(options: &Options) -> Result<bool> {
         }
         Command::Search => search::run(options, &some("Rafts", Mutant::is_raft)?, &sources),
         Command::FalsePositives => {
-            let correct = some("correct servers", |mutant| !mutant.is_buggy())?;
+            let correct = some("correct servers", Mutant::is_correct)?;
             false_positives::run(options, &correct, &sources)
         }
         Command::Fairness => fairness::run(options, &chosen, &sources),
@@ -278,12 +285,15 @@ fn run_folder(
         return Ok(worse.is_empty() && now.len() == rows.len());
     }
     if options.tests.is_none() && options.patches.is_none() {
-        write(&file, &matrix::csv(&before, all, &rows)?)?;
+        // Its seeds are those of `cargo test`.
+        if options.fresh.is_none() {
+            write(&file, &matrix::csv(&before, all, &rows)?)?;
+        }
         if rows.len() == all.len() {
             write(&home.join("TABLE.md"), &table::markdown(&rows, options.wrong_runs))?;
         }
     }
-    Ok(rows.iter().all(|(mutant, outcome)| outcome.is_expected(mutant.is_buggy())))
+    Ok(rows.iter().all(|(mutant, outcome)| outcome.is_expected(mutant)))
 }
 
 fn matches(mutant: &Mutant, only: &str) -> bool {

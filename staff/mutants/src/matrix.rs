@@ -40,7 +40,7 @@ pub(crate) fn csv(
                 let cell = |column| if column == "patch" { &*patch } else { "" };
                 vec![COLUMNS.split(',').map(cell).collect()]
             }
-            Some(PatchResult::OutOfTime { .. } | PatchResult::NotRun { .. }) => Vec::new(),
+            Some(_) => Vec::new(),
         };
         lines.iter().try_for_each(|line| writer.write_record(line))?;
     }

@@ -22,6 +22,10 @@
 //! [`timeline::model::Role`]: timelines must point there. These two are optional, and correct servers
 //! have no `type` and `go` either.
 //!
+//! The number of a hollow solution starts with H. In place of `paper`, `type` and `go` it has one or both of these lines:
+//! `lacks: 3C 3D`, the parts whose subject it lacks, and `fails: crash persist_`, words in the names of the tests about
+//! what it lacks. See [`hollow`](crate::hollow).
+//!
 //! With `design: timers` the diff is against `designs/timers` beside the folder of the patch, whose `src` folders replace
 //! those of the reference. This is for bugs that cannot occur in the reference. A patch without a diff stands for the
 //! reference or the design itself.
@@ -38,6 +42,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use diffy::patch_set::{FileOperation, ParseOptions, PatchSet};
 use grade::labs::{Lab, Labs};
 use grade::suite::crate_and_part;
+
+use crate::hollow::Lack;
 
 /// A Raft, or a service, that differs from the reference.
 #[derive(Debug, Clone)]
@@ -61,16 +67,18 @@ pub(crate) struct Mutant {
     pub(crate) ungraded: Option<String>,
     /// Why no test can fail it from outside, if so. It must then fail with `LAB_VIEW=strict`.
     pub(crate) only_view: Option<String>,
+    /// What it lacks, if it is hollow.
+    pub(crate) lack: Option<Lack>,
     pub(crate) text: String,
 }
 
 impl Mutant {
-    /// Reads the patches in `wrong/` and `right/` of all labs, in the order of their numbers.
+    /// Reads the patches in `wrong/`, `right/` and `hollow/` of all labs, in the order of their numbers.
     pub(crate) fn read_all(root: &Path, labs: &Labs) -> Result<Vec<Mutant>> {
         let homes: BTreeSet<&String> = labs.all().iter().map(|lab| &lab.mutants).collect();
         let mut all: Vec<Mutant> = Vec::new();
         for home in homes {
-            for folder in ["wrong", "right"].map(|name| root.join(home).join(name)) {
+            for folder in ["wrong", "right", "hollow"].map(|name| root.join(home).join(name)) {
                 if !folder.exists() {
                     continue;
                 }
@@ -118,13 +126,24 @@ impl Mutant {
         };
         let (number, part) = (field("number")?, field("part")?);
         let lab = labs.of_part(&part).with_context(|| format!("no lab has a part {part}"))?.clone();
-        let [kind, go] = if number.starts_with('C') {
+        let [kind, go] = if number.starts_with(['C', 'H']) {
             Default::default()
         } else {
             [field("type")?, field("go")?]
         };
         let [step, by] = ["step", "by"].map(|name| field(name).unwrap_or_default());
-        let [name, what, paper] = [field("name")?, field("what")?, field("paper")?];
+        let [name, what] = [field("name")?, field("what")?];
+        let words =
+            |name| field(name).unwrap_or_default().split_whitespace().map(String::from).collect();
+        let lack =
+            number.starts_with('H').then(|| Lack { parts: words("lacks"), tests: words("fails") });
+        let paper = match &lack {
+            Some(Lack { parts, tests }) => {
+                ensure!(!parts.is_empty() || !tests.is_empty(), "no line `lacks:` or `fails:`");
+                String::new()
+            }
+            None => field("paper")?,
+        };
         let only_view = field("only-view").ok();
         let (design, ungraded) = (field("design").ok(), field("ungraded").ok());
         Ok(Mutant {
@@ -141,6 +160,7 @@ impl Mutant {
             by,
             ungraded,
             only_view,
+            lack,
             text,
         })
     }
@@ -170,7 +190,15 @@ impl Mutant {
     }
 
     pub(crate) fn is_buggy(&self) -> bool {
-        !self.number.starts_with('C')
+        !self.is_correct() && !self.is_hollow()
+    }
+
+    pub(crate) fn is_correct(&self) -> bool {
+        self.number.starts_with('C')
+    }
+
+    pub(crate) fn is_hollow(&self) -> bool {
+        self.lack.is_some()
     }
 
     /// Returns the files that the patch changes, with their new contents. `read` returns the old ones.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::hollow::Score;
 use crate::mutant::Mutant;
 
 /// The result of all tests of a patch.
@@ -17,6 +18,8 @@ pub(crate) enum PatchResult {
     Passed { seeds: u64 },
     /// Every test had passed this many seeds when time ran out.
     OutOfTime { seeds: u64 },
+    /// The results of the tests that concern a hollow solution.
+    Scored { scores: Vec<Score> },
     /// The patch does not apply or does not compile.
     NotRun { problem: String },
 }
@@ -42,8 +45,12 @@ pub(crate) struct Failed {
 }
 
 impl PatchResult {
-    pub(crate) fn is_expected(&self, buggy: bool) -> bool {
+    pub(crate) fn is_expected(&self, mutant: &Mutant) -> bool {
+        let buggy = mutant.is_buggy();
         match self {
+            PatchResult::Scored { scores } => {
+                mutant.lack.as_ref().is_some_and(|lack| lack.complaints(scores).is_empty())
+            }
             PatchResult::Failed { .. } => buggy && !self.needs_staff(),
             PatchResult::Passed { .. } => !buggy,
             PatchResult::OutOfTime { .. } | PatchResult::NotRun { .. } => false,
@@ -55,8 +62,11 @@ impl PatchResult {
         matches!(self, PatchResult::Failed { failed } if failed.iter().any(|it| it.verdict == "tester"))
     }
 
-    pub(crate) fn word(&self, buggy: bool) -> &'static str {
+    pub(crate) fn word(&self, mutant: &Mutant) -> &'static str {
+        let buggy = mutant.is_buggy();
         match self {
+            PatchResult::Scored { .. } if self.is_expected(mutant) => "exposed",
+            PatchResult::Scored { .. } => "REWARDED",
             PatchResult::Failed { .. } if self.needs_staff() => "NEEDS STAFF",
             PatchResult::Failed { .. } if buggy => "caught",
             PatchResult::Failed { .. } => "FAILED",
@@ -91,6 +101,7 @@ pub(crate) fn read(folder: &Path, mutant: &Mutant, key: &str, runs: u64) -> Opti
         // A failure within fewer seeds is also one within `runs`.
         PatchResult::Failed { failed } => failed.first().is_some_and(|first| first.seeds <= runs),
         PatchResult::Passed { seeds } => *seeds >= runs,
+        PatchResult::Scored { .. } => true,
         PatchResult::OutOfTime { .. } | PatchResult::NotRun { .. } => false,
     };
     answers.then_some(kept.outcome)

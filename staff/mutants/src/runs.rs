@@ -2,6 +2,7 @@
 //!
 //! A buggy server runs the graded tests of its part on a few seeds; if none fails, on twice as many, up to the maximum;
 //! and then likewise those of its whole lab. A correct server runs the maximum immediately, and then the stress tests.
+//! A hollow one runs each test that concerns it until that fails.
 
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,6 +15,7 @@ use grade::{parallel, trial};
 use labrecord::{About, Record, Seed, Verdict};
 use parking_lot::Mutex;
 
+use crate::hollow::{Lack, Score};
 use crate::mutant::Mutant;
 use crate::outcome::{Failed, PatchResult};
 use crate::working_copy::now;
@@ -87,6 +89,9 @@ impl Tests {
 
     /// Runs the tests of a patch until some fail, all have passed, or time is up.
     pub(crate) fn try_out(&self, mutant: &Mutant, options: &Options) -> Result<PatchResult> {
+        if let Some(lack) = &mutant.lack {
+            return self.score(mutant, lack, options);
+        }
         let deadline = now() + options.limit();
         let most = options.runs_of(mutant);
         let first = match (mutant.is_buggy(), options.tries_edits()) {
@@ -102,7 +107,9 @@ impl Tests {
         let steps: &[&dyn Fn(&str) -> bool] = match (mutant.is_buggy(), &options.tests) {
             _ if mutant.ungraded.is_some() => &[&ungraded],
             (true, None) if !options.every_part && !options.tries_edits() => &[&part, &lab],
-            (false, None) if !mutant.lab.stress.is_empty() => &[&lab, &stress],
+            (false, None) if !mutant.lab.stress.is_empty() && options.fresh.is_none() => {
+                &[&lab, &stress]
+            }
             _ => &[&lab],
         };
         for is_in_step in steps {
@@ -132,6 +139,28 @@ impl Tests {
             }
         }
         Ok(PatchResult::Passed { seeds: most })
+    }
+
+    /// Runs the tests that concern a hollow solution.
+    fn score(&self, mutant: &Mutant, lack: &Lack, options: &Options) -> Result<PatchResult> {
+        let mut names = self.binary.tests(|_| true)?;
+        names.retain(|test| mutant.is_of_its_lab(test) && lack.concerns(test));
+        let abouts = process::describe(self.binary.command(), &names)?;
+        let mut tested: Vec<Tested> = abouts.into_iter().map(Tested::new).collect();
+        let runs = options.runs_of(mutant);
+        self.run(&mut tested, runs, options, now() + options.limit())?;
+
+        let mut scores = Vec::new();
+        for one in tested {
+            let (passed, seeds) = (one.failed().is_none(), one.runs.len() as u64);
+            if passed && seeds < runs {
+                return Ok(PatchResult::OutOfTime { seeds });
+            }
+            let needs_staff = one.runs.iter().any(|run| run.verdict == Verdict::Tester);
+            let About { test, points, .. } = one.about;
+            scores.push(Score { test, points, passed, needs_staff });
+        }
+        Ok(PatchResult::Scored { scores })
     }
 
     /// Like [`try_out`](Self::try_out), but first tries the test that finds the bug soonest according to `matrix`. If
@@ -173,7 +202,8 @@ impl Tests {
         parallel::each(if one_by_one { 2 } else { 1 }, &all, |_, tested| {
             let mut tested = tested.lock();
             let Tested { about, runs: done } = &mut *tested;
-            let seeds = (done.len() as u64..runs).map(|n| Seed::derived(&about.test, n));
+            let name = format!("{}{}", options.fresh.as_deref().unwrap_or_default(), about.test);
+            let seeds = (done.len() as u64..runs).map(|n| Seed::derived(&name, n));
             let seeds: Vec<Seed> = seeds.collect();
             let stop_test = AtomicBool::new(false);
             let stop = if options.tries_edits() { &stop_tests } else { &stop_test };

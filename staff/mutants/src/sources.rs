@@ -23,7 +23,8 @@ pub(crate) struct Sources {
 }
 
 /// Folders that are not copied, because no build reads them.
-const SKIPPED: [&str; 7] = ["target", ".git", ".ci", "browser", "wrong", "right", "third-party"];
+const SKIPPED: [&str; 8] =
+    ["target", ".git", ".ci", "browser", "wrong", "right", "hollow", "third-party"];
 
 /// Sources that do not affect whether a test fails. (The pages of `make explain` do depend on the timeline, but can
 /// be read again with another version of it.)
@@ -87,7 +88,10 @@ impl Sources {
         {
             (path, contents).hash(&mut hasher);
         }
-        // Changes to the header do not matter.
+        // Of the header, only this decides which tests run.
+        if let Some(lack) = &mutant.lack {
+            lack.hash(&mut hasher);
+        }
         let diff = mutant.text.split_once("\n--- ").map(|(_, diff)| diff);
         diff.hash(&mut hasher);
         format!("{:016x}", hasher.finish())
