@@ -78,7 +78,7 @@ fn by_part(scores: &[Score]) -> BTreeMap<&str, (u32, u32)> {
     parts
 }
 
-/// Formats scores as "3A: 2 of 15; passes 3A::initial_election", followed by any complaints.
+/// Formats scores as `3A: 2 of 15; passes 3A::initial_election`, followed by any complaints.
 pub(crate) fn describe(lack: &Lack, scores: &[Score]) -> String {
     let parts = by_part(scores);
     let sums = parts.iter().map(|(part, (earned, all))| format!("{part}: {earned} of {all}"));
