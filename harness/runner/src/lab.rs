@@ -39,6 +39,7 @@ pub struct Lab {
     /// Returns the setup for a seed, if the seed chooses it.
     setup_of: Option<fn(Setup, u64) -> Setup>,
     is_hunted: bool,
+    ending: fn(&Cluster),
 }
 
 impl Lab {
@@ -51,7 +52,13 @@ impl Lab {
     pub const fn new(system: System, part: &'static str, title: &'static str) -> Lab {
         let service = ServiceKind::Tester { snapshots: false };
         let setup = Setup { system, servers: 3, conditions: Conditions::reliable(), service };
-        Lab { test: Test::new(part, title).kit(&RAFT), setup, setup_of: None, is_hunted: false }
+        Lab {
+            test: Test::new(part, title).kit(&RAFT),
+            setup,
+            setup_of: None,
+            is_hunted: false,
+            ending: |_| {},
+        }
     }
 
     /// Sets the points for passing, and what must happen for a pass to count: see [`labtester::premises`]. Panics if
@@ -75,7 +82,17 @@ impl Lab {
 
     /// Makes the network delay, lose and duplicate messages: [`UNRELIABLE`].
     pub const fn unreliable(self) -> Lab {
-        Lab { setup: Setup { conditions: UNRELIABLE, ..self.setup }, ..self }
+        self.conditions(UNRELIABLE)
+    }
+
+    /// Sets the conditions with which the network begins.
+    pub const fn conditions(self, conditions: Conditions) -> Lab {
+        Lab { setup: Setup { conditions, ..self.setup }, ..self }
+    }
+
+    /// Plays this after the story. It is for what all tests of a part demand.
+    pub const fn ends_with(self, ending: fn(&Cluster)) -> Lab {
+        Lab { ending, ..self }
     }
 
     /// Makes the service take a snapshot every ten commands.
@@ -170,7 +187,9 @@ impl Lab {
         let test = if self.is_hunted { test.hunted(quarry) } else { test };
         test.run_as(name, move |world, seed| {
             let setup = self.setup_of.map_or(self.setup, |setup_of| setup_of(self.setup, seed.0));
-            story(&start_cluster(world, "", &setup, Boot::of(&setup)));
+            let cluster = start_cluster(world, "", &setup, Boot::of(&setup));
+            story(&cluster);
+            (self.ending)(&cluster);
         });
     }
 }

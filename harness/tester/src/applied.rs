@@ -431,6 +431,12 @@ impl Applied {
         unapplied.map(|(id, (command, _))| (id.index, command.len())).collect()
     }
 
+    /// Returns the total size of the commands that this server has applied, or got in a snapshot.
+    pub(crate) fn bytes_applied(&self, server: ServerId) -> usize {
+        let indexes = (1..=self.servers[server.0].applied.0).map(LogIndex);
+        indexes.filter_map(|index| self.at(index)).map(|command| command.len()).sum()
+    }
+
     pub(crate) fn highlights(&self) -> Highlights {
         let mut committers = BTreeSet::new();
         let mut has_replaced_entry = false;

@@ -47,6 +47,12 @@ pub const SNAPSHOT_SAVED: Premise = Premise::new(
     "when a snapshot is taken, and that it is saved (Raft 7)",
 );
 
+/// A server's saved Raft state is smaller than the commands that it has applied.
+pub const ENTRIES_DISCARDED: Premise = Premise::new(
+    "a server discards the entries that its snapshot includes",
+    "what snapshot() drops from the log, and that the shorter log is saved (Raft 7)",
+);
+
 /// A service has received a snapshot other than the one that its server started from.
 pub const SNAPSHOT_INSTALLED: Premise = Premise::new(
     "a follower is brought up to date by a snapshot",
@@ -64,13 +70,24 @@ pub const REPLY_LATE: Premise = Premise::new(
 );
 
 impl Cluster {
+    /// Returns `true` if a premise has happened so far, for a story that goes on until it has.
+    pub fn has_witnessed(&self, premise: Premise) -> bool {
+        self.witness_history();
+        self.measures().has_witnessed(premise)
+    }
+
     /// Witnesses what the history of the run shows. This is not a step of the run.
     pub(crate) fn witness_history(&self) {
         let witness = || {
             let stats = self.stats();
             let has_snapshot = |server| self.persister(server).snapshots() > 0;
             let of_history = self.checker().ask(shown_by);
+            let has_discarded = |server| {
+                let applied = self.checker().ask(|history| history.applied.bytes_applied(server));
+                self.persister(server).raft_state_size() < applied
+            };
             let others = [
+                (ENTRIES_DISCARDED, self.servers().any(has_discarded)),
                 (SNAPSHOT_SAVED, self.servers().any(has_snapshot)),
                 (MESSAGE_LOST, stats.requests_lost + stats.replies_lost > 0),
                 (REPLY_LATE, stats.late_replies > 0),
