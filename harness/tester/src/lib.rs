@@ -31,6 +31,8 @@
 //! - A [`Cluster`] is a [`Group`](labworld::Group) of Raft servers. The group has the faults; the cluster adds commands
 //!   and expectations ([`expect`]). [`leadership`] checks how leaders are elected and step down.
 //! - [`kv`] adds what the tests of Lab 4 need: clients, campaigns, and the check of what clients saw.
+//! - Every service on Raft has two rules: [`Cluster::expect_committed_since`] and
+//!   [`Cluster::expect_no_indispensable_server`].
 //! - [`Checker`] keeps the history of the run. [`Elections`] has rules that are checked after each message, and
 //!   [`Applied`] those that are checked at each apply in the tests of Lab 3; [`Views`] has those for Rafts that
 //!   implement `view`, whose violations are [`notes`], not failures. [`Purpose`] tells what a message is for.
@@ -40,12 +42,14 @@
 #![expect(clippy::missing_errors_doc, reason = "a check returns the violation that it found")]
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 
+mod absence;
 #[doc(hidden)]
 pub mod adapt;
 pub mod applied;
 pub mod checker;
 pub mod choices;
 pub mod cluster;
+mod commits;
 pub mod coverage;
 pub mod disk;
 pub mod effort;

@@ -10,9 +10,11 @@ use labrt::node::Node;
 use labrt::time::Duration;
 use labworld::{Group, Measures, names};
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId, Term};
+use raftext::Applied;
 use timeline::titles;
 
 use crate::checker::Checker;
+use crate::commits::Commits;
 use crate::premises::SNAPSHOT_INSTALLED;
 use crate::recorder::Recorder;
 use crate::report::Failure;
@@ -76,6 +78,7 @@ struct Listeners {
     recorder: Arc<dyn Recorder>,
     measures: Arc<Measures>,
     first_snapshots: FirstSnapshots,
+    commits: Arc<Commits>,
 }
 
 /// The snapshot that each server last started from. Some Rafts deliver that one as well.
@@ -91,8 +94,9 @@ impl Tap {
         let (group, name) = names::split(&node);
         let Some(server) = names::server(name) else { return };
         let Some(listeners) = self.0.lock().get(group).cloned() else { return };
-        let Listeners { hooks, recorder, measures, first_snapshots } = listeners;
+        let Listeners { hooks, recorder, measures, first_snapshots, commits } = listeners;
 
+        commits.delivered(message);
         if let ApplyMsg::Snapshot { data, .. } = message
             && first_snapshots.lock().get(&server).is_none_or(|first| first[..] != data[..])
         {
@@ -115,11 +119,19 @@ pub(crate) fn observe_student_service(
     hooks: &SharedHooks,
     recorder: &Arc<dyn Recorder>,
     first_snapshots: &FirstSnapshots,
+    commits: &Arc<Commits>,
 ) {
     // The run owns the tap. The world must not, because hooks own the world.
     let tap = group.world().singleton(|| {
         let tap = Arc::new(Tap::default());
         let weak = Arc::downgrade(&tap);
+        // A service may be built on the Raft of Lab 6, whose apply channel has another type.
+        let extended = Arc::clone(&tap);
+        labrt::sim::tap(move |applied: &Applied| {
+            if let Applied::Message(message) = applied {
+                extended.hear(message);
+            }
+        });
         labrt::sim::tap(move |message: &ApplyMsg| tap.hear(message));
         Arc::new(weak)
     });
@@ -130,6 +142,7 @@ pub(crate) fn observe_student_service(
             recorder: Arc::clone(recorder),
             measures: Arc::clone(group.world().measures()),
             first_snapshots: Arc::clone(first_snapshots),
+            commits: Arc::clone(commits),
         };
         tap.0.lock().insert(group.name().to_owned(), listeners);
     }

@@ -28,6 +28,7 @@ pub use self::lives::{Boot, BootRaft, BootService, Incarnation};
 use self::members::Members;
 use crate::checker::{Checker, Measures};
 use crate::choices::Choices;
+use crate::commits::Commits;
 use crate::coverage::Coverage;
 use crate::following::Following;
 use crate::inspect;
@@ -92,6 +93,7 @@ struct Shared {
     checker: Arc<Checker>,
     members: parking_lot::Mutex<Members>,
     view_checks: ViewChecks,
+    commits: Arc<Commits>,
     purposes: parking_lot::Mutex<Purposes>,
     measures: Arc<Measures>,
     choices: Arc<Choices>,
@@ -154,6 +156,7 @@ impl Cluster {
                 boot,
                 members: parking_lot::Mutex::new(Members::all(setup.servers)),
                 view_checks: ViewChecks::default(),
+                commits: Arc::default(),
                 purposes: parking_lot::Mutex::default(),
                 measures: world.singleton(|| Arc::new(Measures::of(world))),
                 choices: world.singleton(|| Arc::new(Choices(Arc::clone(world.choices())))),
@@ -180,7 +183,9 @@ impl Cluster {
                     &cluster.shared.hooks,
                     &cluster.shared.recorder,
                     &cluster.shared.first_snapshots,
+                    &cluster.shared.commits,
                 );
+                cluster.shared.commits.watch_saves(&cluster);
             }
         }
         cluster.recorder().watch_group(&cluster);
@@ -238,6 +243,10 @@ impl Cluster {
 
     pub(crate) fn following(&self) -> parking_lot::MutexGuard<'_, Following> {
         self.shared.following.lock()
+    }
+
+    pub(crate) fn commits(&self) -> &Commits {
+        &self.shared.commits
     }
 
     pub(crate) fn purposes(&self) -> parking_lot::MutexGuard<'_, Purposes> {

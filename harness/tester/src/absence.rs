@@ -1,0 +1,117 @@
+//! A rule of every service on Raft: no particular server is indispensable.
+
+use labrpc::Conditions;
+use labrt::channel::{self, RecvTimeoutError, Sender};
+use labrt::sim;
+use labrt::time::Duration;
+use labworld::text::{at, list, span};
+use raftapi::ServerId;
+use rand::distr::{Alphanumeric, SampleString as _};
+
+use crate::cluster::Cluster;
+use crate::report::Failure;
+use crate::task;
+
+/// The limit for the operations of one turn. It allows for several elections, and a clerk that pauses for long.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// The number of random letters and digits in the value that is written in each turn.
+const LETTERS: usize = 400;
+
+/// No encoding of such a value is shorter than this: each letter has almost six bits of information.
+const FEWEST_BYTES: usize = 256;
+
+impl Cluster {
+    /// Ends a story about a service: checks that it works without any one server, and that what clients write is in
+    /// Raft's commands.
+    ///
+    /// This ends all faults, and then disconnects one minority after another, until each server has been away. In each
+    /// turn it calls `serve` with the servers that are present, and a long value. `serve` must let a client reach only
+    /// these servers, write the value, and read what was written before. Shrinking must not leave these operations out.
+    /// The deadlines of clients stay [suspended](labworld::World::disturb).
+    pub fn expect_no_indispensable_server(&self, mut serve: impl FnMut(&[ServerId], &str)) {
+        self.end_all_faults();
+        let mut dice = self.dice("values without a minority");
+        for absent in self.minorities() {
+            let _check =
+                self.world().check(&format!("the service works without {}", list(&absent)));
+            self.disconnect_each(&absent);
+            let _serving = self.limit_turn(&absent);
+
+            let (began, bytes) = (sim::elapsed(), self.commits().bytes());
+            serve(&self.all_but(&absent), &Alphanumeric.sample_string(&mut dice, LETTERS));
+            self.expect_value_in_commands(began, self.commits().bytes() - bytes);
+            self.connect_each(&absent);
+        }
+    }
+
+    fn end_all_faults(&self) {
+        let world = self.world();
+        if !world.is_reliable() {
+            world.set_conditions(Conditions::reliable());
+        }
+        world.set_long_delays(false);
+        world.disturb();
+        self.heal();
+        for server in self.servers() {
+            self.restart_if_down(server);
+            if !self.is_connected(server) {
+                self.connect(server);
+            }
+        }
+    }
+
+    /// Divides the servers into minorities; there are none among fewer than three. The leader is in the last, so that
+    /// one election is usually enough.
+    fn minorities(&self) -> Vec<Vec<ServerId>> {
+        let size = self.len() - self.quorum().needed();
+        if size == 0 {
+            return Vec::new();
+        }
+        let leader = self.leader_now().map(|(_, leader)| leader);
+        let mut servers: Vec<ServerId> = self.servers().collect();
+        servers.sort_by_key(|server| Some(*server) == leader);
+        servers.chunks(size).map(<[ServerId]>::to_vec).collect()
+    }
+
+    /// Ends the run unless the result is dropped in time.
+    fn limit_turn(&self, absent: &[ServerId]) -> Sender<()> {
+        let failure = Failure::liveness("the service stops when a minority is away")
+            .servers(absent.iter().copied())
+            .expected(format!("any connected majority serves a client within {} (Raft 2, 8)", span(PATIENCE)))
+            .observed(format!(
+                "the tester disconnected {} {}, at the end of the test; {} later, the client of {} was still waiting",
+                list(absent),
+                at(sim::elapsed()),
+                span(PATIENCE),
+                list(&self.all_but(absent))
+            ))
+            .hint("that whichever server leads answers requests, and which server the clerk tries after a call without a reply");
+        let (serving, served) = channel::bounded(0);
+        let cluster = self.clone();
+        task::start("patience", move || {
+            if served.recv_timeout(PATIENCE) == Err(RecvTimeoutError::Timeout) {
+                cluster.world().fail(cluster.accuser()(failure));
+            }
+        });
+        serving
+    }
+
+    /// Checks that the commands of a turn, which have this many bytes, are long enough to contain its value.
+    fn expect_value_in_commands(&self, began: Duration, bytes: usize) {
+        // On the wall clock, the tester does not see apply channels.
+        if bytes >= FEWEST_BYTES || !sim::active() {
+            return;
+        }
+        let failure = Failure::safety("what a client wrote is not in Raft's log")
+            .expected("a write reaches the other servers as a command of Raft, with its value (Raft 2, 8)")
+            .observed(format!(
+                "a client began to write {LETTERS} random letters {}, and was done {}. The new commands on all apply \
+                 channels in that time have only {bytes} bytes",
+                at(began),
+                at(sim::elapsed())
+            ))
+            .hint("what is passed to start, and that the state changes only when a command is applied");
+        self.world().fail(self.accuser()(failure).always());
+    }
+}
