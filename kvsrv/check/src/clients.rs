@@ -1,6 +1,7 @@
 //! The clients of a run, and the checks of what they saw.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use kvapi::{KvClerk, PutError, Version, Versioned};
@@ -13,7 +14,7 @@ use parking_lot::Mutex;
 
 use crate::drawing;
 use crate::mistake::{self, Mistake};
-use crate::model::{Answer, History, Op, Output, Traffic, VersionedStore, describe};
+use crate::model::{Answer, History, Op, Operation, Output, Traffic, VersionedStore, describe};
 
 /// The clients of one service, who share a history. Clones are handles to the same clients.
 ///
@@ -25,10 +26,13 @@ pub struct Clients {
     /// For each client, the messages since its latest operation was called.
     traffic: Arc<Mutex<BTreeMap<String, Traffic>>>,
     amend: Arc<OnceLock<Box<Amend>>>,
+    on_acknowledged: Arc<OnceLock<Box<OnAcknowledged>>>,
+    accepts_any_maybe: Arc<AtomicBool>,
     is_replicated: bool,
 }
 
 type Amend = dyn Fn(Failure, &History, &Mistake) -> Failure + Send + Sync;
+type OnAcknowledged = dyn Fn(&Operation) + Send + Sync;
 
 impl Clients {
     /// Begins the history of a replicated service.
@@ -47,6 +51,8 @@ impl Clients {
             history: Arc::default(),
             traffic: Arc::default(),
             amend: Arc::default(),
+            on_acknowledged: Arc::default(),
+            accepts_any_maybe: Arc::default(),
             is_replicated,
         };
 
@@ -88,6 +94,33 @@ impl Clients {
         amend: impl Fn(Failure, &History, &Mistake) -> Failure + Send + Sync + 'static,
     ) {
         assert!(self.amend.set(Box::new(amend)).is_ok(), "reports are amended only once");
+    }
+
+    /// Calls `check` whenever a put has returned `Ok`, in the client's task.
+    ///
+    /// # Panics
+    ///
+    /// If this was called before.
+    pub fn on_acknowledged(&self, check: impl Fn(&Operation) + Send + Sync + 'static) {
+        assert!(self.on_acknowledged.set(Box::new(check)).is_ok(), "puts have only one such check");
+    }
+
+    /// Accepts `Maybe` even for a put that was sent only once, as the Go tests of replicated services do.
+    pub fn accept_any_maybe(&self) {
+        self.accepts_any_maybe.store(true, Ordering::Relaxed);
+    }
+
+    /// Checks an operation that has just returned.
+    fn check_answer(&self, operation: &Operation) {
+        let Some(answer) = operation.output() else { return };
+        if let Some(failure) = unfounded(answer, self.accepts_any_maybe.load(Ordering::Relaxed)) {
+            failure.observed(describe(operation)).always().raise();
+        }
+        if answer.output == Output::Put(Ok(()))
+            && let Some(check) = self.on_acknowledged.get()
+        {
+            check(operation);
+        }
     }
 
     /// Checks that the history so far is linearizable. If that cannot be decided, the test fails too.
@@ -233,12 +266,10 @@ impl KvClient {
 
             let traffic = traffic.lock()[name];
             let answer = Answer { output: as_output(result.clone()), traffic };
-            let unfounded = unfounded(&answer);
-            let mut history = history.lock();
-            history.returned(id, sim::elapsed(), answer);
-            if let Some(failure) = unfounded {
-                failure.observed(describe(&history[id])).always().raise();
-            }
+            history.lock().returned(id, sim::elapsed(), answer);
+            // A copy, because a check that fails reads the history.
+            let operation = history.lock()[id].clone();
+            self.clients.check_answer(&operation);
             result
         })
     }
@@ -260,7 +291,7 @@ impl KvClerk for KvClient {
 
 /// Returns a failure if the messages of an operation cannot justify its answer. The history may still
 /// be linearizable: a guess can be right, and `Maybe` fits any result.
-fn unfounded(answer: &Answer) -> Option<Failure> {
+fn unfounded(answer: &Answer, accepts_any_maybe: bool) -> Option<Failure> {
     let Traffic { requests, replies, .. } = answer.traffic;
     if requests > 0 && replies == 0 {
         let failure = Failure::safety("an operation returned without any reply")
@@ -268,7 +299,7 @@ fn unfounded(answer: &Answer) -> Option<Failure> {
             .hint("what the clerk does when a call gets no reply, even many times in a row");
         return Some(failure);
     }
-    if requests == 1 && answer.output == Output::Put(Err(PutError::Maybe)) {
+    if requests == 1 && answer.output == Output::Put(Err(PutError::Maybe)) && !accepts_any_maybe {
         let failure = Failure::safety("a put returned Maybe, but was sent only once")
             .expected("a put returns Maybe only if it was resent, and then got WrongVersion")
             .hint("that the clerk passes on the answer to its first attempt, and that no server answers Maybe");
