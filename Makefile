@@ -116,7 +116,7 @@ third-party: #: run the tests on third-party Rafts: make third-party NAMES=tikv 
 	    $(GRADE) sweep --root $$place --runs $(RUNS) $(if $(JOBS),--jobs $(JOBS)) $(ONLY) || status=1; \
 	done; exit $$status
 
-released-solution: #: run the graded tests on the solution of the release fc4ec35
+released-solution: #: run the graded tests on the solutions of the releases
 	.ci/other-solutions
 
 packages: #: pack the crates; install grade and raftd from the packages and from git, and use them (some minutes)

@@ -1,4 +1,4 @@
-//! What the release fc4ec35 has left: a grading that was interrupted, and a submission. See `staff/stored`.
+//! What the releases have left: gradings that were interrupted, submissions, and manifests. See `staff/stored`.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
@@ -10,12 +10,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use common::{command, read_grade, root, scratch, text};
+use grade::labs::Labs;
+use grade::policy::Policy;
 use grade::{scan, workspace};
 use serde_json::Value;
 
-fn unpack(name: &str) -> PathBuf {
-    let folder = scratch(&format!("stored-{name}"));
-    let archive = root().join(format!("staff/stored/fc4ec35/{name}.tar.gz"));
+fn unpack(release: &str, name: &str) -> PathBuf {
+    let folder = scratch(&format!("stored-{release}-{name}"));
+    let archive = root().join(format!("staff/stored/{release}/{name}.tar.gz"));
     assert!(
         Command::new("tar")
             .arg("-xzf")
@@ -33,11 +35,20 @@ fn rows(file: &Path) -> Vec<BTreeMap<String, String>> {
     csv::Reader::from_path(file).unwrap().deserialize().map(Result::unwrap).collect()
 }
 
-/// If this fails after a change of the policy's or the terms' fields, then their JSON, and so the key of each grade,
-/// has changed. Leave a new field out of the JSON while it has its default value.
 #[test]
 fn an_interrupted_grading_resumes_and_keeps_what_was_finished() {
-    let course = unpack("grading");
+    resume("fc4ec35");
+}
+
+#[test]
+fn an_interrupted_grading_of_several_labs_resumes() {
+    resume("9ef42a1c");
+}
+
+/// If this fails after a change of the policy's or the terms' fields, then their JSON, and so the key of each grade,
+/// has changed. Leave a new field out of the JSON while it has its default value.
+fn resume(release: &str) {
+    let course = unpack(release, "grading");
     let out = course.join("out");
     let stored = |name: &str| -> Value {
         serde_json::from_slice(&fs::read(out.join(name).join("grade.json")).unwrap()).unwrap()
@@ -74,8 +85,20 @@ fn an_interrupted_grading_resumes_and_keeps_what_was_finished() {
 }
 
 #[test]
-fn the_released_solution_passes_the_scan() {
-    let files = workspace::read(&unpack("solution")).unwrap();
-    assert!(files.contains_key("raft/src/lib.rs") && files.contains_key("kvraft/src/lib.rs"));
-    assert_eq!(scan::scan(&files), []);
+fn the_released_solutions_pass_the_scan() {
+    let labs = Labs::read(root()).unwrap();
+    for release in ["fc4ec35", "9ef42a1c"] {
+        let files = workspace::read(&unpack(release, "solution")).unwrap();
+        assert!(files.contains_key("raft/src/lib.rs") && files.contains_key("kvraft/src/lib.rs"));
+        assert_eq!(scan::scan_for(&files, &labs), [], "{release}");
+    }
+}
+
+#[test]
+fn the_released_manifests_and_policy_are_read() {
+    let workspace = unpack("9ef42a1c", "manifests");
+    Policy::read(&workspace.join("grade.toml")).unwrap();
+    let labs = Labs::read(&workspace).unwrap();
+    let names: Vec<&str> = labs.all().iter().map(|lab| &*lab.name).collect();
+    assert_eq!(names, ["2", "3", "4", "4CD", "5", "6"]);
 }

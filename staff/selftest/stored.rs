@@ -1,10 +1,14 @@
 //! The files of earlier releases, in `staff/stored`, open whole.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
+use grade::cargo::Build;
+use grade::labs::Labs;
+use grade::suite::TestBinary;
 use labrecord::Record;
 use labrunner::Replay;
 use linearize::{Budget, CheckResult, check, format};
@@ -12,9 +16,30 @@ use serde_json::{Value, json};
 use timeline::model::EventKind;
 use timeline::why::Story;
 
-use crate::child::{GRADED, WORKSPACE};
+use crate::child::WORKSPACE;
 
-const RELEASES: [&str; 2] = ["c3c1b43", "fc4ec35"];
+const RELEASES: [&str; 3] = ["c3c1b43", "fc4ec35", "9ef42a1c"];
+
+/// The binary of each test of every lab, built if necessary.
+static TESTS: LazyLock<BTreeMap<String, TestBinary>> = LazyLock::new(|| {
+    let build = Build { root: WORKSPACE.into() };
+    let mut tests = BTreeMap::new();
+    for lab in Labs::read(&build.root).unwrap().all() {
+        let binary = build.tests_of(lab).unwrap();
+        let listed = binary.command().arg("--list").output().unwrap();
+        let listed = String::from_utf8(listed.stdout).unwrap();
+        let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
+        tests.extend(names.map(|name| (name.to_owned(), binary.clone())));
+    }
+    tests
+});
+
+/// Returns the command that runs one test.
+fn command(test: &str) -> Command {
+    let mut command = TESTS[test].command();
+    command.args([test, "--exact"]);
+    command
+}
 
 fn folder(release: &str) -> PathBuf {
     Path::new(WORKSPACE).join("staff/stored").join(release)
@@ -95,7 +120,8 @@ fn recorded_runs_keep_every_value_and_are_explained() {
             if let Ok(stored) = serde_json::from_str(&text) {
                 expect_whole(&stored, &serde_json::to_value(&run).unwrap(), &name);
             }
-            for operation in &run.operations {
+            // Version 1 lacks these fields, which are derived from the call.
+            for operation in run.operations.iter().filter(|_| release != "9ef42a1c") {
                 assert_eq!(operation.reads, operation.call.starts_with("get "), "{name}");
                 assert_eq!(operation.replaces, operation.call.starts_with("put "), "{name}");
                 assert_eq!(operation.reads, operation.value.is_none(), "{name}");
@@ -108,7 +134,9 @@ fn recorded_runs_keep_every_value_and_are_explained() {
                 );
             }
             let story = Story::of(&run);
-            assert!(!story.findings.is_empty() || !run.waiting.is_empty(), "{name}");
+            // In the runs of the further labs, no rule of Raft is violated.
+            let is_explained = !story.findings.is_empty() || !run.waiting.is_empty();
+            assert!(is_explained || release == "9ef42a1c" && !name.contains("raft_3"), "{name}");
             assert_eq!(
                 timeline::run_of_page(&timeline::page(&run, &story)).unwrap(),
                 run,
@@ -154,12 +182,7 @@ fn replay_files_keep_every_line_and_are_run() {
         let replay: Replay = text.parse().unwrap();
         assert_eq!(lines(&replay.to_string()), lines(&text));
 
-        let output = GRADED
-            .command()
-            .args([&replay.test, "--exact"])
-            .env("LAB_REPLAY", &file)
-            .output()
-            .unwrap();
+        let output = command(&replay.test).env("LAB_REPLAY", &file).output().unwrap();
         let printed = crate::child::on_one_line(output);
         assert!(printed.contains("1 passed"), "{}:\n{printed}", file.display());
         assert!(
@@ -171,13 +194,10 @@ fn replay_files_keep_every_line_and_are_run() {
 
 #[test]
 fn a_replay_file_of_a_renamed_test_names_a_test_that_exists() {
-    let listed = GRADED.command().arg("--list").output().unwrap();
-    let listed = String::from_utf8(listed.stdout).unwrap();
     for release in RELEASES {
         for test in fs::read_to_string(folder(release).join("tests.txt")).unwrap().lines() {
             let replay: Replay = format!("version 1\ntest {test}\nseed 1").parse().unwrap();
-            let line = format!("{}: test", replay.test);
-            assert!(listed.lines().any(|listed| listed == line), "add {test} to replay/renamed.rs");
+            assert!(TESTS.contains_key(&replay.test), "add {test} to replay/renamed.rs");
         }
     }
 }
@@ -185,13 +205,12 @@ fn a_replay_file_of_a_renamed_test_names_a_test_that_exists() {
 #[test]
 fn a_hunt_goes_on_from_a_corpus_and_keeps_the_runs_that_it_has_not_repeated() {
     let corpora = scratch("corpora");
-    for stored in files(&folder("fc4ec35"), ".corpus") {
+    for stored in RELEASES[1..].iter().flat_map(|release| files(&folder(release), ".corpus")) {
         let file = corpora.join(stored.file_name().unwrap());
         fs::copy(&stored, &file).unwrap();
         let test = stored.file_stem().unwrap().to_string_lossy().replace('.', "::");
-        let mut hunt = GRADED.command();
-        hunt.args([&test, "--exact"]).env("LAB_CORPUS", &corpora).env("LAB_SEARCH", "1");
-        let output = hunt.output().unwrap();
+        let output =
+            command(&test).env("LAB_CORPUS", &corpora).env("LAB_SEARCH", "1").output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 
         let [before, after] = [stored, file].map(|file| fs::read_to_string(file).unwrap());

@@ -9,7 +9,7 @@ use labreal::Cluster;
 use crate::{call, eventually, extended, figure, raftd};
 
 /// Runs `raftd member` on S0, again if a slow machine lets it time out. Returns the first word of each line.
-fn member(cluster: &Cluster, words: &[&str]) -> Vec<String> {
+pub(crate) fn member(cluster: &Cluster, words: &[&str]) -> Vec<String> {
     let server = eventually(|| cluster.address(0)).to_string();
     let run = || raftd(&[&["member"], words, &["--server", &server]].concat());
     let list = eventually(|| Some(run()).filter(|output| !output.contains("repeat the command")));

@@ -3,33 +3,34 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Command, Stdio};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use labhost::{Event, frame, net, resp, wire};
 use labreal::{Cluster, Options};
 use labrt::{node::Node, sim};
 
+use crate::members::member;
 use crate::{RAFTD, call, eventually, figure, options};
 
-/// The folder is described in `staff/stored`.
-#[test]
-fn the_data_of_a_released_cluster_opens_whole() {
-    let options = Options { checked: false, ..options("released", 3) };
+/// Its README describes the files.
+const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored");
+
+/// Puts the data of a release's cluster into a new folder with this name.
+fn unpack(release: &str, name: &str, servers: usize) -> Options {
+    let options = Options { checked: false, ..options(name, servers) };
     let _ = fs::remove_dir_all(&options.folder);
     fs::create_dir_all(&options.folder).unwrap();
-    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored/fc4ec35/raftd.tar.gz");
-    assert!(
-        Command::new("tar")
-            .args(["-xzf", archive])
-            .current_dir(&options.folder)
-            .status()
-            .unwrap()
-            .success()
-    );
+    let mut tar = Command::new("tar");
+    tar.args(["-xzf", &format!("{STORED}/{release}/raftd.tar.gz")]).current_dir(&options.folder);
+    assert!(tar.status().unwrap().success());
+    options
+}
 
-    let cluster = Cluster::start(options).unwrap();
-    let mut connection = eventually(|| cluster.connect(0).ok());
+/// Checks the keys that each stored cluster has, and returns the value of `log`.
+fn expect_all_keys(cluster: &Cluster, server: usize) -> String {
+    let mut connection = eventually(|| cluster.connect(server).ok());
     let mut get = |key: &str| resp::call(&mut connection, &["GET", key]).unwrap();
     let mut log = String::new();
     for n in 0..20 {
@@ -37,6 +38,23 @@ fn the_data_of_a_released_cluster_opens_whole() {
         log += &(n.to_string() + ";");
     }
     assert_eq!([get("log"), get("empty"), get("键")], [log.as_str(), "", "é ü"]);
+    log
+}
+
+#[test]
+fn the_data_of_a_released_cluster_with_lab_6_keeps_its_members() {
+    let cluster = Cluster::start(unpack("9ef42a1c", "released-members", 4)).unwrap();
+    for server in 0..3 {
+        expect_all_keys(&cluster, server);
+        assert_eq!(figure(&cluster, server, "has_extensions"), 1);
+    }
+    assert_eq!(member(&cluster, &["list"]), ["S0", "S1", "S2"]);
+}
+
+#[test]
+fn the_data_of_a_released_cluster_opens_whole() {
+    let cluster = Cluster::start(unpack("fc4ec35", "released", 3)).unwrap();
+    let log = expect_all_keys(&cluster, 0);
 
     // One server at a time begins to use Lab 6.
     for server in cluster.servers() {
@@ -72,10 +90,9 @@ impl Frame {
     }
 }
 
-/// The file is described in `staff/stored`.
-fn recorded_frames() -> Vec<Frame> {
-    let mut rest = include_bytes!("../../../staff/stored/fc4ec35/raftd-wire.bin").as_slice();
-    std::iter::from_fn(|| Frame::read(&mut rest)).collect()
+fn recorded_frames(release: &str) -> Vec<Frame> {
+    let mut file = fs::File::open(format!("{STORED}/{release}/raftd-wire.bin")).unwrap();
+    std::iter::from_fn(|| Frame::read(&mut file)).collect()
 }
 
 #[test]
@@ -85,7 +102,7 @@ fn the_requests_of_a_released_leader_get_the_same_replies() {
         let ends = (0..3).map(|to| network.client_end(&node, &format!("S{to}"))).collect();
         let server = (labsystem::SYSTEM.kv)(ends, 2, Arc::default(), None);
         let mut methods = Vec::new();
-        for [request, expected] in recorded_frames()[3..].as_chunks().0 {
+        for [request, expected] in recorded_frames("fc4ec35")[3..].as_chunks().0 {
             let (method, request) = wire::split(&request.body).unwrap();
             let reply = labrpc::harness::dispatch(&server.service(), method, request).unwrap();
             // The released server had become a candidate itself, so only the term is the same.
@@ -99,45 +116,87 @@ fn the_requests_of_a_released_leader_get_the_same_replies() {
     outcome.result.unwrap();
 }
 
-#[test]
-fn a_server_greets_and_welcomes_a_released_one() {
-    let frames = recorded_frames();
-    let [refusal, hello, welcome, ..] = &frames[..] else { panic!("the file is too short") };
-    let released = TcpListener::bind(net::loopback(0)).unwrap();
-    let start = |me: usize| {
-        let folder = options(&format!("released-S{me}"), 3).folder;
-        let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).unwrap();
-        // S1 calls this test in place of S2. All other calls go to a listener that never answers.
-        let silent = TcpListener::bind(net::loopback(0)).unwrap();
-        let [unanswered, s2] = [&silent, &released].map(|it| it.local_addr().unwrap().to_string());
-        let servers = [&unanswered, &unanswered, &s2];
+/// A server whose calls to S2 reach the test. All its other calls go to a listener that never answers.
+struct Lone {
+    process: Child,
+    s2: TcpListener,
+    _silent: TcpListener,
+}
+
+impl Lone {
+    fn start(folder: &Path, me: usize, size: usize, flags: &[&str]) -> Lone {
+        let [s2, silent] = [(); 2].map(|()| TcpListener::bind(net::loopback(0)).unwrap());
+        let mut servers = vec![silent.local_addr().unwrap().to_string(); size];
+        servers[2] = s2.local_addr().unwrap().to_string();
         let settings = format!(
-            "cluster = 'released'\nservers = {servers:?}\nme = {me}\ndata = 'data'\nsupervised = true\n\
+            "cluster = 'released'\nservers = {servers:?}\nme = {me}\ndata = 'S{me}'\nsupervised = true\n\
              listen = '127.0.0.1:0'\nclients = '127.0.0.1:0'\ncall_timeout_ms = 60000"
         );
         fs::write(folder.join("S.toml"), settings).unwrap();
         let mut server = Command::new(RAFTD);
-        server.args(["serve", "--no-extensions"]).arg(folder.join("S.toml"));
-        (server.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap(), silent)
+        server.arg("serve").args(flags).arg(folder.join("S.toml"));
+        let process = server.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        Lone { process, s2, _silent: silent }
+    }
+
+    fn connect(&mut self) -> TcpStream {
+        let mut lines = BufReader::new(self.process.stdout.as_mut().unwrap()).lines();
+        let ready = lines.find_map(|line| serde_json::from_str(&line.unwrap()).ok());
+        let Some(Event::Ready(address, _)) = ready else { panic!("the server does not start") };
+        TcpStream::connect(address).unwrap()
+    }
+
+    fn stop(mut self) {
+        self.process.wait().unwrap(); // it stops when its input is closed
+    }
+}
+
+#[test]
+fn a_server_greets_and_welcomes_a_released_one() {
+    let frames = recorded_frames("fc4ec35");
+    let [refusal, hello, welcome, ..] = &frames[..] else { panic!("the file is too short") };
+    let start = |me: usize| {
+        let folder = options(&format!("released-S{me}"), 3).folder;
+        let _ = fs::remove_dir_all(&folder);
+        fs::create_dir_all(&folder).unwrap();
+        Lone::start(&folder, me, 3, &["--no-extensions"])
     };
 
-    let (mut caller, _silent) = start(1);
+    let caller = start(1);
     loop {
-        let mut connection = released.accept().unwrap().0;
+        let mut connection = caller.s2.accept().unwrap().0;
         match Frame::read(&mut connection).unwrap() {
             Frame { number: 2, .. } => refusal.send(&mut connection),
             second_attempt => break assert_eq!(second_attempt, *hello),
         }
     }
-    caller.wait().unwrap();
+    caller.stop();
 
-    let (mut server, _silent) = start(2);
-    let mut lines = BufReader::new(server.stdout.take().unwrap()).lines();
-    let ready = lines.find_map(|line| serde_json::from_str(&line.unwrap()).ok());
-    let Some(Event::Ready(address, _)) = ready else { panic!("the server does not start") };
-    let mut connection = TcpStream::connect(address).unwrap();
+    let mut server = start(2);
+    let mut connection = server.connect();
     hello.send(&mut connection);
     assert_eq!(Frame::read(&mut connection).unwrap(), *welcome);
-    server.wait().unwrap();
+    server.stop();
+}
+
+/// The handshake has the ids of both servers, so this also checks that their files `identity` are read.
+#[test]
+fn a_server_with_lab_6_talks_like_a_released_one() {
+    let frames = recorded_frames("9ef42a1c");
+    let folder = unpack("9ef42a1c", "released-wire", 4).folder;
+
+    let caller = Lone::start(&folder, 0, 4, &[]);
+    assert_eq!(Frame::read(&mut caller.s2.accept().unwrap().0).unwrap(), frames[0]);
+    caller.stop();
+
+    let mut server = Lone::start(&folder, 2, 4, &[]);
+    let mut connection = server.connect();
+    for [request, expected] in frames.as_chunks().0 {
+        // A server that has just started refuses to vote.
+        eventually(|| {
+            request.send(&mut connection);
+            (Frame::read(&mut connection).unwrap() == *expected).then_some(())
+        });
+    }
+    server.stop();
 }

@@ -1,25 +1,29 @@
-//! Unpacks the uses of the released API, and leaves out those that `exceptions.txt` lists.
+//! Unpacks the uses of each released API, and leaves out those of fc4ec35 that `exceptions.txt` lists.
 
 use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
-/// Each line is one use, after its name: `/* NAME */ CODE`.
-const USES: &str = "../fc4ec35/api.rs.gz";
-
 /// Each line is `NAME # REASON`.
 const EXCEPTIONS: &str = "exceptions.txt";
 
 fn main() {
-    println!("cargo::rerun-if-changed={USES}");
     println!("cargo::rerun-if-changed={EXCEPTIONS}");
+    let exceptions = fs::read_to_string(EXCEPTIONS).expect("the exceptions cannot be read");
+    unpack("fc4ec35", &exceptions);
+    unpack("9ef42a1c", "");
+}
 
-    let gzip = Command::new("gzip").args(["-dc", USES]).output().expect("gzip cannot be run");
+/// Writes `RELEASE.rs`. Each line is one use, after its name: `/* NAME */ CODE`.
+fn unpack(release: &str, exceptions: &str) {
+    let packed = format!("../{release}/api.rs.gz");
+    println!("cargo::rerun-if-changed={packed}");
+
+    let gzip = Command::new("gzip").args(["-dc", &packed]).output().expect("gzip cannot be run");
     assert!(gzip.status.success(), "{}", String::from_utf8_lossy(&gzip.stderr));
     let source = String::from_utf8(gzip.stdout).expect("the uses are not UTF-8");
     let mut uses: Vec<&str> = source.lines().collect();
 
-    let exceptions = fs::read_to_string(EXCEPTIONS).expect("the exceptions cannot be read");
     for exception in exceptions.lines() {
         let Some((name, _reason)) = exception.split_once(" # ") else {
             panic!("{EXCEPTIONS}: `{exception}` is not of the form `NAME # REASON`");
@@ -31,5 +35,6 @@ fn main() {
     }
 
     let folder = env::var_os("OUT_DIR").expect("cargo sets OUT_DIR");
-    fs::write(Path::new(&folder).join("api.rs"), uses.join("\n")).expect("OUT_DIR is not writable");
+    let file = Path::new(&folder).join(format!("{release}.rs"));
+    fs::write(file, uses.join("\n")).expect("OUT_DIR is not writable");
 }

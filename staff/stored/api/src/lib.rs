@@ -1,7 +1,8 @@
-//! Uses every public item of release fc4ec35. An error here means that a program written for that release no
+//! Uses every public item of each release. An error here means that a program written for that release no
 //! longer compiles. `staff/stored/README.md` says what is checked.
 
+#![cfg(not(clippy))]
 #![allow(warnings, reason = "nothing here is called, and deprecated items must keep working")]
 
-#[cfg(not(clippy))]
-include!(concat!(env!("OUT_DIR"), "/api.rs"));
+include!(concat!(env!("OUT_DIR"), "/fc4ec35.rs"));
+include!(concat!(env!("OUT_DIR"), "/9ef42a1c.rs"));
