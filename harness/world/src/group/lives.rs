@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use labdisk::harness::Disk as _;
 use labdisk::{Persister, ServerId};
+use labrt::event;
 use labrt::node::Node;
 use labrt::time::{self, Duration};
 
@@ -17,6 +18,9 @@ use crate::topic;
 
 /// How often a task checks whether it is its turn.
 const TURN: Duration = Duration::from_micros(100);
+
+/// How long a crash waits for a server's `kill`. One that joins its tasks could take seconds, or never return.
+const KILL_GRACE: Duration = Duration::from_millis(1);
 
 /// Ensures that only one task at a time crashes or starts a server. Otherwise two tasks that restart it at
 /// the same time would both begin a new life. This is not a lock of the simulation, because acquiring
@@ -121,6 +125,8 @@ impl Group {
         shared.running.set(server, false);
         tracing::info!(target: topic::FAULT, "crash {}", self.name_of(server));
         shared.monitor.crashes(server);
+        let node = dying.node.clone();
+        event::after(KILL_GRACE, move || node.kill());
         dying.call_kill();
         dying.node.kill();
     }
