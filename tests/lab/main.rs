@@ -7,6 +7,7 @@
 
 /// A cluster of one server, which the labs do not demand. It is worth no points.
 mod alone;
+mod endings;
 mod hunt;
 #[expect(non_snake_case, reason = "`cargo test 3A` selects by the part's own name")]
 mod raft_3A;

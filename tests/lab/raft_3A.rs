@@ -7,6 +7,7 @@ use labrt::sim;
 use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::expect::ELECTION_TIMEOUT;
+use labtester::premises::{LEADER_ELECTED, LEADER_REPLACED, REPLY_LATE};
 use labtester::{Cluster, Resource};
 use raftapi::ServerId;
 use rand::RngExt as _;
@@ -14,7 +15,7 @@ use rand::RngExt as _;
 /// A leader is elected, and all servers are in its term (Raft 5.2).
 #[test]
 fn initial_election() {
-    lab("3A", "initial election").points(2).run(|cluster| {
+    lab("3A", "initial election").worth(2, &[LEADER_ELECTED]).run(|cluster| {
         cluster.expect_settled_leader();
         cluster.expect_same_term();
 
@@ -28,21 +29,28 @@ fn initial_election() {
 /// Heartbeats that arrive a little early or late cause no election, as long as none is lost (Raft 5.2).
 #[test]
 fn uneven_heartbeats_cause_no_election() {
-    lab("3A", "uneven heartbeats").points(1).virtual_time_only().run(|cluster| {
-        let leader = cluster.expect_settled_leader();
-        cluster.set_conditions(Conditions {
-            extra_request_delay: DelayRange::millis(0, 80),
-            ..Conditions::reliable()
-        });
-        cluster.expect_stable(leader, 25 * ELECTION_TIMEOUT);
-    });
+    lab("3A", "uneven heartbeats").worth(1, &[LEADER_REPLACED]).virtual_time_only().run(
+        |cluster| {
+            let leader = cluster.expect_settled_leader();
+            cluster.set_conditions(Conditions {
+                extra_request_delay: DelayRange::millis(0, 80),
+                ..Conditions::reliable()
+            });
+            cluster.expect_stable(leader, 25 * ELECTION_TIMEOUT);
+
+            // It must have been the heartbeats that kept the others from starting an election.
+            cluster.set_conditions(Conditions::reliable());
+            cluster.disconnect(leader);
+            cluster.expect_one_leader();
+        },
+    );
 }
 
 /// A disconnected leader is replaced, and steps down when it returns; without a majority there is no
 /// leader (Raft 5.2).
 #[test]
 fn re_election() {
-    lab("3A", "election after network failure").points(2).run(|cluster| {
+    lab("3A", "election after network failure").worth(2, &[LEADER_REPLACED]).run(|cluster| {
         let first = cluster.expect_one_leader();
         cluster.disconnect(first);
         cluster.expect_one_leader();
@@ -66,21 +74,23 @@ fn re_election() {
 /// (Raft 5.1).
 #[test]
 fn an_old_leader_steps_down_when_answered() {
-    lab("3A", "an old leader is told of a newer term").points(1).run(|cluster| {
-        let old = cluster.expect_settled_leader();
-        cluster.disconnect(old);
-        cluster.expect_settled_leader();
-        let _no_requests = cluster.lose_requests_to(old);
-        cluster.connect(old);
-        cluster.expect_to_step_down(old);
-    });
+    lab("3A", "an old leader is told of a newer term").worth(1, &[LEADER_REPLACED]).run(
+        |cluster| {
+            let old = cluster.expect_settled_leader();
+            cluster.disconnect(old);
+            cluster.expect_settled_leader();
+            let _no_requests = cluster.lose_requests_to(old);
+            cluster.connect(old);
+            cluster.expect_to_step_down(old);
+        },
+    );
 }
 
 /// Each time the leader is disconnected, alone or with up to two others, the remaining majority elects a new
 /// one (Raft 5.2).
 #[test]
 fn many_elections() {
-    lab("3A", "multiple elections").points(2).servers(7).run(|cluster| {
+    lab("3A", "multiple elections").worth(2, &[LEADER_REPLACED]).servers(7).run(|cluster| {
         replace_leaders(cluster, 10);
     });
 }
@@ -89,7 +99,7 @@ fn many_elections() {
 /// from an earlier term keeps sending requests (Raft 5.2).
 #[test]
 fn a_new_leader_sends_heartbeats_immediately() {
-    lab("3A", "first heartbeats").points(1).servers(7).run(|cluster| {
+    lab("3A", "first heartbeats").worth(1, &[LEADER_REPLACED]).servers(7).run(|cluster| {
         replace_leaders(cluster, 10);
         cluster.expect_prompt_leaders();
         cluster.expect_idle(Duration::from_secs(2));
@@ -100,10 +110,12 @@ fn a_new_leader_sends_heartbeats_immediately() {
 /// until one of them wins (Raft 5.2).
 #[test]
 fn a_split_vote_is_followed_by_another_election() {
-    lab("3A", "split votes on a slow network").points(1).servers(7).run(|cluster| {
-        cluster.set_conditions(slow_network(10, 20));
-        replace_leaders(cluster, 6);
-    });
+    lab("3A", "split votes on a slow network").worth(1, &[LEADER_REPLACED]).servers(7).run(
+        |cluster| {
+            cluster.set_conditions(slow_network(10, 20));
+            replace_leaders(cluster, 6);
+        },
+    );
 }
 
 fn slow_network(min: u64, max: u64) -> Conditions {
@@ -130,7 +142,8 @@ fn replace_leaders(cluster: &Cluster, times: usize) {
 #[test]
 fn a_leader_is_replaced_in_one_election() {
     const LEADERS: u64 = 40;
-    let lab = lab("3A", "one election for each lost leader").points(1).servers(7);
+    let lab =
+        lab("3A", "one election for each lost leader").worth(1, &[LEADER_REPLACED]).servers(7);
     lab.virtual_time_only().time_limit(Duration::from_mins(8)).run(|cluster| {
         cluster.set_conditions_without_long_delays(slow_network(20, 40));
         let mut terms = 0;
@@ -162,7 +175,9 @@ fn a_leader_is_replaced_in_one_election() {
 /// or four candidates compete and votes arrive after the next election has started (Raft 5.2).
 #[test]
 fn old_votes_elect_no_leader() {
-    let lab = lab("3A", "many candidates, late votes").points(1).servers(7);
+    let lab = lab("3A", "many candidates, late votes")
+        .worth(1, &[LEADER_REPLACED, REPLY_LATE])
+        .servers(7);
     lab.virtual_time_only().time_limit(Duration::from_mins(3)).run(|cluster| {
         let compete = Conditions {
             extra_request_delay: DelayRange::millis(0, 120),
@@ -192,7 +207,7 @@ fn old_votes_elect_no_leader() {
 /// still elect a new leader (Raft 5.1, Figure 2: AppendEntries rule 1).
 #[test]
 fn heartbeats_of_an_old_term_are_rejected() {
-    lab("3A", "heartbeats of an old term").points(1).servers(7).run(|cluster| {
+    lab("3A", "heartbeats of an old term").worth(1, &[LEADER_REPLACED]).servers(7).run(|cluster| {
         let old = cluster.expect_settled_leader();
         cluster.disconnect(old);
         let newer = cluster.expect_settled_leader();
@@ -208,7 +223,7 @@ fn heartbeats_of_an_old_term_are_rejected() {
 /// servers elect a leader once that has ended (Raft 5.1, 5.2).
 #[test]
 fn generated_runs() {
-    let lab = lab("3A", "generated runs").points(2);
+    let lab = lab("3A", "generated runs").worth(2, &[LEADER_REPLACED]);
     generated::setup(lab, Part::Elections, 20)
         .run(|cluster| generated::raft(cluster, Part::Elections));
 }

@@ -13,13 +13,14 @@ use labrt::{channel, thread};
 use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::expect::ELECTION_TIMEOUT;
+use labtester::premises::{COMMAND_APPLIED, ENTRY_REPLACED, TWO_LEADERS_COMMIT};
 use labtester::{Cluster, Resource};
 use raftapi::{EntryId, LogIndex, ServerId};
 
 /// Every server applies the first three commands, at indexes 1, 2 and 3 (Raft 5.3).
 #[test]
 fn basic_agree() {
-    lab("3B", "basic agreement").points(2).run(|cluster| {
+    lab("3B", "basic agreement").worth(2, &[COMMAND_APPLIED]).run(|cluster| {
         for n in 1..=3 {
             let index = LogIndex(n);
             cluster.expect_nothing_at(index);
@@ -34,7 +35,7 @@ fn basic_agree() {
 fn rpc_bytes() {
     const SIZE: u64 = 5000;
     const COMMANDS: u64 = 10;
-    lab("3B", "byte count of RPCs").points(1).run(|cluster| {
+    lab("3B", "byte count of RPCs").worth(1, &[COMMAND_APPLIED]).run(|cluster| {
         cluster.expect_prompt_agreement_of(3);
         let before = cluster.stats().bytes;
         for n in 0..COMMANDS {
@@ -56,7 +57,7 @@ fn rpc_bytes() {
 /// A leader keeps committing commands with one of two followers, but commits nothing alone (Raft 5.3).
 #[test]
 fn follower_failure() {
-    lab("3B", "progressive failure of followers").points(2).run(|cluster| {
+    lab("3B", "progressive failure of followers").worth(2, &[COMMAND_APPLIED]).run(|cluster| {
         cluster.expect_prompt_agreement_of(3);
 
         let leader = cluster.expect_one_leader();
@@ -78,7 +79,7 @@ fn follower_failure() {
 /// 5.3).
 #[test]
 fn leader_failure() {
-    lab("3B", "failure of leaders").points(2).run(|cluster| {
+    lab("3B", "failure of leaders").worth(2, &[TWO_LEADERS_COMMIT]).run(|cluster| {
         cluster.expect_prompt_agreement_of(3);
 
         cluster.disconnect(cluster.expect_one_leader());
@@ -96,13 +97,15 @@ fn leader_failure() {
 /// A follower that was disconnected catches up (Raft 5.3).
 #[test]
 fn fail_agree() {
-    lab("3B", "agreement after a follower reconnects").points(2).run(|cluster| {
-        let follower = disconnect_a_follower(cluster);
-        cluster.connect(follower);
-        cluster.expect_agreement_of(3);
-        cluster.sleep(ELECTION_TIMEOUT);
-        cluster.expect_agreement_of(3);
-    });
+    lab("3B", "agreement after a follower reconnects").worth(2, &[COMMAND_APPLIED]).run(
+        |cluster| {
+            let follower = disconnect_a_follower(cluster);
+            cluster.connect(follower);
+            cluster.expect_agreement_of(3);
+            cluster.sleep(ELECTION_TIMEOUT);
+            cluster.expect_agreement_of(3);
+        },
+    );
 }
 
 /// Disconnects a follower, and lets the others agree on commands that it misses. Returns the follower.
@@ -122,8 +125,10 @@ fn disconnect_a_follower(cluster: &Cluster) -> ServerId {
 /// accepted in the meantime may be kept or lost (Raft 5.3).
 #[test]
 fn fail_no_agree() {
-    lab("3B", "no agreement if too many followers disconnect").points(2).servers(5).run(
-        |cluster| {
+    lab("3B", "no agreement if too many followers disconnect")
+        .worth(2, &[COMMAND_APPLIED])
+        .servers(5)
+        .run(|cluster| {
             cluster.expect_prompt_agreement_of(5);
 
             let leader = cluster.expect_one_leader();
@@ -142,14 +147,13 @@ fn fail_no_agree() {
                 cluster.expect_index(next.index, LogIndex(2));
             }
             cluster.expect_agreement_of(5);
-        },
-    );
+        });
 }
 
 /// Commands that are given to the leader at the same time all get different indexes (Raft 5.3).
 #[test]
 fn concurrent_starts() {
-    lab("3B", "concurrent calls of start()").points(2).run(|cluster| {
+    lab("3B", "concurrent calls of start()").worth(2, &[COMMAND_APPLIED]).run(|cluster| {
         cluster.in_one_term("six concurrent commands are applied", start_concurrently);
     });
 }
@@ -186,7 +190,7 @@ fn start_concurrently(cluster: &Cluster) -> Option<()> {
 #[test]
 fn start_is_atomic_when_a_leader_steps_down() {
     const TIMES: u32 = 8;
-    let lab = lab("3B", "start() while the leader steps down").points(1);
+    let lab = lab("3B", "start() while the leader steps down").worth(1, &[TWO_LEADERS_COMMIT]);
     lab.virtual_time_only().run(|cluster| {
         cluster.expect_agreement_of(3);
         for _ in 0..TIMES {
@@ -242,7 +246,7 @@ fn start_while_deposed(cluster: &Cluster) {
 /// without it (Raft 5.3).
 #[test]
 fn rejoin() {
-    lab("3B", "rejoin of a partitioned leader").points(3).run(|cluster| {
+    lab("3B", "rejoin of a partitioned leader").worth(3, &[ENTRY_REPLACED]).run(|cluster| {
         cluster.expect_agreement_of(3);
 
         let first = cluster.expect_one_leader();
@@ -270,7 +274,8 @@ fn propose_many(cluster: &Cluster, server: ServerId, commands: usize) {
 /// A leader quickly repairs followers' logs that differ from its own in fifty entries (Raft 5.3).
 #[test]
 fn backup() {
-    let lab = lab("3B", "leader backs up quickly over incorrect follower logs").points(3);
+    let lab = lab("3B", "leader backs up quickly over incorrect follower logs")
+        .worth(3, &[ENTRY_REPLACED]);
     lab.servers(5).run(|cluster| {
         let fifty_agreed = || {
             for _ in 0..50 {
@@ -312,7 +317,7 @@ fn backup() {
 /// Elections, commands and idle periods take no more requests than they need (Raft 5.3).
 #[test]
 fn count() {
-    lab("3B", "RPC counts are not too high").points(2).run(|cluster| {
+    lab("3B", "RPC counts are not too high").worth(2, &[COMMAND_APPLIED]).run(|cluster| {
         cluster.expect_one_leader();
         cluster.expect_at_most(
             Resource::Requests,
@@ -379,6 +384,6 @@ fn count_commands(cluster: &Cluster) -> Option<()> {
 /// command, and each of them can lead (Raft 5.3, 5.4).
 #[test]
 fn generated_runs() {
-    let lab = lab("3B", "generated runs").points(4);
+    let lab = lab("3B", "generated runs").worth(4, &[TWO_LEADERS_COMMIT, ENTRY_REPLACED]);
     generated::setup(lab, Part::Log, 45).run(|cluster| generated::raft(cluster, Part::Log));
 }

@@ -11,21 +11,33 @@ use std::time::Duration;
 
 use labrpc::Conditions;
 use labrt::thread;
+use labrunner::Lab;
 use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::Cluster;
-use labtester::cluster::UNRELIABLE;
-use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
+use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT, PROGRESS};
+use labtester::premises::{LEADER_REPLACED, MESSAGE_LOST, REPLY_LATE, TWO_LEADERS_COMMIT};
 use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
+
+use crate::endings::{OUTAGE_SURVIVED, survive_an_outage};
+
+/// The unreliable network of the Go tests, which neither repeats requests nor delivers them late.
+pub(crate) const LOSSY: Conditions = Conditions::unreliable();
 
 /// The time limit of tests that do more than their Go originals, which have two minutes.
 const LONG: Duration = Duration::from_mins(5);
 
+/// Declares a test of this part.
+#[track_caller]
+fn lab_3c(title: &'static str) -> Lab {
+    lab("3C", title).ends_with(survive_an_outage)
+}
+
 /// Committed commands survive a crash of all servers, and of a single one (Raft Figure 2).
 #[test]
 fn persist_1() {
-    lab("3C", "basic persistence").points(2).run(|cluster| {
+    lab_3c("basic persistence").worth(2, &[OUTAGE_SURVIVED]).run(|cluster| {
         cluster.expect_agreement_of(3);
 
         for server in cluster.servers() {
@@ -61,7 +73,7 @@ fn restart(cluster: &Cluster, server: ServerId) {
 /// (Raft Figure 2).
 #[test]
 fn persist_2() {
-    lab("3C", "more persistence").points(2).servers(5).run(|cluster| {
+    lab_3c("more persistence").worth(2, &[OUTAGE_SURVIVED]).servers(5).run(|cluster| {
         for _ in 0..5 {
             cluster.expect_agreement_of(5);
 
@@ -87,7 +99,7 @@ fn persist_2() {
 /// majority with the server that missed it (Raft Figure 2).
 #[test]
 fn persist_3() {
-    lab("3C", "partitioned leader and a follower crash").points(1).run(|cluster| {
+    lab_3c("partitioned leader and a follower crash").worth(1, &[OUTAGE_SURVIVED]).run(|cluster| {
         cluster.expect_agreement_of(3);
 
         let leader = cluster.expect_one_leader();
@@ -110,25 +122,25 @@ fn persist_3() {
 /// soon after accepting a command (Raft 5.4.2, Figure 8).
 #[test]
 fn figure_8() {
-    lab("3C", "Figure 8").points(2).servers(5).time_limit(LONG).run(|cluster| {
-        cluster.expect_agreement_of(1);
-        let crashes = crash_leaders(cluster, 1000);
-        cluster.note_premise(crashes >= 5, "five leaders crash");
-        expect_recovery(cluster);
-    });
+    lab_3c("Figure 8")
+        .worth(2, &[OUTAGE_SURVIVED, TWO_LEADERS_COMMIT])
+        .servers(5)
+        .time_limit(LONG)
+        .run(|cluster| {
+            cluster.expect_agreement_of(1);
+            crash_leaders(cluster, 1000);
+            expect_recovery(cluster);
+        });
 }
 
-/// Gives all servers a command in each round, and crashes the leader soon afterwards. Returns how many leaders
-/// crashed.
-fn crash_leaders(cluster: &Cluster, rounds: usize) -> usize {
+/// Gives all servers a command in each round, and crashes the leader soon afterwards.
+fn crash_leaders(cluster: &Cluster, rounds: usize) {
     let mut dice = cluster.dice("figure 8");
-    let mut crashes = 0;
     for _ in 0..rounds {
         let leader = cluster.propose_to_all();
         cluster.sleep(short_or_long_pause(&mut dice));
         if let Some((leader, _)) = leader {
             cluster.crash(leader);
-            crashes += 1;
         }
         if cluster.count_up() < 3 {
             let server = ServerId(dice.random_range(0..5));
@@ -137,7 +149,6 @@ fn crash_leaders(cluster: &Cluster, rounds: usize) -> usize {
             }
         }
     }
-    crashes
 }
 
 /// Returns a pause as in the Go test: one in ten lasts up to half a second, the others a few milliseconds.
@@ -146,11 +157,10 @@ fn short_or_long_pause(dice: &mut labrt::rand::Rng) -> Duration {
     Duration::from_millis(dice.random_range(0..longest))
 }
 
-/// Expects progress first of a majority, and then of all servers.
+/// Restarts the servers that are down, and expects progress of all.
 fn expect_recovery(cluster: &Cluster) {
-    cluster.expect_progress_of_a_majority("survivors");
     revive_all(cluster);
-    cluster.expect_agreement_of(5);
+    cluster.expect_agreement_on(&cluster.command(), 5, PROGRESS + cluster.repairs());
 }
 
 fn revive_all(cluster: &Cluster) {
@@ -163,42 +173,42 @@ fn revive_all(cluster: &Cluster) {
 /// Servers agree on the commands of many concurrent clients over a network that loses one message in ten (Raft 5.3).
 #[test]
 fn unreliable_agree() {
-    lab("3C", "unreliable agreement").points(2).servers(5).unreliable().run(|cluster| {
-        let mut clients = Vec::new();
-        for _ in 1..50 {
-            for _ in 0..4 {
-                let cluster = cluster.clone();
-                clients.push(thread::spawn(move || cluster.expect_agreement_of(1)));
+    lab_3c("unreliable agreement")
+        .worth(2, &[OUTAGE_SURVIVED, MESSAGE_LOST])
+        .servers(5)
+        .conditions(LOSSY)
+        .run(|cluster| {
+            let mut clients = Vec::new();
+            for _ in 1..50 {
+                for _ in 0..4 {
+                    let cluster = cluster.clone();
+                    clients.push(thread::spawn(move || cluster.expect_agreement_of(1)));
+                }
+                cluster.expect_agreement_of(1);
             }
-            cluster.expect_agreement_of(1);
-        }
-        cluster.set_conditions(Conditions::reliable());
-        for client in clients {
-            client.join().expect("a client that fails ends the run");
-        }
-        cluster.expect_agreement_of(5);
-        relies_on_losses(cluster);
-    });
-}
-
-fn relies_on_losses(cluster: &Cluster) {
-    let stats = cluster.stats();
-    cluster.note_premise(stats.requests_lost + stats.replies_lost > 0, "messages are lost");
+            cluster.set_conditions(Conditions::reliable());
+            for client in clients {
+                client.join().expect("a client that fails ends the run");
+            }
+            cluster.expect_agreement_of(5);
+        });
 }
 
 /// Committed entries survive while leaders are disconnected soon after accepting commands, and messages are lost and
 /// reordered (Raft 5.4.2, Figure 8).
 #[test]
 fn figure_8_unreliable() {
-    let lab = lab("3C", "Figure 8 (unreliable)").points(3).servers(5).unreliable();
+    let lab = lab_3c("Figure 8 (unreliable)")
+        .worth(3, &[OUTAGE_SURVIVED, LEADER_REPLACED, REPLY_LATE])
+        .servers(5)
+        .conditions(LOSSY);
     lab.time_limit(Duration::from_mins(15)).run(|cluster| {
         let mut dice = cluster.dice("figure 8");
         cluster.expect_agreement_of(1);
 
-        let mut cuts = 0;
         for round in 0..1000 {
             if round == 200 {
-                cluster.set_conditions(UNRELIABLE.with_long_reordering());
+                cluster.set_conditions(LOSSY.with_long_reordering());
             }
             let command = cluster.command();
             let takers =
@@ -209,7 +219,6 @@ fn figure_8_unreliable() {
                 && dice.random_bool(0.5)
             {
                 cluster.disconnect(leader);
-                cuts += 1;
             }
             if cluster.connected().len() < 3 {
                 let server = ServerId(dice.random_range(0..5));
@@ -218,20 +227,16 @@ fn figure_8_unreliable() {
                 }
             }
         }
-        cluster.expect_progress_of_a_majority("survivors");
         cluster.connect_all();
         // Elections take long on this network.
         cluster.expect_agreement_on(&cluster.command(), 5, 6 * AGREEMENT + cluster.repairs());
-
-        cluster.note_premise(cuts > 0, "a leader is cut off");
-        cluster.note_premise(cluster.stats().late_replies > 0, "a reply is late");
     });
 }
 
 /// Commands that clients saw committed survive while servers crash, disconnect and return under load (Raft Figure 2).
 #[test]
 fn reliable_churn() {
-    lab("3C", "churn").points(2).servers(5).time_limit(LONG).run(|cluster| {
+    lab_3c("churn").worth(2, &[OUTAGE_SURVIVED]).servers(5).time_limit(LONG).run(|cluster| {
         churn(cluster);
     });
 }
@@ -240,12 +245,14 @@ fn reliable_churn() {
 /// that loses messages (Raft Figure 2).
 #[test]
 fn unreliable_churn() {
-    lab("3C", "unreliable churn").points(2).servers(5).time_limit(LONG).unreliable().run(
-        |cluster| {
+    lab_3c("unreliable churn")
+        .worth(2, &[OUTAGE_SURVIVED, MESSAGE_LOST])
+        .servers(5)
+        .time_limit(LONG)
+        .conditions(LOSSY)
+        .run(|cluster| {
             churn(cluster);
-            relies_on_losses(cluster);
-        },
-    );
+        });
 }
 
 fn churn(cluster: &Cluster) {
@@ -272,7 +279,6 @@ fn churn(cluster: &Cluster) {
         }
         cluster.sleep(ELECTION_TIMEOUT * 7 / 10);
     }
-    cluster.expect_progress_of_a_majority("survivors");
     cluster.sleep(ELECTION_TIMEOUT);
     cluster.set_conditions(Conditions::reliable());
     revive_all(cluster);
@@ -310,7 +316,7 @@ fn churn_client(cluster: &Cluster, client: u64, stop: &AtomicBool) {
 /// No vote and no committed entry is lost, at whichever save or message servers crash (Raft Figure 2).
 #[test]
 fn generated_runs() {
-    let lab = lab("3C", "generated runs").points(3);
+    let lab = lab_3c("generated runs").worth(3, &[OUTAGE_SURVIVED, TWO_LEADERS_COMMIT]);
     generated::setup(lab, Part::Persistence, 35)
         .run(|cluster| generated::raft(cluster, Part::Persistence));
 }

@@ -9,13 +9,20 @@ use std::time::Duration;
 
 use labrt::rand::Rng;
 use labrt::time::Instant;
+use labrunner::Lab;
 use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::expect::AGREEMENT;
+use labtester::premises::{
+    ENTRIES_DISCARDED, MESSAGE_LOST, RESTARTED_SERVER_APPLIES, SNAPSHOT_INSTALLED,
+};
 use labtester::text::{at, span};
 use labtester::{Cluster, Failure};
 use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
+
+use crate::endings::{discard_entries, install_a_snapshot, survive_an_outage};
+use crate::raft_3C::LOSSY;
 
 /// Size of each command, in bytes: that of a number in the Go tests.
 const COMMAND: usize = 12;
@@ -30,10 +37,30 @@ const MISSED: usize = 80;
 /// The time limit of the tests with thirty rounds. In each, a call to the absent server may hang for 7 s.
 const THIRTY_ROUNDS: Duration = Duration::from_mins(10);
 
+/// Declares a test of this part.
+#[track_caller]
+fn lab_3d(title: &'static str) -> Lab {
+    lab("3D", title).snapshots().ends_with(ending)
+}
+
+/// Declares a test in which a follower gets a snapshot.
+#[track_caller]
+fn with_install(title: &'static str) -> Lab {
+    lab_3d(title).ends_with(|cluster| {
+        install_a_snapshot(cluster);
+        ending(cluster);
+    })
+}
+
+fn ending(cluster: &Cluster) {
+    discard_entries(cluster);
+    survive_an_outage(cluster);
+}
+
 /// Snapshots keep the logs short (Raft 7).
 #[test]
 fn snapshot_basic() {
-    lab("3D", "snapshots, basic").points(1).snapshots().run(|cluster| {
+    lab_3d("snapshots, basic").worth(1, &[ENTRIES_DISCARDED]).run(|cluster| {
         let mut dice = cluster.dice("snapshots");
         agree(cluster, 3);
         let leader = cluster.expect_one_leader();
@@ -48,88 +75,78 @@ fn snapshot_basic() {
 /// A server that was disconnected is brought up to date by a snapshot (Raft 7).
 #[test]
 fn snapshot_install() {
-    let lab = lab("3D", "install snapshots (disconnect)").points(2);
-    lab.snapshots().time_limit(THIRTY_ROUNDS).run(|cluster| {
-        miss_commands(cluster, disconnect, Cluster::connect);
+    let lab = with_install("install snapshots (disconnect)")
+        .worth(2, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED]);
+    lab.time_limit(THIRTY_ROUNDS).run(|cluster| {
+        miss_commands(cluster, Cluster::disconnect, Cluster::connect);
     });
 }
 
 /// A server that was disconnected is brought up to date by a snapshot, over a network that loses messages (Raft 7).
 #[test]
 fn snapshot_install_unreliable() {
-    let lab = lab("3D", "install snapshots (disconnect, unreliable)").points(2);
-    lab.snapshots().unreliable().time_limit(THIRTY_ROUNDS).run(|cluster| {
-        miss_commands(cluster, disconnect, Cluster::connect);
+    let lab = with_install("install snapshots (disconnect, unreliable)")
+        .worth(2, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED, MESSAGE_LOST]);
+    lab.conditions(LOSSY).time_limit(THIRTY_ROUNDS).run(|cluster| {
+        miss_commands(cluster, Cluster::disconnect, Cluster::connect);
     });
 }
 
 /// A server that crashed is brought up to date by a snapshot (Raft 7).
 #[test]
 fn snapshot_install_crash() {
-    let lab = lab("3D", "install snapshots (crash)").points(2);
-    lab.snapshots().time_limit(THIRTY_ROUNDS).run(|cluster| {
-        miss_commands(cluster, crash, restart);
+    let lab = with_install("install snapshots (crash)")
+        .worth(2, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED]);
+    lab.time_limit(THIRTY_ROUNDS).run(|cluster| {
+        miss_commands(cluster, Cluster::crash, restart);
     });
 }
 
 /// A server that crashed is brought up to date by a snapshot, over a network that loses messages (Raft 7).
 #[test]
 fn snapshot_install_un_crash() {
-    let lab = lab("3D", "install snapshots (unreliable, crash)").points(2);
-    lab.snapshots().unreliable().time_limit(THIRTY_ROUNDS).run(|cluster| {
-        miss_commands(cluster, crash, restart);
+    let lab = with_install("install snapshots (unreliable, crash)")
+        .worth(2, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED, MESSAGE_LOST]);
+    lab.conditions(LOSSY).time_limit(THIRTY_ROUNDS).run(|cluster| {
+        miss_commands(cluster, Cluster::crash, restart);
     });
 }
 
 /// Committed commands, including those that are only in snapshots, survive a crash of all servers (Raft 7).
 #[test]
 fn snapshot_all_crash() {
-    lab("3D", "crash and restart all servers").points(1).snapshots().run(|cluster| {
-        let mut dice = cluster.dice("all crash");
-        agree(cluster, 3);
-        for _ in 0..5 {
-            for _ in 0..dice.random_range(5..15) {
-                agree(cluster, 3);
+    lab_3d("crash and restart all servers")
+        .worth(1, &[ENTRIES_DISCARDED, RESTARTED_SERVER_APPLIES])
+        .run(|cluster| {
+            let mut dice = cluster.dice("all crash");
+            agree(cluster, 3);
+            for _ in 0..5 {
+                for _ in 0..dice.random_range(5..15) {
+                    agree(cluster, 3);
+                }
+                let before = agree(cluster, 3);
+                restart_all(cluster);
+                let after = agree(cluster, 3);
+                if after <= before {
+                    cluster.expect_index(after, LogIndex(before.0 + 1));
+                }
             }
-            let before = agree(cluster, 3);
-            restart_all(cluster);
-            let after = agree(cluster, 3);
-            if after <= before {
-                cluster.expect_index(after, LogIndex(before.0 + 1));
-            }
-        }
-    });
+        });
 }
 
 /// A server that restarts from a snapshot, and saves its state before it takes another one, still has the snapshot
-/// at its next restart. It also keeps its vote (Raft 7, Figure 2).
+/// at its next restart (Raft 7).
 #[test]
 fn snapshot_init() {
-    lab("3D", "snapshot initialization after crash").points(1).snapshots().run(|cluster| {
-        take_snapshots(cluster);
-        restart_all(cluster);
-        agree(cluster, 3);
-        restart_all(cluster);
-        agree(cluster, 3);
-        ask_for_a_second_vote(cluster);
-        agree(cluster, 3);
-    });
-}
-
-/// A server misses an election, and then campaigns in the same term, while only a restarted voter can hear it.
-fn ask_for_a_second_vote(cluster: &Cluster) {
-    let late = cluster.expect_one_leader();
-    cluster.crash(late);
-    let leader = cluster.expect_one_leader();
-    let voter = cluster.all_but(&[late, leader])[0];
-    cluster.disconnect(leader);
-    restart(cluster, late);
-    // The restarts also keep the voter from starting an election itself.
-    for _ in 0..15 {
-        restart(cluster, voter);
-        cluster.sleep(Duration::from_millis(100));
-    }
-    cluster.connect(leader);
+    lab_3d("snapshot initialization after crash")
+        .worth(1, &[ENTRIES_DISCARDED, RESTARTED_SERVER_APPLIES])
+        .run(|cluster| {
+            take_snapshots(cluster);
+            restart_all(cluster);
+            agree(cluster, 3);
+            restart_all(cluster);
+            agree(cluster, 3);
+        });
 }
 
 /// Makes one server miss some commands in each of thirty rounds; in every third round, it is the leader. In the last
@@ -149,31 +166,15 @@ fn miss_commands(
         leave(cluster, victim);
         agree(cluster, 2);
         start_some(cluster, other, &mut dice);
-        let needs_snapshot = round + 2 >= ROUNDS;
-        if needs_snapshot {
+        if round + 2 >= ROUNDS {
             agree_on_many(cluster, 1);
         }
         agree(cluster, 2);
         expect_small_states(cluster);
 
-        let before = snapshots_installed(cluster, victim);
         come_back(cluster, victim);
         agree(cluster, 3);
-        let installed = snapshots_installed(cluster, victim) > before;
-        cluster.note_premise(installed || !needs_snapshot, "a server needs a snapshot");
     }
-}
-
-/// Disconnects a server. If it is the leader, it then accepts commands that will be lost.
-fn disconnect(cluster: &Cluster, server: ServerId) {
-    cluster.disconnect(server);
-    start_stale(cluster, server);
-}
-
-/// Crashes a server. If it is the leader, it accepts commands just before the crash, which may be lost.
-fn crash(cluster: &Cluster, server: ServerId) {
-    start_stale(cluster, server);
-    cluster.crash(server);
 }
 
 /// Restarts a server that is down, and connects it.
@@ -189,11 +190,6 @@ fn restart_all(cluster: &Cluster) {
     for server in cluster.servers() {
         restart(cluster, server);
     }
-}
-
-/// Gives a server more commands than there are between two snapshots, without waiting for any of them.
-fn start_stale(cluster: &Cluster, server: ServerId) {
-    start_many(cluster, server, 12);
 }
 
 /// Gives a server a few commands, without waiting for any of them.
@@ -225,10 +221,6 @@ fn agree_on_many(cluster: &Cluster, servers: usize) {
     }
 }
 
-fn snapshots_installed(cluster: &Cluster, server: ServerId) -> u64 {
-    cluster.checker().ask(|history| history.applied.installs(server))
-}
-
 /// Expects the saved Raft state of every server to be below [`STATE_LIMIT`], now or within a tenth of a second.
 fn expect_small_states(cluster: &Cluster) {
     const MOMENT: Duration = Duration::from_millis(100);
@@ -258,7 +250,7 @@ fn expect_small_states(cluster: &Cluster) {
 /// that was brought up to date by one can lead (Raft 7).
 #[test]
 fn generated_runs() {
-    let lab = lab("3D", "generated runs").points(3);
+    let lab = lab_3d("generated runs").worth(2, &[ENTRIES_DISCARDED]);
     generated::setup(lab, Part::Snapshots, 40)
         .run(|cluster| generated::raft(cluster, Part::Snapshots));
 }

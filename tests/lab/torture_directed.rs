@@ -13,6 +13,7 @@ use std::time::Duration;
 use labrpc::Conditions;
 use labrunner::Lab;
 use labsystem::lab;
+use labtester::premises::Premise;
 use labtester::{Cluster, Failure, titles};
 use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
@@ -305,8 +306,12 @@ fn a_former_leader_is_the_only_server_that_can_win() {
 #[test]
 fn a_large_snapshot_over_slow_links() {
     const COMMAND: usize = 40_000;
+    const OVERTAKEN: Premise = Premise::new(
+        "snapshots of a megabyte are taken while a follower catches up",
+        "that snapshot() saves the snapshot",
+    );
     let lab = lab("torture", "a snapshot of a megabyte over slow links").snapshots();
-    lab.run(|cluster| {
+    lab.worth(0, &[OVERTAKEN]).run(|cluster| {
         cluster.expect_agreement_of(3);
         cluster.set_conditions(Conditions::reliable().with_slow_links(Duration::from_micros(60)));
         let away = some_follower(cluster);
@@ -326,9 +331,10 @@ fn a_large_snapshot_over_slow_links() {
             overtaken += u32::from(newest_snapshot(cluster) > before);
             cluster.sleep(Duration::from_millis(60));
         }
-        cluster.note_premise(overtaken > 1, "snapshots are taken during the transfer");
         cluster.expect_applied(last, 3);
-        cluster.note_premise(newest_snapshot(cluster) > 1_000_000, "a snapshot has a megabyte");
+        if overtaken > 1 && newest_snapshot(cluster) > 1_000_000 {
+            cluster.witness(OVERTAKEN);
+        }
     });
 }
 

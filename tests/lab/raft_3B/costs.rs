@@ -3,6 +3,7 @@ use labrt::sim;
 use labrt::time::Duration;
 use labsystem::lab;
 use labtester::expect::{AGREEMENT, COMMIT, ELECTION_TIMEOUT};
+use labtester::premises::{COMMAND_APPLIED, TWO_LEADERS_COMMIT};
 use labtester::{Cluster, Failure, Resource, titles};
 use rand::RngExt as _;
 
@@ -10,7 +11,7 @@ use rand::RngExt as _;
 #[test]
 fn a_command_is_sent_immediately() {
     const COMMANDS: u32 = 20;
-    lab("3B", "one command takes one round trip").points(1).virtual_time_only().run(|cluster| {
+    lab("3B", "one command takes one round trip").worth(1, &[COMMAND_APPLIED]).virtual_time_only().run(|cluster| {
         cluster.expect_agreement_of(3);
         let leader = cluster.expect_one_leader();
         let mut dice = cluster.dice("pauses");
@@ -46,7 +47,7 @@ fn slow_network() -> Conditions {
 /// sends everything from `nextIndex` on (Raft 5.3).
 #[test]
 fn a_command_waits_for_one_round_trip_at_most() {
-    lab("3B", "many commands one after the other").points(1).run(|cluster| {
+    lab("3B", "many commands one after the other").worth(1, &[COMMAND_APPLIED]).run(|cluster| {
         cluster.expect_agreement_of(3);
         cluster.set_conditions(slow_network());
         let mean = cluster.in_one_term("a hundred commands are applied", stream);
@@ -115,7 +116,7 @@ impl Latency {
 #[test]
 fn a_new_leader_sends_only_what_is_missing() {
     const SIZE: usize = 5000;
-    lab("3B", "byte count of a change of leaders").points(1).run(|cluster| {
+    lab("3B", "byte count of a change of leaders").worth(1, &[TWO_LEADERS_COMMIT]).run(|cluster| {
         for _ in 0..4 {
             for _ in 0..10 {
                 cluster.expect_agreement_on(&cluster.command_of(SIZE), 3, AGREEMENT);
@@ -142,7 +143,7 @@ fn a_new_leader_sends_only_what_is_missing() {
 /// (Raft 5.3).
 #[test]
 fn entries_in_flight_are_not_sent_again() {
-    lab("3B", "byte count of a burst").points(1).run(|cluster| {
+    lab("3B", "byte count of a burst").worth(1, &[COMMAND_APPLIED]).run(|cluster| {
         cluster.expect_agreement_of(3);
         cluster.set_conditions(slow_network());
         let what = "a burst of a hundred commands is applied";
@@ -184,7 +185,7 @@ fn burst(cluster: &Cluster) -> Option<Vec<u64>> {
 /// when the follower is back (Raft 5.3).
 #[test]
 fn an_unreachable_follower_is_not_flooded() {
-    lab("3B", "RPC counts with a follower away").points(1).run(|cluster| {
+    lab("3B", "RPC counts with a follower away").worth(1, &[COMMAND_APPLIED]).run(|cluster| {
         cluster.expect_agreement_of(3);
         let leader = cluster.expect_settled_leader();
         let follower = cluster.after(leader, 1);

@@ -5,6 +5,7 @@ use labsystem::lab;
 use labtester::Cluster;
 use labtester::cluster::LinkConditions;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
+use labtester::premises::{COMMAND_APPLIED, ENTRY_REPLACED, LEADER_REPLACED, TWO_LEADERS_COMMIT};
 
 use super::{disconnect_a_follower, propose_many};
 
@@ -12,25 +13,31 @@ use super::{disconnect_a_follower, propose_many};
 /// and its replies are so late that the leader does not learn which ones.
 #[test]
 fn a_follower_that_rejects_entries_still_follows() {
-    lab("3B", "a follower that has to reject all entries").points(1).run(|cluster| {
-        let follower = disconnect_a_follower(cluster);
-        let late = DelayRange::millis(6000, 7000);
-        let others = [1, 2].map(|steps| cluster.after(follower, steps));
-        let late_replies: Vec<_> =
-            others.into_iter().map(|other| cluster.delay_replies(follower, other, late)).collect();
-        cluster.connect(follower);
-        // Every test checks that a server does not campaign while it hears from its leader.
-        cluster.sleep(4 * ELECTION_TIMEOUT);
-        drop(late_replies);
-        cluster.expect_agreement_of(3);
-    });
+    lab("3B", "a follower that has to reject all entries").worth(1, &[COMMAND_APPLIED]).run(
+        |cluster| {
+            let follower = disconnect_a_follower(cluster);
+            let late = DelayRange::millis(6000, 7000);
+            let others = [1, 2].map(|steps| cluster.after(follower, steps));
+            let late_replies: Vec<_> = others
+                .into_iter()
+                .map(|other| cluster.delay_replies(follower, other, late))
+                .collect();
+            cluster.connect(follower);
+            // Every test checks that a server does not campaign while it hears from its leader.
+            cluster.sleep(4 * ELECTION_TIMEOUT);
+            drop(late_replies);
+            cluster.expect_agreement_of(3);
+        },
+    );
 }
 
 /// If only one of three connected servers has all committed entries, the others cannot win an election, and must not
 /// keep that server from winning (Raft 5.4.1).
 #[test]
 fn the_only_server_that_can_win_is_elected() {
-    let lab = lab("3B", "only one server can win the election").points(1).servers(5);
+    let lab = lab("3B", "only one server can win the election")
+        .worth(1, &[TWO_LEADERS_COMMIT])
+        .servers(5);
     lab.virtual_time_only().time_limit(Duration::from_mins(4)).run(|cluster| {
         cluster.expect_agreement_of(5);
         for _ in 0..24 {
@@ -58,7 +65,7 @@ fn only_one_can_win(cluster: &Cluster) {
 /// leaderCommit and the last *new* entry).
 #[test]
 fn heartbeats_commit_no_stale_entries() {
-    lab("3B", "heartbeats after many stale entries").points(1).run(|cluster| {
+    lab("3B", "heartbeats after many stale entries").worth(1, &[ENTRY_REPLACED]).run(|cluster| {
         cluster.expect_agreement_of(3);
         let stale = cluster.expect_settled_leader();
         cluster.disconnect(stale);
@@ -78,42 +85,45 @@ fn heartbeats_commit_no_stale_entries() {
 /// resend anything (Raft 5.3).
 #[test]
 fn late_replies_cause_no_resending() {
-    lab("3B", "late replies of a follower that lagged").points(1).servers(5).run(|cluster| {
-        // The follower misses some entries, and returns to a leader that does not know its log.
-        cluster.expect_agreement_of(5);
-        let leader = cluster.expect_one_leader();
-        let follower = cluster.after(leader, 1);
-        cluster.disconnect(follower);
-        for _ in 0..10 {
-            cluster.expect_agreement_of(4);
-        }
-        cluster.disconnect(leader);
-        cluster.expect_one_leader();
-        cluster.connect(leader);
-        let delay_replies = || -> Vec<LinkConditions> {
-            let late = DelayRange::millis(2000, 4000);
-            let others = cluster.all_but(&[follower]).into_iter();
-            others.map(|other| cluster.delay_replies(follower, other, late)).collect()
-        };
-        let late_rejections = delay_replies();
-        cluster.connect(follower);
-        cluster.sleep(ELECTION_TIMEOUT); // its term may be newer, so that another server leads
-        agree_without_one(cluster);
-        drop(late_rejections);
-        cluster.expect_agreement_of(5);
-        let late_successes = delay_replies();
-        agree_without_one(cluster);
-        drop(late_successes);
+    lab("3B", "late replies of a follower that lagged")
+        .worth(1, &[COMMAND_APPLIED, LEADER_REPLACED])
+        .servers(5)
+        .run(|cluster| {
+            // The follower misses some entries, and returns to a leader that does not know its log.
+            cluster.expect_agreement_of(5);
+            let leader = cluster.expect_one_leader();
+            let follower = cluster.after(leader, 1);
+            cluster.disconnect(follower);
+            for _ in 0..10 {
+                cluster.expect_agreement_of(4);
+            }
+            cluster.disconnect(leader);
+            cluster.expect_one_leader();
+            cluster.connect(leader);
+            let delay_replies = || -> Vec<LinkConditions> {
+                let late = DelayRange::millis(2000, 4000);
+                let others = cluster.all_but(&[follower]).into_iter();
+                others.map(|other| cluster.delay_replies(follower, other, late)).collect()
+            };
+            let late_rejections = delay_replies();
+            cluster.connect(follower);
+            cluster.sleep(ELECTION_TIMEOUT); // its term may be newer, so that another server leads
+            agree_without_one(cluster);
+            drop(late_rejections);
+            cluster.expect_agreement_of(5);
+            let late_successes = delay_replies();
+            agree_without_one(cluster);
+            drop(late_successes);
 
-        // Few and large commands, so that the late replies are still in flight afterwards.
-        for _ in 0..4 {
-            cluster.expect_agreement_on(&cluster.command_of(20_000), 5, AGREEMENT);
-        }
-        cluster.expect_silence(
-            3 * ELECTION_TIMEOUT,
-            "what an old reply, successful or not, does to nextIndex and matchIndex",
-        );
-    });
+            // Few and large commands, so that the late replies are still in flight afterwards.
+            for _ in 0..4 {
+                cluster.expect_agreement_on(&cluster.command_of(20_000), 5, AGREEMENT);
+            }
+            cluster.expect_silence(
+                3 * ELECTION_TIMEOUT,
+                "what an old reply, successful or not, does to nextIndex and matchIndex",
+            );
+        });
 }
 
 /// Lets the leader send several requests.

@@ -1,18 +1,19 @@
 use std::time::Duration;
 
 use labstress::generated::{self, Part};
-use labsystem::lab;
 use labtester::Cluster;
 use labtester::elections::SURELY_SAVED;
 use labtester::expect::ELECTION_TIMEOUT;
+use labtester::premises::{ENTRY_REPLACED, LEADER_REPLACED, TWO_LEADERS_COMMIT};
 
-use super::{crash_leaders, expect_recovery, restart};
+use super::{crash_leaders, expect_recovery, lab_3c, restart};
+use crate::endings::OUTAGE_SURVIVED;
 
 /// A server that crashes as soon as its vote has arrived does not vote for another candidate in the same term after
 /// its restart: otherwise both might become leaders (Raft 5.2, Figure 2: votedFor).
 #[test]
 fn a_vote_survives_a_crash() {
-    let lab = lab("3C", "crashes right after a vote").points(1);
+    let lab = lab_3c("crashes right after a vote").worth(1, &[OUTAGE_SURVIVED, LEADER_REPLACED]);
     generated::setup(lab, Part::Votes, 8).run(|cluster| generated::raft(cluster, Part::Votes));
 }
 
@@ -20,7 +21,7 @@ fn a_vote_survives_a_crash() {
 /// crash (Raft 5.1, Figure 2: currentTerm).
 #[test]
 fn a_learned_term_survives_a_crash() {
-    lab("3C", "crash right after a newer term").points(1).run(|cluster| {
+    lab_3c("crash right after a newer term").worth(1, &[OUTAGE_SURVIVED]).run(|cluster| {
         cluster.expect_agreement_of(3);
         for _ in 0..4 {
             crash_after_a_newer_term(cluster);
@@ -55,40 +56,46 @@ fn crash_after_a_newer_term(cluster: &Cluster) {
 /// Figure 2: log[]).
 #[test]
 fn a_replaced_entry_survives_a_crash() {
-    lab("3C", "crash right after an entry was replaced").points(1).run(|cluster| {
-        // The old leader accepts an entry that no other server has, and keeps it for now: the next leader
-        // has no entry to replace it.
-        cluster.expect_agreement_of(3);
-        let old = cluster.expect_one_leader();
-        cluster.disconnect(old);
-        cluster.propose(old);
-        let leader = cluster.expect_one_leader();
-        let third = cluster.all_but(&[old, leader])[0];
-        cluster.disconnect(third);
-        cluster.connect(old);
-        cluster.expect_settled_leader();
+    lab_3c("crash right after an entry was replaced")
+        .worth(1, &[OUTAGE_SURVIVED, ENTRY_REPLACED])
+        .run(|cluster| {
+            // The old leader accepts an entry that no other server has, and keeps it for now: the next leader
+            // has no entry to replace it.
+            cluster.expect_agreement_of(3);
+            let old = cluster.expect_one_leader();
+            cluster.disconnect(old);
+            cluster.propose(old);
+            let leader = cluster.expect_one_leader();
+            let third = cluster.all_but(&[old, leader])[0];
+            cluster.disconnect(third);
+            cluster.connect(old);
+            cluster.expect_settled_leader();
 
-        // Now it gets another entry for the same index, and crashes once that is committed. The server that
-        // missed the new entry must not get the old one instead.
-        cluster.expect_agreement_of(1);
-        cluster.restart(old);
-        cluster.disconnect(leader);
-        cluster.connect_each(&[old, third]);
-        cluster.expect_agreement_of(2);
-        cluster.connect(leader);
-        cluster.expect_agreement_of(3);
-    });
+            // Now it gets another entry for the same index, and crashes once that is committed. The server that
+            // missed the new entry must not get the old one instead.
+            cluster.expect_agreement_of(1);
+            cluster.restart(old);
+            cluster.disconnect(leader);
+            cluster.connect_each(&[old, third]);
+            cluster.expect_agreement_of(2);
+            cluster.connect(leader);
+            cluster.expect_agreement_of(3);
+        });
 }
 
 /// A follower that crashes right after it acknowledged entries still has them after its restart (Raft 5.3, Figure 2:
 /// log[]).
 #[test]
 fn acknowledged_entries_survive_a_crash() {
-    lab("3C", "crashes right after entries").points(1).servers(5).run(|cluster| {
-        cluster.expect_agreement_of(5);
-        let nemesis = cluster.crash_after_replies("Raft.AppendEntries", 0.1);
-        crash_leaders(cluster, 500);
-        drop(nemesis);
-        expect_recovery(cluster);
-    });
+    lab_3c("crashes right after entries")
+        .worth(1, &[OUTAGE_SURVIVED, TWO_LEADERS_COMMIT])
+        .servers(5)
+        .run(|cluster| {
+            cluster.expect_agreement_of(5);
+            let nemesis = cluster.crash_after_replies("Raft.AppendEntries", 0.1);
+            crash_leaders(cluster, 500);
+            drop(nemesis);
+            cluster.expect_progress_of_a_majority("survivors");
+            expect_recovery(cluster);
+        });
 }

@@ -1,56 +1,60 @@
 use std::time::Duration;
 
 use labrpc::DelayRange;
-use labsystem::lab;
 use labtester::expect::ELECTION_TIMEOUT;
+use labtester::premises::{ENTRY_REPLACED, LEADER_REPLACED};
 use labtester::{Cluster, Failure, titles};
 use raftapi::{LogIndex, ServerId};
 
-use super::restart;
+use super::{lab_3c, restart};
+use crate::endings::OUTAGE_SURVIVED;
 
 /// An entry from an earlier term is not committed by counting replicas. The test plays the scenes of Figure 8, whose
 /// S1 to S5 are called `a` to `e` here (Raft 5.4.2).
 #[test]
 #[expect(clippy::many_single_char_names, reason = "they are named as in the figure")]
 fn copies_of_an_old_entry_commit_nothing() {
-    lab("3C", "Figure 8, scene by scene").points(1).servers(5).run(|cluster| {
-        cluster.expect_agreement_of(5);
+    lab_3c("Figure 8, scene by scene")
+        .worth(1, &[OUTAGE_SURVIVED, LEADER_REPLACED])
+        .servers(5)
+        .run(|cluster| {
+            cluster.expect_agreement_of(5);
 
-        // (a) The leader replicates an entry to one follower only.
-        let a = cluster.expect_one_leader();
-        let [b, c, d, e] = [1, 2, 3, 4].map(|steps| cluster.after(a, steps));
-        cluster.disconnect_each(&[c, d, e]);
-        cluster.propose(a);
-        cluster.sleep(ELECTION_TIMEOUT / 2);
+            // (a) The leader replicates an entry to one follower only.
+            let a = cluster.expect_one_leader();
+            let [b, c, d, e] = [1, 2, 3, 4].map(|steps| cluster.after(a, steps));
+            cluster.disconnect_each(&[c, d, e]);
+            cluster.propose(a);
+            cluster.sleep(ELECTION_TIMEOUT / 2);
 
-        // (b) It crashes. Another server is elected without it, and accepts another entry for the same
-        // index, which no other server gets.
-        cluster.crash(a);
-        cluster.disconnect(b);
-        cluster.connect_each(&[c, d, e]);
-        let e = cluster.expect_one_leader();
-        cluster.disconnect(e);
-        cluster.propose(e);
-        cluster.sleep(ELECTION_TIMEOUT / 10); // until it is saved
-        cluster.crash(e);
+            // (b) It crashes. Another server is elected without it, and accepts another entry for the same
+            // index, which no other server gets.
+            cluster.crash(a);
+            cluster.disconnect(b);
+            cluster.connect_each(&[c, d, e]);
+            let e = cluster.expect_one_leader();
+            cluster.disconnect(e);
+            cluster.propose(e);
+            cluster.sleep(ELECTION_TIMEOUT / 10); // until it is saved
+            cluster.crash(e);
 
-        // (c) The servers with the first entry return; one of them is elected, and replicates the entry to a
-        // majority. It has no entry of its own term, so this must commit nothing.
-        restart(cluster, a);
-        cluster.connect(b);
-        cluster.expect_one_leader();
-        cluster.sleep(ELECTION_TIMEOUT);
+            // (c) The servers with the first entry return; one of them is elected, and replicates the entry to a
+            // majority. It has no entry of its own term, so this must commit nothing.
+            restart(cluster, a);
+            cluster.connect(b);
+            cluster.expect_one_leader();
+            cluster.sleep(ELECTION_TIMEOUT);
 
-        // (d) Both crash, and the second entry's leader returns. Its log is the newest: it wins, and
-        // overwrites the first entry. The checker reports any server that has applied that entry.
-        cluster.crash(a);
-        cluster.crash(b);
-        restart(cluster, e);
-        cluster.expect_agreement_of(3);
-        restart(cluster, a);
-        restart(cluster, b);
-        cluster.expect_agreement_of(5);
-    });
+            // (d) Both crash, and the second entry's leader returns. Its log is the newest: it wins, and
+            // overwrites the first entry. The checker reports any server that has applied that entry.
+            cluster.crash(a);
+            cluster.crash(b);
+            restart(cluster, e);
+            cluster.expect_agreement_of(3);
+            restart(cluster, a);
+            restart(cluster, b);
+            cluster.expect_agreement_of(5);
+        });
 }
 
 /// A server that is elected again ignores replies to requests from its earlier leadership: they describe a log that
@@ -58,40 +62,43 @@ fn copies_of_an_old_entry_commit_nothing() {
 /// would commit entries that only two of five servers have.
 #[test]
 fn replies_to_an_earlier_leadership_are_ignored() {
-    lab("3C", "replies to an earlier leadership").points(1).servers(5).run(|cluster| {
-        cluster.expect_agreement_of(5);
-        let a = cluster.expect_settled_leader();
-        let witness = cluster.after(a, 1);
-        let others = cluster.all_but(&[a, witness]);
-        // The witness gets entries that A will lose. Its replies come seconds late, whatever happens to the link.
-        let late_replies = cluster.delay_replies(witness, a, OVER_ELECTIONS);
-        cluster.partition(|server| usize::from(others.contains(&server)));
-        for _ in 0..8 {
-            cluster.propose(a);
-        }
-        let (_, new) = accepted_by_one_of(cluster, &others, 3);
-        cluster.disconnect(witness);
-        drop(late_replies);
-        cluster.heal();
-        cluster.expect_applied(new, 4);
-        // Another entry is committed, which A has and two others lack.
-        let (b, _) = accepted_by_one_of(cluster, &others, 4);
-        let lacking = cluster.all_but(&[a, b, witness])[0];
-        cluster.disconnect(lacking);
-        accepted_by_one_of(cluster, &[a, b], 3);
-        cluster.expect_the_first_to_win([a, witness, lacking]);
-        // The witness gets none of the entries that A accepts now, but its old replies arrive.
-        cluster.disconnect(witness);
-        for _ in 0..4 {
-            cluster.propose(a);
-            cluster.sleep(OVER_ELECTIONS.max / 4);
-        }
-        cluster.disconnect_each(&[a, lacking]);
-        cluster.connect_each(&cluster.all_but(&[a, lacking]));
-        cluster.expect_agreement_of(3);
-        cluster.connect_all();
-        cluster.expect_agreement_of(5);
-    });
+    lab_3c("replies to an earlier leadership")
+        .worth(1, &[OUTAGE_SURVIVED, ENTRY_REPLACED])
+        .servers(5)
+        .run(|cluster| {
+            cluster.expect_agreement_of(5);
+            let a = cluster.expect_settled_leader();
+            let witness = cluster.after(a, 1);
+            let others = cluster.all_but(&[a, witness]);
+            // The witness gets entries that A will lose. Its replies come seconds late, whatever happens to the link.
+            let late_replies = cluster.delay_replies(witness, a, OVER_ELECTIONS);
+            cluster.partition(|server| usize::from(others.contains(&server)));
+            for _ in 0..8 {
+                cluster.propose(a);
+            }
+            let (_, new) = accepted_by_one_of(cluster, &others, 3);
+            cluster.disconnect(witness);
+            drop(late_replies);
+            cluster.heal();
+            cluster.expect_applied(new, 4);
+            // Another entry is committed, which A has and two others lack.
+            let (b, _) = accepted_by_one_of(cluster, &others, 4);
+            let lacking = cluster.all_but(&[a, b, witness])[0];
+            cluster.disconnect(lacking);
+            accepted_by_one_of(cluster, &[a, b], 3);
+            cluster.expect_the_first_to_win([a, witness, lacking]);
+            // The witness gets none of the entries that A accepts now, but its old replies arrive.
+            cluster.disconnect(witness);
+            for _ in 0..4 {
+                cluster.propose(a);
+                cluster.sleep(OVER_ELECTIONS.max / 4);
+            }
+            cluster.disconnect_each(&[a, lacking]);
+            cluster.connect_each(&cluster.all_but(&[a, lacking]));
+            cluster.expect_agreement_of(3);
+            cluster.connect_all();
+            cluster.expect_agreement_of(5);
+        });
 }
 
 /// Gives a command to the leader among these servers, and waits until `appliers` servers have applied it.

@@ -2,14 +2,16 @@ use std::time::Duration;
 
 use labrpc::{Conditions, Decision, DelayRange, MessageKind};
 use labrt::sim;
-use labsystem::lab;
 use labtester::cluster::UNRELIABLE;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
+use labtester::premises::{ENTRIES_DISCARDED, SNAPSHOT_INSTALLED};
 use labtester::text::span;
 use labtester::{Cluster, Purpose, Resource, takes_snapshot_at};
 use raftapi::ServerId;
 
-use super::{COMMAND, MISSED, agree, expect_small_states, restart, start_many, take_snapshots};
+use super::{
+    COMMAND, MISSED, agree, expect_small_states, restart, start_many, take_snapshots, with_install,
+};
 
 /// A follower that misses this many commands needs a snapshot: the others take one every ten commands.
 const SNAPSHOT_NEEDED: usize = 25;
@@ -25,38 +27,40 @@ fn agree_without_one(cluster: &Cluster) {
 /// term that it receives. It must then step down: otherwise it would assign the same indexes to new commands.
 #[test]
 fn a_snapshot_replaces_stale_entries() {
-    lab("3D", "a snapshot within stale entries").points(1).snapshots().run(|cluster| {
-        take_snapshots(cluster);
-        let old = cluster.expect_one_leader();
-        cluster.disconnect(old);
-        start_many(cluster, old, 3 * MISSED);
-        cluster.look_at_log(old);
-        agree_without_one(cluster);
-        // No entry follows the snapshot, so nothing else removes the stale ones from its disk.
-        let (new, mut last) = (cluster.expect_one_leader(), agree(cluster, 2));
-        while !takes_snapshot_at(new, last) {
-            last = agree(cluster, 2);
-        }
-        cluster.connect(old);
-        if cluster.applied_within(last, 3, 2 * ELECTION_TIMEOUT) {
-            expect_small_states(cluster);
-        }
-        agree(cluster, 3);
-
-        // Calls to a deaf server fail immediately, so the snapshot is repeated, and is likely to arrive first.
-        for _ in 0..3 {
-            let old = cluster.expect_settled_leader();
+    with_install("a snapshot within stale entries")
+        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
+        .run(|cluster| {
+            take_snapshots(cluster);
+            let old = cluster.expect_one_leader();
             cluster.disconnect(old);
-            let new = cluster.expect_one_leader();
-            let deaf = cluster.deafen(old);
+            start_many(cluster, old, 3 * MISSED);
+            cluster.look_at_log(old);
+            agree_without_one(cluster);
+            // No entry follows the snapshot, so nothing else removes the stale ones from its disk.
+            let (new, mut last) = (cluster.expect_one_leader(), agree(cluster, 2));
+            while !takes_snapshot_at(new, last) {
+                last = agree(cluster, 2);
+            }
             cluster.connect(old);
-            start_many(cluster, old, 40);
-            start_many(cluster, new, SNAPSHOT_NEEDED);
-            cluster.sleep(ELECTION_TIMEOUT / 10);
-            drop(deaf);
-            keep_proposing(cluster, old);
-        }
-    });
+            if cluster.applied_within(last, 3, 2 * ELECTION_TIMEOUT) {
+                expect_small_states(cluster);
+            }
+            agree(cluster, 3);
+
+            // Calls to a deaf server fail immediately, so the snapshot is repeated, and is likely to arrive first.
+            for _ in 0..3 {
+                let old = cluster.expect_settled_leader();
+                cluster.disconnect(old);
+                let new = cluster.expect_one_leader();
+                let deaf = cluster.deafen(old);
+                cluster.connect(old);
+                start_many(cluster, old, 40);
+                start_many(cluster, new, SNAPSHOT_NEEDED);
+                cluster.sleep(ELECTION_TIMEOUT / 10);
+                drop(deaf);
+                keep_proposing(cluster, old);
+            }
+        });
 }
 
 /// Gives an old leader commands while it learns that it was replaced.
@@ -72,46 +76,50 @@ fn keep_proposing(cluster: &Cluster, old: ServerId) {
 /// snapshot or not at all, but never after it (Raft 7).
 #[test]
 fn a_slow_service_gets_no_old_commands_after_a_snapshot() {
-    lab("3D", "a snapshot for a slow service").points(1).snapshots().run(|cluster| {
-        take_snapshots(cluster);
-        let leader = cluster.expect_one_leader();
-        let slow = cluster.after(leader, 1);
-        let stall = cluster.stall_service(slow);
-        agree(cluster, 2);
-        start_many(cluster, leader, 5);
-        agree(cluster, 2);
-        cluster.sleep(ELECTION_TIMEOUT / 5);
-        cluster.disconnect(slow);
-        agree_without_one(cluster);
-        cluster.connect(slow);
-        cluster.sleep(2 * ELECTION_TIMEOUT);
-        drop(stall);
-        agree(cluster, 3);
-    });
+    with_install("a snapshot for a slow service")
+        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
+        .run(|cluster| {
+            take_snapshots(cluster);
+            let leader = cluster.expect_one_leader();
+            let slow = cluster.after(leader, 1);
+            let stall = cluster.stall_service(slow);
+            agree(cluster, 2);
+            start_many(cluster, leader, 5);
+            agree(cluster, 2);
+            cluster.sleep(ELECTION_TIMEOUT / 5);
+            cluster.disconnect(slow);
+            agree_without_one(cluster);
+            cluster.connect(slow);
+            cluster.sleep(2 * ELECTION_TIMEOUT);
+            drop(stall);
+            agree(cluster, 3);
+        });
 }
 
 /// The reply to a snapshot arrives after many more entries have been sent and stored. The leader must not resend any
 /// of them (Raft 7).
 #[test]
 fn a_late_reply_to_a_snapshot_causes_no_resending() {
-    lab("3D", "late reply to a snapshot").points(1).snapshots().run(|cluster| {
-        take_snapshots(cluster);
-        let leader = cluster.expect_one_leader();
-        let follower = cluster.after(leader, 1);
-        cluster.disconnect(follower);
-        agree_without_one(cluster);
-        let late_replies = cluster.hold_back_replies(follower, leader);
-        cluster.connect(follower);
-        cluster.sleep(ELECTION_TIMEOUT / 2);
-        drop(late_replies);
-        for _ in 0..8 {
-            cluster.expect_agreement_on(&cluster.command_of(10_000), 3, AGREEMENT);
-        }
-        cluster.expect_silence(
-            3 * ELECTION_TIMEOUT,
-            "what an old reply to InstallSnapshot does to nextIndex and matchIndex",
-        );
-    });
+    with_install("late reply to a snapshot")
+        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
+        .run(|cluster| {
+            take_snapshots(cluster);
+            let leader = cluster.expect_one_leader();
+            let follower = cluster.after(leader, 1);
+            cluster.disconnect(follower);
+            agree_without_one(cluster);
+            let late_replies = cluster.hold_back_replies(follower, leader);
+            cluster.connect(follower);
+            cluster.sleep(ELECTION_TIMEOUT / 2);
+            drop(late_replies);
+            for _ in 0..8 {
+                cluster.expect_agreement_on(&cluster.command_of(10_000), 3, AGREEMENT);
+            }
+            cluster.expect_silence(
+                3 * ELECTION_TIMEOUT,
+                "what an old reply to InstallSnapshot does to nextIndex and matchIndex",
+            );
+        });
 }
 
 /// How long the test counts snapshots while the leader gets no reply.
@@ -124,12 +132,11 @@ const LARGE: usize = 50_000;
 /// be megabytes long. It sends again after a timeout, or when the call has returned (Raft 7).
 #[test]
 fn one_snapshot_is_in_flight_at_a_time() {
-    lab("3D", "snapshots to a follower that does not reply").points(1).snapshots().run(|cluster| {
+    with_install("snapshots to a follower that does not reply").worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED]).run(|cluster| {
         cluster.set_conditions_without_long_delays(Conditions::reliable());
         cluster.expect_agreement_on(&cluster.command_of(LARGE), 3, AGREEMENT);
         take_snapshots(cluster);
         let sent = (0..5).find_map(|_| snapshots_without_reply(cluster));
-        cluster.note_premise(sent.is_some(), "a leader gets no reply to a snapshot");
         cluster.expect_at_most(
             Resource::Snapshots,
             "snapshots to one follower",
@@ -177,39 +184,43 @@ fn snapshots_without_reply(cluster: &Cluster) -> Option<u64> {
 /// are committed.
 #[test]
 fn entries_after_a_snapshot_are_kept() {
-    lab("3D", "a snapshot that the log contains").points(1).snapshots().run(|cluster| {
-        take_snapshots(cluster);
-        let leader = cluster.expect_settled_leader();
-        let [quick, slow] = [1, 2].map(|steps| cluster.after(leader, steps));
-        let late_requests = cluster.delay_requests(leader, slow, DelayRange::millis(200, 250));
-        let late_replies = cluster.delay_replies(quick, leader, DelayRange::millis(120, 150));
-        // These are committed, and included in a snapshot, as soon as the quick follower's reply arrives.
-        start_many(cluster, leader, 20);
-        cluster.sleep(Duration::from_millis(60));
-        // Of the followers, only the slow one gets these later entries.
-        cluster.disconnect(quick);
-        start_many(cluster, leader, 9);
-        let last = cluster.start(leader, &cluster.command_of(COMMAND));
-        // Now the snapshot to the slow follower is in flight, followed by messages that would repair any damage.
-        if let Some(last) = last
-            && cluster.applied_within(last.index, 1, Duration::from_secs(2))
-        {
-            cluster.sleep(Duration::from_millis(200));
-        }
-        cluster.disconnect(leader);
-        cluster.connect(quick);
-        agree(cluster, 2);
-        drop((late_requests, late_replies));
-        cluster.connect_all();
-        agree(cluster, 3);
-    });
+    with_install("a snapshot that the log contains")
+        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
+        .run(|cluster| {
+            take_snapshots(cluster);
+            let leader = cluster.expect_settled_leader();
+            let [quick, slow] = [1, 2].map(|steps| cluster.after(leader, steps));
+            let late_requests = cluster.delay_requests(leader, slow, DelayRange::millis(200, 250));
+            let late_replies = cluster.delay_replies(quick, leader, DelayRange::millis(120, 150));
+            // These are committed, and included in a snapshot, as soon as the quick follower's reply arrives.
+            start_many(cluster, leader, 20);
+            cluster.sleep(Duration::from_millis(60));
+            // Of the followers, only the slow one gets these later entries.
+            cluster.disconnect(quick);
+            start_many(cluster, leader, 9);
+            let last = cluster.start(leader, &cluster.command_of(COMMAND));
+            // Now the snapshot to the slow follower is in flight, followed by messages that would repair any damage.
+            if let Some(last) = last
+                && cluster.applied_within(last.index, 1, Duration::from_secs(2))
+            {
+                cluster.sleep(Duration::from_millis(200));
+            }
+            cluster.disconnect(leader);
+            cluster.connect(quick);
+            agree(cluster, 2);
+            drop((late_requests, late_replies));
+            cluster.connect_all();
+            agree(cluster, 3);
+        });
 }
 
 /// No command is applied twice even if every request, including InstallSnapshot, arrives a second time up to 5 s
 /// later, if a snapshot repeats what the follower has applied, or if a newer one overtakes it (Raft 5.5, 7).
 #[test]
 fn a_repeated_snapshot_changes_nothing() {
-    let lab = lab("3D", "every request arrives twice").points(1).snapshots().unreliable();
+    let lab = with_install("every request arrives twice")
+        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
+        .unreliable();
     lab.run(|cluster| {
         take_snapshots(cluster);
         cluster.set_conditions(UNRELIABLE.with_duplicates(1.0));
@@ -271,18 +282,20 @@ fn send_a_snapshot_of_applied_entries(cluster: &Cluster) {
 /// nothing else. These requests keep it from becoming a candidate, as heartbeats do (Raft 5.2, 7).
 #[test]
 fn a_snapshot_counts_as_a_heartbeat() {
-    lab("3D", "snapshots in place of heartbeats").points(1).snapshots().run(|cluster| {
-        take_snapshots(cluster);
-        let leader = cluster.expect_settled_leader();
-        let follower = cluster.after(leader, 1);
-        // The next entry will be the last in the leader's next snapshot.
-        while !takes_snapshot_at(leader, agree(cluster, 3).next()) {}
-        cluster.crash(follower);
-        agree(cluster, 2);
-        let lost_replies = cluster.lose_replies(follower, leader);
-        restart(cluster, follower);
-        cluster.expect_to_follow(follower, leader, ELECTION_TIMEOUT);
-        drop(lost_replies);
-        agree(cluster, 3);
-    });
+    with_install("snapshots in place of heartbeats")
+        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
+        .run(|cluster| {
+            take_snapshots(cluster);
+            let leader = cluster.expect_settled_leader();
+            let follower = cluster.after(leader, 1);
+            // The next entry will be the last in the leader's next snapshot.
+            while !takes_snapshot_at(leader, agree(cluster, 3).next()) {}
+            cluster.crash(follower);
+            agree(cluster, 2);
+            let lost_replies = cluster.lose_replies(follower, leader);
+            restart(cluster, follower);
+            cluster.expect_to_follow(follower, leader, ELECTION_TIMEOUT);
+            drop(lost_replies);
+            agree(cluster, 3);
+        });
 }
