@@ -19,7 +19,9 @@ use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
 use raftext::{Configuration, Options};
 
 use crate::configurations::Configurations;
+use crate::ending::Asked;
 use crate::server::{SYSTEM, Server};
+use crate::traffic::{Counts, Traffic};
 use crate::transfers::Transfer;
 use crate::{explanations, tracks};
 
@@ -69,6 +71,7 @@ pub(crate) struct Shared {
     pub(crate) history: Arc<parking_lot::Mutex<History>>,
     relaxes_deadlines: AtomicBool,
     requests: Requests,
+    traffic: Traffic,
 }
 
 /// One life of a server.
@@ -82,6 +85,7 @@ pub(crate) struct Life {
 pub(crate) struct History {
     pub(crate) configurations: Configurations,
     pub(crate) transfers: Vec<Transfer>,
+    pub(crate) asked: Asked,
     /// `true` once a server has refused to change several voters at a time.
     pub(crate) takes_single_steps: bool,
     /// What to check first if a read is stale.
@@ -117,6 +121,7 @@ impl ExtCluster {
         let history = History {
             configurations: Configurations::new(plan.servers, options.initial.clone()),
             transfers: Vec::new(),
+            asked: Asked::default(),
             takes_single_steps: false,
             suspicion: None,
         };
@@ -127,6 +132,7 @@ impl ExtCluster {
             history: Arc::new(parking_lot::Mutex::new(history)),
             relaxes_deadlines: AtomicBool::new(false),
             requests: Requests::default(),
+            traffic: Traffic::new(plan.servers),
         });
 
         let setup = Setup {
@@ -150,8 +156,8 @@ impl ExtCluster {
         self.allow(Extension::OtherEntries);
         if plan.voters.is_some_and(|voters| voters < plan.servers) {
             self.allow(Extension::Membership);
+            set_members(self, &self.shared.options.initial);
         }
-        set_members(self, &self.shared.options.initial);
         if plan.snapshots != Snapshots::ByFaults {
             let shared = Arc::clone(&self.shared);
             self.set_hooks(Box::new(StoryHooks { shared, snapshots: plan.snapshots }));
@@ -161,6 +167,7 @@ impl ExtCluster {
         self.checker().explain_with(move |failure| explanations::add_changes(&shared, failure));
         let shared = Arc::clone(&self.shared);
         self.network().observe(move |event| {
+            shared.traffic.record(event);
             if event.kind == NetEventKind::RequestSent {
                 shared.wake_soon();
             }
@@ -172,6 +179,15 @@ impl ExtCluster {
 
     pub(crate) fn history(&self) -> parking_lot::MutexGuard<'_, History> {
         self.shared.history.lock()
+    }
+
+    pub(crate) fn traffic(&self, server: ServerId) -> Counts {
+        self.shared.traffic.of(server)
+    }
+
+    /// Returns the highest index that any server has applied.
+    pub fn highest_applied(&self) -> LogIndex {
+        self.checker().ask(|history| history.applied.highest())
     }
 
     /// Returns the bound on the ratio of any two clocks, if leases are allowed.

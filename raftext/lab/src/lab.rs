@@ -4,11 +4,12 @@ use labrt::rand::Stream;
 use labrt::time::Duration;
 use labrun::hunt::Quarry;
 use labrun::{Test, name_of_test};
+use labworld::Premise;
 use rand::RngExt as _;
 
 use crate::cluster::{ExtCluster, Plan, Snapshots};
-use crate::explanations;
 use crate::generated::{Part, Setting};
+use crate::{ending, explanations};
 
 /// The limit on the virtual time of a run, most of which stories spend waiting for timeouts.
 const TIME_LIMIT: Duration = Duration::from_mins(10);
@@ -20,6 +21,7 @@ pub struct Lab {
     test: Test,
     plan: Plan,
     chosen_by: ChosenBy,
+    has_premises: bool,
 }
 
 /// What chooses the cluster of a run.
@@ -39,13 +41,25 @@ pub const fn lab(part: &'static str, title: &'static str) -> Lab {
         test.amend(explanations::add_general_hint).time_limit(TIME_LIMIT).virtual_time_only();
     let plan =
         Plan { servers: 3, voters: None, max_clock_ratio: None, snapshots: Snapshots::Never };
-    Lab { test, plan, chosen_by: ChosenBy::Story }
+    Lab { test, plan, chosen_by: ChosenBy::Story, has_premises: false }
 }
 
 impl Lab {
+    /// Sets the points for passing, and the [premises](crate::premises) that must happen for a pass
+    /// to count. Panics if there is none.
+    ///
+    /// After the story of such a test, all faults end. Each kind of request that it has made must
+    /// then succeed, and the other servers must go on without the leader.
+    pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Lab {
+        Lab { test: self.test.worth(points, premises), has_premises: true, ..self }
+    }
+
     /// Sets the points for passing.
+    #[deprecated = "use `worth`, which also states the premises of the test"]
     pub const fn points(self, points: u32) -> Lab {
-        Lab { test: self.test.points(points), ..self }
+        #[expect(deprecated, reason = "so is this method")]
+        let test = self.test.points(points);
+        Lab { test, ..self }
     }
 
     /// Sets the number of servers that may ever be members.
@@ -97,6 +111,10 @@ impl Lab {
             };
             let cluster = ExtCluster::start_in(world, plan);
             story(&cluster);
+            // A generated run has an ending of its own.
+            if self.has_premises && matches!(self.chosen_by, ChosenBy::Story) {
+                ending::play(&cluster);
+            }
             cluster.check_all_leaders();
         });
     }

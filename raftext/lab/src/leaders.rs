@@ -8,6 +8,7 @@ use labtester::{Failure, titles};
 use raftapi::{ServerId, Term};
 
 use crate::hints::{ELECTION_WITH_PRE_VOTE, MAY_CAMPAIGN};
+use crate::premises::{LEADER_GIVES_UP, PRE_VOTE};
 use crate::{ExtCluster, TIMEOUT};
 
 /// How long a leader without a majority may accept commands. It may check its quorum only once in
@@ -54,6 +55,27 @@ impl ExtCluster {
             }
             leads.then_some(newest)
         })
+    }
+
+    /// Cuts a follower off until it has asked for votes, and witnesses [`PRE_VOTE`] if that costs
+    /// no term. All faults must be over.
+    pub fn look_for_pre_vote(&self) {
+        let leader = self.expect_calm();
+        let (term, follower) = (self.term_of(leader), self.after(leader, 1));
+        let calls = self.traffic(follower).calls;
+        self.disconnect(follower);
+        let asked =
+            self.wait_for(2 * TIMEOUT, || (self.traffic(follower).calls > calls).then_some(()));
+        self.sleep(HEARTBEAT);
+        let has_kept_term = self.term_of(follower) == term;
+
+        self.connect(follower);
+        // A leader of two has lost its majority.
+        let may_be_replaced = !self.is_majority(&self.all_but(&[follower]));
+        self.sleep(HEARTBEAT);
+        if asked.is_some() && has_kept_term && (may_be_replaced || self.newest_term() == term) {
+            self.witness(PRE_VOTE);
+        }
     }
 
     /// Checks that a leader keeps its role and its term for `length`. `situation` completes "while".
@@ -118,6 +140,11 @@ impl ExtCluster {
 
     /// Checks that a candidate does not lead while no other server has even reached its term.
     pub fn expect_no_leader_without_votes(&self, candidate: ServerId) {
+        let hint = "how a candidate tells a vote from a late reply to its request for pre-votes";
+        self.expect_votes(candidate, hint);
+    }
+
+    pub(crate) fn expect_votes(&self, candidate: ServerId, hint: &str) {
         let Some((term, true)) = self.look(candidate) else { return };
         let is_behind = |other: &ServerId| self.look(*other).is_some_and(|(own, _)| own < term);
         if !self.all_but(&[candidate]).iter().all(is_behind) {
@@ -126,16 +153,13 @@ impl ExtCluster {
         Failure::safety("a leader was elected without votes")
             .servers([candidate])
             .term(term)
-            .expected(
-                "a candidate needs the votes of a majority in its term, and a pre-vote is not a \
-                 vote (dissertation 9.6)",
-            )
+            .expected("a candidate needs the votes of a majority in its term (Raft 5.2)")
             .observed(format!(
                 "no request for a vote in {term} has arrived; {} the servers are: {}",
                 at(sim::elapsed()),
                 self.describe_states()
             ))
-            .hint("how a candidate tells a vote from a late reply to its request for pre-votes")
+            .hint(hint)
             .raise();
     }
 
@@ -144,7 +168,9 @@ impl ExtCluster {
     pub fn expect_to_give_up(&self, leader: ServerId, side: &[ServerId]) {
         let _checking = self.recorder().check(&format!("{leader} stops accepting commands"));
         let since = sim::elapsed();
+        let mut has_accepted = false;
         while let Some(id) = self.propose(leader) {
+            has_accepted = true;
             if sim::elapsed() < since + STEPS_DOWN {
                 self.sleep(TIMEOUT / 4);
                 continue;
@@ -171,6 +197,9 @@ impl ExtCluster {
                          recent ones, and only those of voters",
                     ),
             );
+        }
+        if has_accepted {
+            self.witness(LEADER_GIVES_UP);
         }
     }
 

@@ -8,7 +8,8 @@
 //! ```
 //!
 //! ```ignore
-//! lab("6D", "a dead server is replaced").points(2).servers(4).voters(3).run(|cluster| {
+//! let lab = lab("6D", "a dead server is replaced").worth(2, &[NEW_VOTERS_DECIDE]);
+//! lab.servers(4).voters(3).run(|cluster| {
 //!     let dead = cluster.expect_calm();
 //!     cluster.crash(dead);
 //!     cluster.expect_members(&cluster.all_but(&[dead]), &[]);
@@ -18,6 +19,7 @@
 //! - [`lab`] declares a test, and gives its story an [`ExtCluster`].
 //! - Its methods are in one file for each part: `leaders`, `transfers`, `reads` with `service`, and
 //!   `membership` with `configurations` and `majorities`. `faults` has what all parts use.
+//! - A graded test names its [`premises`], and its story is followed by the `ending`.
 //! - `explanations` adds this lab's causes to the failures of Lab 3, and `tracks` draws members and
 //!   leases in the timeline.
 //! - [`generated`] has the runs that a seed makes up.
@@ -25,6 +27,7 @@
 
 mod cluster;
 mod configurations;
+mod ending;
 mod explanations;
 mod faults;
 pub mod generated;
@@ -33,10 +36,12 @@ mod lab;
 mod leaders;
 mod majorities;
 mod membership;
+pub mod premises;
 mod reads;
 mod server;
 mod service;
 mod tracks;
+mod traffic;
 mod transfers;
 
 pub use cluster::{ExtCluster, Repeated, TIMEOUT};

@@ -11,6 +11,7 @@ use rand::seq::SliceRandom as _;
 
 use crate::configurations::{can_decide, quorums};
 use crate::hints::{WHO_COUNTS, WHO_DECIDES, WRONG_CONFIGURATION};
+use crate::premises::NEW_VOTERS_DECIDE;
 use crate::{ExtCluster, HEARTBEAT, TIMEOUT};
 
 const WHO_CAMPAIGNS: &str = "which servers start an election when their timer expires or \
@@ -98,9 +99,31 @@ impl ExtCluster {
         }
 
         voters.shuffle(dice);
-        let majority = &voters[..needed];
+        self.expect_progress_of(&voters[..needed]);
+    }
+
+    /// Checks that a change is more than an entry: bare majorities of the new voters make progress,
+    /// with and without the leader. All servers must be up and connected.
+    ///
+    /// The new voters are the leader and the last two servers, so that a majority of them is too few
+    /// for a Raft that counts all peers, or the initial voters. A small pool gets a single voter.
+    pub(crate) fn expect_new_voters_to_decide(&self) {
+        let mut voters = vec![self.expect_calm()];
+        if self.len() > 3 {
+            voters.extend(self.all_but(&voters).into_iter().rev().take(2));
+        }
+        self.expect_members(&voters, &[]);
+        for majority in voters.windows(voters.len() / 2 + 1) {
+            self.expect_progress_of(majority);
+        }
+        self.witness(NEW_VOTERS_DECIDE);
+    }
+
+    /// Checks that a majority of the voters makes progress without any other server.
+    fn expect_progress_of(&self, majority: &[ServerId]) {
         self.link_only(majority);
-        let situation = format!("only {} of {configuration} are connected", list(majority));
+        let (majority, configuration) = (list(majority), self.configuration());
+        let situation = format!("only {majority} of {configuration} are connected");
         self.expect_progress(&situation, WHO_DECIDES);
         self.heal();
     }

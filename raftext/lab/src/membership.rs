@@ -14,6 +14,7 @@ use raftext::{Change, Configuration, Refused};
 use crate::configurations::{Request, describe};
 use crate::hints::{WHO_DECIDES, WRONG_CONFIGURATION};
 use crate::leaders::STEPS_DOWN;
+use crate::premises::{LEADER_REMOVED, LEARNER_FOLLOWS};
 use crate::{ExtCluster, SLOW_TRANSFER, TIMEOUT};
 
 /// How often a request is repeated until its change is complete.
@@ -39,6 +40,11 @@ impl ExtCluster {
     /// Returns the voters of the latest configuration that any server has delivered.
     pub fn voters(&self) -> Vec<ServerId> {
         self.configuration().voters.into_iter().collect()
+    }
+
+    /// Returns these [voters](Self::voters) without one server.
+    pub fn other_voters(&self, server: ServerId) -> Vec<ServerId> {
+        self.voters().into_iter().filter(|voter| *voter != server).collect()
     }
 
     /// Asks a server for a change, once. Returns whether it accepted the request.
@@ -88,6 +94,7 @@ impl ExtCluster {
         // A leader may hand over its leadership before it removes itself.
         self.allow(Extension::Transfer);
         self.allow(Extension::Membership);
+        self.history().asked.change = true;
         let applied_term =
             self.checker().ask(|history| history.applied.term_at(history.applied.highest()));
         let call = self.history().configurations.begin_request(Request {
@@ -164,11 +171,21 @@ impl ExtCluster {
         self.expect_calm()
     }
 
+    /// Checks that a change that was begun under faults ends, once these are over.
+    pub(crate) fn expect_changes_to_end(&self) {
+        let Configuration { voters, learners, .. } = self.configuration();
+        self.expect_members(&Vec::from_iter(voters), &Vec::from_iter(learners));
+    }
+
     /// Checks that a server delivers the configuration with these voters and learners within 30 s.
     pub fn expect_change_to(&self, voters: &[ServerId], learners: &[ServerId]) {
         let target = configuration(voters, learners);
         let _checking = self.recorder().check(&format!("the configuration {target}"));
         let began = sim::elapsed();
+        let leader = self.checker().ask(|history| history.elections.leaders().pop());
+        let removes_leader = leader.is_some_and(|(_, leader, _)| {
+            self.configuration().is_voter(leader) && !target.is_voter(leader)
+        });
         if let Err(last) = self.reconfigure(&target, PROGRESS) {
             let (reached, states) = (self.configuration(), self.describe_states());
             Failure::liveness("a change of membership is not completed")
@@ -185,6 +202,9 @@ impl ExtCluster {
                 ))
                 .hint(if reached.is_joint() { STAYS_JOINT } else { NOT_COMPLETED })
                 .raise();
+        }
+        if removes_leader {
+            self.witness(LEADER_REMOVED);
         }
     }
 
@@ -258,10 +278,13 @@ impl ExtCluster {
     pub fn expect_members_to_follow(&self) {
         let configuration = self.configuration();
         self.expect_progress(&format!("the configuration is {configuration}"), WHO_DECIDES);
-        let index = self.checker().ask(|history| history.applied.highest());
+        let index = self.highest_applied();
         let deadline = sim::elapsed() + AGREEMENT + self.repairs();
         for server in configuration.members().into_iter().filter(|it| self.is_connected(*it)) {
             if self.reaches(server, index, deadline) {
+                if configuration.learners.contains(&server) {
+                    self.witness(LEARNER_FOLLOWS);
+                }
                 continue;
             }
             let has = self.checker().ask(|history| history.applied.progress(server));

@@ -1,6 +1,8 @@
 //! Part 6C: reads outside the log (dissertation 6.4). Every index that `read_index` returns is
 //! checked, in every test.
 
+mod reports;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -9,12 +11,14 @@ use labrt::time::Duration;
 use labtester::applied::as_own_entry;
 use labtester::choices::Verb;
 use labtester::text::{at, span};
-use labtester::{Failure, task, topic};
+use labtester::{Extension, Failure, task, topic};
 use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
-use raftapi::{EntryId, LogIndex, ServerId, Term};
+use raftapi::{EntryId, LogIndex, ServerId};
 
+use self::reports::{Read, Write, unconfirmed};
 use crate::leaders::HEARTBEAT;
+use crate::premises::{READ_AT_OLD_LEADER, READ_FROM_LEASE, READS_OUTSIDE_THE_LOG};
 use crate::{ExtCluster, TIMEOUT};
 
 /// How long a call of `read_index` may wait, by the clock of its server.
@@ -22,22 +26,6 @@ const READ_RETURNS: Duration = Duration::from_secs(10);
 
 /// Less than any message takes, so a read that returns in this time has asked nobody.
 pub const INSTANTLY: Duration = Duration::from_micros(100);
-
-/// The last command that was applied when a read began, which the read must see.
-struct Write {
-    id: EntryId,
-    by: ServerId,
-    at: Duration,
-}
-
-/// A call of `read_index` that has returned an index.
-struct Read {
-    server: ServerId,
-    /// The server's term before the call, and whether it led; `None` if it could not be observed.
-    state: Option<(Term, bool)>,
-    began: Duration,
-    index: LogIndex,
-}
 
 impl ExtCluster {
     /// Calls `read_index`, waits for the answer, and checks it. Returns `None` if the server is
@@ -47,7 +35,8 @@ impl ExtCluster {
         let life = self.life(server)?;
         let write = self.last_write();
         let state = self.observe_state(server);
-        let began = sim::elapsed();
+        let (began, received) = (sim::elapsed(), self.traffic(server).received);
+        self.history().asked.read = true;
         self.choices().given(step, || format!("a read at {server}"));
         let answer = life.node.run(|| life.raft.read_index()).ok()?;
         // Once `kill` has been called, the answer may be anything.
@@ -57,8 +46,17 @@ impl ExtCluster {
 
         let index = answer.ok()?;
         tracing::debug!(target: topic::TEST, "{server} may read at {index}");
+        let read = Read { server, state, began, index };
         if let Some(write) = write.filter(|write| index < write.id.index) {
-            self.stale(&Read { server, state, began, index }, &write).always().raise();
+            self.stale(&read, &write).always().raise();
+        }
+        // With fewer than three voters, a server may know that no other can be elected without it.
+        let can_be_outvoted = self.len() > 2 && !self.allows(Extension::Membership);
+        if can_be_outvoted && self.traffic(server).received == received {
+            if self.clock_ratio().is_none() {
+                unconfirmed(&read).always().raise();
+            }
+            self.witness(READ_FROM_LEASE);
         }
         Some(index)
     }
@@ -90,6 +88,32 @@ impl ExtCluster {
             .observed(format!("{server} was asked {}; {outcome} {}", at(began), at(sim::elapsed())))
             .hint(hint)
             .raise();
+    }
+
+    /// Checks that an idle leader answers reads, and witnesses [`READS_OUTSIDE_THE_LOG`] unless they
+    /// add entries. All faults must be over, and the leader must have committed a command.
+    pub(crate) fn expect_reads_outside_the_log(&self, leader: ServerId) {
+        const HINT: &str = "when a leader refuses a read, and what remains of earlier reads, \
+            rounds and terms when a server leads again";
+        self.expect_read(leader, "all faults are over", HINT);
+        let highest = self.highest_applied();
+        // An entry for the first of these would be applied by the end of the second.
+        for _ in 0..2 {
+            self.expect_read(leader, "all faults are over", HINT);
+        }
+        if self.highest_applied() == highest {
+            self.witness(READS_OUTSIDE_THE_LOG);
+        }
+    }
+
+    /// Like [`expect_calm`](Self::expect_calm), but the leader then answers two reads. It has a lease
+    /// afterwards, even if only reads renew that.
+    pub fn expect_reading_leader(&self) -> ServerId {
+        let leader = self.expect_calm();
+        for _ in 0..2 {
+            self.expect_read(leader, "nothing fails", "when a leader refuses a read");
+        }
+        leader
     }
 
     /// Reads at a server, again if it refuses. Returns what went wrong unless it has applied a read
@@ -156,6 +180,7 @@ impl ExtCluster {
         for server in self.all_but(&[new]) {
             self.begin_read(server);
         }
+        self.witness(READ_AT_OLD_LEADER);
         // The reads begin before the story goes on.
         self.sleep(INSTANTLY);
     }
@@ -191,86 +216,7 @@ impl ExtCluster {
             Some(Write { id: EntryId { term: applied.term_at(index)?, index }, by, at })
         })
     }
-
-    fn stale(&self, read: &Read, write: &Write) -> Failure {
-        let Read { server, began, index, .. } = *read;
-        let role = match read.state {
-            Some((term, true)) => format!(", which led {term},"),
-            Some((term, false)) => format!(", which was in {term} and did not lead,"),
-            None => String::new(),
-        };
-        let took = sim::elapsed().saturating_sub(began);
-        let answered = if took < INSTANTLY {
-            "without waiting".to_owned()
-        } else {
-            at(sim::elapsed()).to_string()
-        };
-        let (circumstances, hint) = self.explain_stale(read, write, took);
-        Failure::safety("a read index is stale")
-            .servers([write.by, server])
-            .index(write.id.index)
-            .expected(
-                "a read index is at least the index of every command that was applied anywhere \
-                 before the read began (dissertation 6.4)",
-            )
-            .observed(format!(
-                "{} applied {} {}; {server}{role} was asked {}, and returned {index} \
-                 {answered}{circumstances}",
-                write.by,
-                write.id,
-                at(write.at),
-                at(began),
-            ))
-            .hint(hint)
-    }
-
-    /// Returns what else matters about a stale read, as a clause, and what to check.
-    fn explain_stale(&self, read: &Read, write: &Write, took: Duration) -> (String, String) {
-        let plain = |hint: &str| (String::new(), hint.to_owned());
-        let Some((term, leads)) = read.state else { return plain(CONFIRMED) };
-        if !leads {
-            return plain(FOLLOWER);
-        }
-        if term >= write.id.term {
-            return plain(OWN_TERM);
-        }
-        // The server is a leader that has been replaced.
-        if took >= INSTANTLY && self.clock_ratio().is_none() {
-            return plain(CONFIRMED);
-        }
-        let Some(ratio) = self.clock_ratio() else { return plain(NO_LEASE) };
-
-        let history = self.history();
-        let mut own =
-            history.transfers.iter().filter(|it| (it.leader, it.term) == (read.server, term));
-        if let Some(transfer) = own.next_back() {
-            let accepted =
-                format!("; it had begun a transfer to {} {}", transfer.target, at(transfer.at));
-            return (accepted, AFTER_TRANSFER.to_owned());
-        }
-        let bound = format!("; no clock ran more than {ratio} times as fast as another");
-        let waited = (took >= INSTANTLY).then_some(CONFIRMED);
-        let hints: Vec<&str> = waited.into_iter().chain(history.suspicion).chain([LEASE]).collect();
-        (bound, hints.join("\ncheck "))
-    }
 }
 
 /// A read has not returned in time.
 pub(crate) struct StillWaits;
-
-const OWN_TERM: &str = "that a leader takes its commit index for a read only after it has \
-    committed an entry of its own term, even under a lease: before that, its commit index may be \
-    behind; and that it returns its commit index, not lastApplied";
-const CONFIRMED: &str = "which replies confirm a read: those of a majority of the voters, in the \
-    leader's term, to requests that were sent after the read arrived";
-const NO_LEASE: &str = "that a leader asks a majority before it answers; without max_clock_ratio, \
-    no earlier reply can stand in for that";
-const FOLLOWER: &str = "that a follower returns an index that the leader has confirmed after this \
-    read arrived, and neither its own commit index nor the answer to an earlier read; and how the \
-    leader confirms the reads of followers";
-const AFTER_TRANSFER: &str = "that a leader uses no lease from a transfer until the end of its \
-    term, even if the transfer seems to have failed: TimeoutNow may still arrive, and voters do \
-    not wait for the lease then";
-const LEASE: &str = "the whole argument for a lease: it starts when the acknowledged requests \
-    were sent, lasts E / max_clock_ratio, and is compared with the clock at each read; and no \
-    voter grants a vote within E of hearing from a leader, or of its own start";

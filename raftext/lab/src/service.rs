@@ -3,10 +3,14 @@
 //! The state of a server is what it has applied. Clients run on the servers, so every fault that
 //! they meet is one between servers.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use labgob::Bytes;
 use labrt::rand::Rng;
 use labrt::sim;
-use labrt::time::{Duration, Instant};
+use labrt::time::{self, Duration, Instant};
+use labtester::expect::AGREEMENT;
 use labtester::fault::Phase;
 use labtester::kv::check_linearizable;
 use linearize::{Budget, KvOp, KvOutput, Recorder};
@@ -14,6 +18,7 @@ use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
 
 use crate::leaders::HEARTBEAT;
+use crate::premises::CLIENTS_SERVED;
 use crate::{ExtCluster, TIMEOUT};
 
 /// The clients of the service, which work until they are [ended](Self::expect_linearizable).
@@ -21,11 +26,18 @@ use crate::{ExtCluster, TIMEOUT};
 pub struct Clients {
     phase: Phase,
     history: Recorder,
+    /// `true` once a get has returned the value of a put.
+    are_served: Arc<AtomicBool>,
 }
 
 impl Clients {
-    /// Ends the clients, and checks what they saw.
+    /// Ends the clients, and checks what they saw. A history without answers proves nothing, so they
+    /// first go on until they are [served](CLIENTS_SERVED), at most for 10 s.
     pub fn expect_linearizable(self) {
+        let deadline = Instant::now() + AGREEMENT;
+        while !self.are_served.load(Ordering::Relaxed) && Instant::now() < deadline {
+            time::sleep(HEARTBEAT / 6);
+        }
         self.phase.end();
         check_linearizable(&self.history.history(), Budget::default(), || false);
     }
@@ -34,10 +46,14 @@ impl Clients {
 impl ExtCluster {
     /// Starts `count` clients, each of which pauses for at most `pause` between its operations.
     pub fn start_clients(&self, count: usize, pause: Duration) -> Clients {
-        let clients = Clients { phase: Phase::default(), history: Recorder::default() };
+        let clients = Clients {
+            phase: Phase::default(),
+            history: Recorder::default(),
+            are_served: Arc::default(),
+        };
         self.recorder().watch_clients(&clients.history);
         // Keys that no earlier clients have written.
-        let suffix = self.checker().ask(|history| history.applied.highest().0);
+        let suffix = self.highest_applied().0;
         let keys = [format!("x{suffix}"), format!("y{suffix}")];
         for number in 0..count {
             let name = format!("C{number}");
@@ -45,6 +61,7 @@ impl ExtCluster {
                 cluster: self.clone(),
                 phase: clients.phase.clone(),
                 history: clients.history.clone(),
+                are_served: Arc::clone(&clients.are_served),
                 dice: self.dice(&name),
                 name: name.clone(),
                 keys: keys.clone(),
@@ -83,6 +100,7 @@ struct Client {
     cluster: ExtCluster,
     phase: Phase,
     history: Recorder,
+    are_served: Arc<AtomicBool>,
     dice: Rng,
     name: String,
     keys: [String; 2],
@@ -143,6 +161,11 @@ impl Client {
         let server = leader.filter(|_| self.dice.random_bool(0.5)).unwrap_or(anybody);
         let index = cluster.read_within(server, TIMEOUT).ok()??;
         cluster.wait_until_applied(server, index, HEARTBEAT);
-        cluster.value_at(server, index, key).map(|value| KvOutput::value(value.as_str()))
+        let value = cluster.value_at(server, index, key)?;
+        if !value.is_empty() {
+            self.are_served.store(true, Ordering::Relaxed);
+            cluster.witness(CLIENTS_SERVED);
+        }
+        Some(KvOutput::value(value.as_str()))
     }
 }

@@ -8,6 +8,7 @@ use labtester::{Extension, Failure, topic};
 use raftapi::{ServerId, Term};
 
 use crate::leaders::HEARTBEAT;
+use crate::premises::PROMPT_TAKEOVER;
 use crate::{ExtCluster, TIMEOUT};
 
 /// How long a transfer to an up-to-date target may take. Three round trips are enough, but some
@@ -31,6 +32,7 @@ impl ExtCluster {
     pub fn transfer(&self, server: ServerId, target: ServerId) -> bool {
         let Some(step) = self.choices().command(Verb::Operation) else { return false };
         self.allow(Extension::Transfer);
+        self.history().asked.transfer = true;
         let term = self.term_of(server);
         let at = sim::elapsed();
         let answer =
@@ -48,6 +50,17 @@ impl ExtCluster {
             }
             None => false,
         }
+    }
+
+    /// Asks the leader for a transfer, a few times if it refuses. Returns whether it has accepted.
+    pub fn begin_transfer(&self, leader: ServerId, target: ServerId) -> bool {
+        for _ in 0..6 {
+            if self.transfer(leader, target) {
+                return true;
+            }
+            self.sleep(HEARTBEAT / 6);
+        }
+        false
     }
 
     /// Asks the leader for a transfer, again whenever it has given up, and returns whether `target`
@@ -71,6 +84,13 @@ impl ExtCluster {
         let leads = self.try_transfer(leader, target, patience);
         let new_term = self.term_of(target);
         if leads && new_term == term.next() {
+            if sim::elapsed() <= began + PROMPT_TRANSFER {
+                self.witness(PROMPT_TAKEOVER);
+            }
+            self.expect_votes(
+                target,
+                "that TimeoutNow starts an election, and does not replace it",
+            );
             return self.expect_progress(
                 &format!("{target} leads after a transfer"),
                 "that a transfer ends when the term changes, so that a leader that returns to \

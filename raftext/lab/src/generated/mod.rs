@@ -82,5 +82,6 @@ pub fn hunt(cluster: &ExtCluster) {
     hunt::with_requests(cluster, |leader, dice| {
         requests::make_any(cluster, leader, Part::Membership, dice);
     });
-    ending::play(cluster, Part::Rivals, &mut cluster.dice("hunt/ending"));
+    cluster.expect_recovery();
+    cluster.expect_changes_to_end();
 }

@@ -27,8 +27,7 @@ pub(super) fn make_any(cluster: &ExtCluster, leader: ServerId, part: Part, dice:
 /// Asks a leader for a transfer to a server and for its removal, in either order, so that one
 /// request finds the other in progress.
 fn transfer_and_remove(cluster: &ExtCluster, leader: ServerId, server: ServerId, dice: &mut Rng) {
-    let voters = cluster.configuration().voters;
-    let others: Vec<ServerId> = voters.into_iter().filter(|voter| *voter != server).collect();
+    let others = cluster.other_voters(server);
     let transfers_first = dice.random_bool(0.5);
     if transfers_first {
         cluster.transfer(leader, server);

@@ -5,13 +5,20 @@ use labtester::expect::AGREEMENT;
 use raftapi::ServerId;
 use raftext_lab::generated::{self, Part};
 use raftext_lab::hints::{ASKING_CHANGES_NOTHING, ELECTION_WITH_PRE_VOTE, PROTECTED};
+use raftext_lab::premises::{
+    CANDIDATE_CUT_OFF, LEADER_GIVES_UP, PRE_VOTE, TERMS_APART, TWO_LEADERS_COMMIT,
+};
 use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
 
-/// Servers with pre-vote elect a leader, and replace it when it is lost: a server that has not
+const CHECK_QUORUM: &str = "that check-quorum counts the leader itself and every reply of its \
+    term, even a rejection; that it looks back a whole election timeout; that a new leader has \
+    that much time for its first replies; and that a leader grants no pre-vote";
+
+/// The servers elect a leader, and replace it when it is lost: a server that has not
 /// heard from its leader for an election timeout no longer protects it (9.6).
 #[test]
 fn a_lost_leader_is_replaced() {
-    lab("6A", "elections with pre-vote").points(2).run(|cluster| {
+    lab("6A", "a lost leader is replaced").worth(2, &[TWO_LEADERS_COMMIT]).run(|cluster| {
         cluster.expect_progress("nothing fails", ELECTION_WITH_PRE_VOTE);
         for _ in 0..4 {
             let leader = cluster.expect_calm();
@@ -26,7 +33,8 @@ fn a_lost_leader_is_replaced() {
 /// that reach only each other (9.6).
 #[test]
 fn an_isolated_server_keeps_its_term() {
-    lab("6A", "an isolated server returns").points(2).servers(5).run(|cluster| {
+    lab("6A", "an isolated server returns").worth(2, &[PRE_VOTE]).servers(5).run(|cluster| {
+        cluster.look_for_pre_vote();
         let leader = cluster.expect_calm();
         let term = cluster.term_of(leader);
         let followers = cluster.all_but(&[leader]);
@@ -44,11 +52,13 @@ fn an_isolated_server_keeps_its_term() {
 /// its log is up to date. Neither does one that still reaches the leader itself (4.2.3, 9.6).
 #[test]
 fn a_working_leader_is_protected() {
-    lab("6A", "a follower does not hear its leader").points(3).run(|cluster| {
+    lab("6A", "a follower does not hear its leader").worth(3, &[PRE_VOTE]).run(|cluster| {
+        cluster.look_for_pre_vote();
         let leader = cluster.expect_calm();
-        let follower = cluster.after(leader, 1);
+        let (term, follower) = (cluster.term_of(leader), cluster.after(leader, 1));
         let cut = cluster.cut_between(&[(leader, follower)]);
         cluster.expect_to_stay(leader, 4 * TIMEOUT, "one of its links is cut", PROTECTED);
+        cluster.expect_no_term_after(term, &[follower], PROTECTED);
         drop(cut);
 
         // It gets the replies to its own requests.
@@ -62,7 +72,13 @@ fn a_working_leader_is_protected() {
 /// send but not receive. In the last case, its heartbeats end as well (6.2).
 #[test]
 fn a_leader_without_a_majority_steps_down() {
-    lab("6A", "check-quorum").points(3).servers(4).run(|cluster| {
+    lab("6A", "check-quorum").worth(3, &[LEADER_GIVES_UP]).servers(4).run(|cluster| {
+        // Neither time alone nor a failed call is a reason.
+        let leader = cluster.expect_calm();
+        cluster.split_off(&[cluster.after(leader, 1)]);
+        cluster.expect_to_stay(leader, 3 * TIMEOUT, "one of four servers is away", CHECK_QUORUM);
+        cluster.heal();
+
         for companions in [0, 1] {
             let leader = cluster.expect_calm();
             let side: Vec<_> = (0..=companions).map(|steps| cluster.after(leader, steps)).collect();
@@ -81,24 +97,25 @@ fn a_leader_without_a_majority_steps_down() {
     });
 }
 
-/// A leader stays as long as any majority answers it, even a bare one on a slow network (6.2).
+/// A leader stays as long as any majority answers it, even a bare one on a slow network, and no
+/// longer (6.2).
 #[test]
 fn a_leader_with_a_bare_majority_stays() {
-    const HINT: &str = "that check-quorum counts the leader itself and every reply of its term, \
-        even a rejection; that it looks back a whole election timeout; that a new leader has \
-        that much time for its first replies; and that a leader grants no pre-vote";
-    lab("6A", "a bare majority is enough").points(1).servers(5).run(|cluster| {
+    lab("6A", "a bare majority is enough").worth(1, &[LEADER_GIVES_UP]).servers(5).run(|cluster| {
         let delay = DelayRange::millis(5, 20);
         cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
         let leader = cluster.expect_calm();
         let followers = cluster.all_but(&[leader]);
         for away in followers.chunks(2) {
             cluster.disconnect_each(away);
-            cluster.expect_to_stay(leader, 3 * TIMEOUT, "two of five servers are away", HINT);
+            let situation = "two of five servers are away";
+            cluster.expect_to_stay(leader, 3 * TIMEOUT, situation, CHECK_QUORUM);
             cluster.connect_each(away);
             let situation = "two of five servers return";
             cluster.expect_to_stay(leader, TIMEOUT, situation, ASKING_CHANGES_NOTHING);
         }
+        cluster.disconnect_each(&followers[1..]);
+        cluster.expect_to_give_up(leader, &[leader, followers[0]]);
     });
 }
 
@@ -108,7 +125,9 @@ fn a_leader_with_a_bare_majority_stays() {
 fn a_connected_majority_makes_progress() {
     const HINT: &str = "that a leader without a majority steps down and falls silent, so that the \
         follower that still hears it grants pre-votes again";
-    lab("6A", "partial partitions").points(2).servers(5).run(|cluster| {
+    let lab = lab("6A", "partial partitions").worth(2, &[PRE_VOTE, LEADER_GIVES_UP]);
+    lab.servers(5).run(|cluster| {
+        cluster.look_for_pre_vote();
         for fifth_is_isolated in [true, false] {
             let old = cluster.expect_calm();
             let [first, second, third, fifth] = [1, 2, 3, 4].map(|steps| cluster.after(old, steps));
@@ -123,6 +142,11 @@ fn a_connected_majority_makes_progress() {
             let leader = cluster.expect_settled_leader();
             cluster.expect_to_stay(leader, 2 * TIMEOUT, "two servers reach only a few", PROTECTED);
         }
+
+        // Without protection, these cuts need no check-quorum.
+        let leader = cluster.expect_calm();
+        cluster.disconnect(leader);
+        cluster.expect_to_give_up(leader, &[leader]);
     });
 }
 
@@ -130,7 +154,8 @@ fn a_connected_majority_makes_progress() {
 /// timer, is no sign of a leader, and is no promise to refuse others (9.6).
 #[test]
 fn a_server_that_cannot_win_delays_no_election() {
-    lab("6A", "pre-votes change nothing").points(1).servers(5).run(|cluster| {
+    lab("6A", "pre-votes change nothing").worth(1, &[PRE_VOTE]).servers(5).run(|cluster| {
+        cluster.look_for_pre_vote();
         let old = cluster.expect_calm();
         let [asker, best, third, fourth] = [1, 2, 3, 4].map(|steps| cluster.after(old, steps));
         // Of the three servers that can elect a leader, only one can win.
@@ -150,7 +175,8 @@ fn a_server_that_cannot_win_delays_no_election() {
 fn a_short_log_gets_no_pre_vote() {
     const HINT: &str = "that a pre-vote is granted only if the asker's log is at least as \
         up-to-date as the voter's";
-    lab("6A", "pre-votes and logs").points(1).run(|cluster| {
+    lab("6A", "pre-votes and logs").worth(1, &[PRE_VOTE]).run(|cluster| {
+        cluster.look_for_pre_vote();
         let leader = cluster.expect_calm();
         let [behind, ahead] = [1, 2].map(|steps| cluster.after(leader, steps));
         cluster.disconnect(behind);
@@ -175,7 +201,8 @@ fn servers_in_different_terms_elect_a_leader() {
         recognize the reply by its request, not by the voter's term";
     const OLD_ASKER: &str = "that a pre-vote for too old a term is refused with the voter's term, \
         and that the asker adopts that term";
-    lab("6A", "different terms and logs").points(2).run(|cluster| {
+    lab("6A", "different terms and logs").worth(2, &[PRE_VOTE, TERMS_APART]).run(|cluster| {
+        cluster.look_for_pre_vote();
         let leader = cluster.expect_calm();
         let [behind, ahead] = [1, 2].map(|steps| cluster.after(leader, steps));
         cluster.disconnect(behind);
@@ -205,6 +232,7 @@ fn servers_in_different_terms_elect_a_leader() {
 
 /// Lets two servers hold three elections, and cuts their link before a winner can send any entry.
 fn raise_terms(cluster: &ExtCluster, one: ServerId, other: ServerId) {
+    let before = cluster.term_of(one);
     for _ in 0..3 {
         cluster.link_only(&[]);
         cluster.reboot(one);
@@ -213,13 +241,17 @@ fn raise_terms(cluster: &ExtCluster, one: ServerId, other: ServerId) {
         cluster.wait_for_leader(&[one, other], AGREEMENT);
     }
     cluster.link_only(&[]);
+    if cluster.term_of(other) > before.next() {
+        cluster.witness(TERMS_APART);
+    }
 }
 
 /// A pre-vote that arrives when its asker has become a candidate is not a vote (9.6).
 #[test]
 fn a_late_pre_vote_is_not_a_vote() {
     const LATE: DelayRange = DelayRange::millis(60, 60);
-    lab("6A", "late pre-votes").points(2).run(|cluster| {
+    lab("6A", "late pre-votes").worth(2, &[PRE_VOTE, CANDIDATE_CUT_OFF]).run(|cluster| {
+        cluster.look_for_pre_vote();
         for _ in 0..3 {
             let term = cluster.term_of(cluster.expect_calm());
             cluster.link_only(&[]);
@@ -236,6 +268,7 @@ fn a_late_pre_vote_is_not_a_vote() {
             cluster.link_only(&[]);
             cluster.sleep(HEARTBEAT);
             if let Some(candidate) = candidate {
+                cluster.witness(CANDIDATE_CUT_OFF);
                 cluster.expect_no_leader_without_votes(candidate);
             }
             cluster.heal();
@@ -246,7 +279,8 @@ fn a_late_pre_vote_is_not_a_vote() {
 /// Pre-votes of different rounds do not add up to a majority (9.6).
 #[test]
 fn pre_votes_do_not_add_up() {
-    lab("6A", "one voter at a time").points(1).servers(5).run(|cluster| {
+    lab("6A", "one voter at a time").worth(1, &[PRE_VOTE]).servers(5).run(|cluster| {
+        cluster.look_for_pre_vote();
         let leader = cluster.expect_calm();
         let (term, asker) = (cluster.term_of(leader), cluster.after(leader, 1));
         for steps in 2..5 {
@@ -266,6 +300,6 @@ fn pre_votes_do_not_add_up() {
 /// Lab 3 (6.2, 9.6).
 #[test]
 fn generated_runs() {
-    let lab = lab("6A", "generated runs").points(5);
+    let lab = lab("6A", "generated runs").worth(5, &[PRE_VOTE, LEADER_GIVES_UP]);
     lab.generated(Part::PreVote, 14).run(|cluster| generated::play(cluster, Part::PreVote));
 }

@@ -4,13 +4,14 @@ use labrpc::{Conditions, DelayRange};
 use labrt::time::Duration;
 use raftext_lab::generated::{self, Part};
 use raftext_lab::hints::TRANSFER_ENDS;
+use raftext_lab::premises::{FUTILE_TRANSFER, PRE_VOTE, PROMPT_TAKEOVER, TARGET_CAMPAIGNS};
 use raftext_lab::{HEARTBEAT, PROMPT_TRANSFER, SLOW_TRANSFER, TIMEOUT, lab};
 
 /// An up-to-date target leads the next term long before an election timeout has passed, and a
 /// server that has handed its leadership on can take it back (3.10).
 #[test]
 fn leadership_goes_round() {
-    lab("6B", "transfers in a circle").points(4).servers(5).run(|cluster| {
+    lab("6B", "transfers in a circle").worth(4, &[PROMPT_TAKEOVER]).servers(5).run(|cluster| {
         for _ in 0..7 {
             let leader = cluster.expect_calm();
             cluster.expect_transfer(leader, cluster.after(leader, 1), PROMPT_TRANSFER);
@@ -21,7 +22,7 @@ fn leadership_goes_round() {
 /// A target that lacks entries, or even the snapshot, gets them before it campaigns (3.10).
 #[test]
 fn a_lagging_target_catches_up_first() {
-    lab("6B", "a lagging target").points(3).snapshot_every(20).run(|cluster| {
+    lab("6B", "a lagging target").worth(3, &[PROMPT_TAKEOVER]).snapshot_every(20).run(|cluster| {
         for missed in [2, 30, 5] {
             let leader = cluster.expect_calm();
             let target = cluster.after(leader, 1);
@@ -39,7 +40,8 @@ fn a_lagging_target_catches_up_first() {
 /// target's log fall behind again (3.10).
 #[test]
 fn transfers_succeed_under_load() {
-    lab("6B", "transfers under load").points(3).snapshot_every(20).run(|cluster| {
+    let lab = lab("6B", "transfers under load").worth(3, &[PROMPT_TAKEOVER]);
+    lab.snapshot_every(20).run(|cluster| {
         let delay = DelayRange::millis(3, 8);
         cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
         for _ in 0..4 {
@@ -55,18 +57,20 @@ fn transfers_succeed_under_load() {
 /// votes (3.10).
 #[test]
 fn a_failed_transfer_ends() {
-    lab("6B", "a transfer fails").points(2).run(|cluster| {
+    lab("6B", "a transfer fails").worth(2, &[FUTILE_TRANSFER]).run(|cluster| {
         let leader = cluster.expect_calm();
         let target = cluster.after(leader, 1);
         cluster.crash(target);
-        cluster.transfer(leader, target);
+        if cluster.begin_transfer(leader, target) {
+            cluster.witness(FUTILE_TRANSFER);
+        }
         cluster.expect_progress("the target of a transfer is down", TRANSFER_ENDS);
         cluster.reboot(target);
 
         let leader = cluster.expect_calm();
         let target = cluster.after(leader, 1);
         let mute = cluster.lose_requests_of(&[target]);
-        cluster.transfer(leader, target);
+        cluster.begin_transfer(leader, target);
         cluster.expect_progress("the requests of a transfer's target are lost", TRANSFER_ENDS);
         drop(mute);
 
@@ -78,11 +82,15 @@ fn a_failed_transfer_ends() {
 /// TimeoutNow allows one election without a pre-vote, and no more (3.10, 9.6).
 #[test]
 fn a_target_skips_only_one_pre_vote() {
-    lab("6B", "the target is isolated").points(1).run(|cluster| {
+    lab("6B", "the target is isolated").worth(1, &[PRE_VOTE, TARGET_CAMPAIGNS]).run(|cluster| {
+        cluster.look_for_pre_vote();
         let leader = cluster.expect_calm();
         let (term, target) = (cluster.term_of(leader), cluster.after(leader, 1));
-        cluster.transfer(leader, target);
-        cluster.wait_for(PROMPT_TRANSFER, || (cluster.term_of(target) > term).then_some(()));
+        cluster.begin_transfer(leader, target);
+        let campaigns = || (cluster.term_of(target) > term).then_some(());
+        if cluster.wait_for(PROMPT_TRANSFER, campaigns).is_some() {
+            cluster.witness(TARGET_CAMPAIGNS);
+        }
         cluster.disconnect(target);
         cluster.sleep(4 * TIMEOUT);
         let hint = "that only the election that TimeoutNow starts goes without a pre-vote";
@@ -93,7 +101,7 @@ fn a_target_skips_only_one_pre_vote() {
 /// A TimeoutNow of an earlier term starts no election (3.10; Raft 5.1).
 #[test]
 fn an_old_request_starts_no_election() {
-    lab("6B", "TimeoutNow arrives twice").points(1).run(|cluster| {
+    lab("6B", "TimeoutNow arrives twice").worth(1, &[PROMPT_TAKEOVER]).run(|cluster| {
         let first = cluster.expect_calm();
         let [second, third] = [1, 2].map(|steps| cluster.after(first, steps));
         let duplicate_delay = DelayRange::millis(2000, 3000);
@@ -122,7 +130,7 @@ fn an_old_request_starts_no_election() {
 fn odd_requests_do_no_harm() {
     const HINT: &str = "that a transfer to the leader itself, or to a server that is not a voter, \
         has no effect";
-    lab("6B", "odd requests").points(1).servers(5).run(|cluster| {
+    lab("6B", "odd requests").worth(1, &[PROMPT_TAKEOVER]).servers(5).run(|cluster| {
         let leader = cluster.expect_calm();
         for target in [leader, raftapi::ServerId(cluster.len())] {
             cluster.transfer(leader, target);
@@ -138,7 +146,7 @@ fn odd_requests_do_no_harm() {
         cluster.transfer(cluster.after(leader, 1), cluster.after(leader, 2));
         for _ in 0..3 {
             let leader = cluster.expect_calm();
-            cluster.transfer(leader, cluster.after(leader, 1));
+            cluster.begin_transfer(leader, cluster.after(leader, 1));
             cluster.transfer(leader, cluster.after(leader, 2));
             cluster.expect_progress("two transfers were requested together", TRANSFER_ENDS);
             cluster.sleep(TIMEOUT);
@@ -150,6 +158,6 @@ fn odd_requests_do_no_harm() {
 /// transfers work once the faults have ended (3.10).
 #[test]
 fn generated_runs() {
-    let lab = lab("6B", "generated runs").points(5);
+    let lab = lab("6B", "generated runs").worth(5, &[PROMPT_TAKEOVER]);
     lab.generated(Part::Transfer, 10).run(|cluster| generated::play(cluster, Part::Transfer));
 }

@@ -5,6 +5,10 @@ use labrpc::DelayRange;
 use labrt::time::Duration;
 use raftext_lab::generated::{self, Part};
 use raftext_lab::hints::TRANSFER_ENDS;
+use raftext_lab::premises::{
+    CLIENTS_SERVED, FUTILE_TRANSFER, NEW_LEADER_READS, READ_AT_OLD_LEADER, READ_FROM_LEASE,
+    READS_OUTSIDE_THE_LOG,
+};
 use raftext_lab::{HEARTBEAT, TIMEOUT, lab};
 
 mod costs;
@@ -15,7 +19,7 @@ mod leases;
 fn a_leader_answers_reads() {
     const HINT: &str = "that a leader commits a no-op if it has no entry of its term, sends to \
         its followers when a read arrives, and wakes the reads that wait";
-    lab("6C", "reads at the leader").points(2).run(|cluster| {
+    lab("6C", "reads at the leader").worth(2, &[READS_OUTSIDE_THE_LOG]).run(|cluster| {
         let first = cluster.expect_settled_leader();
         cluster.expect_read(first, "the first leader has had no command", HINT);
         cluster.expect_agreement_of(3);
@@ -31,7 +35,8 @@ fn a_leader_answers_reads() {
 /// an entry of its own term is (6.4, step 1).
 #[test]
 fn a_new_leader_knows_the_last_write() {
-    lab("6C", "reads at a new leader").points(2).run(|cluster| {
+    let lab = lab("6C", "reads at a new leader");
+    lab.worth(2, &[READS_OUTSIDE_THE_LOG, NEW_LEADER_READS]).run(|cluster| {
         for round in 0..4 {
             let old = cluster.expect_calm();
             // A follower that lacks entries confirms the next leader before it stores them.
@@ -44,8 +49,12 @@ fn a_new_leader_knows_the_last_write() {
             cluster.disconnect(old);
             cluster.connect(lagging);
             if let Some(new) = cluster.wait_for_leader(&cluster.all_but(&[old]), 4 * TIMEOUT) {
-                let _reads = cluster.keep_reading(new, Duration::from_micros(300));
+                let reads = cluster.keep_reading(new, Duration::from_micros(300));
                 cluster.sleep(Duration::from_millis(3));
+                drop(reads);
+                if cluster.failed_read(new, 2 * TIMEOUT).is_none() {
+                    cluster.witness(NEW_LEADER_READS);
+                }
             }
             cluster.sleep(HEARTBEAT);
             cluster.connect(old);
@@ -57,10 +66,11 @@ fn a_new_leader_knows_the_last_write() {
 /// even if a minority still follows it (6.4, step 3).
 #[test]
 fn a_replaced_leader_answers_no_read() {
-    lab("6C", "reads at a replaced leader").points(3).servers(5).run(|cluster| {
+    let lab = lab("6C", "reads at a replaced leader");
+    let lab = lab.worth(3, &[READS_OUTSIDE_THE_LOG, READ_AT_OLD_LEADER]);
+    lab.servers(5).run(|cluster| {
         for companions in [0, 1] {
-            let old = cluster.expect_calm();
-            cluster.read_index(old);
+            let old = cluster.expect_reading_leader();
             let side: Vec<_> = (0..=companions).map(|steps| cluster.after(old, steps)).collect();
             let _slow = cluster.slow_down(old);
             cluster.split_off(&side);
@@ -76,7 +86,8 @@ fn a_replaced_leader_answers_no_read() {
 #[test]
 fn old_replies_confirm_no_new_read() {
     const HELD: DelayRange = DelayRange::millis(2500, 2500);
-    lab("6C", "replies are held back").points(3).run(|cluster| {
+    let lab = lab("6C", "replies are held back");
+    lab.worth(3, &[READS_OUTSIDE_THE_LOG, READ_AT_OLD_LEADER]).run(|cluster| {
         for earlier_reads in [0, 1, 3] {
             let old = cluster.expect_calm();
             let hold = |follower| cluster.delay_replies(follower, old, HELD);
@@ -103,7 +114,7 @@ fn old_replies_confirm_no_new_read() {
 #[test]
 fn followers_answer_fresh_reads() {
     const HELD: DelayRange = DelayRange::millis(50, 50);
-    lab("6C", "reads at followers").points(2).run(|cluster| {
+    lab("6C", "reads at followers").worth(2, &[READS_OUTSIDE_THE_LOG]).run(|cluster| {
         let leader = cluster.expect_calm();
         let follower = cluster.after(leader, 1);
         if cluster.failed_read(follower, TIMEOUT).is_some() {
@@ -135,7 +146,8 @@ fn followers_answer_fresh_reads() {
 /// from ending (6.4, 3.10).
 #[test]
 fn reads_block_nothing() {
-    lab("6C", "reads that cannot succeed").points(1).run(|cluster| {
+    let lab = lab("6C", "reads that cannot succeed");
+    lab.worth(1, &[READS_OUTSIDE_THE_LOG, FUTILE_TRANSFER]).run(|cluster| {
         let leader = cluster.expect_calm();
         cluster.disconnect(leader);
         cluster.expect_read_to_return(leader);
@@ -145,7 +157,9 @@ fn reads_block_nothing() {
         let target = cluster.after(leader, 1);
         cluster.crash(target);
         let _reads = cluster.keep_reading(leader, Duration::from_millis(40));
-        cluster.transfer(leader, target);
+        if cluster.begin_transfer(leader, target) {
+            cluster.witness(FUTILE_TRANSFER);
+        }
         cluster.expect_progress("reads go on, and the target of a transfer is down", TRANSFER_ENDS);
     });
 }
@@ -154,6 +168,7 @@ fn reads_block_nothing() {
 /// of Lab 3, with transfers, and with leases in half of the runs (6.4).
 #[test]
 fn generated_runs() {
-    let lab = lab("6C", "generated runs").points(5);
+    let lab = lab("6C", "generated runs");
+    let lab = lab.worth(5, &[READS_OUTSIDE_THE_LOG, READ_FROM_LEASE, CLIENTS_SERVED]);
     lab.generated(Part::Reads, 10).run(|cluster| generated::play(cluster, Part::Reads));
 }

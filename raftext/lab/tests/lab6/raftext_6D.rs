@@ -3,11 +3,15 @@
 
 use labrpc::{Conditions, DelayRange};
 use labrt::time::Duration;
+use labtester::expect::AGREEMENT;
 use raftapi::ServerId;
 use raftext::Change;
 use raftext_lab::generated::{self, Part};
 use raftext_lab::hints::{MAY_CAMPAIGN, WHO_DECIDES, WRONG_CONFIGURATION};
-use raftext_lab::{HEARTBEAT, TIMEOUT, add_learner, lab};
+use raftext_lab::premises::{
+    CLIENTS_SERVED, LEADER_REMOVED, NEW_VOTERS_DECIDE, SNAPSHOT_INSTALLED,
+};
+use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, add_learner, lab};
 
 mod learners;
 mod partitions;
@@ -20,7 +24,9 @@ const S: [ServerId; 6] =
 /// exactly the majorities of the voters decide (4.1, 4.2).
 #[test]
 fn a_cluster_grows_and_shrinks() {
-    lab("6D", "from one voter to five, and back").points(3).servers(5).voters(1).run(|cluster| {
+    let lab = lab("6D", "from one voter to five, and back");
+    let lab = lab.worth(3, &[NEW_VOTERS_DECIDE, CLIENTS_SERVED]);
+    lab.servers(5).voters(1).run(|cluster| {
         let mut dice = cluster.dice("majorities");
         for voters in [&S[..2], &S[..3], &S[..5], &S[1..5], &S[3..5], &S[4..5]] {
             let clients = cluster.start_clients(2, Duration::from_millis(20));
@@ -35,7 +41,8 @@ fn a_cluster_grows_and_shrinks() {
 /// A server that is gone for good is replaced, and then the cluster survives the loss of another (4.2).
 #[test]
 fn a_dead_server_is_replaced() {
-    lab("6D", "a dead server is replaced").points(1).servers(4).voters(3).run(|cluster| {
+    let lab = lab("6D", "a dead server is replaced").worth(1, &[NEW_VOTERS_DECIDE]);
+    lab.servers(4).voters(3).run(|cluster| {
         let dead = cluster.expect_calm();
         cluster.crash(dead);
         let leader = cluster.expect_members(&cluster.all_but(&[dead]), &[]);
@@ -48,8 +55,8 @@ fn a_dead_server_is_replaced() {
 /// after a restart (4.3).
 #[test]
 fn every_server_is_replaced() {
-    let lab = lab("6D", "every server is replaced").points(2).servers(6).voters(3);
-    lab.snapshot_every(5).run(|cluster| {
+    let lab = lab("6D", "every server is replaced").worth(2, &[LEADER_REMOVED, CLIENTS_SERVED]);
+    lab.servers(6).voters(3).snapshot_every(5).run(|cluster| {
         let clients = cluster.start_clients(3, Duration::from_millis(100));
         cluster.sleep(2 * TIMEOUT);
         cluster.expect_members(&S[3..], &[]);
@@ -70,13 +77,12 @@ fn every_server_is_replaced() {
 /// A leader removes itself while reads are waiting, and gives way to one of the others (4.2.2).
 #[test]
 fn a_leader_removes_itself() {
-    lab("6D", "the leader is removed").points(2).servers(4).run(|cluster| {
+    lab("6D", "the leader is removed").worth(2, &[LEADER_REMOVED]).servers(4).run(|cluster| {
         let delay = DelayRange::millis(2, 6);
         cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
         for _ in 0..3 {
             let leader = cluster.expect_calm();
-            let mut others = cluster.voters();
-            others.retain(|voter| *voter != leader);
+            let others = cluster.other_voters(leader);
             let reads = cluster.keep_reading(leader, Duration::from_millis(3));
             cluster.expect_change_to(&others, &[]);
             cluster.sleep(Duration::from_millis(30));
@@ -94,7 +100,8 @@ fn removed_servers_do_not_disturb() {
     const HINT: &str = "that the leader, and a server that has heard from it within the shortest \
         election timeout, neither grant a vote or a pre-vote nor adopt the asker's term, whoever \
         asks";
-    lab("6D", "removed servers keep running").points(2).servers(5).run(|cluster| {
+    let lab = lab("6D", "removed servers keep running").worth(2, &[NEW_VOTERS_DECIDE]);
+    lab.servers(5).run(|cluster| {
         let leader = cluster.expect_calm();
         let [unaware, aware] = [1, 2].map(|steps| cluster.after(leader, steps));
         cluster.disconnect(unaware);
@@ -112,7 +119,8 @@ fn removed_servers_do_not_disturb() {
 /// for one (4.1).
 #[test]
 fn a_server_follows_a_stranger() {
-    lab("6D", "a server has missed changes").points(1).servers(5).voters(3).run(|cluster| {
+    let lab = lab("6D", "a server has missed changes").worth(1, &[NEW_VOTERS_DECIDE]);
+    lab.servers(5).voters(3).run(|cluster| {
         cluster.expect_calm();
         cluster.crash(S[0]);
         let leader = cluster.expect_members(&[S[0], S[3], S[4]], &[]);
@@ -132,12 +140,14 @@ fn a_server_follows_a_stranger() {
 /// knows the members when it leads (4.1; Raft 7).
 #[test]
 fn snapshots_keep_the_configuration() {
-    let lab = lab("6D", "configurations in snapshots").points(3).servers(5).voters(3);
-    lab.snapshot_every(1).run(|cluster| {
+    let lab = lab("6D", "configurations in snapshots");
+    let lab = lab.worth(3, &[NEW_VOTERS_DECIDE, SNAPSHOT_INSTALLED]);
+    lab.servers(5).voters(3).snapshot_every(1).run(|cluster| {
         let mut dice = cluster.dice("majorities");
         cluster.expect_calm();
         cluster.disconnect(S[0]);
         cluster.expect_members(&[S[0], S[1], S[3]], &[S[4]]);
+        outrun_absent_servers(cluster);
         cluster.connect(S[0]);
         cluster.expect_members_to_follow();
         cluster.expect_to_know_the_members(S[0]);
@@ -151,11 +161,23 @@ fn snapshots_keep_the_configuration() {
     });
 }
 
+/// Makes a server that is away need a snapshot, even if the others keep some entries that their
+/// snapshots include: a few on their disks, or many in memory.
+fn outrun_absent_servers(cluster: &ExtCluster) {
+    for _ in 0..20 {
+        cluster.expect_agreement_on(&cluster.command_of(200), 1, AGREEMENT);
+    }
+    cluster.expect_calm();
+    for server in cluster.connected() {
+        cluster.reboot(server);
+    }
+}
+
 /// A change is completed although its leader crashes at any step of it (4.3).
 #[test]
 fn a_change_survives_its_leader() {
-    let lab = lab("6D", "the leader crashes during a change").points(2).servers(5).voters(3);
-    lab.snapshot_every(2).run(|cluster| {
+    let lab = lab("6D", "the leader crashes during a change").worth(2, &[NEW_VOTERS_DECIDE]);
+    lab.servers(5).voters(3).snapshot_every(2).run(|cluster| {
         cluster.set_conditions(Conditions {
             delay: DelayRange::millis(5, 5),
             ..Conditions::reliable()
@@ -180,7 +202,7 @@ fn a_change_survives_its_leader() {
 /// longer one, so it may have to campaign although its configuration gives it no vote (4.2.2).
 #[test]
 fn a_removed_server_may_have_to_campaign() {
-    lab("6D", "a removed leader restarts").points(1).servers(2).run(|cluster| {
+    lab("6D", "a removed leader restarts").worth(1, &[LEADER_REMOVED]).servers(2).run(|cluster| {
         cluster.set_conditions(Conditions {
             delay: DelayRange::millis(5, 5),
             ..Conditions::reliable()
@@ -197,15 +219,27 @@ fn a_removed_server_may_have_to_campaign() {
                 MAY_CAMPAIGN,
             );
         }
+        remove_the_leader(cluster, &S[..2]);
     });
+}
+
+/// Checks that the leader of these voters can be removed if nothing fails. A leader that refuses
+/// that would pass any story in which its removal is disturbed.
+fn remove_the_leader(cluster: &ExtCluster, voters: &[ServerId]) {
+    let leader = cluster.expect_members(voters, &[]);
+    cluster.expect_members(&cluster.other_voters(leader), &[]);
 }
 
 /// A server completes a change that it knows only from a snapshot, even after a restart (4.3).
 #[test]
 fn a_snapshot_may_end_in_the_middle_of_a_change() {
-    let lab = lab("6D", "a snapshot of a joint configuration").points(1).servers(4).voters(3);
-    lab.snapshot_every(1).run(|cluster| {
+    let lab = lab("6D", "a snapshot of a joint configuration");
+    let lab = lab.worth(1, &[NEW_VOTERS_DECIDE, SNAPSHOT_INSTALLED]);
+    lab.servers(4).voters(3).snapshot_every(1).run(|cluster| {
         let heir = S[3];
+        cluster.disconnect(heir);
+        outrun_absent_servers(cluster);
+        cluster.connect(heir);
         let leader = cluster.expect_members(&S[..3], &[heir]);
         let before = cluster.configuration();
         cluster.change_voters(leader, &S[..4]);
@@ -213,7 +247,7 @@ fn a_snapshot_may_end_in_the_middle_of_a_change() {
         cluster.wait_for(HEARTBEAT, || (cluster.configuration() != before).then_some(()));
 
         // The heir gets the snapshot with the first step, and no server gets an entry after it.
-        let first_step = cluster.checker().ask(|history| history.applied.highest());
+        let first_step = cluster.highest_applied();
         cluster.link_only(&[leader, heir]);
         cluster.connect(heir);
         cluster.wait_until_applied(heir, first_step, HEARTBEAT);
@@ -232,7 +266,7 @@ fn a_snapshot_may_end_in_the_middle_of_a_change() {
 /// Requests that make no sense, or that ask for what is already so, do no harm.
 #[test]
 fn odd_requests_do_no_harm() {
-    lab("6D", "odd requests").points(1).servers(5).voters(3).run(|cluster| {
+    lab("6D", "odd requests").worth(1, &[NEW_VOTERS_DECIDE]).servers(5).voters(3).run(|cluster| {
         let leader = cluster.expect_members(&S[..3], &[S[3]]);
         let nobody = ServerId(cluster.len());
         let requests = [
@@ -257,7 +291,7 @@ fn odd_requests_do_no_harm() {
 /// change the membership, with crashes, snapshots, transfers and leases (4).
 #[test]
 fn generated_runs() {
-    let lab = lab("6D", "generated runs").points(5);
+    let lab = lab("6D", "generated runs").worth(5, &[NEW_VOTERS_DECIDE, CLIENTS_SERVED]);
     lab.generated(Part::Membership, 8).run(|cluster| generated::play(cluster, Part::Membership));
 }
 
@@ -265,6 +299,6 @@ fn generated_runs() {
 /// sides of a partition (4.1, with its correction of 2015; 4.3).
 #[test]
 fn generated_rivals() {
-    let lab = lab("6D", "generated runs with rival changes").points(3);
+    let lab = lab("6D", "generated runs with rival changes").worth(3, &[NEW_VOTERS_DECIDE]);
     lab.generated(Part::Rivals, 20).run(|cluster| generated::play(cluster, Part::Rivals));
 }

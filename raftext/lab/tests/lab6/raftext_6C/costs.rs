@@ -1,9 +1,10 @@
 //! What reads may cost. Reads through the log would be correct, but too expensive for these tests.
 
 use labrpc::{Conditions, DelayRange};
-use labrt::sim;
 use labrt::time::Duration;
-use labtester::Resource;
+use labrt::{channel, sim};
+use labtester::{Resource, task};
+use raftext_lab::premises::{READ_FROM_LEASE, READS_OUTSIDE_THE_LOG};
 use raftext_lab::{HEARTBEAT, INSTANTLY, lab};
 
 const ANSWERS: &str = "that a leader answers its waiting reads as soon as a majority has replied";
@@ -14,7 +15,7 @@ const SLOW: Conditions = Conditions { delay: DelayRange::millis(5, 5), ..Conditi
 /// Reads append no entries, and change no disk (6.4).
 #[test]
 fn reads_write_nothing() {
-    lab("6C", "reads write nothing").points(1).run(|cluster| {
+    lab("6C", "reads write nothing").worth(1, &[READS_OUTSIDE_THE_LOG]).run(|cluster| {
         let leader = cluster.expect_calm();
         cluster.expect_read(leader, "nothing fails", ANSWERS);
         cluster.sleep(HEARTBEAT);
@@ -40,7 +41,7 @@ fn reads_write_nothing() {
 #[test]
 fn a_read_takes_one_round_trip() {
     const READS: u64 = 20;
-    lab("6C", "the latency of a read").points(1).run(|cluster| {
+    lab("6C", "the latency of a read").worth(1, &[READS_OUTSIDE_THE_LOG]).run(|cluster| {
         cluster.set_conditions(SLOW);
         let leader = cluster.expect_calm();
         let began = sim::elapsed();
@@ -61,22 +62,29 @@ fn a_read_takes_one_round_trip() {
     });
 }
 
-/// Reads that wait together share their messages (6.4).
+/// Reads that wait together share their messages, and all are answered (6.4).
 #[test]
 fn concurrent_reads_share_messages() {
     const READS: u32 = 200;
-    lab("6C", "many reads together").points(1).run(|cluster| {
+    lab("6C", "many reads together").worth(1, &[READS_OUTSIDE_THE_LOG]).run(|cluster| {
         cluster.set_conditions(SLOW);
         let leader = cluster.expect_calm();
         let before = cluster.stats().requests;
-        let interval = Duration::from_micros(250);
-        let reads = cluster.keep_reading(leader, interval);
-        cluster.sleep(READS * interval);
-        drop(reads);
-        cluster.expect_read(leader, "many other reads wait", ANSWERS);
+        let (answered, answers) = channel::unbounded();
+        for _ in 0..READS {
+            let (reader, answered) = (cluster.clone(), answered.clone());
+            task::start("reader", move || {
+                reader.expect_read(leader, "many other reads wait", ANSWERS);
+                _ = answered.send(());
+            });
+            cluster.sleep(Duration::from_micros(250));
+        }
+        for _ in 0..READS {
+            _ = answers.recv();
+        }
         cluster.expect_at_most(
             Resource::Requests,
-            &format!("requests for {READS} reads within five round trips"),
+            &format!("requests for {READS} reads that begin within five round trips"),
             cluster.stats().requests - before,
             u64::from(READS) / 2,
             "one round of requests confirms all reads that arrived before it (dissertation 6.4)",
@@ -90,7 +98,7 @@ fn concurrent_reads_share_messages() {
 #[test]
 fn a_lease_saves_the_round_trip() {
     const READS: u64 = 40;
-    lab("6C", "reads from a lease").points(2).leases(1.1).run(|cluster| {
+    lab("6C", "reads from a lease").worth(2, &[READ_FROM_LEASE]).leases(1.1).run(|cluster| {
         let leader = cluster.expect_calm();
         let mut waited = 0;
         for _ in 0..READS {

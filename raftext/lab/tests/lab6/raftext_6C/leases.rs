@@ -3,19 +3,25 @@
 
 use labrpc::DelayRange;
 use labrt::time::Duration;
+use labworld::Premise;
+use raftext_lab::premises::{READ_AT_OLD_LEADER, READ_FROM_LEASE};
 use raftext_lab::{HEARTBEAT, TIMEOUT, lab};
 use rand::RngExt as _;
 
 /// How many times as fast as the leader's clock the others may run.
 const RATIO: f64 = 2.0;
 
+/// A Raft without leases has no stale ones, and neither has one that never replaces its leader.
+const PREMISES: &[Premise] = &[READ_FROM_LEASE, READ_AT_OLD_LEADER];
+
 /// The lease of an isolated leader allows for the difference between clocks.
 #[test]
 fn a_lease_allows_for_drift() {
-    lab("6C", "a lease and slow clocks").points(1).servers(5).leases(RATIO).run(|cluster| {
+    let lab = lab("6C", "a lease and slow clocks").worth(1, PREMISES);
+    lab.servers(5).leases(RATIO).run(|cluster| {
         cluster.suspect("that a lease lasts only E / max_clock_ratio by the leader's clock");
         for _ in 0..4 {
-            let old = cluster.expect_calm();
+            let old = cluster.expect_reading_leader();
             let _drift = cluster.slow_down(old);
             cluster.sleep(HEARTBEAT);
             cluster.split_off(&[old]);
@@ -28,11 +34,11 @@ fn a_lease_allows_for_drift() {
 /// A lease counts from when the leader sent its requests, however late the replies arrive.
 #[test]
 fn a_lease_starts_with_the_request() {
-    lab("6C", "a lease and late replies").points(1).leases(RATIO).run(|cluster| {
+    lab("6C", "a lease and late replies").worth(1, PREMISES).leases(RATIO).run(|cluster| {
         cluster
             .suspect("that a lease starts when the request was sent, not when the reply arrives");
         for millis in [150, 250, 350, 500] {
-            let old = cluster.expect_calm();
+            let old = cluster.expect_reading_leader();
             let _drift = cluster.slow_down(old);
             let late = DelayRange::millis(millis, millis);
             let delay = |follower| cluster.delay_replies(follower, old, late);
@@ -50,14 +56,14 @@ fn a_lease_starts_with_the_request() {
 /// A leader that was paused looks at its clock before it answers, even if its timer has not run yet.
 #[test]
 fn a_lease_expires_during_a_pause() {
-    lab("6C", "a lease and a pause").points(1).leases(RATIO).run(|cluster| {
+    lab("6C", "a lease and a pause").worth(1, PREMISES).leases(RATIO).run(|cluster| {
         cluster.suspect(
             "that each read compares the end of the lease with the clock, and does not rely on a \
              timer",
         );
         cluster.relax_deadlines();
         for _ in 0..4 {
-            let old = cluster.expect_calm();
+            let old = cluster.expect_reading_leader();
             let pause = cluster.pause(old);
             cluster.split_off(&[old]);
             cluster.write_behind(old);
@@ -76,12 +82,12 @@ fn a_lease_expires_during_a_pause() {
 /// granted before.
 #[test]
 fn voters_respect_the_lease() {
-    lab("6C", "a lease and a candidate").points(1).leases(RATIO).run(|cluster| {
+    lab("6C", "a lease and a candidate").worth(1, PREMISES).leases(RATIO).run(|cluster| {
         cluster.suspect(
             "that a server grants no real vote either, within E of hearing from its leader",
         );
         for millis in [60, 120, 180, 120, 180] {
-            let old = cluster.expect_calm();
+            let old = cluster.expect_reading_leader();
             let term = cluster.term_of(old);
             let [voter, rival] = [1, 2].map(|steps| cluster.after(old, steps));
             let _drift = cluster.slow_down(old);
@@ -105,14 +111,14 @@ fn voters_respect_the_lease() {
 /// A server that restarts may have renewed a lease just before, so it grants no vote at first.
 #[test]
 fn a_restarted_voter_respects_the_lease() {
-    lab("6C", "a lease and a restart").points(1).leases(RATIO).run(|cluster| {
+    lab("6C", "a lease and a restart").worth(1, PREMISES).leases(RATIO).run(|cluster| {
         cluster.suspect(
-            "that a server grants no vote within E of its start: it may have renewed a lease just \
-             before it crashed",
+            "that a server grants no vote within E of its start, not even to itself: it may have \
+             renewed a lease just before it crashed",
         );
         let mut dice = cluster.dice("restarts");
         for _ in 0..6 {
-            let old = cluster.expect_calm();
+            let old = cluster.expect_reading_leader();
             let [voter, rival] = [1, 2].map(|steps| cluster.after(old, steps));
             let _drift = cluster.slow_down(old);
             let _cut = cluster.cut_between(&[(old, rival)]);
@@ -130,18 +136,18 @@ fn a_restarted_voter_respects_the_lease() {
 #[test]
 fn a_transfer_ends_the_lease() {
     const LATE: DelayRange = DelayRange::millis(3000, 3000);
-    lab("6C", "a lease and a transfer").points(2).leases(RATIO).run(|cluster| {
-        let old = cluster.expect_calm();
+    lab("6C", "a lease and a transfer").worth(2, PREMISES).leases(RATIO).run(|cluster| {
+        let old = cluster.expect_reading_leader();
         let deaf = cluster.deafen(old);
-        cluster.transfer(old, cluster.after(old, 1));
+        cluster.begin_transfer(old, cluster.after(old, 1));
         cluster.write_behind(old);
         drop(deaf);
 
-        let old = cluster.expect_calm();
+        let old = cluster.expect_reading_leader();
         let target = cluster.after(old, 1);
         let _unheard = cluster.lose_messages_on(vec![(target, old)]);
         let _late = cluster.delay_requests(old, target, LATE);
-        cluster.transfer(old, target);
+        cluster.begin_transfer(old, target);
         cluster.sleep(LATE.min.saturating_sub(TIMEOUT));
         cluster.write_behind(old);
     });

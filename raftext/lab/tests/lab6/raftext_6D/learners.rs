@@ -2,8 +2,10 @@
 
 use labrpc::{Conditions, DelayRange};
 use labrt::time::Duration;
+use raftapi::ServerId;
 use raftext_lab::hints::WHO_DECIDES;
-use raftext_lab::{HEARTBEAT, SLOW_TRANSFER, TIMEOUT, add_learner, lab};
+use raftext_lab::premises::{LEARNER_FOLLOWS, PROMOTION_MISSED};
+use raftext_lab::{ExtCluster, HEARTBEAT, SLOW_TRANSFER, TIMEOUT, add_learner, lab};
 
 use super::S;
 
@@ -11,7 +13,7 @@ use super::S;
 /// confirm a read.
 #[test]
 fn learners_follow_but_do_not_count() {
-    lab("6D", "learners").points(2).servers(5).voters(3).run(|cluster| {
+    lab("6D", "learners").worth(2, &[LEARNER_FOLLOWS]).servers(5).voters(3).run(|cluster| {
         let first = cluster.expect_members(&S[..3], &S[3..5]);
         cluster.crash(first);
         cluster.expect_members_to_follow();
@@ -29,7 +31,7 @@ fn learners_follow_but_do_not_count() {
 /// A sole voter needs neither of its learners, for commands or for reads.
 #[test]
 fn learners_block_nothing() {
-    lab("6D", "learners are away").points(1).voters(1).run(|cluster| {
+    lab("6D", "learners are away").worth(1, &[LEARNER_FOLLOWS]).voters(1).run(|cluster| {
         cluster.expect_members(&S[..1], &S[1..3]);
         cluster.link_only(&[]);
         let situation = "the learners of a sole voter are unreachable";
@@ -47,7 +49,8 @@ fn learners_block_nothing() {
 fn only_voters_campaign() {
     const HINT: &str = "that a transfer to a server without a vote is refused, and that such a \
         server ignores TimeoutNow";
-    lab("6D", "learners do not campaign").points(2).servers(5).voters(3).run(|cluster| {
+    let lab = lab("6D", "learners do not campaign").worth(2, &[LEARNER_FOLLOWS]);
+    lab.servers(5).voters(3).run(|cluster| {
         let [learner, spare] = [S[3], S[4]];
         let leader = cluster.expect_members(&S[..3], &[learner]);
         for target in [learner, spare] {
@@ -75,26 +78,14 @@ fn only_voters_campaign() {
 fn a_learner_may_not_know_that_it_votes() {
     const HINT: &str = "that a server answers requests for votes and pre-votes even if its own \
         configuration gives it no vote: it may have missed its promotion";
-    lab("6D", "a promotion is missed").points(2).voters(2).run(|cluster| {
+    lab("6D", "a promotion is missed").worth(2, &[PROMOTION_MISSED]).voters(2).run(|cluster| {
         cluster.set_conditions(Conditions {
             delay: DelayRange::millis(5, 5),
             ..Conditions::reliable()
         });
-        let mut was_missed = false;
-        // Some leaders exchange messages with a learner before they promote it.
-        for (millis, is_target) in [(0, false), (11, false), (0, true)] {
+        for is_target in [false, true] {
             let leader = cluster.expect_members(&S[..2], &[S[2]]);
-            cluster.change_voters(leader, &S[..3]);
-            cluster.sleep(Duration::from_millis(millis));
-            cluster.disconnect(S[2]);
-            cluster.sleep(HEARTBEAT);
-            cluster.connect(S[2]);
-            if cluster.voters() != S[..3] || cluster.configuration().is_joint() {
-                cluster.expect_members(&S[..3], &[]);
-                continue;
-            }
-
-            was_missed = true;
+            promote_unawares(cluster, leader);
             if is_target {
                 cluster.expect_transfer(leader, S[2], SLOW_TRANSFER);
             } else {
@@ -103,8 +94,28 @@ fn a_learner_may_not_know_that_it_votes() {
                 cluster.reboot(leader);
             }
         }
-        cluster.note_premise(was_missed, "a learner misses its promotion");
     });
+}
+
+/// Makes the learner S2 the third voter, and keeps that from it for as long as its leader allows.
+fn promote_unawares(cluster: &ExtCluster, leader: ServerId) {
+    cluster.change_voters(leader, &S[..3]);
+    cluster.disconnect(S[2]);
+    let is_promoted =
+        || (cluster.voters() == S[..3] && !cluster.configuration().is_joint()).then_some(());
+    // Some leaders exchange messages with a learner before they promote it.
+    if cluster.wait_for(2 * HEARTBEAT, is_promoted).is_none() {
+        cluster.connect(S[2]);
+        let _late = cluster.delay_requests(leader, S[2], DelayRange::millis(40, 40));
+        cluster.expect_change_to(&S[..3], &[]);
+        cluster.disconnect(S[2]);
+    }
+    if !cluster.wait_until_applied(S[2], cluster.highest_applied(), Duration::ZERO) {
+        cluster.witness(PROMOTION_MISSED);
+    }
+    // The other old voter learns of the commit.
+    cluster.sleep(HEARTBEAT);
+    cluster.connect(S[2]);
 }
 
 /// A learner that is unreachable or far behind is not promoted, since the cluster would have to
@@ -113,7 +124,8 @@ fn a_learner_may_not_know_that_it_votes() {
 fn a_learner_catches_up_before_it_votes() {
     const HINT: &str = "that a learner is promoted only if it has replied recently, and has \
         nearly the whole log";
-    lab("6D", "a lagging learner").points(2).servers(4).voters(3).run(|cluster| {
+    let lab = lab("6D", "a lagging learner").worth(2, &[LEARNER_FOLLOWS]);
+    lab.servers(4).voters(3).run(|cluster| {
         let learner = S[3];
         for has_ever_replied in [false, true] {
             if has_ever_replied {

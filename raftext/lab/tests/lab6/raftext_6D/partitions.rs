@@ -4,15 +4,17 @@ use labrt::time::Duration;
 use raftapi::ServerId;
 use raftext::Change;
 use raftext_lab::hints::WHO_DECIDES;
+use raftext_lab::premises::{LEADER_REMOVED, NEW_VOTERS_DECIDE};
 use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
 
-use super::S;
+use super::{S, remove_the_leader};
 
 /// A leader in a minority cannot make itself a majority by removing the others one by one: it begins a
 /// change only when the previous one is committed (4.1).
 #[test]
 fn an_isolated_leader_cannot_shrink_its_cluster() {
-    lab("6D", "a leader removes the others").points(2).servers(5).run(|cluster| {
+    let lab = lab("6D", "a leader removes the others").worth(2, &[NEW_VOTERS_DECIDE]);
+    lab.servers(5).run(|cluster| {
         for companions in [0, 1] {
             let old = cluster.expect_members(&S[..5], &[]);
             let first = |count| (0..count).map(|steps| cluster.after(old, steps));
@@ -34,7 +36,8 @@ fn an_isolated_leader_cannot_shrink_its_cluster() {
 /// A leader that removes itself does not count itself towards the new majority (4.2.2).
 #[test]
 fn a_removed_leader_does_not_count() {
-    lab("6D", "a removed leader and one follower").points(1).servers(4).run(|cluster| {
+    let lab = lab("6D", "a removed leader and one follower").worth(1, &[LEADER_REMOVED]);
+    lab.servers(4).run(|cluster| {
         let leader = cluster.expect_calm();
         // These two are a majority of neither the four old voters, nor the three new ones.
         change_on_one_side(
@@ -48,6 +51,7 @@ fn a_removed_leader_does_not_count() {
         let leader = cluster.expect_members(&S[..3], &[]);
         let others = [1, 2].map(|steps| S[(leader.0 + steps) % 3]);
         change_on_one_side(cluster, leader, &others[..1], &others);
+        remove_the_leader(cluster, &S[..3]);
     });
 }
 
@@ -55,7 +59,8 @@ fn a_removed_leader_does_not_count() {
 /// single server (4.1, 4.3).
 #[test]
 fn a_change_needs_the_old_and_the_new_voters() {
-    lab("6D", "old voters against new ones").points(3).servers(5).voters(1).run(|cluster| {
+    let lab = lab("6D", "old voters against new ones").worth(3, &[NEW_VOTERS_DECIDE]);
+    lab.servers(5).voters(1).run(|cluster| {
         let leader = cluster.expect_members(&S[..1], &S[1..3]);
         change_on_one_side(cluster, leader, &[], &S[..3]);
 
@@ -79,7 +84,7 @@ fn change_on_one_side(
     voters: &[ServerId],
 ) {
     let side = [&[leader], companions].concat();
-    let highest = cluster.checker().ask(|history| history.applied.highest());
+    let highest = cluster.highest_applied();
     cluster.split_off(&side);
     for _ in 0..2 {
         cluster.change_voters(leader, voters);
@@ -102,7 +107,8 @@ fn change_on_one_side(
 /// taken meanwhile has that one as well (4.1).
 #[test]
 fn an_overwritten_change_is_forgotten() {
-    lab("6D", "a change is overwritten").points(2).servers(5).snapshot_every(1).run(|cluster| {
+    let lab = lab("6D", "a change is overwritten").worth(2, &[NEW_VOTERS_DECIDE]);
+    lab.servers(5).snapshot_every(1).run(|cluster| {
         for restarts in [false, true] {
             let old = cluster.expect_members(&S[..5], &[]);
             let [companion, removed] = [1, 2].map(|steps| cluster.after(old, steps));
@@ -145,7 +151,8 @@ fn an_overwritten_change_is_forgotten() {
 /// old (4.1).
 #[test]
 fn slow_services_elect_no_second_leader() {
-    lab("6D", "slow services during changes").points(1).servers(5).voters(3).run(|cluster| {
+    let lab = lab("6D", "slow services during changes").worth(1, &[NEW_VOTERS_DECIDE]);
+    lab.servers(5).voters(3).run(|cluster| {
         let leader = cluster.expect_members(&S[..3], &S[3..5]);
         let [slow, behind] = [1, 2].map(|steps| S[(leader.0 + steps) % 3]);
         let stalls = [slow, behind].map(|server| cluster.stall_service(server));

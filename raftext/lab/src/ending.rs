@@ -1,0 +1,74 @@
+//! How a graded test ends: a request that nothing hinders is not refused forever, and no server is
+//! indispensable.
+//!
+//! Under faults a server may refuse any request, so a story alone cannot tell a careful Raft from
+//! one that refuses all.
+
+use labrpc::Conditions;
+use labrt::time::Duration;
+use labtester::topic;
+use raftapi::ServerId;
+
+use crate::hints::ELECTION_WITH_PRE_VOTE;
+use crate::{ExtCluster, INSTANTLY, SLOW_TRANSFER};
+
+/// The longest time for which a message of a story may still be under way.
+pub(crate) const LATEST: Duration = Duration::from_secs(3);
+
+/// The kinds of requests that a story has made, whether or not they were refused.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Asked {
+    pub(crate) transfer: bool,
+    pub(crate) read: bool,
+    pub(crate) change: bool,
+}
+
+/// Ends all faults, and checks that each kind of request that the story has made succeeds.
+pub(crate) fn play(cluster: &ExtCluster) {
+    tracing::info!(target: topic::TEST, "the story is over, and so are its faults");
+    let asked = cluster.history().asked;
+    cluster.set_conditions(Conditions::reliable());
+    for server in cluster.servers() {
+        cluster.restart_if_down(server);
+    }
+    cluster.heal();
+    cluster.connect_all();
+    cluster.expect_recovery();
+    if asked.change {
+        cluster.expect_changes_to_end();
+    }
+
+    if asked.transfer {
+        // A late TimeoutNow could still replace the leader.
+        cluster.sleep(LATEST);
+        let leader = cluster.expect_calm();
+        if let Some(target) = cluster.other_voters(leader).pop() {
+            cluster.expect_transfer(leader, target, SLOW_TRANSFER);
+        }
+    }
+    if asked.read {
+        cluster.expect_reads_outside_the_log(cluster.expect_calm());
+    }
+    if asked.change {
+        cluster.expect_new_voters_to_decide();
+    } else {
+        replace(cluster, cluster.expect_calm(), asked);
+    }
+}
+
+/// Cuts the leader off, and checks that the others go on without it, if they are a majority.
+fn replace(cluster: &ExtCluster, leader: ServerId, asked: Asked) {
+    if !cluster.is_majority(&cluster.all_but(&[leader])) {
+        return;
+    }
+    let read = || {
+        if asked.read && cluster.look(leader).is_some_and(|(_, leads)| leads) {
+            cluster.begin_read(leader);
+            cluster.sleep(INSTANTLY);
+        }
+    };
+    cluster.disconnect(leader);
+    read();
+    cluster.expect_progress("only the old leader is isolated", ELECTION_WITH_PRE_VOTE);
+    read();
+}

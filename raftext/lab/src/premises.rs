@@ -1,0 +1,107 @@
+//! What must happen in a test of this lab for a pass to count. See also [`labtester::premises`].
+
+pub use labtester::premises::{SNAPSHOT_INSTALLED, TWO_LEADERS_COMMIT};
+use labworld::Premise;
+
+use crate::hints::{ELECTION_WITH_PRE_VOTE, WHO_DECIDES};
+
+/// 6A. Witnessed by [`look_for_pre_vote`](crate::ExtCluster::look_for_pre_vote).
+pub const PRE_VOTE: Premise = Premise::new(
+    "a follower that is cut off asks for votes, keeps its term, and returns without an election",
+    "that a server asks for pre-votes within 1.3 s of its last heartbeat, and raises its term only \
+     after a majority has said yes (dissertation 9.6)",
+);
+
+/// 6A. Witnessed by [`expect_to_give_up`](crate::ExtCluster::expect_to_give_up).
+pub const LEADER_GIVES_UP: Premise = Premise::new(
+    "a leader accepts commands, and stops after it has lost its majority",
+    "that a leader accepts commands until no majority has answered it for an election timeout \
+     (dissertation 6.2)",
+);
+
+/// 6A.
+pub const TERMS_APART: Premise = Premise::new(
+    "two servers hold several elections while the third is away",
+    ELECTION_WITH_PRE_VOTE,
+);
+
+/// 6A.
+pub const CANDIDATE_CUT_OFF: Premise = Premise::new(
+    "a server begins an election while a reply to its pre-vote is late",
+    ELECTION_WITH_PRE_VOTE,
+);
+
+/// 6B. Witnessed by [`expect_transfer`](crate::ExtCluster::expect_transfer).
+pub const PROMPT_TAKEOVER: Premise = Premise::new(
+    "the target of a transfer takes over within 300 ms",
+    "that the leader sends TimeoutNow as soon as the target has the whole log, and that the target \
+     does not wait for its timer (dissertation 3.10)",
+);
+
+/// 6B.
+pub const FUTILE_TRANSFER: Premise = Premise::new(
+    "a leader accepts a transfer to a target that has just failed",
+    "when transfer_leadership refuses: the leader cannot know yet that the target has failed",
+);
+
+/// 6B.
+pub const TARGET_CAMPAIGNS: Premise = Premise::new(
+    "the target of a transfer begins an election within 300 ms",
+    "when TimeoutNow is sent, and that the target skips the pre-vote (dissertation 3.10)",
+);
+
+/// 6C. Witnessed at the end of every test that reads.
+pub const READS_OUTSIDE_THE_LOG: Premise = Premise::new(
+    "a leader answers reads, and its log does not grow",
+    "that heartbeats confirm a read, and not a new entry: a leader needs only one entry of its \
+     term (dissertation 6.4)",
+);
+
+/// 6C.
+pub const NEW_LEADER_READS: Premise = Premise::new(
+    "a new leader answers a read before it gets a command",
+    "that a leader commits a no-op if it has no entry of its term, and answers reads from then on \
+     (dissertation 6.4)",
+);
+
+/// 6C. Witnessed by [`write_behind`](crate::ExtCluster::write_behind).
+pub const READ_AT_OLD_LEADER: Premise = Premise::new(
+    "a new leader commits a command, and the old one is then asked for a read",
+    "that the other servers elect a leader within 3.9 s, which then accepts and commits a command \
+     within 1.3 s each",
+);
+
+/// 6C. Witnessed by [`read_index`](crate::ExtCluster::read_index).
+pub const READ_FROM_LEASE: Premise = Premise::new(
+    "a leader answers a read from its lease, without waiting for a message",
+    "that a leader uses a lease if max_clock_ratio is set, and that the replies of a majority \
+     renew it (dissertation 6.4.1)",
+);
+
+/// 6C and 6D. Witnessed by the [clients](crate::Clients).
+pub const CLIENTS_SERVED: Premise = Premise::new(
+    "a client of the tester's service reads a value that a client has written",
+    "that commands are committed and read_index answers, before and after a change",
+);
+
+/// 6D. Witnessed at the end of every test that asks for a change.
+pub const NEW_VOTERS_DECIDE: Premise =
+    Premise::new("the voters change, and a bare majority of the new ones commits", WHO_DECIDES);
+
+/// 6D. Witnessed by [`expect_change_to`](crate::ExtCluster::expect_change_to).
+pub const LEADER_REMOVED: Premise = Premise::new(
+    "the server that leads is removed from the voters",
+    "what a leader does if the new voters do not include it (dissertation 4.2.2)",
+);
+
+/// 6D. Witnessed by [`expect_members_to_follow`](crate::ExtCluster::expect_members_to_follow).
+pub const LEARNER_FOLLOWS: Premise = Premise::new(
+    "a learner applies a command",
+    "that a leader sends its log to learners as well (dissertation 4.2.1)",
+);
+
+/// 6D.
+pub const PROMOTION_MISSED: Premise = Premise::new(
+    "a promotion is delivered before the promoted learner has applied it",
+    "that a change is complete once majorities have stored it, without waiting for all members",
+);

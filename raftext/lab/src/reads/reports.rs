@@ -1,0 +1,125 @@
+//! The failures of a read that was answered wrongly, and their likely causes.
+
+use labrt::sim;
+use labrt::time::Duration;
+use labtester::Failure;
+use labtester::text::at;
+use raftapi::{EntryId, LogIndex, ServerId, Term};
+
+use crate::{ExtCluster, INSTANTLY};
+
+/// The last command that was applied when a read began, which the read must see.
+pub(super) struct Write {
+    pub(super) id: EntryId,
+    pub(super) by: ServerId,
+    pub(super) at: Duration,
+}
+
+/// A call of `read_index` that has returned an index.
+pub(super) struct Read {
+    pub(super) server: ServerId,
+    /// The server's term before the call, and whether it led; `None` if it could not be observed.
+    pub(super) state: Option<(Term, bool)>,
+    pub(super) began: Duration,
+    pub(super) index: LogIndex,
+}
+
+/// Returns the failure of a read during which its server received nothing, and had no lease.
+pub(super) fn unconfirmed(read: &Read) -> Failure {
+    let Read { server, state, began, index } = *read;
+    let is_follower = state.is_some_and(|(_, leads)| !leads);
+    Failure::safety("a read was answered without confirmation")
+        .servers([server])
+        .expected(
+            "without max_clock_ratio, a server answers a read only after it has heard from other \
+             servers: it cannot know otherwise that they have not gone on without it (dissertation \
+             6.4)",
+        )
+        .observed(format!(
+            "{server} was asked {}, and returned {index} {}; no message reached it in between",
+            at(began),
+            at(sim::elapsed())
+        ))
+        .hint(if is_follower { FOLLOWER } else { NO_LEASE })
+}
+
+impl ExtCluster {
+    pub(super) fn stale(&self, read: &Read, write: &Write) -> Failure {
+        let Read { server, began, index, .. } = *read;
+        let role = match read.state {
+            Some((term, true)) => format!(", which led {term},"),
+            Some((term, false)) => format!(", which was in {term} and did not lead,"),
+            None => String::new(),
+        };
+        let took = sim::elapsed().saturating_sub(began);
+        let answered = if took < INSTANTLY {
+            "without waiting".to_owned()
+        } else {
+            at(sim::elapsed()).to_string()
+        };
+        let (circumstances, hint) = self.explain_stale(read, write, took);
+        Failure::safety("a read index is stale")
+            .servers([write.by, server])
+            .index(write.id.index)
+            .expected(
+                "a read index is at least the index of every command that was applied anywhere \
+                 before the read began (dissertation 6.4)",
+            )
+            .observed(format!(
+                "{} applied {} {}; {server}{role} was asked {}, and returned {index} \
+                 {answered}{circumstances}",
+                write.by,
+                write.id,
+                at(write.at),
+                at(began),
+            ))
+            .hint(hint)
+    }
+
+    /// Returns what else matters about a stale read, as a clause, and what to check.
+    fn explain_stale(&self, read: &Read, write: &Write, took: Duration) -> (String, String) {
+        let plain = |hint: &str| (String::new(), hint.to_owned());
+        let Some((term, leads)) = read.state else { return plain(CONFIRMED) };
+        if !leads {
+            return plain(FOLLOWER);
+        }
+        if term >= write.id.term {
+            return plain(OWN_TERM);
+        }
+        // The server is a leader that has been replaced.
+        if took >= INSTANTLY && self.clock_ratio().is_none() {
+            return plain(CONFIRMED);
+        }
+        let Some(ratio) = self.clock_ratio() else { return plain(NO_LEASE) };
+
+        let history = self.history();
+        let mut own =
+            history.transfers.iter().filter(|it| (it.leader, it.term) == (read.server, term));
+        if let Some(transfer) = own.next_back() {
+            let accepted =
+                format!("; it had begun a transfer to {} {}", transfer.target, at(transfer.at));
+            return (accepted, AFTER_TRANSFER.to_owned());
+        }
+        let bound = format!("; no clock ran more than {ratio} times as fast as another");
+        let waited = (took >= INSTANTLY).then_some(CONFIRMED);
+        let hints: Vec<&str> = waited.into_iter().chain(history.suspicion).chain([LEASE]).collect();
+        (bound, hints.join("\ncheck "))
+    }
+}
+
+const OWN_TERM: &str = "that a leader takes its commit index for a read only after it has \
+    committed an entry of its own term, even under a lease: before that, its commit index may be \
+    behind; and that it returns its commit index, not lastApplied";
+const CONFIRMED: &str = "which replies confirm a read: those of a majority of the voters, in the \
+    leader's term, to requests that were sent after the read arrived";
+const NO_LEASE: &str = "that a leader asks a majority before it answers; without max_clock_ratio, \
+    no earlier reply can stand in for that";
+const FOLLOWER: &str = "that a follower returns an index that the leader has confirmed after this \
+    read arrived, and neither its own commit index nor the answer to an earlier read; and how the \
+    leader confirms the reads of followers";
+const AFTER_TRANSFER: &str = "that a leader uses no lease from a transfer until the end of its \
+    term, even if the transfer seems to have failed: TimeoutNow may still arrive, and voters do \
+    not wait for the lease then";
+const LEASE: &str = "the whole argument for a lease: it starts when the acknowledged requests \
+    were sent, lasts E / max_clock_ratio, and is compared with the clock at each read; and no \
+    voter grants a vote within E of hearing from a leader, or of its own start";

@@ -1,0 +1,39 @@
+//! Counts what each server sends and receives. The names and contents of messages play no part.
+
+use labrpc::{NetEvent, NetEventKind};
+use labtester::nemesis::server;
+use parking_lot::Mutex;
+use raftapi::ServerId;
+
+/// The counts of all servers, over all their lives.
+pub(crate) struct Traffic(Mutex<Vec<Counts>>);
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Counts {
+    /// Calls that the server has begun, even over a dead link.
+    pub(crate) calls: u64,
+    /// Requests and replies that have reached it.
+    pub(crate) received: u64,
+}
+
+impl Traffic {
+    pub(crate) fn new(servers: usize) -> Traffic {
+        Traffic(Mutex::new(vec![Counts::default(); servers]))
+    }
+
+    pub(crate) fn of(&self, server: ServerId) -> Counts {
+        self.0.lock()[server.0]
+    }
+
+    pub(crate) fn record(&self, event: &NetEvent<'_>) {
+        let (name, count): (_, fn(&mut Counts)) = match event.kind {
+            NetEventKind::RequestSent => (event.from, |counts| counts.calls += 1),
+            NetEventKind::RequestDelivered => (event.to, |counts| counts.received += 1),
+            NetEventKind::ReplyDelivered => (event.from, |counts| counts.received += 1),
+            _ => return,
+        };
+        if let Some(server) = server(name) {
+            count(&mut self.0.lock()[server.0]);
+        }
+    }
+}
