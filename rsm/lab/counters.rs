@@ -16,7 +16,8 @@ use parking_lot::Mutex;
 use raft::Term;
 use rsm::Rsm;
 
-use crate::ledger::{Counter, Increment, Ledger, Record};
+use crate::ledger::{Counter, Increment, Ledger, Op, Record};
+use crate::premises::CALL_IS_STRANDED;
 use crate::servers::{self, Server, Shape};
 
 /// The limit for anything that a connected majority has to do, including an election.
@@ -68,8 +69,17 @@ impl Deref for Counters {
 }
 
 impl Counters {
-    pub(crate) fn start(world: &World, shape: Shape) -> Counters {
-        let ledger = Arc::new(Mutex::new(Ledger::new(shape.servers)));
+    /// Plays a story on a new cluster. Then any majority must execute operations, and all servers must catch up.
+    pub(crate) fn play(world: &World, shape: Shape, story: impl FnOnce(&Counters)) {
+        let counters = Counters::start(world, shape);
+        story(&counters);
+        counters
+            .expect_no_indispensable_server(|_, ballast| counters.submit_until_success(ballast));
+        counters.expect_agreement();
+    }
+
+    fn start(world: &World, shape: Shape) -> Counters {
+        let ledger = Arc::new(Mutex::new(Ledger::new(shape)));
         let lives = Arc::new(Mutex::new(vec![None; shape.servers]));
         let drawn = Arc::clone(&ledger);
         world.record(move |run| drawn.lock().draw(run));
@@ -86,24 +96,26 @@ impl Counters {
             drop(earlier);
 
             let raft = life.rsm.raft().clone();
-            Server {
-                raft: raft.clone(),
-                service: Box::new(move || raft.service()),
-                kill: Box::new(move || life.rsm.kill()),
-            }
+            Server::new(raft.clone(), move || raft.service(), move || life.rsm.kill())
         };
-        Counters { cluster: servers::start(world, shape, boot), ledger, lives }
+        let cluster = servers::start(world, shape, boot);
+        ledger.lock().cluster = Some(cluster.downgrade());
+        Counters { cluster, ledger, lives }
     }
 
     /// Submits a new operation to a server, and returns immediately.
     pub(crate) fn submit(&self, server: ServerId) -> Submit {
+        self.submit_with(server, String::new())
+    }
+
+    fn submit_with(&self, server: ServerId, ballast: String) -> Submit {
         let life = self.lives.lock()[server.0].clone().expect("every server has been started");
         let ledger = Arc::clone(&self.ledger);
         let op = ledger.lock().add(server);
         self.world().measures().commands.fetch_add(1, Ordering::Relaxed);
         let (running, ended) = channel::bounded(0);
         life.node.clone().spawn(move || {
-            let result = life.rsm.submit(op);
+            let result = life.rsm.submit(Op { increment: op, ballast });
             ledger.lock().returned(op, result);
             drop(running);
         });
@@ -113,6 +125,32 @@ impl Counters {
     /// Submits `count` operations to a server at the same time.
     pub(crate) fn submit_many(&self, server: ServerId, count: usize) -> Vec<Submit> {
         (0..count).map(|_| self.submit(server)).collect()
+    }
+
+    /// Submits `count` operations to a leader that is disconnected, and gives the calls a moment to begin.
+    pub(crate) fn strand(&self, leader: ServerId, count: usize) -> Vec<Submit> {
+        let submits = self.submit_many(leader, count);
+        self.sleep(Duration::from_millis(1));
+        if submits.iter().any(|submit| self.record(submit).returned.is_none()) {
+            self.world().witness(CALL_IS_STRANDED);
+        }
+        submits
+    }
+
+    /// Submits operations to the leader until one succeeds. It does not matter whether the other calls return.
+    fn submit_until_success(&self, ballast: &str) {
+        let has_succeeded = |submit: &Submit| {
+            self.record(submit).returned.is_some_and(|returned| returned.result.is_ok())
+        };
+        let mut submits = Vec::new();
+        while !submits.iter().any(has_succeeded) {
+            if let Some((_, leader)) = self.leader_now() {
+                let submit = self.submit_with(leader, ballast.to_owned());
+                submit.ends_by(Instant::now() + Duration::from_secs(1));
+                submits.push(submit);
+            }
+            self.sleep(Duration::from_millis(20));
+        }
     }
 
     /// Returns what has happened to a call so far.
@@ -228,6 +266,41 @@ impl Counters {
         }
     }
 
+    /// Checks that the `kill` of each server, which has been called, has stopped its Raft. That is a demand on the layer:
+    /// a Raft may go on sending if its own `kill` does not keep it from that either.
+    pub(crate) fn expect_rafts_to_stop(&self) {
+        let killed = sim::elapsed();
+        if self.falls_silent() {
+            return;
+        }
+        let looked = sim::elapsed();
+        let lives = self.lives.lock().clone();
+        for life in lives.iter().flatten() {
+            let _ = life.node.run(|| life.rsm.raft().kill());
+        }
+        if self.falls_silent() {
+            Failure::liveness("kill does not stop Raft")
+                .expected("kill stops the server and its Raft")
+                .observed(format!(
+                    "all servers were killed {}, but sent requests until the tester killed their Rafts, {}",
+                    at(killed),
+                    at(looked)
+                ))
+                .hint("that kill calls the kill of Raft")
+                .raise();
+        }
+    }
+
+    /// Gives tasks time to end, and returns `true` if no server sends a request after that.
+    fn falls_silent(&self) -> bool {
+        /// Longer than any election timeout.
+        const SILENCE: Duration = Duration::from_secs(3);
+        self.sleep(PATIENCE);
+        let sent = self.stats().requests;
+        self.sleep(SILENCE);
+        self.stats().requests == sent
+    }
+
     fn falls_behind(&self, server: ServerId, count: usize) -> Failure {
         let own = self.ledger.lock().count_of(server);
         Failure::liveness("a server does not execute committed operations")
@@ -235,12 +308,5 @@ impl Counters {
             .expected(format!("every connected server executes a committed operation within {}", span(PATIENCE)))
             .observed(format!("the leader's counter reached {count}, but that of {server} is {own}, {}", at(sim::elapsed())))
             .hint("that the apply loop executes operations and restores snapshots even if no caller waits, and never blocks")
-    }
-
-    /// Crashes all servers, and starts them again after a second.
-    pub(crate) fn restart_all(&self) {
-        self.servers().for_each(|server| self.crash(server));
-        self.sleep(Duration::from_secs(1));
-        self.servers().for_each(|server| self.start_again(server));
     }
 }

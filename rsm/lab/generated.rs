@@ -32,6 +32,7 @@ pub(crate) fn shape(world: &World) -> Shape {
         servers: [3, 3, 4, 5][dice.random_range(0..4)],
         max_raft_state: [None, Some(LIMIT / 2), Some(LIMIT)][dice.random_range(0..3)],
         conditions,
+        as_in_go: false,
     }
 }
 

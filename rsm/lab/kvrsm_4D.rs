@@ -1,5 +1,5 @@
-//! Part 4D: the key/value service with versions, replicated (Raft 7, 8). Every test ends with a check
-//! that the history of its clients is linearizable.
+//! Part 4D: the key/value service with versions, replicated (Raft 7, 8). In every test, the history of
+//! the clients must be linearizable, and [`Service::play`] checks the rules of a service on Raft.
 
 use std::time::Duration;
 
@@ -10,11 +10,16 @@ use labrt::sim;
 use labrt::time::Instant;
 use labrun::Test;
 use labtester::kv::Campaign;
+use labtester::premises::SNAPSHOT_INSTALLED;
 use labworld::text::{at, span};
 use labworld::{Begun, Client, Failure, ServerId, World};
 
 use crate::generated;
-use crate::servers::{Shape, lab};
+use crate::premises::{
+    ANSWERED_DESPITE_LOSS, PUT_ACKNOWLEDGED, PUT_OUTLIVES_LEADER, PUT_REJECTED, PUTS_RACE,
+    READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT, TWO_LEADERS_ANSWER,
+};
+use crate::servers::{LOSSY, Shape, lab};
 use crate::service::{LONGEST_PAUSE, Service};
 
 const FIVE: Shape = Shape::of(5);
@@ -23,23 +28,30 @@ const FIVE: Shape = Shape::of(5);
 /// need several elections.
 const WITH_ELECTIONS: Duration = Duration::from_secs(30);
 
+/// The hint for an operation that still waits after a partition.
+const AFTER_HEALING: &str =
+    "what wakes a request when its server stops leading, and which server the clerk tries next";
+
 #[track_caller]
 const fn lab_4d(title: &'static str) -> Test {
     lab("4D", title, &["raft", "rsm", "kvrsm"])
 }
 
-/// Runs a campaign on this many keys, with the time limits of the Go tests.
+/// Runs a campaign on this many keys, with the demands of the Go tests.
 fn run(world: &World, shape: Shape, campaign: Campaign, keys: usize) {
-    let service = Service::start(world, shape);
-    service.use_limits_of_go();
-    let load = Load { longest_pause: LONGEST_PAUSE, ..Load::on_keys(keys) };
-    campaign.run_workload(&service, &mut service.racers(load));
+    Service::play(world, shape.as_in_go(), |service| {
+        if shape.max_raft_state.is_some() {
+            service.fill_logs();
+        }
+        let load = Load { longest_pause: LONGEST_PAUSE, ..Load::on_keys(keys) };
+        campaign.run_workload(service, &mut service.racers(load));
+    });
 }
 
 /// A client sees the effect of each of its puts (Raft 8).
 #[test]
 fn basic() {
-    lab_4d("one client").points(2).run(|world| {
+    lab_4d("one client").worth(2, &[PUT_ACKNOWLEDGED]).run(|world| {
         run(world, FIVE, Campaign::of(1).rounds(1), 1);
     });
 }
@@ -47,16 +59,17 @@ fn basic() {
 /// An operation waits only until a majority has stored it (Raft 8).
 #[test]
 fn speed() {
-    lab_4d("ops complete fast enough").points(2).run(|world| expect_speed(world, Shape::of(3)));
+    lab_4d("ops complete fast enough").worth(2, &[PUT_ACKNOWLEDGED]).run(|world| {
+        Service::play(world, Shape::of(3).as_in_go(), expect_speed);
+    });
 }
 
 /// Lets one client put a thousand values, one after the other. Only their total time is limited, so
 /// one election in between does no harm.
-fn expect_speed(world: &World, shape: Shape) {
+fn expect_speed(service: &Service) {
     const PUTS: u32 = 1000;
     /// Three operations in each heartbeat interval of 100 ms, as in the Go tests.
     const MEAN: Duration = Duration::from_micros(33_334);
-    let service = Service::start(world, shape);
     let client = service.client().with(Client::unshrinkable);
     client.expect_get("k", None);
 
@@ -85,15 +98,16 @@ fn expect_speed(world: &World, shape: Shape) {
 /// Of the puts that race for one version, exactly one takes effect (Raft 8).
 #[test]
 fn concurrent() {
-    lab_4d("many clients").points(2).run(|world| {
+    lab_4d("many clients").worth(2, &[PUT_ACKNOWLEDGED, PUTS_RACE]).run(|world| {
         run(world, FIVE, Campaign::of(5).rounds(1), 1);
     });
 }
 
-/// A put takes effect at most once, although messages are lost, repeated and late (Raft 8).
+/// A put takes effect at most once, although messages are lost (Raft 8).
 #[test]
 fn unreliable() {
-    lab_4d("unreliable net, many clients").points(2).run(|world| {
+    let premises = &[PUT_ACKNOWLEDGED, PUTS_RACE, ANSWERED_DESPITE_LOSS];
+    lab_4d("unreliable net, many clients").worth(2, premises).run(|world| {
         run(world, FIVE.unreliable(), Campaign::of(5).rounds(2), 1);
     });
 }
@@ -102,37 +116,40 @@ fn unreliable() {
 /// the clients that waited are served (Raft 8).
 #[test]
 fn one_partition() {
-    lab_4d("progress in majority; completion after heal").points(2).run(|world| {
-        let service = Service::start(world, FIVE);
-        service.client().overwrite("k", "before");
-        let old = service.expect_settled_leader();
-        let minority = [old, service.after(old, 2)];
-        world.set_conditions(labworld::UNRELIABLE);
-        service.partition(|server| usize::from(minority.contains(&server)));
+    let premises = &[PUT_ACKNOWLEDGED, TWO_LEADERS_ANSWER];
+    lab_4d("progress in majority; completion after heal").worth(2, premises).run(|world| {
+        Service::play(world, FIVE.as_in_go(), |service| {
+            service.client().overwrite("k", "before");
+            let old = service.expect_settled_leader();
+            let minority = [old, service.after(old, 2)];
+            world.set_conditions(LOSSY);
+            service.partition(|server| usize::from(minority.contains(&server)));
 
-        let served = client_of_majority(&service, &service.all_but(&minority));
-        served.overwrite("k", "in the majority");
-        let put = service.client_of(&minority).begin(|client| {
-            let _ = client.put("k", "in the minority", Version(2));
+            let served = client_of_majority(service, &service.all_but(&minority));
+            served.overwrite("k", "in the majority");
+            let put = service.client_of(&minority).begin(|client| {
+                let _ = client.put("k", "in the minority", Version(2));
+            });
+            let get = service.client_of(&minority).begin(|client| drop(client.get("k")));
+            world.sleep(Duration::from_secs(1));
+            expect_waiting(world, &put, "a put");
+            expect_waiting(world, &get, "a get");
+            served.expect_get("k", Some(("in the majority", Version(2))));
+
+            // No other client does anything until these are served, so no new entry wakes their requests.
+            world.set_conditions(Conditions::reliable());
+            service.heal();
+            service.settle();
+            let healed = Instant::now();
+            put.client().connect();
+            get.client().connect();
+            let limit = Duration::from_secs(4);
+            let what = "after the partition, a put in the minority";
+            put.expect_within(limit, healed, what, AFTER_HEALING);
+            // The Go test gives the get no limit of its own.
+            get.wait();
+            service.client().expect_get("k", Some(("in the minority", Version(3))));
         });
-        let get = service.client_of(&minority).begin(|client| drop(client.get("k")));
-        world.sleep(Duration::from_secs(1));
-        expect_waiting(world, &put, "a put");
-        expect_waiting(world, &get, "a get");
-        served.expect_get("k", Some(("in the majority", Version(2))));
-
-        // No other client does anything until these are served, so no new entry wakes their requests.
-        world.set_conditions(Conditions::reliable());
-        service.heal();
-        service.settle();
-        let healed = Instant::now();
-        put.client().connect();
-        get.client().connect();
-        let hint = "what wakes a request when its server stops leading, and which server the clerk tries next";
-        let limit = Duration::from_secs(4);
-        put.expect_within(limit, healed, "after the partition, a put in the minority", hint);
-        get.expect_within(limit, healed, "after the partition, a get in the minority", hint);
-        service.client().expect_get("k", Some(("in the minority", Version(3))));
     });
 }
 
@@ -160,7 +177,8 @@ fn client_of_majority(service: &Service, majority: &[ServerId]) -> KvClient {
 /// No put of a single client is lost while partitions change every second (Raft 8).
 #[test]
 fn many_partitions_one_client() {
-    lab_4d("partitions, one client").points(2).run(|world| {
+    let lab = lab_4d("partitions, one client").worth(2, &[PUT_ACKNOWLEDGED, TWO_LEADERS_ANSWER]);
+    lab.run(|world| {
         run(world, FIVE, Campaign::of(1).rounds(2).partitions(), 1);
     });
 }
@@ -168,7 +186,8 @@ fn many_partitions_one_client() {
 /// The service is linearizable while partitions change every second (Raft 8).
 #[test]
 fn many_partitions_many_clients() {
-    lab_4d("partitions, many clients").points(2).run(|world| {
+    let premises = &[PUT_ACKNOWLEDGED, PUTS_RACE, TWO_LEADERS_ANSWER];
+    lab_4d("partitions, many clients").worth(2, premises).run(|world| {
         run(world, FIVE, Campaign::of(5).rounds(2).partitions(), 1);
     });
 }
@@ -176,7 +195,7 @@ fn many_partitions_many_clients() {
 /// Puts that a client saw complete survive crashes, even of all servers (Raft 8).
 #[test]
 fn persist_one_client() {
-    lab_4d("restarts, one client").points(2).run(|world| {
+    lab_4d("restarts, one client").worth(2, &[READ_AFTER_RESTART]).run(|world| {
         run(world, FIVE, Campaign::of(1).rounds(2).crashes(), 1);
     });
 }
@@ -184,7 +203,7 @@ fn persist_one_client() {
 /// The service is linearizable for many clients while servers crash (Raft 8).
 #[test]
 fn persist_concurrent() {
-    lab_4d("restarts, many clients").points(2).run(|world| {
+    lab_4d("restarts, many clients").worth(2, &[READ_AFTER_RESTART, PUTS_RACE]).run(|world| {
         run(world, FIVE, Campaign::of(5).rounds(2).crashes(), 1);
     });
 }
@@ -192,7 +211,8 @@ fn persist_concurrent() {
 /// The service is linearizable with crashes, on an unreliable network (Raft 8).
 #[test]
 fn persist_concurrent_unreliable() {
-    lab_4d("unreliable net, restarts, many clients").points(2).run(|world| {
+    let premises = &[READ_AFTER_RESTART, PUTS_RACE, ANSWERED_DESPITE_LOSS];
+    lab_4d("unreliable net, restarts, many clients").worth(2, premises).run(|world| {
         run(world, FIVE.unreliable(), Campaign::of(5).rounds(2).crashes(), 1);
     });
 }
@@ -200,7 +220,8 @@ fn persist_concurrent_unreliable() {
 /// The service is linearizable with crashes and partitions at the same time (Raft 8).
 #[test]
 fn persist_partition() {
-    lab_4d("restarts, partitions, many clients").points(2).run(|world| {
+    let premises = &[READ_AFTER_RESTART, PUTS_RACE, TWO_LEADERS_ANSWER];
+    lab_4d("restarts, partitions, many clients").worth(2, premises).run(|world| {
         run(world, FIVE, Campaign::of(5).rounds(2).crashes().partitions(), 1);
     });
 }
@@ -208,7 +229,8 @@ fn persist_partition() {
 /// The service is linearizable with crashes, partitions and an unreliable network (Raft 8).
 #[test]
 fn persist_partition_unreliable() {
-    lab_4d("unreliable net, restarts, partitions").points(3).run(|world| {
+    let premises = &[READ_AFTER_RESTART, TWO_LEADERS_ANSWER, ANSWERED_DESPITE_LOSS];
+    lab_4d("unreliable net, restarts, partitions").worth(3, premises).run(|world| {
         run(world, FIVE.unreliable(), Campaign::of(5).crashes().partitions(), 1);
     });
 }
@@ -216,7 +238,8 @@ fn persist_partition_unreliable() {
 /// The service is linearizable with all faults, fifteen clients, seven servers and a hundred keys (Raft 8).
 #[test]
 fn persist_partition_unreliable_linearizable() {
-    lab_4d("the same, 15 clients and 7 servers").points(3).run(|world| {
+    let premises = &[READ_AFTER_RESTART, TWO_LEADERS_ANSWER, ANSWERED_DESPITE_LOSS];
+    lab_4d("the same, 15 clients and 7 servers").worth(3, premises).run(|world| {
         run(
             world,
             Shape::of(7).unreliable(),
@@ -230,77 +253,85 @@ fn persist_partition_unreliable_linearizable() {
 /// it leads (Raft 7).
 #[test]
 fn snapshot_rpc() {
-    lab_4d("InstallSnapshot RPC").points(3).run(|world| {
-        let service = Service::start(world, Shape::of(3).snapshots());
-        let [s0, s1, s2] = [0, 1, 2].map(ServerId);
-        let without = |absent: ServerId| {
-            service.partition(|server| usize::from(server == absent));
-            client_of_majority(&service, &service.all_but(&[absent]))
-        };
-        let expect_old_keys = |client: &KvClient| {
-            client.expect_get("a", Some(("again", Version(2))));
-            client.expect_get("0", Some((&long_value(0), Version(1))));
-            client.expect_get("49", Some((&long_value(49), Version(1))));
-        };
-        service.client().overwrite("a", "once");
+    let lab = lab_4d("InstallSnapshot RPC").worth(3, &[SNAPSHOT_INSTALLED, TWO_LEADERS_ANSWER]);
+    lab.run(|world| {
+        Service::play(world, Shape::of(3).as_in_go().snapshots(), |service| {
+            let [s0, s1, s2] = [0, 1, 2].map(ServerId);
+            let without = |absent: ServerId| {
+                service.partition(|server| usize::from(server == absent));
+                client_of_majority(service, &service.all_but(&[absent]))
+            };
+            let expect_old_keys = |client: &KvClient| {
+                client.expect_get("a", Some(("again", Version(2))));
+                client.expect_get("0", Some(("0", Version(1))));
+                client.expect_get("49", Some(("49", Version(1))));
+            };
+            service.client().overwrite("a", "once");
 
-        // Far more than fits in a server's log.
-        let client = without(s2);
-        client.overwrite("a", "again");
-        for n in 0..50 {
-            client.overwrite(&n.to_string(), &long_value(n));
-        }
-        service.expect_short_logs_at_rest();
+            // Far more than fits in a server's log.
+            let client = without(s2);
+            client.overwrite("a", "again");
+            for n in 0..50 {
+                client.overwrite(&n.to_string(), &n.to_string());
+            }
+            for version in 0..400 {
+                let _ = client.put("busy", "", Version(version));
+            }
+            service.expect_short_logs_at_rest();
+            // A Raft may keep entries in memory although its snapshot includes them.
+            service.start_again(s0);
+            service.start_again(s1);
 
-        // Now S2 is needed for a majority, and only a snapshot can bring it up to date.
-        let client = without(s1);
-        client.overwrite("b", "new");
-        expect_old_keys(&client);
+            // Now S2 is needed for a majority, and only a snapshot can bring it up to date.
+            let client = without(s1);
+            client.overwrite("b", "new");
+            expect_old_keys(&client);
 
-        // S1 lacks `b`, so S2 has to lead (Raft 5.4.1).
-        let client = without(s0);
-        expect_old_keys(&client);
-        client.overwrite("b", "newer");
+            // S1 lacks `b`, so S2 has to lead (Raft 5.4.1).
+            let client = without(s0);
+            expect_old_keys(&client);
+            client.overwrite("b", "newer");
 
-        service.heal();
-        service.settle();
-        let client = service.client();
-        expect_old_keys(&client);
-        client.expect_get("b", Some(("newer", Version(2))));
-        service.expect_short_logs_at_rest();
+            service.heal();
+            service.settle();
+            let client = service.client();
+            expect_old_keys(&client);
+            client.expect_get("b", Some(("newer", Version(2))));
+            service.expect_short_logs_at_rest();
+        });
     });
-}
-
-fn long_value(n: u32) -> String {
-    format!("{n:.<100}")
 }
 
 /// A snapshot contains the keys, not the operations that led to them (Raft 7).
 #[test]
 fn snapshot_size() {
-    lab_4d("snapshot size is reasonable").points(2).run(|world| {
-        let service = Service::start(world, Shape::of(3).snapshots());
-        let client = service.client();
-        for n in 0..400 {
-            client.overwrite("k", &(n % 2).to_string());
-        }
-        service.expect_short_logs_at_rest();
-        service.expect_snapshots_within(500, "one key, with its value and version");
+    let premises = &[PUT_ACKNOWLEDGED, RESTART_FROM_SNAPSHOT];
+    lab_4d("snapshot size is reasonable").worth(2, premises).run(|world| {
+        Service::play(world, Shape::of(3).as_in_go().snapshots(), |service| {
+            let client = service.client();
+            for n in 0..400 {
+                client.overwrite("k", &(n % 2).to_string());
+            }
+            service.expect_short_logs_at_rest();
+            service.expect_snapshots_within(500, "one key, with its value and version");
+        });
     });
 }
 
 /// Taking snapshots does not slow operations down (Raft 7).
 #[test]
 fn snapshot_speed() {
-    lab_4d("ops with snapshots are fast enough").points(2).run(|world| {
-        expect_speed(world, Shape::of(3).snapshots());
+    let premises = &[PUT_ACKNOWLEDGED, RESTART_FROM_SNAPSHOT];
+    lab_4d("ops with snapshots are fast enough").worth(2, premises).run(|world| {
+        Service::play(world, Shape::of(3).as_in_go().snapshots(), expect_speed);
     });
 }
 
 /// A server restarts from a snapshot and the log after it, with all versions (Raft 7).
 #[test]
 fn snapshot_recover() {
-    lab_4d("restarts, snapshots, one client").points(2).run(|world| {
+    let premises = &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT];
+    lab_4d("restarts, snapshots, one client").worth(2, premises).run(|world| {
         run(world, FIVE.snapshots(), Campaign::of(1).rounds(2).crashes(), 1);
     });
 }
@@ -308,7 +339,8 @@ fn snapshot_recover() {
 /// Servers restart from their snapshots while they serve twenty clients (Raft 7, 8).
 #[test]
 fn snapshot_recover_many_clients() {
-    lab_4d("restarts, snapshots, many clients").points(2).run(|world| {
+    let premises = &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT, PUTS_RACE];
+    lab_4d("restarts, snapshots, many clients").worth(2, premises).run(|world| {
         run(world, FIVE.snapshots(), Campaign::of(20).rounds(2).crashes(), 1);
     });
 }
@@ -316,7 +348,8 @@ fn snapshot_recover_many_clients() {
 /// The service is linearizable with snapshots, on an unreliable network (Raft 7, 8).
 #[test]
 fn snapshot_unreliable() {
-    lab_4d("unreliable net, snapshots, many clients").points(2).run(|world| {
+    let premises = &[PUT_ACKNOWLEDGED, RESTART_FROM_SNAPSHOT, ANSWERED_DESPITE_LOSS];
+    lab_4d("unreliable net, snapshots, many clients").worth(2, premises).run(|world| {
         run(world, FIVE.snapshots().unreliable(), Campaign::of(5).rounds(2), 1);
     });
 }
@@ -324,7 +357,8 @@ fn snapshot_unreliable() {
 /// A put takes effect at most once, even if its first attempt is in a snapshot by now (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover() {
-    lab_4d("unreliable net, restarts, snapshots").points(2).run(|world| {
+    let premises = &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT, ANSWERED_DESPITE_LOSS];
+    lab_4d("unreliable net, restarts, snapshots").worth(2, premises).run(|world| {
         run(world, FIVE.snapshots().unreliable(), Campaign::of(5).crashes(), 1);
     });
 }
@@ -332,7 +366,9 @@ fn snapshot_unreliable_recover() {
 /// The service is linearizable with snapshots, crashes, partitions and an unreliable network (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition() {
-    lab_4d("unreliable net, restarts, partitions, snapshots").points(3).run(|world| {
+    let premises =
+        &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT, TWO_LEADERS_ANSWER, ANSWERED_DESPITE_LOSS];
+    lab_4d("unreliable net, restarts, partitions, snapshots").worth(3, premises).run(|world| {
         run(world, FIVE.snapshots().unreliable(), Campaign::of(5).crashes().partitions(), 1);
     });
 }
@@ -341,7 +377,9 @@ fn snapshot_unreliable_recover_concurrent_partition() {
 /// keys (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
-    lab_4d("the same, 15 clients and 7 servers").points(3).run(|world| {
+    let premises =
+        &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT, TWO_LEADERS_ANSWER, ANSWERED_DESPITE_LOSS];
+    lab_4d("the same, 15 clients and 7 servers").worth(3, premises).run(|world| {
         run(
             world,
             Shape::of(7).snapshots().unreliable(),
@@ -355,23 +393,25 @@ fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
 /// versions that do not match.
 #[test]
 fn results_are_those_of_one_server() {
-    lab_4d("absent keys and wrong versions").points(2).run(|world| {
-        let service = Service::start(world, Shape::of(3));
-        // This clerk need not resend, so `Maybe` cannot hide the server's answers.
-        let leader = service.expect_settled_leader();
-        let servers = [&[leader], &service.all_but(&[leader])[..]].concat();
-        let client = service.client_with(&servers).with(Client::unshrinkable);
+    let lab = lab_4d("absent keys and wrong versions").worth(2, &[PUT_ACKNOWLEDGED, PUT_REJECTED]);
+    lab.run(|world| {
+        Service::play(world, Shape::of(3), |service| {
+            // This clerk need not resend, so `Maybe` cannot hide the server's answers.
+            let leader = service.expect_settled_leader();
+            let servers = [&[leader], &service.all_but(&[leader])[..]].concat();
+            let client = service.client_with(&servers).with(Client::unshrinkable);
 
-        // The check of the history decides whether the result of each put is correct.
-        client.expect_get("k", None);
-        let _ = client.put("k", "first", Version::ABSENT);
-        let _ = client.put("k", "too old", Version::ABSENT);
-        let _ = client.put("k", "too new", Version(9));
-        client.expect_get("k", Some(("first", Version(1))));
-        let _ = client.put("absent", "too new", Version(1));
-        client.expect_get("absent", None);
-        let _ = client.put("k", "", Version(1));
-        client.expect_get("k", Some(("", Version(2))));
+            // The check of the history decides whether the result of each put is correct.
+            client.expect_get("k", None);
+            let _ = client.put("k", "first", Version::ABSENT);
+            let _ = client.put("k", "too old", Version::ABSENT);
+            let _ = client.put("k", "too new", Version(9));
+            client.expect_get("k", Some(("first", Version(1))));
+            let _ = client.put("absent", "too new", Version(1));
+            client.expect_get("absent", None);
+            let _ = client.put("k", "", Version(1));
+            client.expect_get("k", Some(("", Version(2))));
+        });
     });
 }
 
@@ -379,44 +419,52 @@ fn results_are_those_of_one_server() {
 /// as rejected, although no message to or from the client was lost (Raft 5.4.2, 8).
 #[test]
 fn the_next_leader_commits_a_put_that_was_given_up() {
-    lab_4d("a put outlives its leader").points(2).run(|world| {
-        let service = Service::start(world, Shape::of(3));
-        let client = service.client();
-        let old = service.expect_settled_leader();
-        client.expect_get("k", None);
+    let premises = &[PUT_OUTLIVES_LEADER, TWO_LEADERS_ANSWER];
+    lab_4d("a put outlives its leader").worth(2, premises).run(|world| {
+        Service::play(world, Shape::of(3), |service| {
+            let client = service.client();
+            let old = service.expect_settled_leader();
+            client.expect_get("k", None);
 
-        // The followers store the put, but the leader never hears that.
-        world.disturb();
-        let followers = service.all_but(&[old]);
-        let lost: Vec<_> = followers.iter().map(|&from| service.lose_replies(from, old)).collect();
-        let put = client.begin(|client| client.put("k", "given up", Version::ABSENT));
-        world.sleep(Duration::from_millis(150));
-        service.disconnect(old);
-        drop(lost);
-        service.expect_one_leader();
+            // The followers store the put, but the leader never hears that.
+            world.disturb();
+            let followers = service.all_but(&[old]);
+            let lost: Vec<_> =
+                followers.iter().map(|&from| service.lose_replies(from, old)).collect();
+            let put = client.begin(|client| client.put("k", "given up", Version::ABSENT));
+            world.sleep(Duration::from_millis(150));
+            if !put.has_ended() {
+                world.witness(PUT_OUTLIVES_LEADER);
+            }
+            service.disconnect(old);
+            drop(lost);
+            service.expect_one_leader();
 
-        service.connect(old);
-        service.settle();
-        let _ = put.wait();
-        client.expect_get("k", Some(("given up", Version(1))));
+            service.connect(old);
+            service.settle();
+            let _ = put.wait();
+            client.expect_get("k", Some(("given up", Version(1))));
+        });
     });
 }
 
 /// A clerk finds the new leader if the one that it knows never answers again (Raft 8).
 #[test]
 fn a_client_finds_the_new_leader() {
-    lab_4d("a client whose leader is gone").points(2).run(|world| {
-        let service = Service::start(world, FIVE);
-        let client = service.client().with(|client| client.with_promise(WITH_ELECTIONS));
-        world.set_deadline_hint("which server the clerk tries after a call without a reply");
-        client.overwrite("k", "with the first leader");
-        service.crash(service.expect_one_leader());
-        client.expect_get("k", Some(("with the first leader", Version(1))));
+    let premises = &[PUT_ACKNOWLEDGED, TWO_LEADERS_ANSWER];
+    lab_4d("a client whose leader is gone").worth(2, premises).run(|world| {
+        Service::play(world, FIVE, |service| {
+            let client = service.client().with(|client| client.with_promise(WITH_ELECTIONS));
+            world.set_deadline_hint("which server the clerk tries after a call without a reply");
+            client.overwrite("k", "with the first leader");
+            service.crash(service.expect_one_leader());
+            client.expect_get("k", Some(("with the first leader", Version(1))));
 
-        // This time, a put is the first to find out.
-        service.crash(service.expect_one_leader());
-        let _ = client.put("k", "with the third", Version(1));
-        client.expect_get("k", Some(("with the third", Version(2))));
+            // This time, a put is the first to find out.
+            service.crash(service.expect_one_leader());
+            let _ = client.put("k", "with the third", Version(1));
+            client.expect_get("k", Some(("with the third", Version(2))));
+        });
     });
 }
 
@@ -424,12 +472,14 @@ fn a_client_finds_the_new_leader() {
 /// messages (Raft 7, 8).
 #[test]
 fn generated_runs() {
-    lab_4d("generated runs").points(5).runs_per_seed(4).virtual_time_only().run(|world| {
-        let service = Service::start(world, generated::shape(world));
-        world.set_patience(WITH_ELECTIONS);
-        let load = Load::generate(&mut world.dice("load"), LONGEST_PAUSE);
-        let stock = service.stock();
-        generated::run(&service, &mut service.racers(load));
-        stock.read_all(&service.client());
+    let premises = &[PUT_ACKNOWLEDGED, RESTART_FROM_SNAPSHOT];
+    lab_4d("generated runs").worth(5, premises).runs_per_seed(4).virtual_time_only().run(|world| {
+        Service::play(world, generated::shape(world), |service| {
+            world.set_patience(WITH_ELECTIONS);
+            let load = Load::generate(&mut world.dice("load"), LONGEST_PAUSE);
+            let stock = service.stock();
+            generated::run(service, &mut service.racers(load));
+            stock.read_all(&service.client());
+        });
     });
 }

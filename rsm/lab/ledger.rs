@@ -8,11 +8,25 @@ use std::time::Duration;
 
 use labrecord::model::{Operation, Run, micros};
 use labrt::sim;
+use labtester::cluster::WeakCluster;
 use labworld::text::at;
-use labworld::{Failure, ServerId};
+use labworld::{Failure, Premise, ServerId};
 use parking_lot::Mutex;
 use rsm::{StateMachine, SubmitError};
 use serde::{Deserialize, Serialize};
+
+use crate::premises::{
+    CALLS_OVERLAP, LOG_IS_REPLAYED, RESTORED_AT_START, RESTORED_FROM_RAFT, SUBMIT_SUCCEEDS,
+    TWO_SERVERS_SUCCEED,
+};
+use crate::servers::Shape;
+
+/// What is submitted: an increment, and a text that only makes it longer.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Op {
+    pub(crate) increment: Increment,
+    pub(crate) ballast: String,
+}
 
 /// Adds 1 to the counter. Its number is its id: operations are numbered as they are submitted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +58,14 @@ pub(crate) struct Ledger {
     order: Vec<Increment>,
     /// The counter of each server.
     counts: Vec<usize>,
+    /// The highest counter that each server has had, in any life.
+    peaks: Vec<usize>,
+    /// The server on which a call first succeeded.
+    first_to_succeed: Option<ServerId>,
+    /// `false` if the two errors of `submit` count as one, like `ErrWrongLeader` in Go.
+    tells_errors_apart: bool,
+    /// Set as soon as the cluster exists, whose servers need the ledger to start.
+    pub(crate) cluster: Option<WeakCluster>,
 }
 
 /// What happened to one operation.
@@ -114,10 +136,10 @@ impl Counter {
 }
 
 impl StateMachine for Counter {
-    type Op = Increment;
+    type Op = Op;
     type Output = Receipt;
 
-    fn apply(&mut self, op: Increment) -> Receipt {
+    fn apply(&mut self, Op { increment: op, .. }: Op) -> Receipt {
         let mut ledger = self.ledger.lock();
         let Some(record) = ledger.records.get(op.0) else {
             Failure::safety("a server executed an operation that nobody submitted")
@@ -130,6 +152,7 @@ impl StateMachine for Counter {
                 .raise()
         };
         if self.count == ledger.order.len() && record.count.is_none() {
+            ledger.expect_committed(op, self.server);
             ledger.order.push(op);
         }
         if ledger.order.get(self.count) != Some(&op) {
@@ -137,13 +160,16 @@ impl StateMachine for Counter {
         }
 
         self.count += 1;
-        ledger.counts[self.server.0] = self.count;
+        if self.count <= ledger.peaks[self.server.0] {
+            ledger.witness(LOG_IS_REPLAYED);
+        }
+        ledger.set_count(self.server, self.count);
         let record = &mut ledger.records[op.0];
         record.count = Some(self.count);
         if record.server == self.server {
             record.executed_here.get_or_insert(sim::elapsed());
         }
-        record.expect_refusal_to_hold(op);
+        ledger.expect_refusal_to_hold(op);
         Receipt { op, count: self.count }
     }
 
@@ -164,16 +190,29 @@ impl StateMachine for Counter {
                 .always()
                 .raise()
         };
+        if self.lacks_snapshot {
+            ledger.witness(RESTORED_AT_START);
+        } else if count > self.count {
+            ledger.witness(RESTORED_FROM_RAFT);
+        }
         self.count = count;
         self.lacks_snapshot = false;
         self.has_restored = true;
-        ledger.counts[self.server.0] = count;
+        ledger.set_count(self.server, count);
     }
 }
 
 impl Ledger {
-    pub(crate) fn new(servers: usize) -> Ledger {
-        Ledger { records: Vec::new(), order: Vec::new(), counts: vec![0; servers] }
+    pub(crate) fn new(shape: Shape) -> Ledger {
+        Ledger {
+            records: Vec::new(),
+            order: Vec::new(),
+            counts: vec![0; shape.servers],
+            peaks: vec![0; shape.servers],
+            first_to_succeed: None,
+            tells_errors_apart: !shape.as_in_go,
+            cluster: None,
+        }
     }
 
     /// Returns a new operation, which is about to be submitted to this server.
@@ -192,13 +231,13 @@ impl Ledger {
     /// Records and checks what `submit` has returned.
     pub(crate) fn returned(&mut self, op: Increment, result: Result<Receipt, SubmitError>) {
         self.records[op.0].returned = Some(Return { result, at: sim::elapsed() });
-        let record = &self.records[op.0];
-        record.expect_refusal_to_hold(op);
+        self.expect_refusal_to_hold(op);
 
         let Ok(receipt) = result else { return };
         if receipt.op == op {
-            return;
+            return self.witness_success(op);
         }
+        let record = &self.records[op.0];
         let other = &self.records[receipt.op.0];
         Failure::safety("submit returned the output of another operation")
             .servers([record.server])
@@ -253,22 +292,49 @@ impl Ledger {
     pub(crate) fn count_of(&self, server: ServerId) -> usize {
         self.counts[server.0]
     }
-}
 
-impl Record {
+    fn set_count(&mut self, server: ServerId, count: usize) {
+        self.counts[server.0] = count;
+        self.peaks[server.0] = count.max(self.peaks[server.0]);
+    }
+
+    fn witness(&self, premise: Premise) {
+        if let Some(cluster) = self.cluster.as_ref().and_then(WeakCluster::upgrade) {
+            cluster.world().witness(premise);
+        }
+    }
+
+    fn witness_success(&mut self, op: Increment) {
+        let server = self.records[op.0].server;
+        self.witness(SUBMIT_SUCCEEDS);
+        if self.records.get(op.0 + 1).is_some_and(|next| next.server == server) {
+            self.witness(CALLS_OVERLAP);
+        }
+        if *self.first_to_succeed.get_or_insert(server) != server {
+            self.witness(TWO_SERVERS_SUCCEED);
+        }
+    }
+
+    /// Checks that an operation, which this server is the first to execute, can have gone through Raft.
+    fn expect_committed(&self, op: Increment, server: ServerId) {
+        if let Some(cluster) = self.cluster.as_ref().and_then(WeakCluster::upgrade) {
+            let executed = || format!("{server} executed operation {}", op.0);
+            cluster.expect_committed_since(self.records[op.0].submitted, executed);
+        }
+    }
+
     /// Checks that the operation was not both refused and executed.
     fn expect_refusal_to_hold(&self, op: Increment) {
-        let Some(Return { result: Err(SubmitError::NotLeader), at: refused }) = self.returned
-        else {
+        let Record { server, returned, count, .. } = self.records[op.0];
+        let Some(Return { result: Err(SubmitError::NotLeader), at: refused }) = returned else {
             return;
         };
-        let Some(count) = self.count else { return };
+        let Some(count) = count.filter(|_| self.tells_errors_apart) else { return };
         Failure::safety("an operation was executed although submit returned NotLeader")
-            .servers([self.server])
+            .servers([server])
             .expected("NotLeader means that the operation is in no log; otherwise the error is Unknown")
             .observed(format!(
-                "{} returned NotLeader for operation {} {}, and it was executed as number {count}",
-                self.server,
+                "{server} returned NotLeader for operation {} {}, and it was executed as number {count}",
                 op.0,
                 at(refused)
             ))

@@ -3,14 +3,17 @@
 //! - `servers.rs` starts a cluster, whose Rafts are checked as in Lab 3.
 //! - `counters.rs` replicates a counter with `rsm`, and `ledger.rs` checks what it executes.
 //! - `service.rs` runs `kvrsm` and its clients; `kvcheck` checks what the clients see.
+//! - `premises.rs` lists what must happen in the tests; `ledger.rs` and `evidence.rs` see most of it.
 //! - `generated.rs` makes up the settings and faults of generated runs.
 
 #![expect(non_snake_case, reason = "`cargo test 4C` finds a part by its module's name")]
 
 mod counters;
+mod evidence;
 mod generated;
 mod kvrsm_4D;
 mod ledger;
+mod premises;
 mod rsm_4C;
 mod scenes;
 mod servers;

@@ -17,10 +17,17 @@ use labworld::{Begun, Failure, ServerId};
 use rand::RngExt as _;
 
 use crate::counters::{AFTER_STEPPING_DOWN, Counters, PATIENCE, Submit};
-use crate::servers::{LIMIT, Shape, lab};
+use crate::premises::{
+    CALL_IS_STRANDED, CALLS_OVERLAP, LOG_IS_REPLAYED, RESTORED_AT_START, RESTORED_FROM_RAFT,
+    SUBMIT_SUCCEEDS, TWO_SERVERS_SUCCEED,
+};
+use crate::servers::{LIMIT, Shape, lab, restart_all};
 use crate::{generated, scenes};
 
 const THREE: Shape = Shape::of(3);
+
+/// Enough increments for a log of more than twice the limit, however small its entries are.
+const MANY: usize = 600;
 
 #[track_caller]
 const fn lab_4c(title: &'static str) -> Test {
@@ -30,45 +37,48 @@ const fn lab_4c(title: &'static str) -> Test {
 /// Every server executes each operation, and a follower accepts none (Raft 5.3, 8).
 #[test]
 fn basic() {
-    lab_4c("one operation at a time").points(2).run(|world| {
-        let counters = Counters::start(world, THREE);
-        for _ in 0..10 {
-            counters.expect_agreement();
-        }
-        let follower = counters.after(counters.expect_one_leader(), 1);
-        let hint = "what submit does if start returns an error";
-        counters.expect_return(&counters.submit(follower), PATIENCE, "on a follower", hint);
+    lab_4c("one operation at a time").worth(2, &[SUBMIT_SUCCEEDS]).run(|world| {
+        Counters::play(world, THREE.as_in_go(), |counters| {
+            for _ in 0..10 {
+                counters.expect_agreement();
+            }
+            let follower = counters.after(counters.expect_one_leader(), 1);
+            let hint = "what submit does if start returns an error";
+            counters.expect_return(&counters.submit(follower), PATIENCE, "on a follower", hint);
+        });
     });
 }
 
 /// Each of many concurrent calls gets the output of its own operation (Raft 8).
 #[test]
 fn concurrent() {
-    lab_4c("50 concurrent operations").points(2).run(|world| {
-        let counters = Counters::start(world, THREE);
-        let begin = |_| {
-            let counters = counters.clone();
-            thread::spawn(move || counters.increment())
-        };
-        let callers: Vec<_> = (0..50).map(begin).collect();
-        for caller in callers {
-            caller.join().expect("a failure ends the run");
-        }
-        counters.expect_agreement();
+    lab_4c("50 concurrent operations").worth(2, &[CALLS_OVERLAP]).run(|world| {
+        Counters::play(world, THREE.as_in_go(), |counters| {
+            let begin = |_| {
+                let counters = counters.clone();
+                thread::spawn(move || counters.increment())
+            };
+            let callers: Vec<_> = (0..50).map(begin).collect();
+            for caller in callers {
+                caller.join().expect("a failure ends the run");
+            }
+            counters.expect_agreement();
+        });
     });
 }
 
 /// A new leader continues from the old one's state, and the old one catches up (Raft 5.4).
 #[test]
 fn leader_failure() {
-    lab_4c("the leader is disconnected").points(2).run(|world| {
-        let counters = Counters::start(world, THREE);
-        counters.expect_agreement();
-        let leader = counters.expect_one_leader();
-        counters.disconnect(leader);
-        counters.expect_agreement();
-        counters.connect(leader);
-        counters.expect_agreement();
+    lab_4c("the leader is disconnected").worth(2, &[TWO_SERVERS_SUCCEED]).run(|world| {
+        Counters::play(world, THREE.as_in_go(), |counters| {
+            counters.expect_agreement();
+            let leader = counters.expect_one_leader();
+            counters.disconnect(leader);
+            counters.expect_agreement();
+            counters.connect(leader);
+            counters.expect_agreement();
+        });
     });
 }
 
@@ -76,25 +86,27 @@ fn leader_failure() {
 /// nothing is applied at most of their indexes (Raft 5.3, 8).
 #[test]
 fn leader_partition() {
-    lab_4c("100 calls on an isolated leader").points(3).run(|world| {
-        let counters = Counters::start(world, THREE);
-        counters.expect_agreement();
-        let old = counters.expect_one_leader();
-        let leading = counters.look(old);
-        counters.disconnect(old);
-        let stranded = counters.submit_many(old, 100);
-        counters.expect_agreement();
-        world.sleep(Duration::from_secs(1));
-        expect_none_executed(&counters, &stranded);
+    let premises = &[CALL_IS_STRANDED, TWO_SERVERS_SUCCEED];
+    lab_4c("100 calls on an isolated leader").worth(3, premises).run(|world| {
+        Counters::play(world, THREE.as_in_go(), |counters| {
+            counters.expect_agreement();
+            let old = counters.expect_one_leader();
+            let leading = counters.look(old);
+            counters.disconnect(old);
+            let stranded = counters.strand(old, 100);
+            counters.expect_agreement();
+            world.sleep(Duration::from_secs(1));
+            expect_none_executed(counters, &stranded);
 
-        counters.connect(old);
-        let deadline = Instant::now() + PATIENCE;
-        while counters.look(old) == leading && Instant::now() < deadline {
-            world.sleep(Duration::from_millis(10));
-        }
-        let when = "after its server has stopped leading";
-        counters.expect_returns(&stranded, Duration::from_secs(1), when, AFTER_STEPPING_DOWN);
-        counters.expect_agreement();
+            counters.connect(old);
+            let deadline = Instant::now() + PATIENCE;
+            while counters.look(old) == leading && Instant::now() < deadline {
+                world.sleep(Duration::from_millis(10));
+            }
+            let when = "after its server has stopped leading";
+            counters.expect_returns(&stranded, Duration::from_secs(1), when, AFTER_STEPPING_DOWN);
+            counters.expect_agreement();
+        });
     });
 }
 
@@ -116,8 +128,8 @@ fn expect_none_executed(counters: &Counters, submits: &[Submit]) {
 /// Without snapshots, a restarted server executes the whole log again (Raft 5.3).
 #[test]
 fn restart_replay() {
-    lab_4c("all servers restart").points(2).run(|world| {
-        increment_and_restart(&Counters::start(world, THREE));
+    lab_4c("all servers restart").worth(2, &[LOG_IS_REPLAYED]).run(|world| {
+        Counters::play(world, THREE.as_in_go(), increment_and_restart);
     });
 }
 
@@ -126,79 +138,101 @@ fn increment_and_restart(counters: &Counters) {
         counters.increment();
     }
     counters.expect_agreement();
-    counters.restart_all();
+    restart_all(counters);
     counters.expect_agreement();
 }
 
-/// Calls that are waiting return when their server is killed.
+/// `kill` stops the Raft of a server on which calls are waiting.
 #[test]
 fn shutdown() {
-    lab_4c("kill while calls are waiting").points(2).run(|world| {
-        kill_while_calls_wait(&Counters::start(world, THREE));
+    lab_4c("kill while calls are waiting").worth(1, &[CALL_IS_STRANDED]).run(|world| {
+        Counters::play(world, THREE.as_in_go(), shut_down_and_restart);
     });
 }
 
-/// Kills the servers by their own `kill` alone, so nothing but the student's code can end the calls.
-fn kill_while_calls_wait(counters: &Counters) {
+/// In the Go lab, a Raft that is killed closes its apply channel, which may be what ends the calls. Here it need not,
+/// so the calls may go on waiting.
+fn shut_down_and_restart(counters: &Counters) {
+    kill_while_calls_wait(counters);
+    counters.expect_rafts_to_stop();
+    restart_all(counters);
+}
+
+/// Kills the servers by their own `kill` alone, so nothing but the student's code can end the calls, which it returns.
+fn kill_while_calls_wait(counters: &Counters) -> Vec<Submit> {
     let leader = counters.expect_settled_leader();
     let mut submits = counters.submit_many(leader, 50);
     counters.sleep(Duration::from_millis(1));
     counters.disconnect(leader);
-    submits.extend(counters.submit_many(leader, 50));
+    submits.extend(counters.strand(leader, 50));
     counters.sleep(Duration::from_millis(20));
     counters.servers().for_each(|server| counters.kill_by_its_api(server));
-
-    submits.push(counters.submit(leader));
-    let hint = "that kill wakes every call of submit that is waiting, and that no later call waits";
-    counters.expect_returns(&submits, PATIENCE, "after its server was killed", hint);
+    submits
 }
 
 /// Operations that were waiting when the servers were killed are executed everywhere or nowhere.
 #[test]
 fn restart_submit() {
-    lab_4c("restart, kill, and restart again").points(2).run(|world| {
-        let counters = Counters::start(world, THREE);
-        increment_and_restart(&counters);
-        kill_while_calls_wait(&counters);
-        counters.restart_all();
-        counters.expect_agreement();
+    let premises = &[CALL_IS_STRANDED, LOG_IS_REPLAYED];
+    lab_4c("restart, kill, and restart again").worth(2, premises).run(|world| {
+        Counters::play(world, THREE.as_in_go(), |counters| {
+            increment_and_restart(counters);
+            shut_down_and_restart(counters);
+            counters.expect_agreement();
+        });
     });
 }
 
 /// Snapshots keep the log short, and a server restarts from its snapshot (Raft 7).
 #[test]
 fn snapshot() {
-    lab_4c("snapshots, and a restart").points(2).run(|world| {
-        let counters = Counters::start(world, THREE.snapshots());
-        // Enough for a log of more than twice the limit, however small its entries are.
-        for _ in 0..600 {
-            counters.increment();
-        }
-        counters.expect_agreement();
-        world.sleep(Duration::from_secs(1));
-        expect_state_at_most(&counters, 2 * LIMIT);
-        counters.restart_all();
-        counters.expect_agreement();
+    lab_4c("snapshots, and a restart").worth(2, &[RESTORED_AT_START]).run(|world| {
+        Counters::play(world, THREE.as_in_go().snapshots(), |counters| {
+            for _ in 0..MANY {
+                counters.increment();
+            }
+            counters.expect_agreement();
+            world.sleep(Duration::from_secs(1));
+            expect_state_at_most(counters, 2 * LIMIT);
+            restart_all(counters);
+            counters.expect_agreement();
+        });
+    });
+}
+
+/// Calls that are waiting return when their server is killed, whether or not Raft closes its apply channel.
+#[test]
+fn kill_ends_waiting_calls() {
+    lab_4c("kill ends the calls that wait").worth(1, &[CALL_IS_STRANDED]).run(|world| {
+        Counters::play(world, THREE, |counters| {
+            let submits = kill_while_calls_wait(counters);
+            let hint = "that kill wakes the calls that wait; Raft may leave its apply channel open";
+            counters.expect_returns(&submits, PATIENCE, "after its server was killed", hint);
+            counters.expect_rafts_to_stop();
+            restart_all(counters);
+        });
     });
 }
 
 /// A log that has grown far beyond its limit becomes short again (Raft 7).
 #[test]
 fn snapshots_resume_after_a_burst() {
-    lab_4c("a burst of operations").points(1).run(|world| {
-        let counters = Counters::start(world, THREE.snapshots());
-        // These are all in the log before the first is committed.
-        let leader = counters.expect_settled_leader();
-        counters.disconnect(leader);
-        counters.submit_many(leader, 600);
-        world.sleep(Duration::from_millis(10));
-        counters.connect(leader);
-        for _ in 0..600 {
-            counters.increment();
-        }
-        counters.expect_agreement();
-        world.sleep(Duration::from_secs(1));
-        expect_state_at_most(&counters, 2 * LIMIT);
+    lab_4c("a burst of operations").worth(1, &[CALL_IS_STRANDED, RESTORED_AT_START]).run(|world| {
+        Counters::play(world, THREE.snapshots(), |counters| {
+            // These are all in the log before the first is committed.
+            let leader = counters.expect_settled_leader();
+            counters.disconnect(leader);
+            counters.strand(leader, MANY);
+            world.sleep(Duration::from_millis(10));
+            counters.connect(leader);
+            for _ in 0..MANY {
+                counters.increment();
+            }
+            counters.expect_agreement();
+            world.sleep(Duration::from_secs(1));
+            expect_state_at_most(counters, 2 * LIMIT);
+            restart_all(counters);
+        });
     });
 }
 
@@ -220,28 +254,35 @@ fn expect_state_at_most(counters: &Counters, limit: usize) {
 /// that still wait on it (Raft 7).
 #[test]
 fn an_old_leader_catches_up_by_a_snapshot() {
-    lab_4c("a snapshot from Raft").points(2).run(|world| {
-        let counters = Counters::start(world, THREE.snapshots());
-        let old = counters.expect_settled_leader();
-        // The others get some of its entries, and commit them. Some callers sleep through that.
-        let deaf = counters.deafen(old);
-        let until = Instant::now() + Duration::from_millis(5);
-        generated::hold_up_tasks(world, move |dice| {
-            let stops = Instant::now() < until && dice.random_bool(0.3);
-            if stops { Duration::from_secs(4) } else { Duration::ZERO }
-        });
-        let mut stranded = counters.submit_many(old, 20);
-        world.sleep(Duration::from_millis(300));
-        counters.disconnect(old);
-        drop(deaf);
-        stranded.extend(counters.submit_many(old, 5));
-        for _ in 0..300 {
+    lab_4c("a snapshot from Raft").worth(2, &[RESTORED_FROM_RAFT]).run(|world| {
+        Counters::play(world, THREE.snapshots(), |counters| {
+            let old = counters.expect_settled_leader();
+            // The others get some of its entries, and commit them. Some callers sleep through that.
+            let deaf = counters.deafen(old);
+            let until = Instant::now() + Duration::from_millis(5);
+            generated::hold_up_tasks(world, move |dice| {
+                let stops = Instant::now() < until && dice.random_bool(0.3);
+                if stops { Duration::from_secs(4) } else { Duration::ZERO }
+            });
+            let mut stranded = counters.submit_many(old, 20);
+            world.sleep(Duration::from_millis(300));
+            counters.disconnect(old);
+            drop(deaf);
+            stranded.extend(counters.submit_many(old, 5));
+            for _ in 0..MANY {
+                counters.increment();
+            }
+            // A Raft may keep entries in memory although its snapshot includes them.
+            for server in counters.all_but(&[old]) {
+                counters.start_again(server);
+            }
             counters.increment();
-        }
-        counters.connect(old);
-        let hint = "what happens to a call whose index is covered by a snapshot from Raft";
-        counters.expect_returns(&stranded, PATIENCE, "after its server has stopped leading", hint);
-        counters.expect_agreement();
+            counters.connect(old);
+            let hint = "what happens to a call whose index is covered by a snapshot from Raft";
+            let when = "after its server has stopped leading";
+            counters.expect_returns(&stranded, PATIENCE, when, hint);
+            counters.expect_agreement();
+        });
     });
 }
 
@@ -249,61 +290,66 @@ fn an_old_leader_catches_up_by_a_snapshot() {
 /// first (Raft 7).
 #[test]
 fn a_server_restores_before_it_applies() {
-    lab_4c("restarts with slow tasks").points(1).virtual_time_only().run(|world| {
-        let counters = Counters::start(world, THREE.snapshots());
-        for _ in 0..300 {
-            counters.increment();
-        }
-        generated::hold_up_new_tasks(world);
-        for _ in 0..20 {
-            counters.start_again(counters.after(counters.expect_one_leader(), 1));
-            counters.expect_agreement();
-        }
+    let lab = lab_4c("restarts with slow tasks").worth(1, &[RESTORED_AT_START]).virtual_time_only();
+    lab.run(|world| {
+        Counters::play(world, THREE.snapshots(), |counters| {
+            for _ in 0..MANY {
+                counters.increment();
+            }
+            generated::hold_up_new_tasks(world);
+            for _ in 0..20 {
+                counters.start_again(counters.after(counters.expect_one_leader(), 1));
+                counters.expect_agreement();
+            }
+        });
     });
 }
 
 /// A call gets its output even if its entry is applied before it begins to wait (Raft 8).
 #[test]
 fn an_entry_may_be_applied_before_submit_waits() {
-    lab_4c("tasks that are held up").points(2).virtual_time_only().run(|world| {
-        let counters = Counters::start(world, THREE);
-        generated::hold_up_tasks(world, |dice| {
-            // Longer than a commit takes.
-            if dice.random_bool(0.3) { Duration::from_millis(3) } else { Duration::ZERO }
+    let lab = lab_4c("tasks that are held up").worth(2, &[SUBMIT_SUCCEEDS]).virtual_time_only();
+    lab.run(|world| {
+        Counters::play(world, THREE, |counters| {
+            generated::hold_up_tasks(world, |dice| {
+                // Longer than a commit takes.
+                if dice.random_bool(0.3) { Duration::from_millis(3) } else { Duration::ZERO }
+            });
+            for _ in 0..50 {
+                counters.increment();
+            }
         });
-        for _ in 0..50 {
-            counters.increment();
-        }
     });
 }
 
 /// A call whose entry a new leader replaces does not get the output of the replacement (Raft 5.3, 8).
 #[test]
 fn a_call_gets_no_other_operations_output() {
-    lab_4c("two leaders use the same indexes").points(3).virtual_time_only().run(|world| {
+    let premises = &[CALL_IS_STRANDED, TWO_SERVERS_SUCCEED];
+    let lab = lab_4c("two leaders use the same indexes").worth(3, premises).virtual_time_only();
+    lab.run(|world| {
         const CALLS: usize = 4;
-        let counters = Counters::start(world, THREE);
-        for _ in 0..4 {
-            let old = counters.expect_one_leader();
-            counters.disconnect(old);
-            let new = counters.expect_one_leader();
+        Counters::play(world, THREE, |counters| {
+            for round in 0..5 {
+                let old = counters.expect_one_leader();
+                counters.disconnect(old);
+                // With check-quorum, the old leader accepts calls only before the new one is elected.
+                let mut submits = if round == 4 { counters.strand(old, CALLS) } else { Vec::new() };
+                let new = counters.expect_one_leader();
 
-            // These are the first calls in the lives of both servers, so any ids that they count
-            // are equal too. The old leader's calls have only just begun when it learns the truth.
-            let mut submits = counters.submit_many(old, CALLS);
-            submits.extend(counters.submit_many(new, CALLS));
-            world.sleep(Duration::from_millis(5));
-            counters.connect(old);
-            submits.push(counters.submit(new));
-            counters.expect_returns(
-                &submits,
-                PATIENCE,
-                "on a connected server",
-                AFTER_STEPPING_DOWN,
-            );
-            counters.restart_all();
-        }
-        counters.expect_agreement();
+                // These are the first calls in the lives of both servers, so any ids that they count
+                // are equal too. The old leader's calls have only just begun when it learns the truth.
+                submits.extend(counters.submit_many(new, CALLS));
+                submits.extend(counters.strand(old, CALLS));
+                world.sleep(Duration::from_millis(4));
+                counters.connect(old);
+                submits.push(counters.submit(new));
+                let when = "on a connected server";
+                counters.expect_returns(&submits, PATIENCE, when, AFTER_STEPPING_DOWN);
+                restart_all(counters);
+            }
+            counters.expect_agreement();
+        });
     });
 }
 
@@ -311,9 +357,11 @@ fn a_call_gets_no_other_operations_output() {
 /// error, whatever happens to servers and messages (Raft 5, 7, 8).
 #[test]
 fn generated_runs() {
-    lab_4c("generated runs").points(2).runs_per_seed(4).virtual_time_only().run(|world| {
-        let counters = Counters::start(world, generated::shape(world));
-        generated::run(&counters, &mut Callers(counters.clone()));
+    let premises = &[SUBMIT_SUCCEEDS];
+    lab_4c("generated runs").worth(2, premises).runs_per_seed(4).virtual_time_only().run(|world| {
+        Counters::play(world, generated::shape(world), |counters| {
+            generated::run(counters, &mut Callers(counters.clone()));
+        });
     });
 }
 
@@ -321,7 +369,9 @@ fn generated_runs() {
 /// are stopped while Raft goes on (Raft 5.4, 7, 8).
 #[test]
 fn generated_scenes() {
-    let lab = lab_4c("generated runs with aimed faults").points(2).runs_per_seed(30);
+    let lab = lab_4c("generated runs with aimed faults")
+        .worth(2, &[SUBMIT_SUCCEEDS, RESTORED_AT_START])
+        .runs_per_seed(30);
     lab.time_limit(Duration::from_mins(10))
         .virtual_time_only()
         .run(|world| scenes::play(world, OtherService::draw()));

@@ -21,8 +21,12 @@ const LONGEST_STOP: Duration = Duration::from_secs(5);
 pub(crate) fn play(world: &World, run: OtherService) {
     // An increment is a fraction of the size of an operation of Lab 4.
     let max_raft_state = run.max_raft_state().map(|limit| limit / 24);
-    let counters = Counters::start(world, Shape { max_raft_state, ..Shape::of(run.servers()) });
+    let shape = Shape { max_raft_state, ..Shape::of(run.servers()) };
+    Counters::play(world, shape, |counters| play_with_stops(counters, run));
+}
 
+fn play_with_stops(counters: &Counters, run: OtherService) {
+    let world = counters.world();
     let share = pick(&mut world.dice("stops"), &[(1, 0.0), (1, 0.03), (2, 0.3)]);
     let is_stopping = Arc::new(AtomicBool::new(share > 0.0));
     let goes_on = Arc::clone(&is_stopping);
@@ -31,7 +35,7 @@ pub(crate) fn play(world: &World, run: OtherService) {
         if stops { LONGEST_STOP.mul_f64(dice.random()) } else { Duration::ZERO }
     });
     run.play(
-        &counters,
+        counters,
         Calls { counters: counters.clone(), open: Vec::new(), last: 0, is_stopping },
     );
 }

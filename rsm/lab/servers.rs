@@ -1,6 +1,7 @@
 //! A cluster of any service on the student's Raft.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use labrpc::{Conditions, Service};
@@ -15,6 +16,9 @@ use raft::Raft;
 pub(crate) const LIMIT: usize = 1000;
 
 pub(crate) const RELIABLE: Conditions = Conditions::reliable();
+
+/// The unreliable network of the Go tests. It loses and delays messages, but repeats none.
+pub(crate) const LOSSY: Conditions = Conditions::unreliable();
 
 /// Creates a test of this part. `solution` names the crates under test.
 #[track_caller]
@@ -34,12 +38,18 @@ pub(crate) struct Shape {
     pub(crate) servers: usize,
     pub(crate) max_raft_state: Option<usize>,
     pub(crate) conditions: &'static Conditions,
+    /// `true` in a test with one of MIT's names, which demands no more than the Go test.
+    pub(crate) as_in_go: bool,
 }
 
 impl Shape {
     /// Returns the shape of `servers` servers without snapshots, on a reliable network.
     pub(crate) const fn of(servers: usize) -> Shape {
-        Shape { servers, max_raft_state: None, conditions: &RELIABLE }
+        Shape { servers, max_raft_state: None, conditions: &RELIABLE, as_in_go: false }
+    }
+
+    pub(crate) const fn as_in_go(self) -> Shape {
+        Shape { as_in_go: true, ..self }
     }
 
     pub(crate) const fn snapshots(self) -> Shape {
@@ -47,7 +57,7 @@ impl Shape {
     }
 
     pub(crate) const fn unreliable(self) -> Shape {
-        Shape { conditions: &labworld::UNRELIABLE, ..self }
+        Shape { conditions: &LOSSY, ..self }
     }
 }
 
@@ -55,9 +65,25 @@ labtester::adapt_raft!(OurRaft, Raft);
 
 /// A server of either part, as the tester sees it.
 pub(crate) struct Server {
-    pub(crate) raft: Raft,
-    pub(crate) service: Box<dyn Fn() -> Service + Send + Sync>,
-    pub(crate) kill: Box<dyn Fn() + Send + Sync>,
+    raft: Raft,
+    service: Box<dyn Fn() -> Service + Send + Sync>,
+    kill: Box<dyn Fn() + Send + Sync>,
+    is_killed: AtomicBool,
+}
+
+impl Server {
+    pub(crate) fn new(
+        raft: Raft,
+        service: impl Fn() -> Service + Send + Sync + 'static,
+        kill: impl Fn() + Send + Sync + 'static,
+    ) -> Server {
+        Server {
+            raft,
+            service: Box::new(service),
+            kill: Box::new(kill),
+            is_killed: AtomicBool::new(false),
+        }
+    }
 }
 
 impl KvServer for Server {
@@ -70,7 +96,10 @@ impl KvServer for Server {
     }
 
     fn kill(&self) {
-        (self.kill)();
+        // A killed server is crashed later, but no page says that `kill` may be called twice.
+        if !self.is_killed.swap(true, Ordering::Relaxed) {
+            (self.kill)();
+        }
     }
 }
 
@@ -80,7 +109,7 @@ pub(crate) fn start(
     shape: Shape,
     boot: impl Fn(Env) -> Server + Send + Sync + 'static,
 ) -> KvCluster {
-    let Shape { servers, max_raft_state, conditions: &conditions } = shape;
+    let Shape { servers, max_raft_state, conditions: &conditions, as_in_go } = shape;
     let system = System::of_raft(|peers, me, persister, apply| {
         Arc::new(OurRaft(Raft::new(peers, me, persister, apply)))
     });
@@ -89,7 +118,17 @@ pub(crate) fn start(
     let cluster = KvCluster::of(&labrunner::start_cluster(world, "", &setup, boot));
     // A leader without a majority cannot take snapshots, so the log is limited only at rest.
     cluster.allow_long_logs();
+    if as_in_go {
+        cluster.use_limits_of_go();
+    }
     let ended = cluster.clone();
     world.at_end(move || ended.finish());
     cluster
+}
+
+/// Crashes all servers, and starts them again after a second.
+pub(crate) fn restart_all(cluster: &KvCluster) {
+    cluster.servers().for_each(|server| cluster.crash(server));
+    cluster.sleep(Duration::from_secs(1));
+    cluster.servers().for_each(|server| cluster.start_again(server));
 }

@@ -9,12 +9,16 @@ use kvapi::{KvClerk as _, Version};
 use kvcheck::{Clients, KvClient, Load, ODD_STRINGS};
 use kvrsm::{Clerk, KvServer};
 use labrt::rand::Rng;
+use labrt::sim;
 use labtester::KvCluster;
 use labtester::kv::Workload;
-use labworld::{Begun, Env, ServerId, World};
+use labworld::{Begun, Client, Env, ServerId, World};
+use parking_lot::Mutex;
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 
+use crate::evidence::{self, is_acknowledged};
+use crate::premises::RESTART_FROM_SNAPSHOT;
 use crate::servers::{self, LIMIT, Server, Shape};
 
 /// The longest pause of a client in a campaign. Half of its pauses are zero, so operations come in bursts.
@@ -25,6 +29,8 @@ pub(crate) const LONGEST_PAUSE: Duration = Duration::from_millis(200);
 pub(crate) struct Service {
     cluster: KvCluster,
     clients: Clients,
+    /// When each server was last started.
+    starts: Arc<Mutex<Vec<Duration>>>,
 }
 
 impl Deref for Service {
@@ -36,19 +42,77 @@ impl Deref for Service {
 }
 
 impl Service {
-    pub(crate) fn start(world: &World, shape: Shape) -> Service {
+    /// Plays a story on a new cluster, and then checks the rules of every test. If there are snapshots, all servers
+    /// restart from them first, since nothing else may have read one.
+    pub(crate) fn play(world: &World, shape: Shape, story: impl FnOnce(&Service)) {
+        let service = Service::start(world, shape);
+        story(&service);
+        let history = service.clients.history();
+        let starts = service.starts.lock().clone();
+        evidence::witness(&service, history.operations(), &starts);
+
+        if shape.max_raft_state.is_some() {
+            servers::restart_all(&service);
+        }
+        // The oldest key is the most likely to be only in a snapshot.
+        let first_put = history.operations().iter().find(|operation| is_acknowledged(operation));
+        service.expect_any_majority_to_serve(first_put.map_or("", |put| &put.op.key));
+    }
+
+    fn start(world: &World, shape: Shape) -> Service {
+        let starts = Arc::new(Mutex::new(vec![Duration::ZERO; shape.servers]));
+        let (shared_starts, shared_world) = (Arc::clone(&starts), world.clone());
         let boot = move |Env { me, peers, persister, .. }| {
+            shared_starts.lock()[me.0] = sim::elapsed();
+            if persister.snapshot_size() > 0 {
+                shared_world.witness(RESTART_FROM_SNAPSHOT);
+            }
             let server = Arc::new(KvServer::new(peers, me.0, persister, shape.max_raft_state));
             let killed = Arc::clone(&server);
-            Server {
-                raft: server.raft().clone(),
-                service: Box::new(move || server.service()),
-                kill: Box::new(move || killed.kill()),
-            }
+            Server::new(server.raft().clone(), move || server.service(), move || killed.kill())
         };
+
         // The history comes first, so that a wrong answer is reported before a size is.
         let clients = Clients::new(world);
-        Service { cluster: servers::start(world, shape, boot), clients }
+        let cluster = servers::start(world, shape, boot);
+        let checked = cluster.clone();
+        clients.on_acknowledged(move |put| {
+            let success = || format!("{} of {} returned Ok", put.op, put.client);
+            checked.expect_committed_since(put.called.time, success);
+        });
+        if shape.as_in_go {
+            clients.accept_any_maybe();
+        }
+        Service { cluster, clients, starts }
+    }
+
+    /// Lets each majority serve two clients, whose puts name the same version, and read a key of the story. The check of
+    /// the history judges the results.
+    fn expect_any_majority_to_serve(&self, old_key: &str) {
+        const KEY: &str = "the last key";
+        // Which errors the clerk tells apart is not a rule of every test.
+        self.clients.accept_any_maybe();
+        let [winner, loser] = [(); 2].map(|()| self.client().with(Client::unshrinkable));
+        self.expect_no_indispensable_server(|present, value| {
+            winner.client().reach(self.group(), present);
+            loser.client().reach(self.group(), present);
+            let version = winner.get(KEY).unwrap_or_default().version;
+            let _ = winner.put(KEY, value, version);
+            let _ = loser.put(KEY, "too late", version);
+            loser.get(KEY);
+            winner.get(old_key);
+        });
+    }
+
+    /// Writes keys that no client touches afterwards, twice as large as the limit of the log. So however few operations
+    /// a story manages, its servers have snapshots, and need them.
+    pub(crate) fn fill_logs(&self) {
+        let client = self.client();
+        for key in ["cold", "ballast"] {
+            let _ = client.put(key, &".".repeat(LIMIT), Version::ABSENT);
+            // Later snapshots need not be large.
+            let _ = client.put(key, key, Version(1));
+        }
     }
 
     /// Creates a client. Its clerk gets the servers in random order, since it must not rely on one.
