@@ -7,16 +7,9 @@ use labrpc::{Conditions, Decision, DelayRange, MessageKind, Outgoing};
 use labrt::rand::Rng;
 use labrt::{sim, time};
 use labworld::choices::Verb;
-use labworld::{Client, World};
+use labworld::{Begun, Client, World};
 use parking_lot::Mutex;
 use rand::RngExt as _;
-
-/// The network of the tests that are called unreliable.
-///
-/// The second copy of a request comes well after the first. If it overtook it, a put that was sent
-/// once could take effect and return `WrongVersion`, and a lock may rely on that error.
-pub(crate) const UNRELIABLE: Conditions =
-    Conditions { duplicate_delay: DelayRange::millis(50, 5000), ..labworld::UNRELIABLE };
 
 /// Interrupts the student's tasks whenever they have released a lock and are about to take another,
 /// for about as long as a message takes. What they read under the first lock may be stale by then.
@@ -50,6 +43,8 @@ pub(crate) fn inject_for_a_while(world: &World, clients: &[Client]) {
 /// Returns conditions in which each kind of fault is absent, or frequent enough to matter.
 fn generate_conditions(dice: &mut Rng) -> Conditions {
     let mut rate = || if dice.random_bool(0.5) { dice.random_range(0.05..0.5) } else { 0.0 };
+    // The second copy of a request comes well after the first. If it overtook it, a put that was sent
+    // once could take effect and return `WrongVersion`, and a lock may rely on that error.
     let soon = DelayRange::millis(50, 500);
     Conditions {
         request_loss: rate(),
@@ -60,7 +55,7 @@ fn generate_conditions(dice: &mut Rng) -> Conditions {
         late_request_delay: DelayRange::millis(5, 2000),
         late_reply: rate() / 2.0,
         late_reply_delay: soon,
-        ..UNRELIABLE
+        ..Conditions::unreliable()
     }
 }
 
@@ -79,7 +74,8 @@ struct Plan {
     spared: u32,
     /// How many are lost after those.
     left: u32,
-    has_begun: bool,
+    /// How many have been lost.
+    lost: u32,
 }
 
 impl Losses {
@@ -119,9 +115,22 @@ impl Losses {
         *self.plan.lock() = if happens { plan } else { Plan::default() };
     }
 
-    /// Returns `true` once a message has been lost.
-    pub(crate) fn have_begun(&self) -> bool {
-        self.plan.lock().has_begun
+    /// Returns how many messages have been lost since the losses began.
+    pub(crate) fn count(&self) -> u32 {
+        self.plan.lock().lost
+    }
+
+    /// Waits for an operation. Its time limit begins anew at each loss, when the server could not be reached.
+    pub(crate) fn wait_for(&self, operation: Begun<()>) {
+        let mut lost = 0;
+        while !operation.has_ended() {
+            self.world.sleep(Duration::from_millis(10));
+            if self.count() > lost {
+                lost = self.count();
+                self.world.settle();
+            }
+        }
+        operation.wait();
     }
 
     pub(crate) fn end(&self) {
@@ -139,7 +148,7 @@ impl Plan {
             return Decision::Default;
         }
         self.left -= 1;
-        self.has_begun = true;
+        self.lost += 1;
         Decision::Lost
     }
 }

@@ -16,6 +16,7 @@ use labworld::text::{at, span};
 use labworld::{Client, Failure, World, task};
 use parking_lot::Mutex;
 
+use crate::premises::CONTENDED;
 use crate::service::{PATIENCE, Service};
 
 /// With more operations than this in a second, clients do not pause, and no messages are lost.
@@ -30,6 +31,8 @@ pub(crate) struct Locks {
     world: World,
     service: Service,
     by_name: Arc<Mutex<BTreeMap<String, State>>>,
+    /// Since when every client can reach the server; `None` while one may not.
+    calm_since: Arc<Mutex<Option<Duration>>>,
 }
 
 /// What the tester knows about one lock.
@@ -54,8 +57,12 @@ struct Call {
 impl Locks {
     /// Starts the server, and a task that looks for clients that wait for a free lock.
     pub(crate) fn start(world: &World) -> Locks {
-        let locks =
-            Locks { world: world.clone(), service: Service::start(world), by_name: Arc::default() };
+        let locks = Locks {
+            world: world.clone(),
+            service: Service::start(world),
+            by_name: Arc::default(),
+            calm_since: Arc::new(Mutex::new(Some(Duration::ZERO))),
+        };
         let by_name = Arc::clone(&locks.by_name);
         world.record(move |run| {
             by_name.lock().iter().for_each(|(name, state)| state.draw(name, run));
@@ -70,10 +77,41 @@ impl Locks {
         self.service.client().with(Client::unshrinkable)
     }
 
-    /// Creates a handle of this client on a lock.
+    /// Creates a handle of this client on a lock. That may use the server, so it blocks while the client is cut off.
     pub(crate) fn handle(&self, client: &KvClient, name: &str) -> Handle {
         let lock = client.client().run(|| Lock::new(Arc::new(client.clone()), name));
         Handle { locks: self.clone(), client: client.client().clone(), name: name.to_owned(), lock }
+    }
+
+    /// Returns the names of the locks that have been used.
+    pub(crate) fn names(&self) -> Vec<String> {
+        self.by_name.lock().keys().cloned().collect()
+    }
+
+    /// Returns `true` if this client holds the lock.
+    pub(crate) fn is_held_by(&self, name: &str, client: &KvClient) -> bool {
+        let is_its = |holder: &Call| holder.client == client.client().name();
+        self.with_state(name, |state| state.holder.as_ref().is_some_and(is_its))
+    }
+
+    /// Returns `true` if the last `acquire` of a lock got an answer from the server after this time.
+    pub(crate) fn has_asked_while_acquiring(&self, name: &str, after: Duration) -> bool {
+        let last = self.with_state(name, |state| state.acquires.last().cloned());
+        let Some(Call { client, ended: Some(ended), .. }) = last else { return false };
+        let history = self.service.clients.history();
+        let own = history.operations().iter().filter(|operation| *operation.client == client);
+        let mut answers = own.filter_map(|operation| operation.returned.as_ref());
+        answers.any(|answer| (after..=ended).contains(&answer.at.time))
+    }
+
+    /// Suspends all time limits while `faults` keeps clients from the server.
+    pub(crate) fn during<T>(&self, faults: impl FnOnce() -> T) -> T {
+        *self.calm_since.lock() = None;
+        self.world.disturb();
+        let result = faults();
+        self.world.settle();
+        *self.calm_since.lock() = Some(sim::elapsed());
+        result
     }
 
     fn with_state<T>(&self, name: &str, action: impl FnOnce(&mut State) -> T) -> T {
@@ -92,6 +130,9 @@ impl Locks {
     }
 
     fn expect_progress(&self, limit: Duration) {
+        if self.calm_since.lock().is_none_or(|since| sim::elapsed() <= since + limit) {
+            return;
+        }
         let by_name = self.by_name.lock();
         let Some((name, state)) = by_name.iter().find(|(_, state)| state.is_stuck(limit)) else {
             return;
@@ -120,6 +161,9 @@ impl Handle {
         client.run(|| lock.acquire());
         let failure = locks.with_state(name, |state| {
             state.acquires[number].ended = Some(sim::elapsed());
+            if state.waiters().next().is_some() {
+                locks.world.witness(CONTENDED);
+            }
             let second = state.acquires[number].clone();
             let first = state.holder.replace(second.clone())?;
             Some(state.two_holders(name, &first, &second, &locks.service.clients.history()))

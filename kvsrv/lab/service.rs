@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use kvcheck::{Clients, KvClient};
-use kvsrv::{Clerk, KvServer};
+use kvcheck::{Clients, History, KvClient, Operation, Output, describe};
+use kvsrv::{Clerk, KvServer, PutError};
 use labrun::Test;
-use labworld::{Client, Env, Group, Running, World};
+use labworld::{Client, Env, Failure, Group, Running, World};
+
+use crate::premises;
 
 /// The limit for an operation, and for a lock that is free while a client waits for it. It is
 /// enough for a clerk that pauses for a second after each lost message.
@@ -40,12 +42,40 @@ impl Service {
         world.set_deadline_hint(
             "that the clerk resends after a call without a reply, and that every handler returns",
         );
-        Service { server: world.start_group("", 1, boot), clients: Clients::of_one_server(world) }
+        let server = world.start_group("", 1, boot);
+        let clients = Clients::of_one_server(world);
+
+        let (at_end, ended) = (clients.clone(), world.clone());
+        world.at_end(move || {
+            let history = at_end.history();
+            expect_answers_from_the_server(&history);
+            premises::witness_history(&ended, &history);
+        });
+        Service { server, clients }
     }
 
     /// Creates a client with a clerk of its own.
     pub(crate) fn client(&self) -> KvClient {
         self.clients.client(new_clerk)
+    }
+}
+
+/// Checks that no clerk has answered by itself. It may reject a version that it has seen replaced.
+fn expect_answers_from_the_server(history: &History) {
+    let is_made_up = |operation: &&Operation| {
+        operation.output().is_some_and(|answer| {
+            answer.traffic.replies == 0 && answer.output != Output::Put(Err(PutError::WrongVersion))
+        })
+    };
+    if let Some(operation) = history.operations().iter().find(is_made_up) {
+        Failure::safety("a clerk answered without asking the server")
+            .expected(
+                "a clerk returns the server's answer, since other clerks may have changed the key",
+            )
+            .observed(describe(operation))
+            .hint("that the keys are in the server, and that every get and put sends a request")
+            .always()
+            .raise();
     }
 }
 

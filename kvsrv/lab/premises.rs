@@ -1,0 +1,71 @@
+//! What must happen in a test before it counts as passed.
+
+use std::collections::BTreeSet;
+
+use kvcheck::{History, Output};
+use kvsrv::PutError::{Maybe, WrongVersion};
+use labworld::{Premise, World};
+
+/// The only key that the tests of locks use themselves.
+pub(crate) const GUARDED: &str = "guarded";
+
+pub(crate) const SHARED: Premise = Premise::new(
+    "a clerk reads a value that another clerk has written",
+    "that the server stores the value of each put, and that a get returns it",
+);
+
+pub(crate) const ACCEPTED: Premise = Premise::new(
+    "a put returns Ok",
+    "that a put at the key's version takes effect, and that the clerk passes on that answer",
+);
+
+pub(crate) const REJECTED: Premise = Premise::new(
+    "a put returns WrongVersion",
+    "that the server compares the versions, and that the clerk passes on the answer to its first attempt",
+);
+
+pub(crate) const IN_DOUBT: Premise = Premise::new(
+    "a put returns Maybe after its reply was lost",
+    "that the server treats a resent put like any other, and what the clerk makes of its answer",
+);
+
+/// In part 2B, this is a put of a lock.
+pub(crate) const RESENT: Premise = Premise::new(
+    "a put is answered after a message was lost",
+    "that puts are sent to the server, and sent again after a call without a reply",
+);
+
+pub(crate) const HANDED_OVER: Premise = Premise::new(
+    "a waiting client learns from the server that a lock was released",
+    "that the state of a lock is in the server, and that acquire reads it until the lock is free",
+);
+
+pub(crate) const CONTENDED: Premise = Premise::new(
+    "a client acquires a lock that another is waiting for",
+    "that acquire asks the server, and blocks while another handle holds the lock",
+);
+
+pub(crate) const CUT_OFF: Premise = Premise::new(
+    "a client is cut off while it acquires or releases a lock",
+    "that acquire and release use the server",
+);
+
+/// Witnesses what the operations of a run show.
+pub(crate) fn witness_history(world: &World, history: &History) {
+    let puts = history.operations().iter().filter(|operation| operation.op.put.is_some());
+    let writers: BTreeSet<&str> = puts.map(|put| &*put.client).collect();
+
+    for operation in history.operations().iter().filter(|operation| operation.op.key != GUARDED) {
+        let Some(answer) = operation.output() else { continue };
+        match answer.output {
+            Output::Get(Some(_)) if !writers.contains(&*operation.client) => world.witness(SHARED),
+            Output::Put(Ok(())) => world.witness(ACCEPTED),
+            Output::Put(Err(WrongVersion)) => world.witness(REJECTED),
+            Output::Put(Err(Maybe)) => world.witness(IN_DOUBT),
+            _ => {}
+        }
+        if operation.op.put.is_some() && answer.traffic.replies < answer.traffic.requests {
+            world.witness(RESENT);
+        }
+    }
+}
