@@ -36,7 +36,7 @@ fn expect_report<S: Fn(&KvCluster) + Send + Sync + 'static>(
 #[test]
 fn a_panic_of_the_students_is_not_the_testers() {
     expect_report(LAB, "a clerk panicked", &["kvraft/src/clerk.rs:"], |kv| {
-        drop(kv.client_with(&[]));
+        kv.client_with(&[]).get("x");
     });
 }
 

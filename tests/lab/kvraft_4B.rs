@@ -2,14 +2,20 @@
 
 use std::time::Duration;
 
+use labrpc::Conditions;
 use labrunner::Lab;
 use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::KvCluster;
 use labtester::kv::Campaign;
+use labtester::kv::premises::{
+    SNAPSHOT_RENEWED, SNAPSHOT_RESTORED, TWO_LEADERS_SERVE, WRITE_IS_READ, WRITE_IS_RETRIED,
+    WRITE_SURVIVES_RESTART,
+};
+use labtester::premises::{MESSAGE_LOST, Premise, SNAPSHOT_INSTALLED};
 use raftapi::ServerId;
 
-use crate::kvraft_4A::{TIME_LIMIT, run};
+use crate::kvraft_4A::TIME_LIMIT;
 
 /// The limit on the saved Raft state, in bytes, as in the Go tests.
 const LIMIT: usize = 1000;
@@ -20,53 +26,88 @@ const fn lab_4b(title: &'static str) -> Lab {
     lab("4B", title).kv(Some(LIMIT)).time_limit(TIME_LIMIT)
 }
 
+/// Like [`lab_4b`], on the unreliable network of the Go tests, which loses and delays messages but repeats none.
+#[track_caller]
+const fn unreliable_4b(title: &'static str) -> Lab {
+    lab_4b(title).conditions(Conditions::unreliable())
+}
+
+/// The premises of the tests without faults, and of the campaigns with crashes.
+const SNAPSHOTS: &[Premise] = &[SNAPSHOT_RENEWED, SNAPSHOT_RESTORED];
+const RESTARTS: &[Premise] = &[SNAPSHOT_RESTORED, WRITE_SURVIVES_RESTART, WRITE_IS_RETRIED];
+
+/// Ends a story with the rules of this part.
+fn end(kv: &KvCluster) {
+    kv.expect_snapshots_to_replace_the_log();
+    kv.expect_any_majority_to_serve();
+}
+
+/// Runs a campaign with the limits of the Go tests. A retry comes when its first attempt is in snapshots only.
+fn run(kv: &KvCluster, campaign: Campaign) {
+    kv.use_limits_of_go();
+    kv.hold_a_retry_during(|| {
+        campaign.run(kv);
+        kv.expect_snapshots_to_replace_the_log();
+    });
+    kv.expect_any_majority_to_serve();
+}
+
 /// A server that was unreachable is brought up to date by a snapshot. When it becomes leader, it knows everything in
 /// the snapshot, including which operations it must not execute again (Raft 7, 8).
 #[test]
 fn snapshot_rpc() {
-    lab_4b("InstallSnapshot RPC").points(4).run_kv(|kv| {
+    let lab = lab_4b("InstallSnapshot RPC");
+    lab.worth(4, &[SNAPSHOT_INSTALLED, SNAPSHOT_RESTORED, WRITE_IS_RETRIED]).run_kv(|kv| {
         kv.use_limits_of_go();
-        let [s0, s1, s2] = [0, 1, 2].map(ServerId);
-        let mut early = kv.client();
-        early.put("a", "A");
-        early.expect("a", "A");
-
-        // Far more than fits in a server's log.
-        kv.partition(|server| usize::from(server == s2));
-        let mut client = kv.client_of(&[s0, s1]).with_promise(WITH_AN_ELECTION);
-        let value = |i: u32| format!("{i} {:.<100}", "");
-        for i in 0..50 {
-            client.put(&i.to_string(), &value(i));
-        }
-        kv.sleep(Duration::from_secs(1));
-        client.put("b", "B");
-
-        // Now S2 is needed for a majority, and only a snapshot can bring it up to date.
-        kv.partition(|server| usize::from(server == s1));
-        let mut client = kv.client_of(&[s0, s2]).with_promise(WITH_AN_ELECTION);
-        client.put("c", "C");
-        client.put("d", "D");
-        for (key, value) in [("a", "A"), ("b", "B"), ("1", &value(1)), ("49", &value(49))] {
-            client.expect(key, value);
-        }
-        kv.expect_short_logs_at_rest();
-        kv.note_premise(kv.persister(s2).snapshot_size() > 0, "a server needs a snapshot");
-
-        // S1 lacks `c` and `d`, so S2 has to lead (Raft 5.4.1).
-        kv.partition(|server| usize::from(server == s0));
-        let mut client = kv.client_of(&[s1, s2]).with_promise(WITH_AN_ELECTION);
-        let all = [("a", "A"), ("b", "B"), ("c", "C"), ("d", "D"), ("1", &value(1))];
-        for (key, value) in all {
-            client.expect(key, value);
-        }
-
-        kv.heal();
-        kv.settle();
-        early.put("e", "E");
-        for (key, value) in [("c", "C"), ("e", "E"), ("1", &value(1)), ("49", &value(49))] {
-            early.expect(key, value);
-        }
+        kv.hold_a_retry_during(|| lead_from_a_snapshot(kv));
+        end(kv);
     });
+}
+
+/// Makes S2 catch up from a snapshot, and then lead.
+fn lead_from_a_snapshot(kv: &KvCluster) {
+    let [s0, s1, s2] = [0, 1, 2].map(ServerId);
+    let mut early = kv.client();
+    early.put("a", "A");
+    early.expect("a", "A");
+
+    // Far more than fits in a server's log.
+    kv.partition(|server| usize::from(server == s2));
+    let mut client = kv.client_of(&[s0, s1]).with_promise(WITH_AN_ELECTION);
+    let value = |i: u32| format!("{i} {:.<100}", "");
+    for i in 0..50 {
+        client.put(&i.to_string(), &value(i));
+    }
+    kv.sleep(Duration::from_secs(1));
+    client.put("b", "B");
+
+    // Now S2 is needed for a majority. Only a snapshot can bring it up to date: a Raft may keep entries before its
+    // snapshot in memory, but not across a restart.
+    kv.crash(s0);
+    kv.start_again(s0);
+    kv.partition(|server| usize::from(server == s1));
+    let mut client = kv.client_of(&[s0, s2]).with_promise(WITH_AN_ELECTION);
+    client.put("c", "C");
+    client.put("d", "D");
+    for (key, value) in [("a", "A"), ("b", "B"), ("1", &value(1)), ("49", &value(49))] {
+        client.expect(key, value);
+    }
+    kv.expect_short_logs_at_rest();
+
+    // S1 lacks `c` and `d`, so S2 has to lead (Raft 5.4.1).
+    kv.partition(|server| usize::from(server == s0));
+    let mut client = kv.client_of(&[s1, s2]).with_promise(WITH_AN_ELECTION);
+    let all = [("a", "A"), ("b", "B"), ("c", "C"), ("d", "D"), ("1", &value(1))];
+    for (key, value) in all {
+        client.expect(key, value);
+    }
+
+    kv.heal();
+    kv.settle();
+    early.put("e", "E");
+    for (key, value) in [("c", "C"), ("e", "E"), ("1", &value(1)), ("49", &value(49))] {
+        early.expect(key, value);
+    }
 }
 
 /// Time limit for an operation on a majority that may have lost its leader: an election, and not much more.
@@ -75,11 +116,12 @@ const WITH_AN_ELECTION: Duration = Duration::from_secs(5);
 /// A snapshot contains the keys and values, not the operations that led to them (Raft 7).
 #[test]
 fn snapshot_size() {
-    lab_4b("snapshot size is reasonable").points(3).run_kv(|kv| {
+    lab_4b("snapshot size is reasonable").worth(3, SNAPSHOTS).run_kv(|kv| {
         kv.use_limits_of_go();
         overwrite_one_key(kv, 200);
         kv.expect_short_logs_at_rest();
         kv.expect_snapshots_within(500, "a key, its value, and two clients' last operations");
+        end(kv);
     });
 }
 
@@ -88,7 +130,7 @@ fn snapshot_size() {
 #[test]
 fn snapshots_are_taken_near_the_limit() {
     const ROUNDS: u64 = 100;
-    lab_4b("when snapshots are taken").points(1).run_kv(|kv| {
+    lab_4b("when snapshots are taken").worth(1, SNAPSHOTS).run_kv(|kv| {
         overwrite_one_key(kv, ROUNDS);
         let leader = kv.expect_one_leader();
         kv.expect_snapshot_on(leader, "the log of 400 operations does not fit in 1000 bytes");
@@ -104,7 +146,7 @@ fn snapshots_are_taken_near_the_limit() {
         kv.allow_long_logs();
         kv.client().put("x", &".".repeat(10 * LIMIT));
         overwrite_one_key(kv, ROUNDS);
-        kv.expect_short_logs_at_rest();
+        end(kv);
     });
 }
 
@@ -123,16 +165,17 @@ fn overwrite_one_key(kv: &KvCluster, rounds: u64) {
 /// Taking snapshots does not slow operations down (Raft 7).
 #[test]
 fn speed() {
-    lab_4b("ops complete fast enough").points(3).run_kv(|kv| {
+    lab_4b("ops complete fast enough").worth(3, SNAPSHOTS).run_kv(|kv| {
         kv.use_limits_of_go();
         kv.expect_speed(1000);
+        end(kv);
     });
 }
 
 /// A server restarts from a snapshot and the log after it (Raft 7).
 #[test]
 fn snapshot_recover() {
-    lab_4b("restarts, snapshots, one client").points(4).servers(5).run_kv(|kv| {
+    lab_4b("restarts, snapshots, one client").worth(4, RESTARTS).servers(5).run_kv(|kv| {
         run(kv, Campaign::of(1).rounds(2).own_keys().crashes());
     });
 }
@@ -140,45 +183,47 @@ fn snapshot_recover() {
 /// Servers restart from their snapshots while they serve twenty clients (Raft 7, 8).
 #[test]
 fn snapshot_recover_many_clients() {
-    lab_4b("restarts, snapshots, many clients").points(4).servers(5).run_kv(|kv| {
+    lab_4b("restarts, snapshots, many clients").worth(4, RESTARTS).servers(5).run_kv(|kv| {
         run(kv, Campaign::of(20).rounds(2).crashes());
     });
 }
 
-/// The service is linearizable with snapshots, on a network that loses, delays and repeats messages (Raft 7, 8).
+/// The service is linearizable with snapshots, on a network that loses and delays messages (Raft 7, 8).
 #[test]
 fn snapshot_unreliable() {
-    let lab = lab_4b("unreliable net, snapshots, many clients").points(4).servers(5);
-    lab.unreliable().run_kv(|kv| run(kv, Campaign::of(5).rounds(1)));
+    let lab = unreliable_4b("unreliable net, snapshots, many clients").servers(5);
+    lab.worth(4, &[MESSAGE_LOST, SNAPSHOT_RESTORED, WRITE_IS_RETRIED])
+        .run_kv(|kv| run(kv, Campaign::of(5).rounds(1)));
 }
 
 /// An operation is executed once, even if its retry reaches a server that has the first attempt in its snapshot
 /// (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover() {
-    let lab = lab_4b("unreliable net, restarts, snapshots, many clients").points(4).servers(5);
-    lab.unreliable().run_kv(|kv| run(kv, Campaign::of(5).crashes()));
+    let lab = unreliable_4b("unreliable net, restarts, snapshots, many clients").servers(5);
+    lab.worth(4, RESTARTS).run_kv(|kv| run(kv, Campaign::of(5).crashes()));
 }
 
 /// The service is linearizable with snapshots, crashes, partitions and an unreliable network (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition() {
-    let lab = lab_4b("unreliable net, restarts, partitions, snapshots").points(5).servers(5);
-    lab.unreliable().run_kv(|kv| run(kv, Campaign::of(5).crashes().partitions()));
+    let lab = unreliable_4b("unreliable net, restarts, partitions, snapshots").servers(5);
+    lab.worth(5, RESTARTS).run_kv(|kv| run(kv, Campaign::of(5).crashes().partitions()));
 }
 
 /// The service is linearizable with snapshots, fifteen clients, seven servers, crashes, partitions and an unreliable
 /// network (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
-    let lab = lab_4b("the same, 15 clients and 7 servers").points(6).servers(7);
-    lab.unreliable().run_kv(|kv| run(kv, Campaign::of(15).rounds(2).crashes().partitions()));
+    let lab = unreliable_4b("the same, 15 clients and 7 servers").worth(6, RESTARTS).servers(7);
+    lab.run_kv(|kv| run(kv, Campaign::of(15).rounds(2).crashes().partitions()));
 }
 
 /// A server that got its state from a snapshot answers like any other, even if it has led before (Raft 7, 8).
 #[test]
 fn generated_runs() {
-    let lab = lab("4B", "generated runs").points(5);
+    let lab =
+        lab("4B", "generated runs").worth(5, &[SNAPSHOT_RENEWED, TWO_LEADERS_SERVE, WRITE_IS_READ]);
     generated::setup(lab, Part::CompactService, 35)
         .run_kv(|kv| generated::kv(kv, Part::CompactService));
 }

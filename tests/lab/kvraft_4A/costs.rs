@@ -1,16 +1,19 @@
 use std::time::Duration;
 
 use labtester::kv::Campaign;
+use labtester::kv::premises::{OPERATIONS_OVERLAP, TWO_LEADERS_SERVE, WRITE_IS_READ};
 
-use super::{lab_4a, wait_in_a_minority};
+use super::{Waiting, heal, lab_4a, wait_in_a_minority};
 
 /// An operation takes two round trips and few requests, and leaves nothing behind; with several clients, none waits for
 /// a timeout (Raft 8).
 #[test]
 fn operations_are_quick_and_cheap() {
-    lab_4a("time and requests of an operation").points(1).run_kv(|kv| {
+    let lab = lab_4a("time and requests of an operation");
+    lab.worth(1, &[WRITE_IS_READ, OPERATIONS_OVERLAP]).run_kv(|kv| {
         kv.expect_speed(200);
         Campaign::of(4).rounds(1).run(kv);
+        kv.expect_any_majority_to_serve();
     });
 }
 
@@ -18,7 +21,20 @@ fn operations_are_quick_and_cheap() {
 /// within a heartbeat interval, and sends the client away (Raft 8).
 #[test]
 fn clients_are_served_soon_after_a_partition() {
-    lab_4a("time to recover from a partition").points(1).run_kv(|kv| {
-        wait_in_a_minority(kv, Duration::from_millis(1500));
+    const SOON: Duration = Duration::from_millis(1500);
+    lab_4a("time to recover from a partition").worth(1, &[TWO_LEADERS_SERVE]).run_kv(|kv| {
+        let Waiting { put, get, minority } = wait_in_a_minority(kv);
+        // This get has only just begun to wait when the partition ends.
+        let late = kv.client_of(&minority).begin(|client| drop(client.get("1")));
+        kv.sleep(Duration::from_millis(400));
+
+        // No other client does anything until these are served, so no new entry is committed that would wake
+        // the waiting requests.
+        let healed = heal(kv, &[&put, &get, &late]);
+        put.expect_within(SOON, healed, "a put that waits in the minority");
+        get.expect_within(SOON, healed, "a get that waits in the minority");
+        late.expect_within(SOON, healed, "a get that has just begun");
+        kv.client().expect("1", "15");
+        kv.expect_any_majority_to_serve();
     });
 }

@@ -22,7 +22,8 @@ pub struct Client {
     node: labworld::Client,
     /// The servers to which its clerk has client ends, in this order.
     servers: Vec<ServerId>,
-    clerk: Box<dyn Clerk>,
+    /// It is created in its first operation, and within that operation's time limit: `Clerk::new` may wait for servers.
+    clerk: Option<Box<dyn Clerk>>,
 }
 
 impl KvCluster {
@@ -38,14 +39,22 @@ impl KvCluster {
     /// Creates a client whose clerk has client ends to these servers, in this order.
     pub fn client_with(&self, servers: &[ServerId]) -> Client {
         let node = self.world().client();
-        let clerk = new_clerk(self, &node, servers);
-        Client { kv: self.clone(), node, servers: servers.to_vec(), clerk }
+        Client { kv: self.clone(), node, servers: servers.to_vec(), clerk: None }
     }
 
     /// Creates a client that knows all servers and reaches only these; see [`Client::reach`].
     pub fn client_of(&self, servers: &[ServerId]) -> Client {
         let client = self.client();
         client.reach(servers);
+        client
+    }
+
+    /// Creates a client that this leader has just served, and that reaches no other server from now on. Its next
+    /// request usually goes there immediately.
+    pub(super) fn client_at(&self, leader: ServerId) -> Client {
+        let mut client = self.client_with(&[vec![leader], self.all_but(&[leader])].concat());
+        client.get("");
+        client.reach(&[leader]);
         client
     }
 
@@ -70,7 +79,7 @@ impl Client {
 
     /// Replaces the clerk with a new one, as if this were another client.
     pub fn take_new_clerk(&mut self) {
-        self.clerk = new_clerk(&self.kv, &self.node, &self.servers);
+        self.clerk = None;
         self.node.begin_anew();
     }
 
@@ -93,7 +102,7 @@ impl Client {
 
     /// Returns the value of a key; empty if it is absent.
     pub fn get(&mut self, key: &str) -> String {
-        self.perform(KvOp::get(key), |clerk| {
+        self.perform(&KvOp::get(key), |clerk| {
             let value = clerk.get(key);
             (KvOutput::value(value.clone()), value)
         })
@@ -101,28 +110,44 @@ impl Client {
 
     /// Sets the value of a key.
     pub fn put(&mut self, key: &str, value: &str) {
-        self.perform(KvOp::put(key, value), |clerk| (KvOutput::Done, clerk.put(key, value)));
+        self.perform(&KvOp::put(key, value), |clerk| (KvOutput::Done, clerk.put(key, value)));
     }
 
     /// Appends to the value of a key.
     pub fn append(&mut self, key: &str, value: &str) {
-        self.perform(KvOp::append(key, value), |clerk| (KvOutput::Done, clerk.append(key, value)));
+        self.perform(&KvOp::append(key, value), |clerk| (KvOutput::Done, clerk.append(key, value)));
+    }
+
+    /// Appends without a time limit, because the story holds this client up. Must be called in the client's own task.
+    pub(super) fn append_at_leisure(&mut self, key: &str, value: &str) {
+        self.record(&KvOp::append(key, value), |clerk| (KvOutput::Done, clerk.append(key, value)));
     }
 
     fn perform<T: Default>(
         &mut self,
-        op: KvOp,
+        op: &KvOp,
         action: impl FnOnce(&mut dyn Clerk) -> (KvOutput, T),
     ) -> T {
-        let Client { kv, node, clerk, .. } = self;
-        let history = &kv.shared.history;
-        let performed = node.operation(op.to_string(), || {
-            let id = history.call(node.node().name(), sim::elapsed(), op);
-            let (output, result) = action(&mut **clerk);
-            history.returned(id, sim::elapsed(), output);
-            result
+        let performed = self.node.clone().operation(op.to_string(), || self.record(op, action));
+        performed.inspect(|_| self.kv.expect_sizes()).unwrap_or_default()
+    }
+
+    /// Lets the clerk perform an operation, and adds that to the history.
+    fn record<T>(&mut self, op: &KvOp, action: impl FnOnce(&mut dyn Clerk) -> (KvOutput, T)) -> T {
+        let Client { kv, node, servers, clerk } = self;
+        let clerk = clerk.get_or_insert_with(|| {
+            let ends = servers.iter().map(|server| node.end(kv.name_of(*server))).collect();
+            (kv.setup().system.clerk)(ends)
         });
-        performed.inspect(|_| kv.expect_sizes()).unwrap_or_default()
+
+        let called = sim::elapsed();
+        let id = kv.shared.history.call(node.node().name(), called, op.clone());
+        let (output, result) = action(&mut **clerk);
+        kv.shared.history.returned(id, sim::elapsed(), output);
+        if must_be_committed(op) {
+            kv.expect_committed_since(called, || format!("{op} of {} returned", node.name()));
+        }
+        result
     }
 
     /// Gets a key, and checks that it has this value.
@@ -149,9 +174,13 @@ impl Client {
     }
 }
 
-fn new_clerk(kv: &KvCluster, node: &labworld::Client, servers: &[ServerId]) -> Box<dyn Clerk> {
-    let ends = servers.iter().map(|server| node.end(kv.name_of(*server))).collect();
-    node.run(|| (kv.setup().system.clerk)(ends))
+/// Returns `true` for a write, except one that changes nothing in any state.
+fn must_be_committed(op: &KvOp) -> bool {
+    match op {
+        KvOp::Get(_) => false,
+        KvOp::Put(..) => true,
+        KvOp::Append(_, value) => !value.as_str().is_empty(),
+    }
 }
 
 /// Operations that a client runs in a task of its own.
@@ -179,6 +208,11 @@ impl<T> Begun<T> {
     /// Lets the client reach these servers and no others.
     pub fn reach(&self, servers: &[ServerId]) {
         self.task.client().reach(&self.kv, servers);
+    }
+
+    /// Returns the client's node.
+    pub(super) fn node(&self) -> &Node {
+        self.task.client().node()
     }
 
     /// Waits for the end of the task, and returns its result. Each operation has its own time limit.

@@ -7,11 +7,13 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use labrpc::{DelayRange, NetEventKind};
 use labrt::time::{self, Duration, Instant};
 use labrt::{event, sim};
+use labworld::Premise;
 use labworld::client::PATIENCE;
 use parking_lot::Mutex;
 use raftapi::{ApplyMsg, ServerId};
 
-use super::{Begun, KvCluster};
+use super::premises::{CANDIDATE_ASKED, LEADS_AGAIN, OLD_LEADER_ASKED, SERVICE_HELD_UP};
+use super::{Begun, Client, KvCluster};
 use crate::cluster::LinkConditions;
 use crate::report::Failure;
 use crate::service::Hooks;
@@ -32,6 +34,12 @@ const LONGEST_KEPT: Duration = Duration::from_secs(2);
 /// How long a server is paused before and after the moment at which it would give up a request.
 const AROUND: Duration = Duration::from_millis(8);
 
+/// A clerk has asked each server within this time, even if it tries the unreachable ones several times.
+const ONE_TOUR: Duration = Duration::from_secs(3);
+
+/// How long an old leader has to answer a get, before the client may ask others.
+const A_MOMENT: Duration = Duration::from_millis(100);
+
 impl KvCluster {
     /// Checks that a clerk finds the leader even if it first asks an isolated server, which campaigns
     /// without success. That server must refuse the request, so that the clerk asks the others.
@@ -40,19 +48,27 @@ impl KvCluster {
         let candidate = self.after(leader, 1);
         let majority = self.all_but(&[leader, candidate]);
         let ends: Vec<ServerId> = [&[leader, candidate], &majority[..]].concat();
-        let mut client = self.client_with(&ends).with_promise(WITH_AN_ELECTION);
+        let mut client = self.client_with(&ends);
         client.put("candidate", "with the leader");
-        client.reach(&ends[1..]);
+        client.reach(&[candidate]);
         self.partition(|server| match server {
             server if server == leader => 1,
             server if server == candidate => 2,
             _ => 0,
         });
         self.sleep(Duration::from_millis(1500)); // by now it is a candidate
-        client.append("candidate", ", and past a candidate");
-        client.expect("candidate", "with the leader, and past a candidate");
+        let append = self.begin_at(candidate, client, CANDIDATE_ASKED, |client| {
+            client.append("candidate", ", and past a candidate");
+        });
+        append.reach(&ends[1..]);
+        append.expect_within(
+            WITH_AN_ELECTION,
+            Instant::now(),
+            "an append whose client reaches a candidate and a majority",
+        );
         self.heal();
         self.settle();
+        self.client().expect("candidate", "with the leader, and past a candidate");
     }
 
     /// Checks that a clerk that still reaches its isolated leader moves on when its calls return without a result. A
@@ -137,6 +153,9 @@ impl KvCluster {
         while !last.has_ended() && Instant::now() < deadline {
             self.sleep(Duration::from_millis(10));
         }
+        if last.has_ended() && self.leader_now().is_some_and(|(_, leader)| leader == first) {
+            self.world().witness(LEADS_AGAIN);
+        }
         waiting.push(last);
         self.serve_all(waiting);
     }
@@ -164,7 +183,7 @@ impl KvCluster {
 
     fn how_long_requests_are_kept(&self) -> Option<Duration> {
         let leader = self.expect_settled_leader();
-        let client = self.client_of(&[leader]);
+        let client = self.client_at(leader);
         let times = Arc::new(Mutex::new((None, None)));
         let (name, seen) = (client.name().to_owned(), Arc::clone(&times));
         self.network().observe(move |event| {
@@ -194,21 +213,22 @@ impl KvCluster {
         const CLIENTS: usize = 8;
         let leader = self.expect_settled_leader();
         let node = self.node(leader);
+        let clients: Vec<Client> = (0..CLIENTS).map(|_| self.client_at(leader)).collect();
         self.disturb();
         *hand.0.lock() = Some((leader, Instant::now() + kept));
-        let puts = (0..CLIENTS)
-            .map(|n| {
-                let value = n.to_string();
-                self.client_of(&[leader]).begin(move |client| client.put("abandoned", &value))
-            })
-            .collect();
+        let put = |(n, client): (usize, Client)| {
+            client.begin(move |client| client.put("abandoned", &n.to_string()))
+        };
+        let puts = clients.into_iter().enumerate().map(put).collect();
         self.sleep(kept.saturating_sub(AROUND));
         if node.is_alive() {
             node.pause();
             event::after(AROUND * 2, move || node.resume());
         }
         self.sleep(AROUND * 3);
-        *hand.0.lock() = None;
+        if hand.0.lock().take().is_none() {
+            self.world().witness(SERVICE_HELD_UP);
+        }
         self.serve_all(puts);
     }
 
@@ -220,6 +240,7 @@ impl KvCluster {
         let old = self.expect_settled_leader();
         let others = self.all_but(&[old]);
         self.client().put("late", "old");
+        let last_reader = self.client_at(old);
         self.disturb();
         let late_replies = self.answer_late(old, Duration::from_millis(LATE));
         let over = Arc::new(AtomicBool::new(false));
@@ -240,7 +261,7 @@ impl KvCluster {
         let mut writer = self.client_of(&others).with_promise(WITH_AN_ELECTION);
         writer.put("late", "new");
         // The other readers may still be in a get that began before the put.
-        readers.push(self.client_of(&[old]).begin(|client| drop(client.get("late"))));
+        readers.push(self.read_at(old, last_reader, "late"));
         self.sleep(Duration::from_millis(LATE).saturating_sub(since.elapsed()));
         over.store(true, Ordering::Relaxed);
         drop(late_replies);
@@ -254,13 +275,14 @@ impl KvCluster {
         for round in 0..ROUNDS {
             let old = self.expect_settled_leader();
             self.client().put("return", &format!("old {round}"));
+            let reader = self.client_at(old);
             self.partition(|server| usize::from(server == old));
             let mut writer = self.client_of(&self.all_but(&[old])).with_promise(WITH_AN_ELECTION);
             writer.put("return", &format!("new {round}"));
             let new = self.leader_now().map(|(_, leader)| leader);
             self.partition(|server| usize::from(Some(server) == new));
-            let get = self.client_of(&[old]).begin(|client| drop(client.get("return")));
-            self.sleep(Duration::from_millis(100));
+            let get = self.read_at(old, reader, "return");
+            self.sleep(A_MOMENT);
             self.serve_all(vec![get]);
         }
     }
@@ -272,10 +294,10 @@ impl KvCluster {
         let sleeper = self.expect_settled_leader();
         let node = self.node(sleeper);
         let others = self.all_but(&[sleeper]);
-        let ends: Vec<ServerId> = [&[sleeper], &others[..]].concat();
-        let (mut before, mut reader) = (self.client_with(&ends), self.client_with(&ends));
+        let mut before = self.client_at(sleeper);
+        before.reach(&self.all_but(&[]));
         before.put("sleep", "before");
-        reader.expect("sleep", "before");
+        let reader = self.client_at(sleeper);
 
         self.disturb();
         let asleep = Arc::new(AtomicBool::new(false));
@@ -304,12 +326,45 @@ impl KvCluster {
 
         let mut writer = self.client_of(&others).with_promise(WITH_AN_ELECTION);
         writer.append("sleep", ", after");
-        let get = reader.begin(|client| client.get("sleep"));
+        let get = self.read_at(sleeper, reader, "sleep");
         self.sleep(Duration::from_millis(50));
         node.resume();
-        self.settle();
-        get.wait();
-        begun.wait();
+        self.sleep(A_MOMENT);
+        self.serve_all(vec![get, begun]);
+    }
+
+    /// Begins a get of a client that reaches only an old leader, and waits until it has arrived there.
+    fn read_at(&self, old: ServerId, client: Client, key: &'static str) -> Begun<()> {
+        self.begin_at(old, client, OLD_LEADER_ASKED, |client| drop(client.get(key)))
+    }
+
+    /// Begins an operation, and waits until one of its requests has reached this server, which is the premise.
+    fn begin_at(
+        &self,
+        server: ServerId,
+        client: Client,
+        premise: Premise,
+        operation: impl FnOnce(&mut Client) + Send + 'static,
+    ) -> Begun<()> {
+        let (from, to) = (client.name().to_owned(), self.name_of(server).to_owned());
+        let has_arrived = Arc::new(AtomicBool::new(false));
+        let arrival = Arc::clone(&has_arrived);
+        self.network().observe(move |event| {
+            if event.kind == NetEventKind::RequestDelivered && event.from == from && event.to == to
+            {
+                arrival.store(true, Ordering::Relaxed);
+            }
+        });
+        let begun = client.begin(operation);
+        let deadline = Instant::now() + ONE_TOUR;
+        while Instant::now() < deadline {
+            self.sleep(Duration::from_millis(1));
+            if has_arrived.load(Ordering::Relaxed) {
+                self.world().witness(premise);
+                break;
+            }
+        }
+        begun
     }
 
     /// Delays the replies of all other servers to this one by this time, plus up to a millisecond.

@@ -8,13 +8,17 @@
 //! - [`Client`] is a clerk whose operations are recorded.
 //! - [`Campaign`] runs rounds of load with faults, as most stories do. A [`Workload`] brings the clients of another
 //!   service to it.
+//! - [`premises`] has what must happen in a test. `ending.rs` has the checks with which graded tests end.
 
 mod campaign;
 mod client;
+mod ending;
 mod faults;
 mod leadership;
 mod linearizability;
 mod pieces;
+pub mod premises;
+mod retry;
 mod sizes;
 mod speed;
 
@@ -37,6 +41,7 @@ pub use self::linearizability::check_linearizable;
 pub use campaign::{Campaign, Workload};
 pub use client::{Begun, Client};
 pub use labworld::names::is_client;
+use premises::Witness;
 use sizes::Sizes;
 
 /// A cluster of key/value servers. Clones are handles to the same cluster.
@@ -52,6 +57,7 @@ struct Shared {
     history: Recorder,
     sizes: Arc<Mutex<Sizes>>,
     requests: Arc<AtomicU64>,
+    witness: Mutex<Witness>,
 }
 
 impl KvCluster {
@@ -67,10 +73,9 @@ impl KvCluster {
             }
         });
         let sizes = sizes::watch(cluster);
-        let kv = KvCluster {
-            cluster: cluster.clone(),
-            shared: Arc::new(Shared { history: Recorder::default(), sizes, requests }),
-        };
+        let (history, witness) = (Recorder::default(), Mutex::default());
+        let shared = Arc::new(Shared { history, sizes, requests, witness });
+        let kv = KvCluster { cluster: cluster.clone(), shared };
         let checked = kv.clone();
         kv.world().before_failing(move || checked.expect_linearizable());
         kv.world().watch_deadlines();
@@ -82,6 +87,7 @@ impl KvCluster {
     pub fn finish(&self) {
         self.expect_sizes();
         self.expect_linearizable();
+        self.witness_story();
     }
 
     /// Ends the run with this failure. If what clients saw is not linearizable, that is reported instead: a client
@@ -124,12 +130,21 @@ impl KvCluster {
     /// Crashes a server; see [`Cluster::crash`].
     pub fn crash(&self, server: ServerId) {
         self.cluster.crash(server);
+        if self.servers().all(|server| !self.is_up(server)) {
+            self.shared.witness.lock().all_down = Some(sim::elapsed());
+        }
     }
 
     /// Starts a crashed server again, and connects it.
     pub fn start_again(&self, server: ServerId) {
         self.cluster.restart(server);
         self.cluster.connect(server);
+    }
+
+    /// Crashes all servers, and starts them again.
+    pub(super) fn restart_all(&self) {
+        self.servers().for_each(|server| self.crash(server));
+        self.servers().for_each(|server| self.start_again(server));
     }
 
     /// Partitions the servers; see [`Cluster::partition`]. Clients reach all of them as before.

@@ -13,6 +13,7 @@ use labrt::time::{Duration, Instant};
 use labrt::{event, sim};
 use rand::RngExt as _;
 
+use super::premises::{ASKED_WITHOUT_A_LEADER, LEADER_STUTTERS};
 use super::{Client, KvCluster};
 use crate::Resource;
 use crate::report::Failure;
@@ -132,12 +133,14 @@ impl KvCluster {
         let over = Arc::new(AtomicBool::new(false));
         let (node, is_over) = (self.node(leader), Arc::clone(&over));
         let (name, fate) = (leader.to_string(), stream("test/stutter"));
+        let measures = Arc::clone(self.world().measures());
         self.network().observe(move |event| {
             if event.kind == NetEventKind::RequestSent
                 && event.from == name
                 && !is_over.load(Ordering::Relaxed)
                 && fate.at(event.call).random_bool(0.5)
             {
+                measures.witness(LEADER_STUTTERS);
                 node.pause();
                 let node = node.clone();
                 event::after(STUTTER, move || node.resume());
@@ -147,6 +150,7 @@ impl KvCluster {
             client.put("x", &n.to_string());
         }
         over.store(true, Ordering::Relaxed);
+        client.get("x");
     }
 
     /// Restarts all servers without links between them, so that there is no leader. A client must pause between its
@@ -156,11 +160,16 @@ impl KvCluster {
         self.servers().for_each(|server| self.crash(server));
         self.partition(|server| server.0);
         self.servers().for_each(|server| self.start_again(server));
+        let earlier = self.requests_of_clients();
         let get = self.client().begin(|client| client.get("x"));
         self.sleep(Duration::from_millis(500));
         let before = self.requests_of_clients();
         self.sleep(Duration::from_secs(1));
         let requests = self.requests_of_clients() - before;
+        self.expect_under_way(&get, "a get");
+        if self.requests_of_clients() > earlier {
+            self.world().witness(ASKED_WITHOUT_A_LEADER);
+        }
         self.expect_at_most(
             Resource::Requests,
             "requests without a leader",

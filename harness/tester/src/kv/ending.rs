@@ -1,0 +1,99 @@
+//! The checks with which the graded tests end. They hold for any service, whatever a test is about.
+
+use std::collections::BTreeSet;
+
+use labrt::sim;
+use labrt::time::{Duration, Instant};
+use labworld::client::PATIENCE;
+use raftapi::ServerId;
+use raftapi::harness::Disk as _;
+
+use super::KvCluster;
+use super::premises::SNAPSHOT_RESTORED;
+use crate::report::Failure;
+use crate::text::at;
+
+/// How often one key is overwritten, and with how many bytes. Together that is far more than a log may hold.
+const OVERWRITES: usize = 48;
+const VALUE_BYTES: usize = 600;
+
+/// How long servers may take for a snapshot that is due.
+const SNAPSHOT_WITHIN: Duration = Duration::from_secs(1);
+
+impl KvCluster {
+    /// Ends a story: checks that no server is indispensable. See
+    /// [`expect_no_indispensable_server`](crate::Cluster::expect_no_indispensable_server).
+    pub fn expect_any_majority_to_serve(&self) {
+        self.witness_story();
+        let [mut writer, mut reader] = [(); 2].map(|()| self.client().unshrinkable());
+        self.expect_no_indispensable_server(|present, value| {
+            writer.reach(present);
+            reader.reach(present);
+            writer.append("majority", value);
+            reader.get("majority");
+        });
+    }
+
+    /// Checks that snapshots take the place of the log: it is short, they do not keep what was overwritten, and servers
+    /// that restart from them have all keys. All servers must be up and connected.
+    pub fn expect_snapshots_to_replace_the_log(&self) {
+        self.witness_story();
+        self.expect_short_logs_at_rest();
+        self.allow_long_logs();
+        self.set_patience(PATIENCE);
+        let history = self.shared.history.history();
+        let keys: BTreeSet<&str> = history.operations().map(|(_, op)| &**op.op.key()).collect();
+
+        let renewed = self.overwrite_one_key();
+        self.restart_all();
+        self.settle();
+        let mut reader = self.client();
+        for key in keys {
+            reader.get(key);
+        }
+        if self.is_majority(&renewed) {
+            self.world().witness(SNAPSHOT_RESTORED);
+        }
+    }
+
+    /// Fills the logs with values that replace each other, so that all earlier operations are in snapshots only. Returns
+    /// the servers that have saved a new snapshot.
+    fn overwrite_one_key(&self) -> Vec<ServerId> {
+        let saved = |server| {
+            let persister = self.persister(server);
+            persister.raft_state_size() + persister.snapshot_size()
+        };
+        let before = self.servers().map(saved).max().unwrap_or_default();
+        let snapshots: Vec<u64> = self.servers().map(|it| self.persister(it).snapshots()).collect();
+        let is_renewed = |it: &ServerId| self.persister(*it).snapshots() > snapshots[it.0];
+
+        let mut client = self.client();
+        for n in 0..OVERWRITES {
+            client.put("overwritten", &format!("{n:.<VALUE_BYTES$}"));
+        }
+        let deadline = Instant::now() + SNAPSHOT_WITHIN;
+        while !self.servers().all(|server| is_renewed(&server)) && Instant::now() < deadline {
+            self.sleep(Duration::from_millis(10));
+        }
+
+        for server in self.servers() {
+            let bytes = self.persister(server).snapshot_size();
+            if bytes > before + OVERWRITES * VALUE_BYTES / 2 {
+                self.fail(keeps_old_values(server, bytes, before));
+            }
+        }
+        self.servers().filter(is_renewed).collect()
+    }
+}
+
+fn keeps_old_values(server: ServerId, bytes: usize, before: usize) -> Failure {
+    Failure::budget("a snapshot is too large")
+        .servers([server])
+        .expected("a snapshot has the state, not the operations that led to it (Raft 7)")
+        .observed(format!(
+            "a client has put {OVERWRITES} values of {VALUE_BYTES} bytes under one key. Before that, no persister held \
+             more than {before} bytes; the snapshot of {server} has {bytes} bytes {}",
+            at(sim::elapsed())
+        ))
+        .hint("what a snapshot holds besides the keys and their values, and whether that is still needed")
+}

@@ -1,0 +1,217 @@
+//! The [premises](Premise) of the tests of a key/value service. Those of its Raft are in [`crate::premises`].
+
+use std::collections::BTreeSet;
+
+use labrt::sim;
+use labrt::time::Duration;
+use labworld::Premise;
+use linearize::{KvOp, KvOutput, Operation};
+use raftapi::harness::Disk as _;
+use raftapi::{ServerId, Term};
+
+use super::KvCluster;
+
+/// A get has returned a value that is not empty.
+pub const WRITE_IS_READ: Premise =
+    Premise::new("a get returns what was written", "that puts and appends change the state");
+
+/// An operation was called before an earlier one had returned.
+pub const OPERATIONS_OVERLAP: Premise = Premise::new(
+    "operations of different clients overlap",
+    "that a clerk sends each operation to a server, and waits for the reply",
+);
+
+/// Operations have returned while one server was the newest leader, and while another was.
+pub const TWO_LEADERS_SERVE: Premise = Premise::new(
+    "clients are served under two different leaders",
+    "that any server can be elected, and then answers requests",
+);
+
+/// A get has returned a value from before the last moment at which all servers were down.
+pub const WRITE_SURVIVES_RESTART: Premise = Premise::new(
+    "a value is read after all servers have restarted",
+    "that a server rebuilds its state from what Raft has saved",
+);
+
+/// A server has saved two different snapshots.
+pub const SNAPSHOT_RENEWED: Premise = Premise::new(
+    "a server replaces its snapshot with a newer one",
+    "that a snapshot is taken whenever the Raft state nears `max_raft_state` (Raft 7)",
+);
+
+/// See [`KvCluster::expect_snapshots_to_replace_the_log`].
+pub const SNAPSHOT_RESTORED: Premise = Premise::new(
+    "servers take snapshots as their logs grow, and restart from them",
+    "that a snapshot is taken whenever the Raft state nears `max_raft_state` (Raft 7)",
+);
+
+/// See [`KvCluster::hold_a_retry_during`].
+pub const WRITE_IS_RETRIED: Premise = Premise::new(
+    "a clerk retries a write that was executed, but whose reply was lost",
+    "that a clerk sends an operation again until it has a reply (Raft 8)",
+);
+
+/// See [`KvCluster::expect_speed_of_a_leader_that_stutters`].
+pub const LEADER_STUTTERS: Premise = Premise::new(
+    "the leader is paused right after it has sent a request",
+    "that the leader sends each write to its followers",
+);
+
+/// See [`KvCluster::expect_progress_after_abandoned_requests`].
+pub const SERVICE_HELD_UP: Premise = Premise::new(
+    "a server is slow to apply an entry for which requests wait",
+    "that a request is passed to start, and its entry arrives on the apply channel",
+);
+
+/// See [`KvCluster::expect_few_requests_without_a_leader`].
+pub const ASKED_WITHOUT_A_LEADER: Premise = Premise::new(
+    "a clerk sends a request while there is no leader",
+    "that a clerk sends each operation to a server",
+);
+
+/// See [`KvCluster::expect_an_answer_past_a_candidate`].
+pub const CANDIDATE_ASKED: Premise = Premise::new(
+    "a clerk asks a server that cannot win its elections",
+    "that a clerk tries the other servers when its leader does not reply",
+);
+
+/// See [`KvCluster::expect_no_answer_of_another_term`].
+pub const LEADS_AGAIN: Premise = Premise::new(
+    "a leader that was replaced leads again, and serves a client",
+    "that a server with the newest entries can win an election, and then answers requests",
+);
+
+/// A server that has missed the election of its successor was asked for a value that the successor has changed.
+pub const OLD_LEADER_ASKED: Premise = Premise::new(
+    "a get reaches an old leader after a new one has completed a write",
+    "that a clerk sends each get to a server",
+);
+
+/// What the premises need besides the history.
+#[derive(Default)]
+pub(super) struct Witness {
+    /// When all servers were last down.
+    pub(super) all_down: Option<Duration>,
+    story_is_over: bool,
+}
+
+impl KvCluster {
+    /// Witnesses what the history shows. Only the first call counts, since what the checks at the end of every test do
+    /// is no premise of any. This is not a step of the run.
+    pub(super) fn witness_story(&self) {
+        let all_down = {
+            let mut witness = self.shared.witness.lock();
+            if std::mem::replace(&mut witness.story_is_over, true) {
+                return;
+            }
+            witness.all_down
+        };
+        let leaders = || self.checker().ask(|history| history.elections.leaders());
+        let leaders = sim::observe(leaders).unwrap_or_else(leaders);
+        let history = self.shared.history.history();
+        let operations: Vec<&Operation> = history.operations().map(|(_, op)| op).collect();
+
+        let shown = [
+            (WRITE_IS_READ, operations.iter().any(|op| finds_a_value(op))),
+            (OPERATIONS_OVERLAP, overlap(&operations)),
+            (TWO_LEADERS_SERVE, serving_leaders(&operations, &leaders).len() > 1),
+            (WRITE_SURVIVES_RESTART, all_down.is_some_and(|at| is_read_across(&operations, at))),
+            (SNAPSHOT_RENEWED, self.servers().any(|server| self.persister(server).snapshots() > 1)),
+        ];
+        for (premise, has_happened) in shown {
+            if has_happened {
+                self.world().witness(premise);
+            }
+        }
+    }
+}
+
+fn finds_a_value(op: &Operation) -> bool {
+    matches!(op.returned(), Some((_, KvOutput::Value(value))) if !value.as_str().is_empty())
+}
+
+fn returned_at(op: &Operation) -> Option<Duration> {
+    op.returned().map(|(moment, _)| moment.time)
+}
+
+/// Returns `true` if one of these operations, which are in the order of their calls, returned after the next was called.
+fn overlap(operations: &[&Operation]) -> bool {
+    operations.windows(2).any(|pair| returned_at(pair[0]) > Some(pair[1].called.time))
+}
+
+/// Returns the servers that were the newest leader when an operation returned. `leaders` is in the order of terms.
+fn serving_leaders(
+    operations: &[&Operation],
+    leaders: &[(Term, ServerId, Duration)],
+) -> BTreeSet<ServerId> {
+    let leader_at = |time| leaders.iter().rfind(|(.., since)| *since <= time);
+    let serving = operations.iter().filter_map(|op| leader_at(returned_at(op)?));
+    serving.map(|(_, server, _)| *server).collect()
+}
+
+/// Returns `true` if a get that was called after `moment` had to find something that was written before it.
+fn is_read_across(operations: &[&Operation], moment: Duration) -> bool {
+    let mut written_before = BTreeSet::new();
+    for op in operations {
+        let is_before = returned_at(op).is_some_and(|time| time <= moment);
+        match &op.op {
+            KvOp::Put(key, _) | KvOp::Append(key, _) if is_before => _ = written_before.insert(key),
+            KvOp::Put(key, _) => _ = written_before.remove(key),
+            KvOp::Get(key) if op.called.time >= moment && written_before.contains(key) => {
+                if finds_a_value(op) {
+                    return true;
+                }
+            }
+            KvOp::Append(..) | KvOp::Get(_) => {}
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use linearize::History;
+
+    use super::*;
+
+    const fn at(seconds: u64) -> Duration {
+        Duration::from_secs(seconds)
+    }
+
+    /// Returns a history of these operations on one key, each with the times of its call and its return.
+    fn history(operations: &[(KvOp, u64, u64)]) -> History {
+        let mut history = History::default();
+        for (op, called, returned) in operations {
+            let is_get = matches!(op, KvOp::Get(_));
+            let id = history.call("C0", at(*called), op.clone());
+            let output = if is_get { KvOutput::value("v") } else { KvOutput::Done };
+            history.returned(id, at(*returned), output);
+        }
+        history
+    }
+
+    fn all(history: &History) -> Vec<&Operation> {
+        history.operations().map(|(_, op)| op).collect()
+    }
+
+    #[test]
+    fn a_value_that_is_put_again_has_not_survived() {
+        let (put, get) = (KvOp::put("k", "v"), KvOp::get("k"));
+        let kept = history(&[(put.clone(), 1, 2), (get.clone(), 6, 7)]);
+        assert!(is_read_across(&all(&kept), at(3)));
+        assert!(!is_read_across(&all(&kept), at(8)));
+
+        let replaced = history(&[(put.clone(), 1, 2), (put, 4, 5), (get, 6, 7)]);
+        assert!(!is_read_across(&all(&replaced), at(3)));
+    }
+
+    #[test]
+    fn a_leader_without_an_answer_has_not_served() {
+        let history = history(&[(KvOp::put("k", "v"), 1, 2), (KvOp::get("k"), 3, 7)]);
+        let leaders = [(1, 0, 0), (2, 1, 4), (3, 2, 6)];
+        let leaders =
+            leaders.map(|(term, server, since)| (Term(term), ServerId(server), at(since)));
+        assert_eq!(serving_leaders(&all(&history), &leaders), [ServerId(0), ServerId(2)].into());
+        assert!(!overlap(&all(&history)));
+    }
+}
