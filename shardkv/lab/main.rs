@@ -11,12 +11,31 @@ mod solution;
 
 use std::time::Duration;
 
+use labrpc::Conditions;
 use labrun::Test;
+use labworld::World;
 use shardapi::GroupId;
+use shardcheck::{Setting, Sharded};
+
+use crate::solution::SOLUTION;
 
 const G1: GroupId = GroupId(1);
 const G2: GroupId = GroupId(2);
 const G3: GroupId = GroupId(3);
+
+/// The networks of MIT's tests, on which no request is late.
+const RELIABLE: Conditions = Conditions::reliable();
+const UNRELIABLE: Conditions = Conditions::unreliable();
+
+/// Starts the service of a test that has one of MIT's names. Its servers take no snapshots.
+fn start_as_mit(world: &World, network: Conditions) -> Sharded {
+    Sharded::start_as_mit(world, &SOLUTION, network, None)
+}
+
+/// Starts the service of a test of our own.
+fn start(world: &World) -> Sharded {
+    Sharded::start(world, &SOLUTION, Setting::RELIABLE)
+}
 
 /// Creates a test of a part of this lab.
 #[track_caller]

@@ -2,19 +2,22 @@
 
 use std::time::Duration;
 
+use kvcheck::KvClient;
+use labrpc::Conditions;
 use labrt::time::Instant;
-use labworld::{Failure, World};
+use labworld::{Failure, Premise, World};
+use rand::RngExt;
 use shardapi::{Config, GroupId, SHARDS, Shard};
 use shardcheck::generated::{self, Fate};
 use shardcheck::interrupted::{Interrupted, Meanwhile, at_every_call};
+use shardcheck::premises::{
+    FOLLOWED, MOVED, NEW_LEADER, PAUSED, RACED, REFUSED, REPEATED, RESENT, RESTARTED, RESTORED,
+    SERVED_IN_CHANGE, SERVED_IN_OUTAGE, STORED,
+};
 use shardcheck::{Setting, Sharded, Store};
 
 use crate::solution::SOLUTION;
-use crate::{G1, G2, G3, lab};
-
-fn start(world: &World) -> Sharded {
-    Sharded::start(world, &SOLUTION, Setting::RELIABLE)
-}
+use crate::{G1, G2, G3, RELIABLE, UNRELIABLE, lab, start, start_as_mit};
 
 /// Returns `count` groups after the first.
 fn further_groups(count: u64) -> impl Iterator<Item = GroupId> {
@@ -24,20 +27,20 @@ fn further_groups(count: u64) -> impl Iterator<Item = GroupId> {
 /// Any controller's `query` returns what `init_config` has stored, even if no group is up.
 #[test]
 fn init_query() {
-    lab("5A", "init and query").points(1).run(|world| {
+    lab("5A", "init and query").worth(1, &[STORED]).run(|world| {
         let service = Sharded::without_groups(world, &SOLUTION, Setting::RELIABLE);
-        service.init_config(&Config::first(Sharded::servers_of(G1)));
+        let server = format!("server {}", world.dice("name").random::<u16>());
+        service.init_config(&Config::first(vec![server]));
         service.query_of(&service.new_controller());
     });
 }
 
-/// One group serves all shards by the rules of Lab 2, also after its leader has crashed.
+/// One group serves all shards, even after its leader has crashed.
 #[test]
 fn static_one_shard_group() {
-    lab("5A", "one group").points(2).run(|world| {
-        let service = start(world);
+    lab("5A", "one group").worth(2, &[NEW_LEADER]).run(|world| {
+        let service = start_as_mit(world, RELIABLE);
         service.verify();
-        service.try_wrong_versions();
         service.crash_leader(G1);
         service.verify();
         service.finish();
@@ -47,13 +50,25 @@ fn static_one_shard_group() {
 /// After a join, each group serves its own shards, and only those.
 #[test]
 fn join_basic() {
-    lab("5A", "a group joins").points(3).run(|world| {
+    lab("5A", "a group joins").worth(2, &[MOVED, SERVED_IN_OUTAGE]).run(|world| {
+        let service = start_as_mit(world, RELIABLE);
+        service.join(G2);
+        service.verify();
+        service.outage(G1);
+        service.outage(G2);
+        service.finish();
+    });
+}
+
+/// Gets of absent keys and puts at wrong versions have the results of Lab 2, before and after a move.
+#[test]
+fn results_are_those_of_one_server() {
+    lab("5A", "wrong versions and absent keys").worth(1, &[MOVED, REFUSED]).run(|world| {
         let service = start(world);
+        service.try_wrong_versions();
         service.join(G2);
         service.verify();
         service.try_wrong_versions();
-        service.outage(G1);
-        service.outage(G2);
         service.finish();
     });
 }
@@ -62,8 +77,12 @@ fn join_basic() {
 #[test]
 fn delete_basic() {
     const VALUE: usize = 5000;
-    lab("5A", "moved shards are deleted").points(3).run(|world| {
-        let service = start(world);
+    const KEYS_IN_SNAPSHOTS: Premise = Premise::new(
+        "both groups save snapshots that are large enough to hold their keys",
+        "that snapshot encodes the keys of every shard that the group serves",
+    );
+    lab("5A", "moved shards are deleted").worth(3, &[MOVED, KEYS_IN_SNAPSHOTS]).run(|world| {
+        let service = Sharded::start_as_mit(world, &SOLUTION, RELIABLE, Some(1000));
         service.add_large_values(VALUE);
         let before = service.snapshot_size(G1);
         service.join(G2);
@@ -71,6 +90,10 @@ fn delete_basic() {
 
         let kept = service.snapshot_size(G1);
         let received = service.snapshot_size(G2);
+        // Each group has half of the values, and no encoding halves those.
+        if kept.min(received) >= SHARDS * VALUE / 4 {
+            world.witness(KEYS_IN_SNAPSHOTS);
+        }
         // Two values' worth of room, for what each group stores besides its keys.
         if kept + received > before + 2 * VALUE {
             let failure = Failure::budget("a shard that has moved away is not deleted")
@@ -92,8 +115,8 @@ fn delete_basic() {
 /// A group that has left is not needed any more, and can join again.
 #[test]
 fn join_leave_basic() {
-    lab("5A", "groups join and leave").points(3).run(|world| {
-        let service = start(world);
+    lab("5A", "groups join and leave").worth(3, &[MOVED, RESTARTED]).run(|world| {
+        let service = start_as_mit(world, RELIABLE);
         service.join(G2);
         service.outage(G1);
         service.leave(G1);
@@ -105,13 +128,12 @@ fn join_leave_basic() {
     });
 }
 
-fn many_join_leave(world: &World, setting: Setting) {
-    let service = Sharded::start(world, &SOLUTION, setting);
+fn many_join_leave(world: &World, network: Conditions) {
+    let service = start_as_mit(world, network);
     for group in further_groups(8) {
         service.join(group);
     }
     service.outage(G2);
-    service.expect_moved_data_deleted();
     for group in further_groups(8) {
         service.leave(group);
     }
@@ -121,27 +143,41 @@ fn many_join_leave(world: &World, setting: Setting) {
 /// Eight groups join and leave, and no key is lost.
 #[test]
 fn many_join_leave_reliable() {
-    lab("5A", "many groups").points(2).run(|world| many_join_leave(world, Setting::RELIABLE));
+    lab("5A", "many groups").worth(2, &[MOVED]).run(|world| many_join_leave(world, RELIABLE));
 }
 
 /// Eight groups join and leave while messages are lost.
 #[test]
 fn many_join_leave_unreliable() {
-    let test = lab("5A", "many groups, unreliable").points(3);
-    test.run(|world| many_join_leave(world, Setting::UNRELIABLE));
+    let test = lab("5A", "many groups, unreliable").worth(3, &[MOVED]);
+    test.run(|world| many_join_leave(world, UNRELIABLE));
 }
 
-/// Groups remember their shards when all servers restart, the store's included.
+/// Groups remember their shards when all their servers restart.
 #[test]
 fn shutdown() {
-    lab("5A", "all groups restart").points(3).run(|world| {
+    lab("5A", "all groups restart").worth(2, &[MOVED, RESTARTED]).run(|world| {
+        let service = start_as_mit(world, RELIABLE);
+        service.join(G2);
+        service.join(G3);
+        service.outage(G2);
+        for group in [G1, G2, G3] {
+            service.restart(group);
+        }
+        service.finish();
+    });
+}
+
+/// A snapshot records which shards its group serves, and which it has given away. The store restarts as well.
+#[test]
+fn groups_restart_from_snapshots() {
+    lab("5A", "all groups restart from snapshots").worth(2, &[FOLLOWED, RESTORED]).run(|world| {
         let setting = Setting { store: Store::Replicated, ..Setting::RELIABLE };
         let service = Sharded::start(world, &SOLUTION, setting);
         let old_clerks =
             Shard::all().map(|shard| (shard, service.old_clerk(shard))).collect::<Vec<_>>();
         service.join(G2);
         service.join(G3);
-        service.outage(G2);
         for group in [G1, G2, G3] {
             service.force_snapshot(group);
             service.stop(group);
@@ -162,17 +198,17 @@ fn shutdown() {
 /// The shards of the groups that are up are served quickly, although others are down.
 #[test]
 fn progress_shutdown() {
-    lab("5A", "progress while groups are down").points(2).run(|world| {
-        let service = start(world);
+    lab("5A", "progress while groups are down").worth(2, &[MOVED, SERVED_IN_OUTAGE]).run(|world| {
+        let service = start_as_mit(world, RELIABLE);
         for group in further_groups(4) {
             service.join(group);
         }
         let config = service.query();
-        let served: Vec<Shard> =
-            Shard::all().filter(|&it| ![G2, G3].contains(&config.owner(it))).collect();
+        let served: Vec<Shard> = Shard::all().filter(|&it| config.owner(it) > G3).collect();
+        let clerk = service.new_clerk();
         service.stop(G2);
         service.stop(G3);
-        expect_quick_reads(world, &service, &served, served.len(), Duration::from_secs(2));
+        expect_quick_reads(world, &service, &clerk, &served, served.len(), Duration::from_secs(2));
 
         service.restart(G2);
         service.restart(G3);
@@ -184,14 +220,14 @@ fn progress_shutdown() {
 fn expect_quick_reads(
     world: &World,
     service: &Sharded,
+    clerk: &KvClient,
     shards: &[Shard],
     count: usize,
     limit: Duration,
 ) {
-    let clerk = service.new_clerk();
     let began = Instant::now();
     for &shard in shards.iter().cycle().take(count) {
-        service.begin_read(&clerk, shard).expect_end();
+        service.begin_read(clerk, shard).expect_end();
         if began.elapsed() > limit {
             let failure = Failure::liveness("shards that do not move are served slowly")
                 .expected(format!("{count} gets take at most {limit:?}, if their groups are up and their shards stay"))
@@ -206,8 +242,8 @@ fn expect_quick_reads(
 /// A group serves the shards that it keeps, while it gives others away or takes them over.
 #[test]
 fn progress_join() {
-    lab("5A", "progress during a change").points(3).run(|world| {
-        let service = start(world);
+    lab("5A", "progress during a change").worth(2, &[MOVED, SERVED_IN_CHANGE]).run(|world| {
+        let service = start_as_mit(world, RELIABLE);
         service.join(G2);
         service.join(G3);
         let newcomer = GroupId(4);
@@ -222,24 +258,16 @@ fn progress_join() {
                 old.owner(shard) == new.owner(shard) && old.owner(shard) != blocker
             };
             let staying: Vec<Shard> = Shard::all().filter(stays).collect();
+            let clerk = service.new_clerk();
 
             // The change cannot end before a destination is up again.
             service.stop(blocker);
-            let change = service.begin_change(&service.new_controller(), &new, None);
+            let change = service.begin_change(&service.controller(), &new, None);
             change.await_call_to_a_group();
-            world.sleep(Duration::from_millis(500));
+            world.sleep(Duration::from_millis(100));
             service.verify_shards(staying.clone());
-            if service.query().num == new.num {
-                let failure = Failure::safety("a change is published before its shards have moved")
-                    .expected(
-                        "query returns a configuration only when all its shards are installed",
-                    )
-                    .observed(format!("query returns {}, but {blocker} is down", new.num))
-                    .hint("that the controller publishes after its last install");
-                world.fail_given_the_faults(failure);
-            }
             service.restart(blocker);
-            expect_quick_reads(world, &service, &staying, 50, Duration::from_secs(4));
+            expect_quick_reads(world, &service, &clerk, &staying, 50, Duration::from_secs(4));
             change.expect_return();
             service.expect_published(new.num, "change_config_to has returned, and had no rival");
         }
@@ -248,8 +276,8 @@ fn progress_join() {
 }
 
 /// Lets clerks write to every shard while eight groups join and leave.
-fn concurrent_clerks(world: &World, setting: Setting, clerks: usize) {
-    let service = Sharded::start(world, &SOLUTION, setting);
+fn concurrent_clerks(world: &World, network: Conditions, clerks: usize) {
+    let service = start_as_mit(world, network);
     let writers = service.start_writers(clerks);
     for group in further_groups(8) {
         service.join(group);
@@ -266,35 +294,35 @@ fn concurrent_clerks(world: &World, setting: Setting, clerks: usize) {
 /// One clerk's writes survive the moves of their shards.
 #[test]
 fn one_concurrent_clerk_reliable() {
-    let test = lab("5A", "one clerk during changes").points(2);
-    test.run(|world| concurrent_clerks(world, Setting::RELIABLE, 1));
+    let test = lab("5A", "one clerk during changes").worth(2, &[MOVED, RACED]);
+    test.run(|world| concurrent_clerks(world, RELIABLE, 1));
 }
 
 /// The history of many clerks is linearizable while shards move.
 #[test]
 fn many_concurrent_clerk_reliable() {
-    let test = lab("5A", "many clerks during changes").points(3);
-    test.run(|world| concurrent_clerks(world, Setting::RELIABLE, 2 * SHARDS));
+    let test = lab("5A", "many clerks during changes").worth(3, &[MOVED, RACED]);
+    test.run(|world| concurrent_clerks(world, RELIABLE, 2 * SHARDS));
 }
 
 /// One clerk's writes survive the moves of their shards, while messages are lost.
 #[test]
 fn one_concurrent_clerk_unreliable() {
-    let test = lab("5A", "one clerk during changes, unreliable").points(2);
-    test.run(|world| concurrent_clerks(world, Setting::UNRELIABLE, 1));
+    let test = lab("5A", "one clerk during changes, unreliable").worth(2, &[MOVED, RACED]);
+    test.run(|world| concurrent_clerks(world, UNRELIABLE, 1));
 }
 
 /// The history of many clerks is linearizable while shards move and messages are lost.
 #[test]
 fn many_concurrent_clerk_unreliable() {
-    let test = lab("5A", "many clerks during changes, unreliable").points(4);
-    test.run(|world| concurrent_clerks(world, Setting::UNRELIABLE, SHARDS + 2));
+    let test = lab("5A", "many clerks during changes, unreliable").worth(4, &[MOVED, RACED]);
+    test.run(|world| concurrent_clerks(world, UNRELIABLE, SHARDS + 2));
 }
 
 /// A clerk with an old configuration finds a shard, whether its old owner refuses or is gone.
 #[test]
 fn old_clerks_follow_their_shards() {
-    lab("5A", "clerks with old configurations").points(2).run(|world| {
+    lab("5A", "clerks with old configurations").worth(2, &[FOLLOWED]).run(|world| {
         let service = start(world);
         let shard = Shard(0);
         let [refused_get, refused_put, unanswered_get, unanswered_put] =
@@ -315,7 +343,7 @@ fn old_clerks_follow_their_shards() {
 /// If the old owner has executed a put and its reply is lost, the new owner's `WrongVersion` means `Maybe`.
 #[test]
 fn a_put_is_resent_to_the_new_owner() {
-    lab("5A", "a put's reply is lost before a move").points(2).run(|world| {
+    lab("5A", "a put's reply is lost before a move").worth(2, &[RESENT]).run(|world| {
         let service = start(world);
         service.join(G2);
         // The clerk knows both leaders, so its first attempt at each group is the one that counts.
@@ -325,7 +353,7 @@ fn a_put_is_resent_to_the_new_owner() {
 
         service.set_reply_loss(G1, &clerk, true);
         let put = service.begin_write(&clerk, shard);
-        put.give_a_chance();
+        world.sleep(Duration::from_secs(1));
         service.change_to(&service.with_moved(&[shard], G2));
         world.sleep(Duration::from_secs(1));
         service.set_reply_loss(G1, &clerk, false);
@@ -338,17 +366,17 @@ fn a_put_is_resent_to_the_new_owner() {
 /// A clerk that it turns away finds the new one.
 #[test]
 fn a_replaced_leader_answers_nothing_stale() {
-    lab("5A", "a shard moves behind a leader's back").points(2).run(|world| {
+    let test = lab("5A", "a shard moves behind a leader's back");
+    test.worth(2, &[FOLLOWED, NEW_LEADER]).run(|world| {
         let service = start(world);
         service.start_group(G2);
         let shard = Shard(0);
         let staying = Shard(SHARDS - 1);
         let [reader, other_reader] = [shard, staying].map(|shard| service.old_clerk(shard).clerk);
+        let (controller, writer) = (service.controller(), service.new_clerk());
 
         let old_leader = service.isolate_leader(G1);
         service.await_other_leader(G1, old_leader);
-        let controller = service.new_controller();
-        let writer = service.new_clerk();
         // A request to the old leader may wait until the partition heals.
         let group = service.group(G1);
         for client in [controller.client(), writer.client()] {
@@ -358,6 +386,7 @@ fn a_replaced_leader_answers_nothing_stale() {
         service.begin_change(&controller, &new, None).expect_return();
         service.expect_published(new.num, "change_config_to has returned, and had no rival");
         service.begin_write(&writer, shard).expect_end();
+        service.begin_write(&writer, staying).expect_end();
 
         let get = service.begin_read(&reader, shard);
         let other_get = service.begin_read(&other_reader, staying);
@@ -374,7 +403,7 @@ fn a_replaced_leader_answers_nothing_stale() {
 /// shards are served.
 #[test]
 fn paused_at_every_call() {
-    lab("5A", "the controller pauses at every call").points(3).run(|world| {
+    lab("5A", "the controller pauses at every call").worth(3, &[MOVED, PAUSED]).run(|world| {
         let service = start(world);
         at_every_call(&service, Meanwhile::Nothing, Interrupted::resume);
         service.finish();
@@ -384,7 +413,7 @@ fn paused_at_every_call() {
 /// A new leader of the old owner knows how far a move has got.
 #[test]
 fn new_leader_at_every_call() {
-    lab("5A", "a leader crashes at every call").points(2).run(|world| {
+    lab("5A", "a leader crashes at every call").worth(2, &[PAUSED, NEW_LEADER]).run(|world| {
         let service = start(world);
         at_every_call(&service, Meanwhile::NewLeader, Interrupted::resume);
         service.finish();
@@ -395,7 +424,7 @@ fn new_leader_at_every_call() {
 /// after their groups have restarted from snapshots.
 #[test]
 fn old_requests_change_nothing() {
-    lab("5A", "old requests arrive late").points(4).run(|world| {
+    lab("5A", "old requests arrive late").worth(4, &[REPEATED, RESTORED]).run(|world| {
         let service = start(world);
         service.join(G2);
         let shards = [Shard(0), Shard(SHARDS - 1)];
@@ -426,6 +455,6 @@ fn old_requests_change_nothing() {
 /// Nothing is lost in runs that the seed makes up, in which the controller is paused anywhere.
 #[test]
 fn generated_runs() {
-    let test = lab("5A", "generated runs").points(4).runs_per_seed(2);
+    let test = lab("5A", "generated runs").worth(4, &[MOVED, PAUSED]).runs_per_seed(2);
     test.run(|world| generated::run(world, &SOLUTION, Fate::Resumed));
 }

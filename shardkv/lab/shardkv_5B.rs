@@ -4,47 +4,84 @@ use std::time::Duration;
 
 use labworld::{Failure, World};
 use rand::RngExt;
-use shardapi::{GroupId, SHARDS};
+use shardapi::{Config, GroupId, SHARDS, Shard};
 use shardcheck::generated::{self, Fate};
 use shardcheck::interrupted::{Meanwhile, at_every_call};
-use shardcheck::{Job, Setting, Sharded};
+use shardcheck::premises::{MOVED, PAUSED, RECOVERED, WAITED};
+use shardcheck::{Job, Sharded};
 
 use crate::solution::SOLUTION;
-use crate::{G1, G2, lab};
+use crate::{G1, G2, RELIABLE, lab, start, start_as_mit};
 
-/// A change waits for a group that is down, however long that takes, and then completes.
+/// Lets G2 join and leave, each time while G1 is down for the first `outage`. At the end of that,
+/// `has_ended` must find no sign that the change is over.
+fn changes_wait(
+    world: &World,
+    service: &Sharded,
+    outage: Duration,
+    has_ended: impl Fn(&Job, &Config) -> Option<&'static str>,
+) {
+    service.start_group(G2);
+    // G1 is the old owner in the join, and the new owner in the leave.
+    for propose in [Sharded::with_joined, Sharded::with_left] {
+        let (controller, new) = (service.controller(), propose(service, G2));
+        service.stop(G1);
+        let change = service.begin_change(&controller, &new, None);
+        change.await_call_to_a_group();
+        world.sleep(outage);
+        if let Some(how) = has_ended(&change, &new) {
+            let failure = Failure::safety("a change ends although a group is down")
+                .expected("a change is published, and returns, only when all its shards have moved")
+                .observed(format!(
+                    "the change to {} moves shards 0 to 5 between G1 and G2. G1 has been down \
+                     since before it began, but {outage:?} later {how}",
+                    new.num
+                ))
+                .hint("what the controller does when a step keeps failing: it must not give up, or skip it");
+            world.fail_given_the_faults(failure);
+        }
+        service.restart(G1);
+        change.expect_return();
+        service.expect_published(new.num, "change_config_to has returned, and had no rival");
+        service.verify();
+    }
+    service.finish();
+}
+
+fn has_returned(change: &Job) -> Option<&'static str> {
+    change.has_returned().then_some("change_config_to has returned")
+}
+
+/// A change waits for a group that is down, and then completes.
 #[test]
 fn join_leave() {
-    const OUTAGE: Duration = Duration::from_secs(20);
-    lab("5B", "a change waits for its groups").points(4).run(|world| {
-        let service = Sharded::start(world, &SOLUTION, Setting::RELIABLE);
-        service.start_group(G2);
-        // G1 is the old owner in the join, and the new owner in the leave.
-        for propose in [Sharded::with_joined, Sharded::with_left] {
-            let new = propose(&service, G2);
-            service.stop(G1);
-            let change = service.begin_change(&service.new_controller(), &new, None);
-            world.sleep(OUTAGE);
-            let is_published = service.query().num == new.num;
-            if is_published || change.has_returned() {
-                let how = if is_published { "query returns it" } else { "change_config_to has returned" };
-                let failure = Failure::safety("a change ends although a group is down")
-                    .expected("a change is published, and returns, only when all its shards have moved")
-                    .observed(format!(
-                        "the change to {} moves shards 0 to 5 between G1 and G2. G1 has been down \
-                         since before it began, but {OUTAGE:?} later {how}",
-                        new.num
-                    ))
-                    .hint("what the controller does when a step keeps failing: it must not give up, or skip it");
-                world.fail_given_the_faults(failure);
-            }
-            service.restart(G1);
-            change.expect_return();
-            service.expect_published(new.num, "change_config_to has returned, and had no rival");
-            service.verify();
-        }
-        service.finish();
+    lab("5B", "a change waits for its groups").worth(2, &[MOVED, WAITED]).run(|world| {
+        let service = start_as_mit(world, RELIABLE);
+        changes_wait(world, &service, Duration::from_secs(2), |change, _| has_returned(change));
     });
+}
+
+/// A change is neither given up nor published while a group is down, however long that takes.
+#[test]
+fn a_change_outlasts_a_long_outage() {
+    lab("5B", "a group is down for a long time").worth(2, &[MOVED, WAITED]).run(|world| {
+        let service = start(world).with_recovery();
+        changes_wait(world, &service, Duration::from_secs(20), |change, new| {
+            let is_published = service.query().num == new.num;
+            is_published.then_some("query returns it").or(has_returned(change))
+        });
+    });
+}
+
+/// Begins a join of G2, which is down, and returns a second after the controller has called a group.
+pub(crate) fn begin_stuck_join(world: &World, service: &Sharded) -> (Job, Config) {
+    service.start_group(G2);
+    service.stop(G2);
+    let new = service.with_joined(G2);
+    let change = service.begin_change(&service.controller_to_interrupt(), &new, None);
+    change.await_call_to_a_group();
+    world.sleep(Duration::from_secs(1));
+    (change, new)
 }
 
 /// Lets a new group join, and perhaps begin to leave. G1 stops in the middle of that change, the
@@ -62,11 +99,13 @@ pub(crate) fn takeover<T>(
         service.with_joined(group)
     } else {
         service.join(group);
+        service.verify_shards(vec![Shard(0)]);
         service.with_left(group)
     };
 
-    let change =
-        service.begin_change(&service.new_controller(), &new, Some(dice.random_range(1..25)));
+    // A fast design may be done before a late pause, so the first takeover of a story has an early one.
+    let call = if group == G2 { 1 } else { dice.random_range(1..25) };
+    let change = service.begin_change(&service.controller_to_interrupt(), &new, Some(call));
     change.await_pause();
     service.stop(G1);
     change.resume();
@@ -78,6 +117,7 @@ pub(crate) fn takeover<T>(
 
     service.take_over(&new, true);
     if new.groups.contains_key(&group) {
+        service.verify_shards(new.shards_of(group).collect());
         service.change_to(&service.with_left(group));
     }
     service.stop(group);
@@ -87,8 +127,8 @@ pub(crate) fn takeover<T>(
 /// A new controller completes a join or a leave whose controller has failed.
 #[test]
 fn recover_ctrler() {
-    lab("5B", "a new controller takes over").points(5).run(|world| {
-        let service = Sharded::start(world, &SOLUTION, Setting::RELIABLE);
+    lab("5B", "a new controller takes over").worth(5, &[MOVED, RECOVERED]).run(|world| {
+        let service = start_as_mit(world, RELIABLE).with_recovery();
         for group in (2..7).map(GroupId) {
             takeover(world, &service, group, Job::kill);
             service.verify();
@@ -100,8 +140,8 @@ fn recover_ctrler() {
 /// A controller may die after any of its calls, and so may its successor.
 #[test]
 fn killed_at_every_call() {
-    lab("5B", "the controller dies at every call").points(6).run(|world| {
-        let service = Sharded::start(world, &SOLUTION, Setting::RELIABLE);
+    lab("5B", "the controller dies at every call").worth(6, &[PAUSED, RECOVERED]).run(|world| {
+        let service = start(world).with_recovery();
         let mut dice = world.dice("successors");
         at_every_call(&service, Meanwhile::OldRequests, |change| {
             change.kill_and_recover(dice.random_bool(0.3).then(|| dice.random_range(1..12)), None);
@@ -113,15 +153,19 @@ fn killed_at_every_call() {
 /// `recover` changes nothing if no change is under way, even if the groups of the last one are gone.
 #[test]
 fn nothing_to_recover() {
-    lab("5B", "recovery without a change").points(1).run(|world| {
-        let service = Sharded::start(world, &SOLUTION, Setting::RELIABLE);
-        let recover = || service.begin_recovery(&service.new_controller(), None).expect_return();
+    lab("5B", "recovery without a change").worth(1, &[MOVED, RECOVERED]).run(|world| {
+        let service = start(world).with_recovery();
         let writers = service.start_writers(SHARDS);
-        recover();
-        service.join(G2);
-        recover();
+        service.start_controller();
+
+        let (join, new) = begin_stuck_join(world, &service);
+        join.kill();
+        service.restart(G2);
+        service.take_over(&new, true);
+        service.start_controller();
+
         service.leave(G1);
-        recover();
+        service.start_controller();
         writers.stop();
         service.finish();
     });
@@ -130,6 +174,6 @@ fn nothing_to_recover() {
 /// Nothing is lost in runs that the seed makes up, in which controllers die anywhere.
 #[test]
 fn generated_runs() {
-    let test = lab("5B", "generated runs").points(4).runs_per_seed(2);
+    let test = lab("5B", "generated runs").worth(4, &[PAUSED, RECOVERED]).runs_per_seed(2);
     test.run(|world| generated::run(world, &SOLUTION, Fate::Killed));
 }

@@ -2,84 +2,110 @@
 
 use std::time::Duration;
 
+use labrpc::Conditions;
 use labrt::thread;
 use labworld::World;
 use rand::RngExt;
-use shardapi::{GroupId, SHARDS, Shard};
+use shardapi::{Config, GroupId, SHARDS, Shard};
 use shardcheck::generated::{self, Fate};
 use shardcheck::interrupted::{Meanwhile, at_every_call};
-use shardcheck::{Job, Setting, Sharded, Store};
+use shardcheck::premises::{MOVED, RACED, RECOVERED, RIVALS, SUPERSEDED};
+use shardcheck::{Job, Operator, Setting, Sharded, Store};
 
-use crate::shardkv_5B::takeover;
+use crate::shardkv_5B::{begin_stuck_join, takeover};
 use crate::solution::SOLUTION;
-use crate::{G1, G2, G3, lab};
+use crate::{G1, G2, G3, RELIABLE, UNRELIABLE, lab, start, start_as_mit};
+
+/// How long MIT's tests leave a controller cut off before they start its successor.
+const BEFORE_A_SUCCESSOR: Duration = Duration::from_secs(1);
 
 /// Lets four tasks start controllers again and again, each to let a group of its own join or leave.
-fn concurrent_controllers(world: &World, setting: Setting) {
-    let service = Sharded::start(world, &SOLUTION, setting);
+/// `propose` gives a configuration to a controller, and waits until it returns.
+fn concurrent_controllers(service: &Sharded, propose: fn(&Sharded, &Operator, &Config)) {
     let groups = [2, 3, 4, 5].map(GroupId);
     for group in groups {
         service.start_group(group);
     }
-    let writers = service.start_writers(SHARDS);
-
-    let rivals = groups.map(|group| {
+    // The first controllers propose at the same moment, however long each takes to start.
+    let first_controllers = groups.map(|group| (group, service.start_controller()));
+    let rivals = first_controllers.map(|(group, (mut controller, mut old))| {
         let service = service.clone();
         thread::spawn(move || {
             for _ in 0..4 {
-                propose_and_recover(&service, group);
+                let new = if old.groups.contains_key(&group) {
+                    old.leave(group)
+                } else {
+                    old.join(group, Sharded::servers_of(group))
+                };
+                propose(&service, &controller, &new);
+                (controller, old) = service.start_controller();
             }
         })
     });
     for rival in rivals {
         rival.join().expect("a failure ends the run");
     }
-    writers.stop();
-    service.finish();
 }
 
-fn propose_and_recover(service: &Sharded, group: GroupId) {
-    let controller = service.new_controller();
-    let old = service.query_of(&controller);
-    let new = if old.groups.contains_key(&group) {
-        old.leave(group)
-    } else {
-        old.join(group, Sharded::servers_of(group))
-    };
-    service.begin_change(&controller, &new, None).expect_return();
-    // If it has lost, the winner may still be at work.
-    service.begin_recovery(&service.new_controller(), None).expect_return();
-    service.expect_published(new.num, "change_config_to and then recover() have returned");
+fn concurrent_as_mit(world: &World, network: Conditions) {
+    let service = start_as_mit(world, network).with_recovery();
+    concurrent_controllers(&service, |service, controller, new| {
+        service.begin_change(controller, new, None).expect_return();
+        service.query();
+    });
+    service.finish();
 }
 
 /// Controllers that propose different configurations agree on one for each number.
 #[test]
 fn concurrent_reliable() {
-    let test = lab("5C", "concurrent controllers").points(2);
-    test.run(|world| concurrent_controllers(world, Setting::RELIABLE));
+    let test = lab("5C", "concurrent controllers").worth(3, &[MOVED, RIVALS]);
+    test.run(|world| concurrent_as_mit(world, RELIABLE));
 }
 
-/// Concurrent controllers agree while messages are lost, on the replicated store. (They need no lock.)
+/// Concurrent controllers agree while messages are lost. (They need no lock.)
 #[test]
 fn acquire_lock_concurrent_unreliable() {
-    lab("5C", "concurrent controllers, unreliable").points(2).run(|world| {
-        concurrent_controllers(world, Setting { store: Store::Replicated, ..Setting::UNRELIABLE });
+    let test = lab("5C", "concurrent controllers, unreliable").worth(3, &[MOVED, RIVALS]);
+    test.run(|world| concurrent_as_mit(world, UNRELIABLE));
+}
+
+/// Concurrent controllers complete every change that they begin, while clerks write, requests are
+/// lost or late, and the store is replicated.
+#[test]
+fn concurrent_changes_are_completed() {
+    lab("5C", "concurrent controllers and clerks").worth(2, &[RACED, RIVALS]).run(|world| {
+        let setting = Setting { store: Store::Replicated, ..Setting::UNRELIABLE };
+        let service = Sharded::start(world, &SOLUTION, setting).with_recovery();
+        let writers = service.start_writers(SHARDS);
+        concurrent_controllers(&service, |service, controller, new| {
+            let change = service.begin_change(controller, new, None);
+            change.await_call_to_a_group();
+            let has_begun = change.has_called_a_group();
+            change.expect_return();
+            if has_begun {
+                service.take_over(new, true);
+            }
+        });
+        writers.stop();
+        service.finish();
     });
 }
 
 /// Of two proposals for a number exactly one is carried out, even if puts in the store end with
-/// `Maybe`. A proposal without a rival is carried out, and one that comes too late has no effect.
+/// `Maybe`. A proposal without a rival is carried out, although another controller starts meanwhile,
+/// and one that comes too late has no effect.
 #[test]
 fn one_proposal_wins() {
-    lab("5C", "two proposals for one number").points(4).run(|world| {
+    lab("5C", "two proposals for one number").worth(4, &[MOVED, RIVALS]).run(|world| {
         let setting = Setting { doubtful_puts: true, ..Setting::RELIABLE };
-        let service = Sharded::start(world, &SOLUTION, setting);
+        let service = Sharded::start(world, &SOLUTION, setting).with_recovery();
         service.join(G2);
         service.join(G3);
-        let controllers = [service.new_controller(), service.new_controller()];
         let shard = Shard(0);
 
         for round in 0..16 {
+            let controllers = [service.start_controller().0, service.start_controller().0];
             // They send the shard to different groups.
             let owner = service.query().owner(shard);
             let others = [G1, G2, G3].into_iter().filter(|&group| group != owner);
@@ -89,8 +115,13 @@ fn one_proposal_wins() {
                 |rival: usize| service.begin_change(&controllers[rival], &proposals[rival], None);
 
             if round % 4 == 0 {
-                service.change_to(&proposals[0]);
-                begin(1).expect_return();
+                let pause = Some(1 + round / 4);
+                let change = service.begin_change(&controllers[1], &proposals[1], pause);
+                change.await_pause();
+                service.start_controller();
+                change.expect_return();
+                service.expect_published(proposals[1].num, "its only proposer has returned");
+                begin(0).expect_return();
             } else {
                 [begin(0), begin(1)].into_iter().for_each(Job::expect_return);
             }
@@ -105,15 +136,11 @@ fn one_proposal_wins() {
 /// A controller that was cut off in a join returns, after another one has completed the join.
 #[test]
 fn partition_controller_join() {
-    lab("5C", "a controller is cut off in a join").points(2).run(|world| {
-        let service = Sharded::start(world, &SOLUTION, Setting::RELIABLE);
-        service.start_group(G2);
-        service.stop(G2);
-        let new = service.with_joined(G2);
-        let old_controller = service.begin_change(&service.new_controller(), &new, None);
-        old_controller.await_call_to_a_group();
-        world.sleep(Duration::from_secs(1));
+    lab("5C", "a controller is cut off in a join").worth(1, &[MOVED, RECOVERED]).run(|world| {
+        let service = start_as_mit(world, RELIABLE).with_recovery();
+        let (old_controller, new) = begin_stuck_join(world, &service);
         old_controller.disconnect();
+        world.sleep(BEFORE_A_SUCCESSOR);
 
         service.restart(G2);
         service.take_over(&new, true);
@@ -125,62 +152,89 @@ fn partition_controller_join() {
 }
 
 /// Repeats a takeover, after which the old controller is reconnected, and finds its new group gone.
-fn partition_recovery(world: &World, setting: Setting, takeovers: u64, clerks: usize) {
-    let service = Sharded::start(world, &SOLUTION, setting);
-    let writers = service.start_writers(clerks);
+/// `end` then gets that controller.
+fn partition_recovery(world: &World, service: &Sharded, takeovers: u64, end: fn(Job)) {
     for group in (2..2 + takeovers).map(GroupId) {
-        let old_controller = takeover(world, &service, group, |job| job);
+        let old_controller = takeover(world, service, group, |job| {
+            world.sleep(BEFORE_A_SUCCESSOR);
+            job
+        });
         old_controller.reconnect();
-        old_controller.expect_return();
+        end(old_controller);
         service.query();
         service.verify();
     }
+}
+
+fn partition_recovery_as_mit(world: &World, network: Conditions, takeovers: u64, clerks: usize) {
+    let service = start_as_mit(world, network).with_recovery();
+    let writers = service.start_writers(clerks);
+    partition_recovery(world, &service, takeovers, |old_controller| {
+        old_controller.give_time(Duration::from_secs(2));
+        old_controller.kill();
+    });
     writers.stop();
     service.finish();
 }
 
-/// A superseded controller returns, and does no harm.
+/// A superseded controller does no harm.
 #[test]
 fn partition_recovery_reliable_no_clerk() {
-    let test = lab("5C", "superseded controllers").points(2);
-    test.run(|world| partition_recovery(world, Setting::RELIABLE, 5, 0));
+    let test = lab("5C", "superseded controllers").worth(1, &[MOVED, RECOVERED]);
+    test.run(|world| partition_recovery_as_mit(world, RELIABLE, 5, 0));
 }
 
-/// A superseded controller returns and does no harm, while messages are lost.
+/// A superseded controller does no harm, while messages are lost.
 #[test]
 fn partition_recovery_unreliable_no_clerk() {
-    let test = lab("5C", "superseded controllers, unreliable").points(2);
-    test.run(|world| partition_recovery(world, Setting::UNRELIABLE, 3, 0));
+    let test = lab("5C", "superseded controllers, unreliable").worth(1, &[MOVED, RECOVERED]);
+    test.run(|world| partition_recovery_as_mit(world, UNRELIABLE, 3, 0));
 }
 
 /// A superseded controller undoes no write.
 #[test]
 fn partition_recovery_reliable_clerks() {
-    let test = lab("5C", "superseded controllers and clerks").points(2);
-    test.run(|world| partition_recovery(world, Setting::RELIABLE, 5, 6));
+    let test = lab("5C", "superseded controllers and clerks").worth(1, &[RACED, RECOVERED]);
+    test.run(|world| partition_recovery_as_mit(world, RELIABLE, 5, 6));
 }
 
 /// A superseded controller undoes no write, while messages are lost.
 #[test]
 fn partition_recovery_unreliable_clerks() {
-    let test = lab("5C", "superseded controllers and clerks, unreliable").points(2);
-    test.run(|world| partition_recovery(world, Setting::UNRELIABLE, 3, 6));
+    let test = lab("5C", "superseded controllers and clerks, unreliable");
+    let test = test.worth(1, &[RACED, RECOVERED]);
+    test.run(|world| partition_recovery_as_mit(world, UNRELIABLE, 3, 6));
 }
 
-/// A controller may sleep after any of its calls, and wake up when its change is long over.
+/// A superseded controller returns, although a group of its change has been shut down.
+#[test]
+fn a_superseded_controller_returns() {
+    lab("5C", "superseded controllers return").worth(1, &[MOVED, RECOVERED]).run(|world| {
+        let service = start(world).with_recovery();
+        partition_recovery(world, &service, 5, Job::expect_return);
+        service.finish();
+    });
+}
+
+/// A controller may sleep after any of its calls, and wake up when its change is long over, or
+/// another has taken its number.
 #[test]
 fn superseded_at_every_call() {
-    lab("5C", "the controller is superseded at every call").points(3).run(|world| {
-        let service = Sharded::start(world, &SOLUTION, Setting::RELIABLE);
+    let test = lab("5C", "the controller is superseded at every call");
+    test.worth(3, &[RECOVERED, SUPERSEDED]).run(|world| {
+        let setting = Setting { doubtful_puts: true, ..Setting::RELIABLE };
+        let service = Sharded::start(world, &SOLUTION, setting).with_recovery();
         let mut dice = world.dice("sleeps");
         at_every_call(&service, Meanwhile::Nothing, |change| {
-            let new = change.new.clone();
             let shards: Vec<Shard> = change.moves.iter().map(|step| step.shard).collect();
             let groups = [change.moves[0].from, change.moves[0].to];
-            let sleeper = change.supersede(&new);
+            let rival = Config { num: change.new.num, ..service.with_moved(&shards, groups[0]) };
+            let sleeper = change.supersede(&rival);
 
-            // The shards go back, and perhaps there again.
-            for &group in &groups[..dice.random_range(0..=2)] {
+            // The shards go back, and perhaps there again. If they have not moved at all, they
+            // stay, so that nothing but its lost number keeps the sleeper from moving them.
+            let changes = if service.query() == rival { 1 } else { dice.random_range(0..=2) };
+            for &group in &groups[..changes] {
                 service.change_to(&service.with_moved(&shards, group));
             }
             service.verify_shards(shards);
@@ -194,6 +248,6 @@ fn superseded_at_every_call() {
 /// Nothing is lost in runs that the seed makes up, in which old controllers wake up at any time.
 #[test]
 fn generated_runs() {
-    let test = lab("5C", "generated runs").points(4).runs_per_seed(2);
+    let test = lab("5C", "generated runs").worth(4, &[RECOVERED, SUPERSEDED]).runs_per_seed(2);
     test.run(|world| generated::run(world, &SOLUTION, Fate::Superseded));
 }

@@ -10,6 +10,7 @@ use rand::seq::IndexedRandom;
 use shardapi::{Config, ConfigNum, GroupId, Shard};
 
 use crate::journal::{EventKind, Proposal, Published};
+use crate::premises::REPEATED;
 use crate::service::{Sharded, wait_until};
 use crate::wire::OldRequest;
 use crate::{Operator, explain};
@@ -17,17 +18,14 @@ use crate::{Operator, explain};
 impl Sharded {
     /// Stores the first configuration, which another controller's `query` must then return.
     pub fn init_config(&self, first: &Config) {
-        let by = self.operator().client.name().to_owned();
+        let operator = self.new_controller();
+        let by = operator.client.name().to_owned();
         let proposal = Proposal { config: first.clone(), by, at: sim::elapsed() };
         self.journal.lock().proposals.push(proposal);
         let config = first.clone();
-        self.ask(self.operator(), "init_config", move |it| it.init_config(&config));
+        self.ask(&operator, "init_config", move |it| it.init_config(&config));
+        self.put_in_charge(&operator);
         self.query();
-    }
-
-    /// Returns the current configuration, according to a controller that changes nothing itself.
-    pub fn query(&self) -> Config {
-        self.query_of(&self.regulars().observer)
     }
 
     /// Returns what a controller's `query` returns, and checks that it is linearizable.
@@ -36,6 +34,7 @@ impl Sharded {
     /// with its number, and it is no older than any result before this call.
     pub fn query_of(&self, operator: &Operator) -> Config {
         let known = self.journal.lock().published.last().map(|latest| latest.config.num);
+        let began = sim::elapsed();
         let config = self.ask(operator, "query", |it| it.query());
 
         let mut journal = self.journal.lock();
@@ -49,8 +48,12 @@ impl Sharded {
             explain::two_configs(&journal, earlier, &config)
         } else {
             if earlier.is_none() {
-                journal.published.push(Published { config: config.clone(), seen: sim::elapsed() });
+                // Not always the last: queries at the same time may return in any order.
+                let position = journal.published.partition_point(|it| it.config.num < config.num);
+                let published = Published { config: config.clone(), seen: sim::elapsed() };
+                journal.published.insert(position, published);
             }
+            self.witness_query(&journal, journal.contacts_since(name, began), &config);
             return config;
         };
         drop(journal);
@@ -70,7 +73,7 @@ impl Sharded {
 
     /// Carries out a change that nothing interrupts, and that has no rival.
     pub fn change_to(&self, new: &Config) {
-        self.begin_change(self.operator(), new, None).expect_return();
+        self.begin_change(&self.controller(), new, None).expect_return();
         self.expect_published(new.num, "change_config_to has returned, and had no rival");
     }
 
@@ -136,7 +139,7 @@ impl Sharded {
         for request in requests.filter(|request| self.is_up(request.group)) {
             batches.entry((request.group, request.method)).or_default().push(request);
         }
-        let echo = &self.regulars().echo;
+        let echo = &self.echo;
         for ((group, method), batch) in batches {
             let leader = echo.end(self.group(group).name_of(self.leader_of(group)));
             let nums: BTreeSet<u64> = batch.iter().map(|request| request.num.0).collect();
@@ -151,12 +154,9 @@ impl Sharded {
                 let bytes = Arc::clone(&request.bytes);
                 // Any reply is fine, and so is none.
                 let call = echo.begin(move || resend(&leader, method, &bytes));
-                wait_until(Duration::from_secs(1), || call.has_ended());
+                let has_ended = wait_until(Duration::from_secs(1), || call.has_ended());
+                self.witness_if(has_ended && call.wait().is_ok(), REPEATED);
             }
         }
-    }
-
-    fn operator(&self) -> &Operator {
-        &self.regulars().operator
     }
 }

@@ -1,64 +1,20 @@
-//! Clients of the service: their keys, their operations, and how long these may take.
+//! Clients of the service: their operations, and how long these may take.
 
 use std::time::Duration;
 
 use kvapi::{KvClerk, Version, Versioned};
 use kvcheck::KvClient;
 use labrpc::{Conditions, MessageKind};
-use labrt::rand::Rng;
 use labrt::{sim, time};
+use labworld::Begun;
 use labworld::client::PATIENCE;
-use labworld::{Begun, World};
-use parking_lot::Mutex;
-use rand::RngExt;
-use rand::distr::Alphanumeric;
 use shardapi::{Config, GroupId, SHARDS, Shard};
 
 use crate::explain;
 use crate::journal::{Awaited, Sighting, Visit};
+use crate::keys::ShardKeys;
+use crate::premises::MOVED;
 use crate::service::{Sharded, wait_until};
-
-/// Some keys of every shard, called `k0`, `k1`, ...
-pub(crate) struct Keys {
-    by_shard: Vec<ShardKeys>,
-    /// The further keys, which clients have begun to create during the run.
-    created: Mutex<Vec<String>>,
-}
-
-pub(crate) struct ShardKeys {
-    /// Written throughout a run.
-    pub(crate) hot: String,
-    /// Written at the start, and then only read: it survives only if moves carry it along.
-    cold: String,
-    /// Written at the start, and not read until the end. So a server that still has its value
-    /// has kept the shard, and not just the reply to some client.
-    pub(crate) tracer: String,
-    pub(crate) tracer_value: String,
-    /// Absent, unless a test needs a large value.
-    pub(crate) spare: String,
-}
-
-impl Keys {
-    pub(crate) fn new(world: &World) -> Keys {
-        let mut dice = world.dice("tracers");
-        let keys_of = |shard| {
-            let mut keys = (0..).map(|n| format!("k{n}")).filter(|key| Shard::of(key) == shard);
-            let mut next = || keys.next().expect("there is no last key");
-            let tracer_value = random_text(&mut dice, 20);
-            ShardKeys { hot: next(), cold: next(), tracer: next(), tracer_value, spare: next() }
-        };
-        Keys { by_shard: Shard::all().map(keys_of).collect(), created: Mutex::default() }
-    }
-
-    pub(crate) fn of(&self, shard: Shard) -> &ShardKeys {
-        &self.by_shard[shard.0]
-    }
-}
-
-/// Returns letters and digits that do not compress well.
-pub(crate) fn random_text(dice: &mut Rng, length: usize) -> String {
-    dice.sample_iter(Alphanumeric).take(length).map(char::from).collect()
-}
 
 /// A clerk that has been idle since it used a configuration, and may still believe in it.
 pub struct OldClerk {
@@ -128,12 +84,12 @@ impl Request {
 }
 
 impl Sharded {
-    /// Creates a clerk on a new node.
+    /// Creates a clerk on a new node. Its constructor may use the service, so the first configuration
+    /// must be stored, and its groups should be up.
     pub fn new_clerk(&self) -> KvClient {
         // Each put uses the version from earlier operations, so shrinking must not leave any out.
         let client = self.world.client().unshrinkable();
-        let dialer = self.world.network().dialer(client.node());
-        let clerk = client.run(|| (self.solution.clerk)(dialer, self.store_clerk(&client)));
+        let clerk = self.construct(&client, "Clerk::new", self.solution.clerk);
         self.history.wrap(client, clerk)
     }
 
@@ -160,7 +116,10 @@ impl Sharded {
 
     /// Like [`begin`](Self::begin) on the tester's own clerk, and waits for the end.
     pub fn run(&self, action: impl FnOnce(&Sharded, &KvClient) + Send + 'static) {
-        self.begin(&self.regulars().clerk, action).expect_end();
+        let known = self.own_clerk.lock().clone();
+        let clerk = known.unwrap_or_else(|| self.new_clerk());
+        *self.own_clerk.lock() = Some(clerk.clone());
+        self.begin(&clerk, action).expect_end();
     }
 
     /// Begins a get of the key that is written most in this shard.
@@ -225,11 +184,19 @@ impl Sharded {
         let (entry, visit) = self.visit(clerk, key, false, || clerk.get(key));
         let version = entry.as_ref().map_or(Version::ABSENT, |entry| entry.version);
         let sighting = Sighting { version, is_put: false, visit };
-        if let Some(before) = before.filter(|before| before.version > version) {
-            let failure = explain::went_back(&self.journal.lock(), key, &before, &sighting);
+        if let Some(before) = before.as_ref().filter(|before| before.version > version) {
+            let failure = explain::went_back(&self.journal.lock(), key, before, &sighting);
             failure.raise();
         }
-        self.journal.lock().add_sighting(key, sighting);
+        self.expect_served_by_owner(key, &sighting.visit, entry.as_ref());
+
+        let mut journal = self.journal.lock();
+        if let Some(before) = before.filter(|_| entry.is_some()) {
+            let has_moved =
+                journal.answered_by(&before.visit) != journal.answered_by(&sighting.visit);
+            self.witness_if(has_moved, MOVED);
+        }
+        journal.add_sighting(key, sighting);
         entry
     }
 
@@ -241,8 +208,11 @@ impl Sharded {
 
     fn put_at(&self, clerk: &KvClient, key: &str, value: &str, version: Version) {
         let (result, visit) = self.visit(clerk, key, true, || clerk.put(key, value, version));
+        let repliers = self.expect_served_by_owner(key, &visit, None);
+        self.witness_put(key, &visit, result);
         // Whether an error is correct is checked with the whole history.
         if result.is_ok() {
+            self.expect_committed(key, &visit, &repliers);
             let sighting = Sighting { version: version.next(), is_put: true, visit };
             self.journal.lock().add_sighting(key, sighting);
         }
@@ -267,11 +237,12 @@ impl Sharded {
     pub(crate) fn fill(&self) {
         self.run(|service, clerk| {
             for shard in Shard::all() {
-                let ShardKeys { hot, cold, tracer, tracer_value, .. } = service.keys.of(shard);
+                let ShardKeys { hot, cold, cold_value, tracer, tracer_value, .. } =
+                    service.keys.of(shard);
                 service.put(clerk, tracer, tracer_value);
                 service.put(clerk, hot, "first");
                 // Twice, since version 1 is also what a key gets if a move creates it anew.
-                for value in ["first", "second"] {
+                for value in ["first", cold_value] {
                     service.put(clerk, cold, value);
                     service.get(clerk, cold);
                 }
@@ -327,10 +298,11 @@ impl Sharded {
     /// can be read. Then restarts it, and the waiting gets must end.
     pub fn outage(&self, group: GroupId) {
         let config = self.query();
+        let readers: Vec<_> = config.shards_of(group).map(|it| (it, self.new_clerk())).collect();
         self.stop(group);
         let mut waiting = Vec::with_capacity(SHARDS);
-        for shard in config.shards_of(group) {
-            waiting.push((shard, self.begin_read(&self.new_clerk(), shard)));
+        for (shard, reader) in &readers {
+            waiting.push((*shard, self.begin_read(reader, *shard)));
         }
         self.verify_shards(Shard::all().filter(|&shard| config.owner(shard) != group).collect());
 

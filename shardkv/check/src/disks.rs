@@ -7,8 +7,8 @@ use labrt::sim;
 use labworld::ServerId;
 use shardapi::{GroupId, Shard};
 
-use crate::clerks::random_text;
 use crate::explain;
+use crate::keys::random_text;
 use crate::service::Sharded;
 
 /// A write that forces snapshots has this share of the limit on the Raft state.

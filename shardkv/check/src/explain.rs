@@ -12,10 +12,11 @@ use labworld::text::seconds;
 use shardapi::{ConfigNum, GroupId, Shard};
 
 pub(crate) use self::answers::{
-    answered_in_outage, no_snapshot, not_deleted, violation, went_back,
+    answered_in_outage, no_snapshot, not_deleted, not_served_by_owner, value_from_elsewhere,
+    violation, went_back,
 };
 pub(crate) use self::configs::{invented_config, not_published, old_config, two_configs};
-pub(crate) use self::waits::{stuck_clerk, stuck_controller, stuck_in_store};
+pub(crate) use self::waits::{stuck_clerk, stuck_constructor, stuck_controller, stuck_in_store};
 use crate::journal::{Event, EventKind, Journal, Journey};
 
 /// How many events a report lists; the latest ones.

@@ -42,7 +42,10 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
         max_raft_state: [None, Some(500), Some(1000), Some(4000)][dice.random_range(0..4)],
         ..network
     };
-    let service = Sharded::without_keys(world, solution, setting);
+    let mut service = Sharded::without_keys(world, solution, setting);
+    if fate != Fate::Resumed {
+        service = service.with_recovery();
+    }
     if dice.random_bool(0.3) {
         service.join(GROUPS[1]);
     }

@@ -6,7 +6,8 @@ use shardapi::{Config, ConfigNum, GroupId, Move, Shard};
 
 use crate::clerks::{OldClerk, Request};
 use crate::operator::Job;
-use crate::service::{Sharded, wait_until};
+use crate::premises::RECOVERED;
+use crate::service::Sharded;
 
 /// More calls than any controller needs to move two shards on a reliable network.
 const MOST_CALLS: usize = 60;
@@ -30,10 +31,10 @@ pub struct Interrupted {
 }
 
 impl Interrupted {
-    /// Begins a change on a new controller, and waits until that has sent this many calls.
+    /// Begins a change, and waits until its controller has sent this many calls.
     pub fn at_call(service: &Sharded, new: &Config, call: usize) -> Interrupted {
         let moves = service.query().moves_to(new);
-        let job = service.begin_change(&service.new_controller(), new, Some(call));
+        let job = service.begin_change(&service.controller_to_interrupt(), new, Some(call));
         let was_paused = job.await_pause();
         if was_paused {
             service.world.count("a controller is interrupted");
@@ -137,6 +138,7 @@ impl Sharded {
     }
 
     fn take_over_despite(&self, away: Option<GroupId>, proposal: &Config, has_begun: bool) {
+        let was_unfinished = self.query().num < proposal.num;
         let successor = self.new_controller();
         if let Some(group) = away {
             self.stop(group);
@@ -145,13 +147,15 @@ impl Sharded {
         let mut when =
             "recover() has returned, and an earlier controller had called a group".to_owned();
         if let Some(group) = away {
-            wait_until(OUTAGE, || recovery.has_returned());
+            recovery.give_time(OUTAGE);
             self.restart(group);
             when = format!("{when}; {group} was down when recover() began");
         }
         recovery.expect_return();
+        self.put_in_charge(&successor);
         if has_begun {
             self.expect_published(proposal.num, &when);
+            self.witness_if(was_unfinished, RECOVERED);
         } else if self.query_of(&successor).num < proposal.num {
             // The predecessor's record may still be in flight, and win.
             self.begin_change(&successor, proposal, None).expect_return();
@@ -204,6 +208,10 @@ pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMu
         }
         service.heal(owner);
         change.expect_others_served();
+        // Once the change is published, its shards are no longer moving.
+        if service.query().num == change.new.num {
+            service.verify_shards(shards.clone());
+        }
 
         end(change);
         service.verify_shards(shards.clone());

@@ -1,6 +1,6 @@
 //! What the tester knows about a run. Plain data: nothing here is a step of the simulation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use kvapi::Version;
@@ -25,6 +25,10 @@ pub(crate) struct Journal {
     pub(crate) sightings: BTreeMap<String, Vec<Sighting>>,
     /// The operation that each client is waiting for.
     pub(crate) awaited: BTreeMap<String, Awaited>,
+    /// For each client and key, the group that answered its latest operation.
+    pub(crate) answerers: BTreeMap<(String, String), GroupId>,
+    /// The groups that have restarted with a snapshot on every disk.
+    pub(crate) restored: BTreeSet<GroupId>,
 }
 
 pub(crate) struct Proposal {
@@ -81,6 +85,7 @@ pub(crate) struct Contact {
     /// `None` for the configuration store.
     pub(crate) group: Option<GroupId>,
     pub(crate) method: &'static str,
+    pub(crate) bytes: usize,
 }
 
 /// An operation of a client, as far as it is needed to find the group that answered it.
@@ -133,6 +138,18 @@ impl Journal {
 
     pub(crate) fn proposals_for(&self, num: ConfigNum) -> impl Iterator<Item = &Proposal> {
         self.proposals.iter().filter(move |proposal| proposal.config.num == num)
+    }
+
+    /// Returns the groups that may have served a shard from a moment on: its owner in the latest
+    /// configuration that was known then, and in every later proposal that is not known to have lost.
+    pub(crate) fn owners_since(&self, shard: Shard, since: Duration) -> BTreeSet<GroupId> {
+        let known = self.published.iter().rfind(|published| published.seen <= since);
+        let oldest = known.map_or(ConfigNum::FIRST, |known| known.config.num);
+        let has_lost =
+            |config: &Config| self.published(config.num).is_some_and(|it| it.config != *config);
+        let configs = self.proposals.iter().map(|proposal| &proposal.config);
+        let possible = configs.filter(|config| config.num >= oldest && !has_lost(config));
+        possible.map(|config| config.owner(shard)).collect()
     }
 
     /// Returns `true` if a change that is not published yet would move this shard.

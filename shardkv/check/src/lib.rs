@@ -15,8 +15,11 @@
 //!
 //! - [`Solution`] creates the student's servers, controllers and clerks.
 //! - [`Sharded`] is the service: `service.rs` has its groups, `changes.rs` its configurations, and
-//!   `clerks.rs` and `writers.rs` its clients. `disks.rs` checks that moved data is deleted.
-//! - [`Operator`] runs a controller, and `wire.rs` watches its calls.
+//!   `clerks.rs` and `writers.rs` its clients, which use `keys.rs`.
+//! - `rules.rs` checks who serves a key, and `disks.rs` that moved data is deleted. [`premises`] has
+//!   what a solution must be seen to do.
+//! - [`Operator`] runs a controller, `wire.rs` watches its calls, and `charge.rs` chooses the one for
+//!   the next change.
 //! - [`interrupted`] is a change that stops in the middle, and [`generated`] makes up whole runs.
 //! - `journal.rs` remembers what happened. `explain.rs` turns it into reports, and `picture.rs`
 //!   into tracks of the timeline.
@@ -25,14 +28,18 @@
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 
 mod changes;
+mod charge;
 mod clerks;
 mod disks;
 mod explain;
 pub mod generated;
 pub mod interrupted;
 mod journal;
+mod keys;
 mod operator;
 mod picture;
+pub mod premises;
+mod rules;
 mod service;
 mod solution;
 mod wire;

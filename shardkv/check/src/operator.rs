@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kvapi::{KvClerk, PutError, Version, Versioned};
+use labrpc::Dialer;
 use labrt::rand::Rng;
-use labrt::sim;
+use labrt::{sim, time};
 use labworld::{Client, topic};
 use parking_lot::Mutex;
 use rand::RngExt;
@@ -14,12 +15,16 @@ use shardapi::{Config, ConfigNum};
 
 use crate::explain;
 use crate::journal::{EventKind, Journal, Proposal, Turn};
+use crate::premises::{PAUSED, SUPERSEDED};
 use crate::service::{Sharded, wait_until};
 use crate::solution::Controller;
 
 /// How long a method of a controller may take while the store and the groups are up. A change of
 /// twelve shards makes some forty calls, a fifth of which fail on an unreliable network.
 const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Longer than any test.
+const LIFETIME: Duration = Duration::from_hours(24);
 
 /// Enough for a request to be executed on a reliable network.
 const TO_TAKE_EFFECT: Duration = Duration::from_millis(5);
@@ -50,22 +55,50 @@ impl Operator {
 }
 
 impl Sharded {
-    /// Creates a controller on a new node.
+    /// Creates a controller on a new node, and calls none of its methods. Most stories want
+    /// [`controller`](Self::controller) instead.
     pub fn new_controller(&self) -> Operator {
         let client = self.world.client();
-        let controller = client.run(|| {
-            let mut store = self.store_clerk(&client);
-            if self.setting.doubtful_puts {
-                store = Arc::new(DoubtfulStore {
-                    store,
-                    controller: client.name().to_owned(),
-                    dice: Mutex::new(self.world.dice(&format!("doubts of {}", client.name()))),
-                    journal: Arc::clone(&self.journal),
-                });
+        let (service, name) = (self.clone(), client.name().to_owned());
+        let controller = self.construct(&client, "Controller::new", move |dialer, mut store| {
+            if service.setting.doubtful_puts {
+                let dice = Mutex::new(service.world.dice(&format!("doubts of {name}")));
+                let journal = Arc::clone(&service.journal);
+                store = Arc::new(DoubtfulStore { store, controller: name, dice, journal });
             }
-            (self.solution.controller)(self.world.network().dialer(client.node()), store)
+            (service.solution.controller)(dialer, store)
         });
+
+        // It lives as long as its node, since a design may leave work to tasks that end with it.
+        let kept = Arc::clone(&controller);
+        client.node().spawn_detached(
+            "keeps the controller".into(),
+            Location::caller(),
+            move || {
+                time::sleep(LIFETIME);
+                drop(kept);
+            },
+        );
         Operator { client, controller }
+    }
+
+    /// Calls a constructor on a client's node, with a new clerk of the store.
+    pub(crate) fn construct<T: Send + 'static>(
+        &self,
+        client: &Client,
+        what: &str,
+        constructor: impl FnOnce(Dialer, Arc<dyn KvClerk>) -> T + Send + 'static,
+    ) -> T {
+        let (service, own) = (self.clone(), client.clone());
+        let dialer = self.world.network().dialer(client.node());
+        let began = sim::elapsed();
+        let task = client.begin(move || constructor(dialer, service.store_clerk(&own)));
+        if !wait_until(PATIENCE, || task.has_ended()) {
+            let name = client.name();
+            let failure = explain::stuck_constructor(&self.journal.lock(), name, what, began);
+            self.world.fail(failure);
+        }
+        task.wait()
     }
 
     /// Begins a change. The controller is paused when it has sent `pause_at` calls, if that is given.
@@ -102,6 +135,7 @@ impl Sharded {
         let Operator { client, controller } = operator.clone();
         let name = client.name().to_owned();
         tracing::info!(target: topic::TEST, "{name} calls {what}");
+        self.make_way_for(&name);
         self.wire.watch(client.node(), num, pause_at);
 
         let turn = {
@@ -166,6 +200,7 @@ impl Job {
         let is_paused = || self.service.wire.has_paused(self.controller());
         self.expect(|| is_paused() || self.has_returned());
         self.service.world.sleep(TO_TAKE_EFFECT);
+        self.service.witness_if(is_paused() && self.has_called_a_group(), PAUSED);
         is_paused()
     }
 
@@ -174,6 +209,7 @@ impl Job {
         if self.service.wire.has_paused(self.controller()) {
             self.note(EventKind::Continued, "was resumed");
         }
+        self.service.make_way_for(self.controller());
         self.service.wire.cancel_pause(self.controller());
         self.client.node().resume();
     }
@@ -187,6 +223,7 @@ impl Job {
     /// Ends a [`disconnect`](Self::disconnect).
     pub fn reconnect(&self) {
         self.note(EventKind::Continued, "was reconnected");
+        self.service.make_way_for(self.controller());
         self.client.connect();
     }
 
@@ -194,13 +231,26 @@ impl Job {
     pub fn kill(self) {
         self.note(EventKind::Interrupted, "was killed");
         self.service.journal.lock().turns[self.turn].to.get_or_insert(sim::elapsed());
+        self.service.dismiss(self.controller());
         self.client.node().kill();
+    }
+
+    /// Waits until the method returns, for at most `limit`. It need not return.
+    pub fn give_time(&self, limit: Duration) {
+        wait_until(limit, || self.has_returned());
     }
 
     /// Waits until the method returns, after resuming the controller if it is paused.
     pub fn expect_return(self) {
+        let Sharded { journal, wire, .. } = &self.service;
+        let is_published = journal.lock().published(self.num).is_some();
+        let is_superseded = is_published && wire.has_paused(self.controller());
         self.resume();
         self.expect(|| self.has_returned());
+
+        self.service.witness_if(is_superseded, SUPERSEDED);
+        let journal = journal.lock();
+        self.service.witness_return(&journal, &journal.turns[self.turn]);
     }
 
     fn expect(&self, has_progressed: impl FnMut() -> bool) {

@@ -1,7 +1,7 @@
 //! The service under test: its configuration store, its groups, and their faults.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use kvapi::KvClerk;
@@ -14,15 +14,15 @@ use labworld::{Client, Env, Running, ServerId, World};
 use parking_lot::Mutex;
 use shardapi::{Config, GroupId};
 
-use crate::clerks::Keys;
+use crate::charge::Controllers;
 use crate::journal::{EventKind, Journal};
-use crate::operator::Operator;
+use crate::keys::Keys;
 use crate::solution::Solution;
 use crate::wire::Wire;
 use crate::{explain, picture};
 
-/// The network of the tests that are called unreliable. As in the Go tests, one message in ten is
-/// lost, and requests take up to 26 ms. In addition, one request in fifty arrives up to 5 s late.
+/// The unreliable network of the tests that MIT does not have. As in the Go tests, one message in ten
+/// is lost, and requests take up to 26 ms. In addition, one request in fifty arrives up to 5 s late.
 ///
 /// The network makes no second copies, so a clerk may trust a refusal. The tester itself repeats
 /// the requests of controllers: see [`Sharded::resend_old_requests`].
@@ -83,28 +83,20 @@ pub struct Sharded {
     pub(crate) wire: Arc<Wire>,
     pub(crate) history: kvcheck::Clients,
     pub(crate) keys: Arc<Keys>,
+    pub(crate) controllers: Arc<Controllers>,
+    /// The tester's own clerk; `None` before its first operation.
+    pub(crate) own_clerk: Arc<Mutex<Option<KvClient>>>,
+    /// The node that sends old requests.
+    pub(crate) echo: Client,
     groups: Arc<Mutex<Groups>>,
     /// `None` for the single store.
     replicated_store: Option<Cluster>,
-    /// Set as soon as the rest exists, which creates them.
-    regulars: Arc<OnceLock<Regulars>>,
 }
 
 #[derive(Default)]
 struct Groups {
     started: BTreeMap<GroupId, Cluster>,
     stopped: BTreeSet<GroupId>,
-}
-
-/// The clients that the tester uses throughout a run.
-pub(crate) struct Regulars {
-    /// The controller of the changes that nothing interrupts.
-    pub(crate) operator: Operator,
-    /// The controller that only answers `query`.
-    pub(crate) observer: Operator,
-    pub(crate) clerk: KvClient,
-    /// The node that sends old requests.
-    pub(crate) echo: Client,
 }
 
 struct SingleStore(Service);
@@ -121,6 +113,21 @@ impl Sharded {
     pub fn start(world: &World, solution: &'static Solution, setting: Setting) -> Sharded {
         let service = Sharded::without_keys(world, solution, setting);
         service.fill();
+        service
+    }
+
+    /// Like [`start`](Self::start), but demands no more than MIT's tests: it uses the single store
+    /// and this network, and accepts `Maybe` for any put that meets another version.
+    pub fn start_as_mit(
+        world: &World,
+        solution: &'static Solution,
+        network: Conditions,
+        max_raft_state: Option<usize>,
+    ) -> Sharded {
+        world.begin_with(network);
+        let setting = Setting { max_raft_state, ..Setting::RELIABLE };
+        let service = Sharded::start(world, solution, setting);
+        service.history.accept_any_maybe();
         service
     }
 
@@ -172,7 +179,7 @@ impl Sharded {
         let for_picture = Arc::clone(&journal);
         world.record(move |run| picture::draw(&for_picture.lock(), run));
 
-        let service = Sharded {
+        Sharded {
             world: world.clone(),
             solution,
             setting,
@@ -180,26 +187,22 @@ impl Sharded {
             wire,
             history,
             keys: Arc::new(Keys::new(world)),
+            controllers: Arc::default(),
+            own_clerk: Arc::default(),
+            echo: world.client(),
             groups: Arc::default(),
             replicated_store,
-            regulars: Arc::default(),
-        };
-        let regulars = Regulars {
-            operator: service.new_controller(),
-            observer: service.new_controller(),
-            clerk: service.new_clerk(),
-            echo: world.client(),
-        };
-        service.regulars.get_or_init(|| regulars);
-        service
+        }
     }
 
     /// Ends a story, in which every change must be complete and the groups of the configuration up.
-    /// Checks that moved data was deleted, and that no key was lost. The whole history is checked afterwards.
+    /// Checks that moved data was deleted, that no key was lost, and that no server is indispensable.
+    /// The whole history is checked afterwards.
     pub fn finish(&self) {
         self.expect_moved_data_deleted();
         self.verify();
         self.read_the_rest();
+        self.expect_no_indispensable_server();
     }
 
     /// Returns the names of a group's servers.
@@ -248,7 +251,11 @@ impl Sharded {
     pub fn restart(&self, group: GroupId) {
         self.groups.lock().stopped.remove(&group);
         self.note(EventKind::Restarted, group, format!("{group} restarted"));
-        restart_all(&self.group(group));
+        let cluster = self.group(group);
+        if cluster.persisters().iter().all(|disk| disk.snapshot_size() > 0) {
+            self.journal.lock().restored.insert(group);
+        }
+        restart_all(&cluster);
     }
 
     /// Crashes the leader of a group, and returns it. It stays down.
@@ -323,10 +330,6 @@ impl Sharded {
                 (self.solution.replicated_store_clerk)((0..SERVERS).map(end).collect())
             }
         }
-    }
-
-    pub(crate) fn regulars(&self) -> &Regulars {
-        self.regulars.get().expect("they are created with the service")
     }
 
     pub(crate) fn note(&self, kind: EventKind, group: GroupId, text: String) {

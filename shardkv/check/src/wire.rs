@@ -115,8 +115,8 @@ impl Wire {
             return Decision::Default;
         }
         let group = group_of(server);
-        let contact =
-            Contact { at: sim::elapsed(), kind: message.kind, group, method: message.method };
+        let Outgoing { kind, method, bytes, .. } = *message;
+        let contact = Contact { at: sim::elapsed(), kind, group, method, bytes: bytes.len() };
         self.journal.lock().contacts.entry(client.to_owned()).or_default().push(contact);
         if message.kind == MessageKind::Request {
             self.count_if_of_controller(message, group);

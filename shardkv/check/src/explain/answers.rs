@@ -1,5 +1,6 @@
 //! Reports about wrong answers, and about data that should be gone.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use kvapi::Version;
@@ -15,6 +16,8 @@ use crate::journal::{Event, EventKind, Journal, Sighting, Visit};
 const GIVEN_AWAY: &str = "that a group refuses gets and puts of a shard from its freeze on, also \
     after the delete, and decides that when the operation is applied; and that the clerk retries \
     a refused operation";
+
+const BY_THE_OWNER: &str = "a get or put returns the answer of the group that owns the key's shard";
 
 const ATTEMPTS: &str = "which attempts the clerk counts: one that got no result from the old owner \
     may have taken effect, and moved with the shard";
@@ -165,6 +168,64 @@ pub(crate) fn violation(
 fn visit_of(operation: &Operation) -> Visit {
     let to = operation.returned.as_ref().map_or_else(sim::elapsed, |returned| returned.at.time);
     Visit { client: operation.client.to_string(), from: operation.called.time, to }
+}
+
+/// Reports an operation to which none of the groups that may have owned its shard has replied.
+pub(crate) fn not_served_by_owner(
+    journal: &Journal,
+    key: &str,
+    visit: &Visit,
+    owners: &BTreeSet<GroupId>,
+) -> Failure {
+    let background = Background::of(journal, key, visit.from..=visit.to);
+    let answerer = journal.answered_by(visit);
+    let journeys = journal.journeys(Shard::of(key));
+    let (title, hint) = if journeys.iter().any(|it| Some(it.step.from) == answerer) {
+        ("a group answers for a shard that it has given away", background.hint(GIVEN_AWAY))
+    } else {
+        let hint = "that the clerk sends each operation to the owner of Shard::of(key), and returns \
+            only with that group's answer";
+        ("a key is not served by its shard's group", hint.to_owned())
+    };
+    let owners: Vec<String> = owners.iter().map(ToString::to_string).collect();
+    let source = match answerer {
+        Some(group) => {
+            format!("The last reply came from {group}, and none from {}.", owners.join(" or "))
+        }
+        None => "No group had replied.".to_owned(),
+    };
+    Failure::safety(title)
+        .expected(BY_THE_OWNER)
+        .observed(format!(
+            "{} called {}({key:?}) {}, and it returned {}. {source}\n{}{}",
+            visit.client,
+            if journal.awaited[&visit.client].is_put { "put" } else { "get" },
+            at(visit.from),
+            at(visit.to),
+            background.whereabouts(),
+            background.circumstances(),
+        ))
+        .hint(hint)
+}
+
+/// Reports a get whose value of `length` bytes did not fit into the owner's `longest` reply.
+pub(crate) fn value_from_elsewhere(
+    journal: &Journal,
+    key: &str,
+    visit: &Visit,
+    length: usize,
+    longest: usize,
+) -> Failure {
+    Failure::safety("a value does not come from its shard's group")
+        .expected(BY_THE_OWNER)
+        .observed(format!(
+            "{}'s first get of {key:?} returned {length} random letters {}, but the longest reply \
+             of the owner had {longest} bytes.\n{}",
+            visit.client,
+            at(visit.to),
+            Background::of(journal, key, visit.from..=visit.to).whereabouts(),
+        ))
+        .hint("that only the owner of a shard keeps its keys, and that a move carries them along")
 }
 
 /// Reports a get that ended although the owner of its shard was down.

@@ -209,3 +209,21 @@ pub(crate) fn stuck_in_store(
         ))
         .hint("which keys these methods use, what they do after Maybe, and that Labs 2 and 4D pass")
 }
+
+/// Reports a call of `Clerk::new` or `Controller::new`.
+pub(crate) fn stuck_constructor(
+    journal: &Journal,
+    client: &str,
+    what: &str,
+    began: Duration,
+) -> Failure {
+    Failure::liveness("a constructor does not return")
+        .expected(format!("{what} returns if the store is up"))
+        .observed(format!(
+            "{client} called {what} {}, and had not returned {}. {}",
+            at(began),
+            at(sim::elapsed()),
+            Traffic::of(journal, client).describe(),
+        ))
+        .hint("what it waits for: the first controller is created while the store is still empty")
+}

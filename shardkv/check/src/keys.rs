@@ -1,0 +1,58 @@
+//! The keys that the tester uses.
+
+use labrt::rand::Rng;
+use labworld::World;
+use parking_lot::Mutex;
+use rand::RngExt;
+use rand::distr::Alphanumeric;
+use shardapi::Shard;
+
+/// Some keys of every shard, called `k0`, `k1`, ...
+pub(crate) struct Keys {
+    by_shard: Vec<ShardKeys>,
+    /// The further keys, which clients have begun to create during the run.
+    pub(crate) created: Mutex<Vec<String>>,
+}
+
+pub(crate) struct ShardKeys {
+    /// Written throughout a run.
+    pub(crate) hot: String,
+    /// Written at the start, and then only read: it survives only if moves carry it along.
+    pub(crate) cold: String,
+    /// Longer than any reply that carries no value.
+    pub(crate) cold_value: String,
+    /// Written at the start, and not read until the end. So a server that still has its value
+    /// has kept the shard, and not just the reply to some client.
+    pub(crate) tracer: String,
+    pub(crate) tracer_value: String,
+    /// Absent, unless a test needs a large value.
+    pub(crate) spare: String,
+}
+
+impl Keys {
+    pub(crate) fn new(world: &World) -> Keys {
+        let mut dice = world.dice("tracers");
+        let keys_of = |shard| {
+            let mut keys = (0..).map(|n| format!("k{n}")).filter(|key| Shard::of(key) == shard);
+            let mut next = || keys.next().expect("there is no last key");
+            ShardKeys {
+                hot: next(),
+                cold: next(),
+                cold_value: random_text(&mut dice, 64),
+                tracer: next(),
+                tracer_value: random_text(&mut dice, 20),
+                spare: next(),
+            }
+        };
+        Keys { by_shard: Shard::all().map(keys_of).collect(), created: Mutex::default() }
+    }
+
+    pub(crate) fn of(&self, shard: Shard) -> &ShardKeys {
+        &self.by_shard[shard.0]
+    }
+}
+
+/// Returns letters and digits that do not compress well.
+pub(crate) fn random_text(dice: &mut Rng, length: usize) -> String {
+    dice.sample_iter(Alphanumeric).take(length).map(char::from).collect()
+}

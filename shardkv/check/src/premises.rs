@@ -1,0 +1,154 @@
+//! What a sharded service must be seen to do. [`Sharded`] witnesses these by itself, and each test
+//! names the ones that it is about.
+
+use kvapi::PutError;
+use labrpc::MessageKind;
+use labworld::Premise;
+use shardapi::{Config, GroupId, Shard};
+
+use crate::journal::{Contact, EventKind, Journal, Turn, Visit};
+use crate::service::Sharded;
+
+const FOLLOW: &str = "that a change moves the shards, and that the clerk asks the current owner";
+
+const CALL_GROUPS: &str = "that change_config_to sends the steps of each move to the groups";
+
+/// A `query` has been answered by the store.
+pub const STORED: Premise = Premise::new(
+    "query reads a configuration from the store",
+    "that init_config writes to the store, and that query reads it each time",
+);
+
+/// A put has returned `NoKey` or `WrongVersion`.
+pub const REFUSED: Premise = Premise::new(
+    "a put at the wrong version is refused",
+    "that the clerk passes on the errors of the group",
+);
+
+/// A group has answered after its leader crashed or was isolated.
+pub const NEW_LEADER: Premise = Premise::new(
+    "a group serves a key after it has lost its leader",
+    "that the clerk tries every server of the group",
+);
+
+/// A group has answered after all its servers were down.
+pub const RESTARTED: Premise = Premise::new(
+    "a group serves a key after all its servers have restarted",
+    "that a server starts from what it has saved",
+);
+
+/// The same, and each of its servers had a snapshot.
+pub const RESTORED: Premise = Premise::new(
+    "a group serves a key after all its servers have restarted from snapshots",
+    "that max_raft_state is passed on to rsm, and that part 4C passes",
+);
+
+/// A get has found a key that another group had served last.
+pub const MOVED: Premise = Premise::new("a key is read from a new owner", FOLLOW);
+
+/// Two operations of one clerk on one key have been answered by different groups.
+pub const FOLLOWED: Premise = Premise::new("a clerk follows a key to its new owner", FOLLOW);
+
+/// A put has been sent to two groups.
+pub const RESENT: Premise =
+    Premise::new("a put that was sent to one group is answered by another", FOLLOW);
+
+/// A put has overlapped a change that moves its shard.
+pub const RACED: Premise = Premise::new("a clerk writes to a shard that is moving", CALL_GROUPS);
+
+/// An operation has ended while a group of the configuration was shut down.
+pub const SERVED_IN_OUTAGE: Premise = Premise::new(
+    "a key is served while another group is down",
+    "that an operation needs no group but the owner of its shard",
+);
+
+/// An operation has begun and ended during a change.
+pub const SERVED_IN_CHANGE: Premise = Premise::new(
+    "a key is served while other shards are moving",
+    "that a move affects only its own shard",
+);
+
+/// A controller has been paused after it had called a group.
+pub const PAUSED: Premise =
+    Premise::new("a controller is paused in the middle of a move", CALL_GROUPS);
+
+/// A group has replied to a request that the tester has sent again.
+pub const REPEATED: Premise =
+    Premise::new("a group answers an old request of a controller", CALL_GROUPS);
+
+/// A controller has called a group that was shut down, and has returned after its restart.
+pub const WAITED: Premise = Premise::new("a change waits for a group that is down", CALL_GROUPS);
+
+/// A change that was not published before a call of `recover` has been published afterwards.
+pub const RECOVERED: Premise = Premise::new(
+    "recover() completes the change of another controller",
+    "that a change is recorded before its first step, and published only after its moves",
+);
+
+/// `query` has returned a configuration for whose number there was another proposal.
+pub const RIVALS: Premise = Premise::new(
+    "one of several proposals for a number is published",
+    "that the controller which records its proposal first carries it out",
+);
+
+/// A controller that was paused has returned after its number was published.
+pub const SUPERSEDED: Premise = Premise::new(
+    "a controller continues after its change has been published",
+    "that recover() completes a change whose controller is paused",
+);
+
+impl Sharded {
+    /// Witnesses what an operation shows that this group has answered.
+    pub(crate) fn witness_answer(&self, journal: &Journal, visit: &Visit, group: GroupId) {
+        let had = |kind| {
+            let mut before = journal.events.iter().take_while(|event| event.at <= visit.from);
+            before.any(|event| event.kind == kind && event.group == Some(group))
+        };
+        self.witness_if(had(EventKind::LeaderLost), NEW_LEADER);
+        self.witness_if(had(EventKind::Restarted), RESTARTED);
+        self.witness_if(journal.restored.contains(&group), RESTORED);
+
+        let mut members = journal.current().groups.keys();
+        self.witness_if(members.any(|&member| !self.is_up(member)), SERVED_IN_OUTAGE);
+        let spans_it = |turn: &Turn| turn.from <= visit.from && turn.to.is_none();
+        self.witness_if(journal.turns.last().is_some_and(spans_it), SERVED_IN_CHANGE);
+    }
+
+    /// Witnesses what a put shows.
+    pub(crate) fn witness_put(&self, key: &str, visit: &Visit, result: Result<(), PutError>) {
+        let journal = self.journal.lock();
+        self.witness_if(matches!(result, Err(PutError::NoKey | PutError::WrongVersion)), REFUSED);
+
+        let answerer = journal.answered_by(visit);
+        let contacts = journal.contacts_since(&visit.client, visit.from);
+        let was_resent = contacts.iter().any(|it| it.group.is_some() && it.group != answerer);
+        self.witness_if(was_resent, RESENT);
+
+        self.witness_if(journal.owners_since(Shard::of(key), visit.from).len() > 1, RACED);
+    }
+
+    /// Witnesses what a `query` with these messages shows.
+    pub(crate) fn witness_query(&self, journal: &Journal, contacts: &[Contact], config: &Config) {
+        let has_read =
+            contacts.iter().any(|it| it.kind == MessageKind::Reply && it.group.is_none());
+        self.witness_if(has_read, STORED);
+        self.witness_if(journal.proposals_for(config.num).any(|it| it.config != *config), RIVALS);
+    }
+
+    /// Witnesses what a call of a controller shows, which has just returned.
+    pub(crate) fn witness_return(&self, journal: &Journal, turn: &Turn) {
+        let contacts = journal.contacts_since(&turn.controller, turn.from);
+        let mut restarts = journal.events.iter().filter(|it| it.kind == EventKind::Restarted);
+        let has_waited = restarts.any(|restart| {
+            turn.to.is_some_and(|returned| restart.at <= returned)
+                && contacts.iter().any(|it| it.group == restart.group && it.at < restart.at)
+        });
+        self.witness_if(has_waited, WAITED);
+    }
+
+    pub(crate) fn witness_if(&self, has_happened: bool, premise: Premise) {
+        if has_happened {
+            self.world.witness(premise);
+        }
+    }
+}

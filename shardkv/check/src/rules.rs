@@ -1,0 +1,84 @@
+//! The rules of the lab that hold in all its tests, besides linearizability: who serves a key, and
+//! that a group is a replicated service.
+
+use kvapi::Versioned;
+use labrpc::MessageKind;
+use rand::RngExt;
+use shardapi::{GroupId, SHARDS, Shard};
+
+use crate::explain;
+use crate::journal::Visit;
+use crate::premises::FOLLOWED;
+use crate::service::Sharded;
+
+impl Sharded {
+    /// Checks that a group which may have owned the key during an operation has replied to it, and
+    /// returns those that have. `read` is the result of a get.
+    pub(crate) fn expect_served_by_owner(
+        &self,
+        key: &str,
+        visit: &Visit,
+        read: Option<&Versioned>,
+    ) -> Vec<GroupId> {
+        let mut journal = self.journal.lock();
+        let shard = Shard::of(key);
+        let owners = journal.owners_since(shard, visit.from);
+        let mut repliers = Vec::new();
+        let mut longest = 0;
+        for contact in journal.contacts_since(&visit.client, visit.from) {
+            let owner = contact.group.filter(|group| owners.contains(group));
+            if let (MessageKind::Reply, Some(owner)) = (contact.kind, owner) {
+                repliers.push(owner);
+                longest = longest.max(contact.bytes);
+            }
+        }
+        let Some(&answerer) = repliers.last() else {
+            let failure = explain::not_served_by_owner(&journal, key, visit, &owners);
+            drop(journal);
+            self.world.fail(failure);
+        };
+        let previous = journal.answerers.insert((visit.client.clone(), key.to_owned()), answerer);
+
+        // The value of a cold key is random, so no encoding halves it. But a clerk that has seen it
+        // before may only ask whether it has changed.
+        if let Some(Versioned { value, .. }) = read
+            && *key == self.keys.of(shard).cold
+            && previous.is_none()
+            && longest < value.len() / 2
+        {
+            let failure = explain::value_from_elsewhere(&journal, key, visit, value.len(), longest);
+            drop(journal);
+            self.world.fail(failure);
+        }
+
+        self.witness_if(previous.is_some_and(|group| group != answerer), FOLLOWED);
+        self.witness_answer(&journal, visit, answerer);
+        repliers
+    }
+
+    /// Checks that one of these groups has committed something during a put that has succeeded.
+    pub(crate) fn expect_committed(&self, key: &str, visit: &Visit, groups: &[GroupId]) {
+        if groups.iter().any(|&group| self.group(group).has_committed_since(visit.from)) {
+            return;
+        }
+        if let Some(&last) = groups.last() {
+            let what = || format!("{}'s put of {key:?} was acknowledged", visit.client);
+            self.group(last).expect_committed_since(visit.from, what);
+        }
+    }
+
+    /// Checks that a group serves a shard without any one of its servers. All groups run the same
+    /// code, so one is enough.
+    pub(crate) fn expect_no_indispensable_server(&self) {
+        let shard = Shard(self.world.dice("shard of the last check").random_range(0..SHARDS));
+        let owner = self.journal.lock().current().owner(shard);
+        let cluster = self.group(owner);
+        let (service, clerk) = (self.clone(), self.new_clerk());
+        self.group(owner).expect_no_indispensable_server(move |present, value| {
+            let keys = service.keys.of(shard);
+            clerk.client().reach(&cluster, present);
+            service.put(&clerk, &keys.hot, value);
+            service.get(&clerk, &keys.cold);
+        });
+    }
+}
