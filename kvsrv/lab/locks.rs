@@ -209,6 +209,12 @@ impl Call {
         answer.is_some_and(|answer| answer.output == Output::Put(Err(PutError::Maybe)))
     }
 
+    /// Returns `true` if this call made no put, or only puts that were rejected.
+    fn changed_nothing(&self, history: &History) -> bool {
+        let mut answers = self.puts(history).into_iter().filter_map(Operation::output);
+        !answers.any(|answer| matches!(answer.output, Output::Put(Ok(()) | Err(PutError::Maybe))))
+    }
+
     /// Returns a line with the last put of this call, which `verb` names.
     fn quote(&self, verb: &str, history: &History) -> String {
         match self.puts(history).last() {
@@ -261,6 +267,9 @@ impl State {
         lines.extend(held.map(|other| format!("The lock {other:?} is held")));
 
         let hint = match (in_doubt, held) {
+            _ if self.releases.last().is_some_and(|release| release.changed_nothing(history)) => {
+                "that release writes to the lock's key, at the version that the key has then"
+            }
             (Some(_), _) => {
                 "what acquire does after Maybe: the put may have taken the lock, and then the client \
                  waits for itself"
