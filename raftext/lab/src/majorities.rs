@@ -1,5 +1,7 @@
 //! Part 6D: which servers may commit an entry, elect a leader, or campaign (dissertation 4.1 to 4.3).
 
+use std::iter;
+
 use labrt::rand::Rng;
 use labrt::sim;
 use labrt::time::Duration;
@@ -106,12 +108,15 @@ impl ExtCluster {
     /// with and without the leader. All servers must be up and connected.
     ///
     /// The new voters are the leader and the last two servers, so that a majority of them is too few
-    /// for a Raft that counts all peers, or the initial voters. A small pool gets a single voter.
+    /// for a Raft that counts all peers, or the initial voters. In a small pool, the last server
+    /// becomes the only voter.
     pub(crate) fn expect_new_voters_to_decide(&self) {
-        let mut voters = vec![self.expect_calm()];
-        if self.len() > 3 {
-            voters.extend(self.all_but(&voters).into_iter().rev().take(2));
-        }
+        let voters = if self.len() > 3 {
+            let leader = self.expect_calm();
+            iter::once(leader).chain(self.all_but(&[leader]).into_iter().rev().take(2)).collect()
+        } else {
+            vec![ServerId(self.len() - 1)]
+        };
         self.expect_members(&voters, &[]);
         for majority in voters.windows(voters.len() / 2 + 1) {
             self.expect_progress_of(majority);
