@@ -134,6 +134,7 @@ fn many_join_leave(world: &World, network: Conditions) {
         service.join(group);
     }
     service.outage(G2);
+    service.verify();
     for group in further_groups(8) {
         service.leave(group);
     }
@@ -282,6 +283,7 @@ fn concurrent_clerks(world: &World, network: Conditions, clerks: usize) {
     for group in further_groups(8) {
         service.join(group);
     }
+    service.verify();
     for group in further_groups(8) {
         // Writers that the last change has held up get back to work.
         world.sleep(Duration::from_millis(200));

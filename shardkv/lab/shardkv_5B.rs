@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use labworld::{Failure, World};
 use rand::RngExt;
-use shardapi::{Config, GroupId, SHARDS, Shard};
+use shardapi::{Config, GroupId, SHARDS};
 use shardcheck::generated::{self, Fate};
 use shardcheck::interrupted::{Meanwhile, at_every_call};
 use shardcheck::premises::{MOVED, PAUSED, RECOVERED, WAITED};
@@ -99,7 +99,7 @@ pub(crate) fn takeover<T>(
         service.with_joined(group)
     } else {
         service.join(group);
-        service.verify_shards(vec![Shard(0)]);
+        service.verify();
         service.with_left(group)
     };
 
@@ -117,7 +117,7 @@ pub(crate) fn takeover<T>(
 
     service.take_over(&new, true);
     if new.groups.contains_key(&group) {
-        service.verify_shards(new.shards_of(group).collect());
+        service.verify();
         service.change_to(&service.with_left(group));
     }
     service.stop(group);

@@ -10,7 +10,7 @@ use shardapi::{Config, GroupId, SHARDS, Shard};
 use shardcheck::generated::{self, Fate};
 use shardcheck::interrupted::{Meanwhile, at_every_call};
 use shardcheck::premises::{MOVED, RACED, RECOVERED, RIVALS, SUPERSEDED};
-use shardcheck::{Job, Operator, Setting, Sharded, Store};
+use shardcheck::{Job, Setting, Sharded, Store};
 
 use crate::shardkv_5B::{begin_stuck_join, takeover};
 use crate::solution::SOLUTION;
@@ -20,9 +20,10 @@ use crate::{G1, G2, G3, RELIABLE, UNRELIABLE, lab, start, start_as_mit};
 const BEFORE_A_SUCCESSOR: Duration = Duration::from_secs(1);
 
 /// Lets four tasks start controllers again and again, each to let a group of its own join or leave.
-/// `propose` gives a configuration to a controller, and waits until it returns.
-fn concurrent_controllers(service: &Sharded, propose: fn(&Sharded, &Operator, &Config)) {
-    let groups = [2, 3, 4, 5].map(GroupId);
+fn concurrent_controllers(service: &Sharded) {
+    // It stays, so that some shards are away from G1 when the story ends.
+    service.join(G2);
+    let groups = [3, 4, 5, 6].map(GroupId);
     for group in groups {
         service.start_group(group);
     }
@@ -37,7 +38,8 @@ fn concurrent_controllers(service: &Sharded, propose: fn(&Sharded, &Operator, &C
                 } else {
                     old.join(group, Sharded::servers_of(group))
                 };
-                propose(&service, &controller, &new);
+                service.begin_change(&controller, &new, None).expect_return();
+                service.query();
                 (controller, old) = service.start_controller();
             }
         })
@@ -45,14 +47,12 @@ fn concurrent_controllers(service: &Sharded, propose: fn(&Sharded, &Operator, &C
     for rival in rivals {
         rival.join().expect("a failure ends the run");
     }
+    service.start_controller();
 }
 
 fn concurrent_as_mit(world: &World, network: Conditions) {
     let service = start_as_mit(world, network).with_recovery();
-    concurrent_controllers(&service, |service, controller, new| {
-        service.begin_change(controller, new, None).expect_return();
-        service.query();
-    });
+    concurrent_controllers(&service);
     service.finish();
 }
 
@@ -70,23 +70,15 @@ fn acquire_lock_concurrent_unreliable() {
     test.run(|world| concurrent_as_mit(world, UNRELIABLE));
 }
 
-/// Concurrent controllers complete every change that they begin, while clerks write, requests are
-/// lost or late, and the store is replicated.
+/// Concurrent controllers lose no write, while requests are lost or late, and the store is replicated.
 #[test]
-fn concurrent_changes_are_completed() {
-    lab("5C", "concurrent controllers and clerks").worth(2, &[RACED, RIVALS]).run(|world| {
+fn concurrent_controllers_and_clerks() {
+    let test = lab("5C", "concurrent controllers and clerks");
+    test.worth(2, &[MOVED, RACED, RIVALS]).run(|world| {
         let setting = Setting { store: Store::Replicated, ..Setting::UNRELIABLE };
         let service = Sharded::start(world, &SOLUTION, setting).with_recovery();
         let writers = service.start_writers(SHARDS);
-        concurrent_controllers(&service, |service, controller, new| {
-            let change = service.begin_change(controller, new, None);
-            change.await_call_to_a_group();
-            let has_begun = change.has_called_a_group();
-            change.expect_return();
-            if has_begun {
-                service.take_over(new, true);
-            }
-        });
+        concurrent_controllers(&service);
         writers.stop();
         service.finish();
     });
@@ -119,8 +111,16 @@ fn one_proposal_wins() {
                 let change = service.begin_change(&controllers[1], &proposals[1], pause);
                 change.await_pause();
                 service.start_controller();
+                change.resume();
+                change.await_call_to_a_group();
+                let has_begun = change.has_called_a_group();
                 change.expect_return();
-                service.expect_published(proposals[1].num, "its only proposer has returned");
+                // It may retire because of the other one, but not leave a change that it has begun.
+                if has_begun {
+                    service.expect_published(proposals[1].num, "its only proposer has returned");
+                } else {
+                    service.take_over(&proposals[1], false);
+                }
                 begin(0).expect_return();
             } else {
                 [begin(0), begin(1)].into_iter().for_each(Job::expect_return);
@@ -194,7 +194,7 @@ fn partition_recovery_unreliable_no_clerk() {
 /// A superseded controller undoes no write.
 #[test]
 fn partition_recovery_reliable_clerks() {
-    let test = lab("5C", "superseded controllers and clerks").worth(1, &[RACED, RECOVERED]);
+    let test = lab("5C", "superseded controllers and clerks").worth(1, &[MOVED, RACED, RECOVERED]);
     test.run(|world| partition_recovery_as_mit(world, RELIABLE, 5, 6));
 }
 
@@ -202,7 +202,7 @@ fn partition_recovery_reliable_clerks() {
 #[test]
 fn partition_recovery_unreliable_clerks() {
     let test = lab("5C", "superseded controllers and clerks, unreliable");
-    let test = test.worth(1, &[RACED, RECOVERED]);
+    let test = test.worth(1, &[MOVED, RACED, RECOVERED]);
     test.run(|world| partition_recovery_as_mit(world, UNRELIABLE, 3, 6));
 }
 

@@ -1,7 +1,7 @@
 //! Which controller the tester gives its next change to.
 //!
 //! A design may keep a lease or an epoch, and retire for good when it finds another's. So a
-//! controller is used only until another one runs, and it starts as it would in a real deployment.
+//! controller gets further changes only until another one runs.
 
 use labrt::sync;
 use parking_lot::Mutex;
@@ -65,6 +65,11 @@ impl Sharded {
     pub fn query(&self) -> Config {
         let mut observer = self.controllers.observer.lock();
         self.query_of(observer.get_or_insert_with(|| self.new_controller()))
+    }
+
+    pub(crate) fn is_in_charge(&self, controller: &str) -> bool {
+        let holder = &self.controllers.charge.lock().holder;
+        holder.as_ref().is_some_and(|holder| holder.client.name() == controller)
     }
 
     pub(crate) fn put_in_charge(&self, operator: &Operator) {

@@ -13,7 +13,6 @@ use shardapi::{Config, GroupId, SHARDS, Shard};
 use crate::explain;
 use crate::journal::{Awaited, Sighting, Visit};
 use crate::keys::ShardKeys;
-use crate::premises::MOVED;
 use crate::service::{Sharded, wait_until};
 
 /// A clerk that has been idle since it used a configuration, and may still believe in it.
@@ -184,19 +183,12 @@ impl Sharded {
         let (entry, visit) = self.visit(clerk, key, false, || clerk.get(key));
         let version = entry.as_ref().map_or(Version::ABSENT, |entry| entry.version);
         let sighting = Sighting { version, is_put: false, visit };
-        if let Some(before) = before.as_ref().filter(|before| before.version > version) {
-            let failure = explain::went_back(&self.journal.lock(), key, before, &sighting);
+        if let Some(before) = before.filter(|before| before.version > version) {
+            let failure = explain::went_back(&self.journal.lock(), key, &before, &sighting);
             failure.raise();
         }
         self.expect_served_by_owner(key, &sighting.visit, entry.as_ref());
-
-        let mut journal = self.journal.lock();
-        if let Some(before) = before.filter(|_| entry.is_some()) {
-            let has_moved =
-                journal.answered_by(&before.visit) != journal.answered_by(&sighting.visit);
-            self.witness_if(has_moved, MOVED);
-        }
-        journal.add_sighting(key, sighting);
+        self.journal.lock().add_sighting(key, sighting);
         entry
     }
 

@@ -208,12 +208,7 @@ impl Story {
                     self.dice.random_bool(0.4).then(|| self.dice.random_range(1..12));
                 change.kill_and_recover(second_pause, away);
             }
-            Fate::Superseded if self.dice.random_bool(0.3) => {
-                let new = change.new.clone();
-                change.resume();
-                // A controller that is asleep may have published it, and have deletes left to do.
-                self.service.take_over(&new, true);
-            }
+            Fate::Superseded if self.dice.random_bool(0.3) => change.resume(),
             Fate::Superseded => {
                 // If the change is published, the rival is not used, and its number is out of date.
                 let is_open = self.service.query().num == old.num;

@@ -86,10 +86,17 @@ impl Interrupted {
         self.waiting.push(request);
     }
 
-    /// Lets the controller continue, and waits until its change is published.
+    /// Lets the controller continue, and waits until its change is published. If another controller
+    /// has run meanwhile, it may leave that to a successor.
     pub fn resume(mut self) {
-        self.take_job().expect_return();
-        self.service.expect_published(self.new.num, "its only proposer has returned");
+        let job = self.take_job();
+        let is_in_charge = self.service.is_in_charge(job.controller());
+        job.expect_return();
+        if is_in_charge {
+            self.service.expect_published(self.new.num, "its only proposer has returned");
+        } else {
+            self.service.take_over(&self.new, false);
+        }
         self.expect_waiting_served();
     }
 

@@ -43,7 +43,8 @@ pub const RESTORED: Premise = Premise::new(
     "that max_raft_state is passed on to rsm, and that part 4C passes",
 );
 
-/// A get has found a key that another group had served last.
+/// A clerk that did not know a value has got it from another group than the one it was written to, as
+/// in [`Sharded::verify`].
 pub const MOVED: Premise = Premise::new("a key is read from a new owner", FOLLOW);
 
 /// Two operations of one clerk on one key have been answered by different groups.

@@ -8,7 +8,7 @@ use shardapi::{GroupId, SHARDS, Shard};
 
 use crate::explain;
 use crate::journal::Visit;
-use crate::premises::FOLLOWED;
+use crate::premises::{FOLLOWED, MOVED};
 use crate::service::Sharded;
 
 impl Sharded {
@@ -44,11 +44,16 @@ impl Sharded {
         if let Some(Versioned { value, .. }) = read
             && *key == self.keys.of(shard).cold
             && previous.is_none()
-            && longest < value.len() / 2
         {
-            let failure = explain::value_from_elsewhere(&journal, key, visit, value.len(), longest);
-            drop(journal);
-            self.world.fail(failure);
+            if longest < value.len() / 2 {
+                let failure =
+                    explain::value_from_elsewhere(&journal, key, visit, value.len(), longest);
+                drop(journal);
+                self.world.fail(failure);
+            }
+            let written = journal.sightings.get(key).and_then(|sightings| sightings.first());
+            let writer = written.and_then(|sighting| journal.answered_by(&sighting.visit));
+            self.witness_if(writer.is_some_and(|group| group != answerer), MOVED);
         }
 
         self.witness_if(previous.is_some_and(|group| group != answerer), FOLLOWED);
