@@ -32,7 +32,7 @@ pub(crate) fn witness(cluster: &Cluster, operations: &[Operation], starts: &[Dur
     }
 }
 
-pub(crate) fn is_acknowledged(operation: &Operation) -> bool {
+fn is_acknowledged(operation: &Operation) -> bool {
     operation.output().is_some_and(|answer| answer.output == Output::Put(Ok(())))
 }
 

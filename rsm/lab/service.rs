@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 
-use crate::evidence::{self, is_acknowledged};
+use crate::evidence;
 use crate::premises::RESTART_FROM_SNAPSHOT;
 use crate::servers::{self, LIMIT, Server, Shape};
 
@@ -42,8 +42,8 @@ impl Deref for Service {
 }
 
 impl Service {
-    /// Plays a story on a new cluster, and then checks the rules of every test. If there are snapshots, all servers
-    /// restart from them first, since nothing else may have read one.
+    /// Plays a story on a new cluster, and then checks the rules of every test. All servers restart first, so new
+    /// clients can read only what is in logs and snapshots.
     pub(crate) fn play(world: &World, shape: Shape, story: impl FnOnce(&Service)) {
         let service = Service::start(world, shape);
         story(&service);
@@ -51,11 +51,9 @@ impl Service {
         let starts = service.starts.lock().clone();
         evidence::witness(&service, history.operations(), &starts);
 
-        if shape.max_raft_state.is_some() {
-            servers::restart_all(&service);
-        }
+        servers::restart_all(&service);
         // The oldest key is the most likely to be only in a snapshot.
-        let first_put = history.operations().iter().find(|operation| is_acknowledged(operation));
+        let first_put = history.operations().iter().find(|operation| operation.op.put.is_some());
         service.expect_any_majority_to_serve(first_put.map_or("", |put| &put.op.key));
     }
 
