@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use raft::Term;
 use rsm::Rsm;
 
+use crate::generated::has_held_up_since;
 use crate::ledger::{Counter, Increment, Ledger, Op, Record};
 use crate::premises::CALL_IS_STRANDED;
 use crate::servers::{self, Server, Shape};
@@ -197,7 +198,9 @@ impl Counters {
         else {
             return;
         };
-        if returned.at < executed + RACE || self.look(server) != Some((term, true)) {
+        // It may also time out while the tester holds up its task, or the one that passes on the output.
+        let is_excused = returned.at < executed + RACE || has_held_up_since(self.world(), executed);
+        if is_excused || self.look(server) != Some((term, true)) {
             return;
         }
         Failure::liveness("submit missed the output of its operation")

@@ -1,6 +1,7 @@
 //! Generated runs: one round of a campaign, in a setting that the seed chooses.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use labrpc::{Conditions, DelayRange};
@@ -69,6 +70,18 @@ pub(crate) fn hold_up_new_tasks(world: &World) {
     });
 }
 
+/// A hold-up of at most this length is too short to make a call of `submit` time out.
+const MOMENT: Duration = Duration::from_millis(10);
+
+/// When the last hold-up of more than a [`MOMENT`] ends.
+#[derive(Default)]
+struct HeldUntil(Mutex<Duration>);
+
+/// Returns `true` if a task has been held up for more than a moment, at any time since this one.
+pub(crate) fn has_held_up_since(world: &World, since: Duration) -> bool {
+    *world.singleton(Arc::<HeldUntil>::default).0.lock() > since
+}
+
 /// Lets the tasks of `rsm` and `kvrsm` sleep for the time that `length` returns, whenever they hold
 /// no lock and are about to use a lock or a channel.
 pub(crate) fn hold_up_tasks(
@@ -77,12 +90,17 @@ pub(crate) fn hold_up_tasks(
 ) {
     let dice = Mutex::new(world.dice("hold-ups"));
     let length = Mutex::new(length);
+    let held_until = world.singleton(Arc::<HeldUntil>::default);
     // Every folder, so that the moment after a call of Raft counts too.
     sim::at_gaps_and_wakeups("", move |gap| {
         if !gap.before.file().contains("rsm/src") {
             return;
         }
         let length = length.lock()(&mut dice.lock());
+        if length > MOMENT {
+            let mut until = held_until.0.lock();
+            *until = (*until).max(sim::elapsed() + length);
+        }
         if !length.is_zero() {
             time::sleep(length);
         }
