@@ -27,8 +27,9 @@ pub(crate) const fn lab(
     title: &'static str,
     solution: &'static [&'static str],
 ) -> Test {
-    // Long enough for an operation that takes two minutes, which the Go tests allow.
-    let test = Test::new(part, title).time_limit(Duration::from_mins(5));
+    // Long enough for an operation that takes two minutes, which the Go tests allow, and for a
+    // thousand operations of a Raft that sends entries only with its heartbeats.
+    let test = Test::new(part, title).time_limit(Duration::from_mins(10));
     test.solution(solution).kit(&labrunner::RAFT)
 }
 
