@@ -37,7 +37,7 @@ const AROUND: Duration = Duration::from_millis(8);
 /// A clerk has asked each server within this time, even if it tries the unreachable ones several times.
 const ONE_TOUR: Duration = Duration::from_secs(3);
 
-/// How long an old leader has to answer a get, before the client may ask others.
+/// Enough for a get to reach an old leader, and for that to answer it.
 const A_MOMENT: Duration = Duration::from_millis(100);
 
 impl KvCluster {
@@ -243,6 +243,7 @@ impl KvCluster {
         let last_reader = self.client_at(old);
         self.disturb();
         let late_replies = self.answer_late(old, Duration::from_millis(LATE));
+        let first_reply = Instant::now() + Duration::from_millis(LATE);
         let over = Arc::new(AtomicBool::new(false));
         let mut readers: Vec<Begun<()>> = (0..READERS)
             .map(|_| {
@@ -260,7 +261,8 @@ impl KvCluster {
         let since = Instant::now();
         let mut writer = self.client_of(&others).with_promise(WITH_AN_ELECTION);
         writer.put("late", "new");
-        // The other readers may still be in a get that began before the put.
+        // The other readers may still be in a get that began before the put. This one waits when the replies arrive.
+        time::sleep_until(first_reply - A_MOMENT);
         readers.push(self.read_at(old, last_reader, "late"));
         self.sleep(Duration::from_millis(LATE).saturating_sub(since.elapsed()));
         over.store(true, Ordering::Relaxed);

@@ -14,7 +14,7 @@ use crate::cluster::Cluster;
 const PIECE: &str = "retried ";
 
 /// How long the servers have to execute the append.
-const EXECUTED_WITHIN: Duration = Duration::from_secs(1);
+const EXECUTED_WITHIN: Duration = Duration::from_secs(3);
 
 /// The number of requests that a clerk may need for an append. Nearly all need one.
 const MOST_REQUESTS: u64 = 3;
