@@ -79,8 +79,8 @@ determinism: #: check that a seed gives the same run every time, in debug and re
 	.ci/same-everywhere
 
 mutants: RUNS := 200
-mutants: #: check that buggy servers fail and correct ones pass: make mutants ONLY=R01,K05,4B RUNS=200 JOBS=2
-	$(MUTANTS) --runs $(RUNS) run
+mutants: #: check that buggy and hollow solutions fail, and correct ones pass: make mutants ONLY=R01,H,4B RUNS=200 JOBS=2 FRESH=word
+	$(MUTANTS) --runs $(RUNS) $(addprefix --fresh=,$(FRESH)) run
 
 compare: #: check that no buggy server is found later than staff/mutants/MATRIX.csv says: make compare ONLY=R50
 	$(MUTANTS) compare
