@@ -228,8 +228,15 @@ impl Cluster {
             let Some(cluster) = cluster.upgrade() else { return };
             let is_vote = cluster.purpose(event.method) == Purpose::Vote;
             let is_answer = !is_vote && (from, to) == (Some(leader), Some(follower));
+            // A follower that has campaigned without success is in a newer term, and rightly ignores this leader.
+            let is_in_its_term = || {
+                let [own, leaders] = [follower, leader].map(|server| cluster.observe_state(server));
+                own.is_some_and(|(term, _)| leaders == Some((term, true)))
+            };
             match event.kind {
-                NetEventKind::ReplySent if is_answer => shared.lock().answered_at.push(event.at),
+                NetEventKind::ReplySent if is_answer && is_in_its_term() => {
+                    shared.lock().answered_at.push(event.at);
+                }
                 NetEventKind::RequestSent if is_vote && from == Some(follower) => {
                     shared.lock().on_vote_requested(event.at);
                 }
