@@ -25,13 +25,13 @@ use crate::endings::{OUTAGE_SURVIVED, survive_an_outage};
 /// The unreliable network of the Go tests, which neither repeats requests nor delivers them late.
 pub(crate) const LOSSY: Conditions = Conditions::unreliable();
 
-/// The time limit of tests that do more than their Go originals, which have two minutes.
-const LONG: Duration = Duration::from_mins(5);
+/// The time limit of a test. The Go tests have two minutes, and no ending.
+const TIME_LIMIT: Duration = Duration::from_mins(6);
 
 /// Declares a test of this part.
 #[track_caller]
 fn lab_3c(title: &'static str) -> Lab {
-    lab("3C", title).ends_with(survive_an_outage)
+    lab("3C", title).time_limit(TIME_LIMIT).ends_with(survive_an_outage)
 }
 
 /// Committed commands survive a crash of all servers, and of a single one (Raft Figure 2).
@@ -122,15 +122,11 @@ fn persist_3() {
 /// soon after accepting a command (Raft 5.4.2, Figure 8).
 #[test]
 fn figure_8() {
-    lab_3c("Figure 8")
-        .worth(2, &[OUTAGE_SURVIVED, TWO_LEADERS_COMMIT])
-        .servers(5)
-        .time_limit(LONG)
-        .run(|cluster| {
-            cluster.expect_agreement_of(1);
-            crash_leaders(cluster, 1000);
-            expect_recovery(cluster);
-        });
+    lab_3c("Figure 8").worth(2, &[OUTAGE_SURVIVED, TWO_LEADERS_COMMIT]).servers(5).run(|cluster| {
+        cluster.expect_agreement_of(1);
+        crash_leaders(cluster, 1000);
+        expect_recovery(cluster);
+    });
 }
 
 /// Gives all servers a command in each round, and crashes the leader soon afterwards.
@@ -236,7 +232,7 @@ fn figure_8_unreliable() {
 /// Commands that clients saw committed survive while servers crash, disconnect and return under load (Raft Figure 2).
 #[test]
 fn reliable_churn() {
-    lab_3c("churn").worth(2, &[OUTAGE_SURVIVED]).servers(5).time_limit(LONG).run(|cluster| {
+    lab_3c("churn").worth(2, &[OUTAGE_SURVIVED]).servers(5).run(|cluster| {
         churn(cluster);
     });
 }
@@ -248,7 +244,6 @@ fn unreliable_churn() {
     lab_3c("unreliable churn")
         .worth(2, &[OUTAGE_SURVIVED, MESSAGE_LOST])
         .servers(5)
-        .time_limit(LONG)
         .conditions(LOSSY)
         .run(|cluster| {
             churn(cluster);

@@ -34,13 +34,14 @@ const STATE_LIMIT: usize = 2000;
 /// A server that missed this many commands needs a snapshot, even if the others keep some entries before theirs.
 const MISSED: usize = 80;
 
-/// The time limit of the tests with thirty rounds. In each, a call to the absent server may hang for 7 s.
-const THIRTY_ROUNDS: Duration = Duration::from_mins(10);
+/// The time limit of a test. In each of thirty rounds, a call to the absent server may hang for 7 s; and the ending may
+/// add hundreds of commands, for each of which a server that polls needs a few heartbeats.
+const TIME_LIMIT: Duration = Duration::from_mins(15);
 
 /// Declares a test of this part.
 #[track_caller]
 fn lab_3d(title: &'static str) -> Lab {
-    lab("3D", title).snapshots().ends_with(ending)
+    lab("3D", title).snapshots().time_limit(TIME_LIMIT).ends_with(ending)
 }
 
 /// Declares a test in which a follower gets a snapshot.
@@ -77,7 +78,7 @@ fn snapshot_basic() {
 fn snapshot_install() {
     let lab = with_install("install snapshots (disconnect)")
         .worth(2, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED]);
-    lab.time_limit(THIRTY_ROUNDS).run(|cluster| {
+    lab.run(|cluster| {
         miss_commands(cluster, Cluster::disconnect, Cluster::connect);
     });
 }
@@ -87,7 +88,7 @@ fn snapshot_install() {
 fn snapshot_install_unreliable() {
     let lab = with_install("install snapshots (disconnect, unreliable)")
         .worth(2, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED, MESSAGE_LOST]);
-    lab.conditions(LOSSY).time_limit(THIRTY_ROUNDS).run(|cluster| {
+    lab.conditions(LOSSY).run(|cluster| {
         miss_commands(cluster, Cluster::disconnect, Cluster::connect);
     });
 }
@@ -97,7 +98,7 @@ fn snapshot_install_unreliable() {
 fn snapshot_install_crash() {
     let lab = with_install("install snapshots (crash)")
         .worth(2, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED]);
-    lab.time_limit(THIRTY_ROUNDS).run(|cluster| {
+    lab.run(|cluster| {
         miss_commands(cluster, Cluster::crash, restart);
     });
 }
@@ -107,7 +108,7 @@ fn snapshot_install_crash() {
 fn snapshot_install_un_crash() {
     let lab = with_install("install snapshots (unreliable, crash)")
         .worth(2, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED, MESSAGE_LOST]);
-    lab.conditions(LOSSY).time_limit(THIRTY_ROUNDS).run(|cluster| {
+    lab.conditions(LOSSY).run(|cluster| {
         miss_commands(cluster, Cluster::crash, restart);
     });
 }
