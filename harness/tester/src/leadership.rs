@@ -228,24 +228,20 @@ impl Cluster {
             let Some(cluster) = cluster.upgrade() else { return };
             let is_vote = cluster.purpose(event.method) == Purpose::Vote;
             let is_answer = !is_vote && (from, to) == (Some(leader), Some(follower));
-            // A follower that has campaigned without success is in a newer term, and rightly ignores this leader.
-            let is_in_its_term = || {
-                let [own, leaders] = [follower, leader].map(|server| cluster.observe_state(server));
-                own.is_some_and(|(term, _)| leaders == Some((term, true)))
-            };
             match event.kind {
-                NetEventKind::ReplySent if is_answer && is_in_its_term() => {
-                    shared.lock().answered_at.push(event.at);
-                }
+                NetEventKind::ReplySent if is_answer => shared.lock().answered_at.push(event.at),
                 NetEventKind::RequestSent if is_vote && from == Some(follower) => {
                     shared.lock().on_vote_requested(event.at);
                 }
                 _ => {}
             }
         });
+        // After a start, it may have campaigned before it was connected. Then it rightly ignores this leader.
+        let [own, leaders] =
+            [follower, leader].map(|server| self.look(server).map(|(term, _)| term));
         self.sleep(length);
 
-        let early_campaign = watch.lock().early_campaign;
+        let early_campaign = watch.lock().early_campaign.filter(|_| own <= leaders);
         if let Some(EarlyCampaign { answered_at, campaigned_at }) = early_campaign {
             let [heard, when] = [answered_at, campaigned_at].map(at);
             Failure::liveness("a server started an election although it heard from its leader")
@@ -268,7 +264,8 @@ impl Cluster {
 struct Watch {
     /// When it answered its leader.
     answered_at: Vec<Duration>,
-    /// The first campaign that came too soon after an answer.
+    has_campaigned: bool,
+    /// Its first campaign, if that came too soon after an answer.
     early_campaign: Option<EarlyCampaign>,
 }
 
@@ -280,10 +277,14 @@ struct EarlyCampaign {
 
 impl Watch {
     fn on_vote_requested(&mut self, now: Duration) {
+        // From its first campaign on, it is in a newer term than the leader.
+        if std::mem::replace(&mut self.has_campaigned, true) {
+            return;
+        }
         // It may have decided to campaign before its most recent answers.
         let forbids = |at: &&Duration| campaigns_too_soon(now.saturating_sub(**at), DECIDED);
         if let Some(&answered_at) = self.answered_at.iter().find(forbids) {
-            self.early_campaign.get_or_insert(EarlyCampaign { answered_at, campaigned_at: now });
+            self.early_campaign = Some(EarlyCampaign { answered_at, campaigned_at: now });
         }
     }
 }

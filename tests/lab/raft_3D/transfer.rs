@@ -282,20 +282,31 @@ fn send_a_snapshot_of_applied_entries(cluster: &Cluster) {
 /// nothing else. These requests keep it from becoming a candidate, as heartbeats do (Raft 5.2, 7).
 #[test]
 fn a_snapshot_counts_as_a_heartbeat() {
-    with_install("snapshots in place of heartbeats")
-        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
-        .run(|cluster| {
-            take_snapshots(cluster);
-            let leader = cluster.expect_settled_leader();
-            let follower = cluster.after(leader, 1);
-            // The next entry will be the last in the leader's next snapshot.
-            while !takes_snapshot_at(leader, agree(cluster, 3).next()) {}
-            cluster.crash(follower);
-            agree(cluster, 2);
-            let lost_replies = cluster.lose_replies(follower, leader);
-            restart(cluster, follower);
-            cluster.expect_to_follow(follower, leader, ELECTION_TIMEOUT);
-            drop(lost_replies);
-            agree(cluster, 3);
-        });
+    let lab = with_install("snapshots in place of heartbeats");
+    lab.worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED]).run(|cluster| {
+        take_snapshots(cluster);
+        for _ in 0..3 {
+            follow_snapshots(cluster, Cluster::crash, restart);
+            follow_snapshots(cluster, Cluster::disconnect, Cluster::connect);
+        }
+    });
+}
+
+/// Lets a follower miss the end of a snapshot, and come back to a leader that gets none of its replies.
+fn follow_snapshots(
+    cluster: &Cluster,
+    leave: fn(&Cluster, ServerId),
+    come_back: fn(&Cluster, ServerId),
+) {
+    let leader = cluster.expect_settled_leader();
+    let follower = cluster.after(leader, 1);
+    // The next entry will be the last in the leader's next snapshot.
+    while !takes_snapshot_at(leader, agree(cluster, 3).next()) {}
+    leave(cluster, follower);
+    agree(cluster, 2);
+    let lost_replies = cluster.lose_replies(follower, leader);
+    come_back(cluster, follower);
+    cluster.expect_to_follow(follower, leader, ELECTION_TIMEOUT);
+    drop(lost_replies);
+    agree(cluster, 3);
 }
