@@ -3,11 +3,16 @@
 //! `cargo test` runs this program with the same arguments as the graded tests. Only Labs 3 and 4 are built by then, so
 //! for `cargo test 2A` it runs cargo again, in the package that the lab's `lab.toml` names. A filter that matches
 //! nothing would look like a pass: `cargo test 3a` prints "0 passed; 0 failed".
+//!
+//! The students' crates have this program as well, because in their folders `cargo test` tests only them.
+//!
+//! Cargo does not rebuild a program that was copied or moved, so no folder that is compiled in may say what to test.
 
 #![allow(missing_docs, reason = "a program")]
 
-use std::env::{self, consts::EXE_SUFFIX};
-use std::fs;
+use std::env;
+use std::fs::{self, File};
+use std::io;
 use std::os::unix::process::parent_id;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
@@ -16,8 +21,12 @@ use std::process::{Command, ExitCode, Stdio};
 const WITH_VALUE: [&str; 7] =
     ["--color", "--format", "--logfile", "--shuffle-seed", "--skip", "--test-threads", "-Z"];
 
-/// The folder of this package.
-const HERE: &str = env!("CARGO_MANIFEST_DIR");
+/// The options of cargo that are passed on, because they say how and where to build: those without a value, and those
+/// with one.
+const PASSED_ON: [&[&str]; 2] = [
+    &["--frozen", "--locked", "--offline", "--quiet", "-q"],
+    &["--config", "--profile", "--target", "--target-dir", "-Z"],
+];
 
 /// A test binary of one or more labs.
 #[derive(Debug, PartialEq)]
@@ -25,60 +34,86 @@ pub(crate) struct Package {
     pub(crate) folder: PathBuf,
     pub(crate) binary: String,
     pub(crate) parts: Vec<String>,
+    /// The folders of the crates that students write in these labs.
+    crates: Vec<PathBuf>,
 }
 
 fn main() -> ExitCode {
-    let (filters, exact) = filters(env::args().skip(1));
-    let here = Path::new(HERE);
-    let workspace = here.ancestors().find(|it| it.join("Cargo.lock").exists()).unwrap_or(here);
-    let packages = packages(workspace);
-    // In a hand-out with further labs, this program is a package of its own, and stands for all of them.
-    let is_alone = packages.iter().all(|package| package.folder != here);
-    let own = if is_alone || filters.is_empty() { Some(Vec::new()) } else { own_tests() };
-    let Some(mut tests) = own else {
-        eprintln!("the graded tests are not built here: the filters cannot be checked");
-        return ExitCode::SUCCESS;
-    };
-
-    let unmatched: Vec<&String> = filters.iter().filter(|it| !matches(it, exact, &tests)).collect();
-    let is_wanted = |package: &&Package| {
-        let is_meant = |filter: &&String| is_meant_for(filter, package, &packages);
-        let wants_all = is_alone && filters.is_empty();
-        package.folder != here && (wants_all || unmatched.iter().any(is_meant))
-    };
-    let mut wanted = Vec::new();
-    for package in packages.iter().filter(is_wanted) {
-        // Without filters there is nothing to check, and a lab that does not compile must not stop the others.
-        let listed = if filters.is_empty() { Some(Vec::new()) } else { package.tests() };
-        let Some(listed) = listed else { return ExitCode::FAILURE };
-        if filters.is_empty() || filters.iter().any(|filter| matches(filter, exact, &listed)) {
-            wanted.push(package);
+    match run() {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::FAILURE
         }
-        tests.extend(listed);
+    }
+}
+
+/// Returns `true` if every filter matches a test, and the tests that it has run have passed.
+fn run() -> io::Result<bool> {
+    let (mut filters, exact) = filters(env::args().skip(1));
+    // Cargo runs a test in the folder of its package.
+    let here = env::current_dir()?;
+    let workspace = here.ancestors().find(|it| it.join("Cargo.lock").exists()).unwrap_or(&here);
+    let packages = packages(workspace);
+    let cargo = Cargo::parent();
+    let runs_all = cargo.has(&["--workspace", "--all"]);
+    let own = packages.iter().find(|package| package.folder == here);
+    if outdate_builds_of_others(workspace, &here, &packages)?
+        && let Some(own) = own
+    {
+        // Cargo has chosen the binary that it runs next. This builds it again, in the same place.
+        cargo.tests(own, Stdio::piped())?;
+    }
+
+    let is_in_a_crate = packages.iter().any(|package| package.crates.contains(&here));
+    if is_in_a_crate {
+        // Other filters are for the crate's own tests.
+        filters.retain(|filter| !runs_all && names_a_part(filter));
+    }
+    if filters.is_empty() {
+        // In a hand-out with further labs, this program is a package of its own, and stands for all of them.
+        let stands_for_all = own.is_none() && !is_in_a_crate && !runs_all;
+        return Ok(!stands_for_all || cargo.run(packages.iter()));
+    }
+
+    let own_tests = own.map_or(Ok(Vec::new()), |own| cargo.tests(own, Stdio::piped()))?;
+    let mut tests = own_tests.clone();
+    let mut wanted = Vec::new();
+    for package in packages.iter().filter(|package| package.folder != here) {
+        let is_meant = |filter: &String| {
+            package.parts.contains(filter)
+                || (!matches(filter, exact, &own_tests) && is_meant_for(filter, package, &packages))
+        };
+        if filters.iter().any(is_meant) {
+            let listed = cargo.tests(package, Stdio::inherit())?;
+            if filters.iter().any(|filter| matches(filter, exact, &listed)) {
+                wanted.push(package);
+            }
+            tests.extend(listed);
+        }
     }
 
     let parts: Vec<String> = packages.iter().flat_map(|package| package.parts.clone()).collect();
-    let mut passed = true;
-    for filter in &filters {
-        if let Some(problem) = problem(filter, exact, &tests, &parts)
-            && (is_for_the_lab(filter, &tests) || !is_mentioned(filter, workspace))
-        {
-            eprintln!("{problem}");
-            passed = false;
-        }
+    let runs_others = runs_all || cargo.has(&["--package", "-p"]);
+    let is_for_others = |filter: &str| {
+        runs_others && !is_for_the_lab(filter, &tests) && is_mentioned(filter, workspace)
+    };
+    let checked = filters.iter().filter(|filter| !is_for_others(filter));
+    let problems: Vec<String> =
+        checked.filter_map(|filter| problem(filter, exact, &tests, &parts)).collect();
+    if !problems.is_empty() {
+        return Err(io::Error::other(problems.join("\n")));
     }
-    if passed && !wanted.is_empty() && !cargo_has(&["--workspace", "--all"]) {
-        for package in wanted {
-            let status = package.cargo().arg("--").args(env::args().skip(1)).status();
-            passed &= status.is_ok_and(|status| status.success());
-        }
-        if passed && !is_alone && unmatched.len() == filters.len() {
-            eprintln!(
-                "These tests have passed. The last lines are for Labs 3 and 4, of which no test was chosen."
-            );
-        }
+    if wanted.is_empty() || runs_all {
+        return Ok(true);
     }
-    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+
+    let passed = cargo.run(wanted.into_iter());
+    if passed && own.is_some() && !filters.iter().any(|it| matches(it, exact, &own_tests)) {
+        eprintln!("The last lines are for Labs 3 and 4, of which no test was chosen.");
+    }
+    Ok(passed)
 }
 
 /// Returns the test binaries that the manifests of the labs name, in the order of their parts. They are read as lines,
@@ -94,13 +129,61 @@ pub(crate) fn packages(workspace: &Path) -> Vec<Package> {
         let folder = workspace.join(strings("tests = ").concat());
         let binary = strings("binary = ").concat();
         let parts = strings("parts = ");
+        let crates = strings("crates = ").iter().map(|name| workspace.join(name)).collect();
         match packages.iter_mut().find(|it| it.folder == folder && it.binary == binary) {
-            Some(shared) => shared.parts.extend(parts),
-            None => packages.push(Package { folder, binary, parts }),
+            Some(shared) => {
+                shared.parts.extend(parts);
+                shared.crates.extend(crates);
+            }
+            None => packages.push(Package { folder, binary, parts, crates }),
         }
     }
     packages.sort_by_key(|package| package.parts.iter().min().cloned());
     packages
+}
+
+/// Makes cargo rebuild the students' crates, and returns `true`, if another copy of the workspace has used the same
+/// build folder last. Cargo cannot tell the crates of two copies apart, and keeps any build that is newer than the sources.
+fn outdate_builds_of_others(
+    workspace: &Path,
+    here: &Path,
+    packages: &[Package],
+) -> io::Result<bool> {
+    let tmp = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let program = env::current_exe()?;
+    let is_where_it_was_built =
+        tmp.with_file_name("").canonicalize().is_ok_and(|build| program.starts_with(build));
+    if !is_where_it_was_built {
+        return Ok(false);
+    }
+    // A hand-out has a version of its own, so it shares no crate with the staff's workspace.
+    let note = tmp.join(concat!("last-workspace-", env!("CARGO_PKG_VERSION")));
+    let name = workspace.as_os_str().as_encoded_bytes();
+    let was_built_here = here == Path::new(env!("CARGO_MANIFEST_DIR"));
+    let is_ours = fs::read(&note).map_or(was_built_here, |last| last == name);
+    if is_ours && note.exists() {
+        return Ok(false);
+    }
+
+    fs::create_dir_all(tmp)?;
+    fs::write(&note, name)?;
+    if !is_ours {
+        let now = fs::metadata(&note)?.modified()?;
+        let crates = packages.iter().flat_map(|package| &package.crates);
+        for root in crates.flat_map(|folder| File::open(folder.join("src/lib.rs"))) {
+            root.set_modified(now)?;
+        }
+    }
+    Ok(!is_ours)
+}
+
+/// Returns `true` if a filter has the form of a part, or of a module of graded tests: `2A`, `kvsrv_2A::put`.
+fn names_a_part(filter: &str) -> bool {
+    let begins_with_digit = |word: &str| word.starts_with(|c: char| c.is_ascii_digit());
+    let is_part =
+        |word: &str| begins_with_digit(word) && word.ends_with(|c: char| c.is_ascii_uppercase());
+    let module = filter.split(':').next().unwrap_or_default();
+    begins_with_digit(filter) || module.split_once('_').is_some_and(|(_, word)| is_part(word))
 }
 
 /// Returns `true` if a filter may match a test of a package, as far as that can be told without building it.
@@ -119,16 +202,63 @@ pub(crate) fn is_meant_for(filter: &str, package: &Package, all: &[Package]) -> 
         && is_mentioned(if module.is_empty() { filter } else { module }, &package.folder)
 }
 
-impl Package {
-    /// Returns the command that runs its tests, in the profile and the target folder of this program.
-    fn cargo(&self) -> Command {
-        let mut cargo = Command::new(env!("CARGO"));
-        cargo
-            .args(["test", "--test", &self.binary, "--manifest-path"])
-            .arg(self.folder.join("Cargo.toml"));
-        cargo.arg("--target-dir").arg(Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name(""));
-        cargo.args((!cfg!(debug_assertions)).then_some("--release"));
-        cargo.args(cargo_has(&["-q", "--quiet"]).then_some("--quiet"));
+/// The cargo that has started this program.
+struct Cargo {
+    /// Its arguments, without those for the tests.
+    arguments: Vec<String>,
+    /// Its working directory, on which relative paths in its options and variables depend.
+    folder: PathBuf,
+}
+
+impl Cargo {
+    fn parent() -> Cargo {
+        let id = parent_id().to_string();
+        let ps = || Command::new("ps").args(["-o", "args=", "-p", &id]).output();
+        let (line, separator) = match fs::read(format!("/proc/{id}/cmdline")) {
+            Ok(line) => (line, '\0'),
+            Err(_) => (ps().map(|output| output.stdout).unwrap_or_default(), ' '),
+        };
+        let line = String::from_utf8_lossy(&line);
+        let arguments = line.trim_end().split(separator).take_while(|word| *word != "--");
+
+        let folder = fs::read_link(format!("/proc/{id}/cwd")).ok();
+        let folder = folder.or_else(|| env::var_os("PWD").map(PathBuf::from));
+        Cargo {
+            arguments: arguments.map(str::to_owned).collect(),
+            folder: folder.unwrap_or_else(|| ".".into()),
+        }
+    }
+
+    /// Returns `true` if it has one of these options, with or without a value.
+    fn has(&self, options: &[&str]) -> bool {
+        self.arguments.iter().any(|argument| options.contains(&option_of(argument)))
+    }
+
+    /// Returns the command that runs the tests of a package, built like this program. Their arguments may follow.
+    fn command(&self, package: &Package) -> Command {
+        let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+        cargo.current_dir(&self.folder).args(["test", "--test", &package.binary]);
+        cargo.arg("--manifest-path").arg(package.folder.join("Cargo.toml"));
+
+        let [flags, with_value] = PASSED_ON;
+        let mut has_profile = false;
+        let mut arguments = self.arguments.iter();
+        while let Some(argument) = arguments.next() {
+            let option = option_of(argument);
+            // A profile of nextest is not one of cargo.
+            let is_nextests = option == "--profile" && env::var_os("NEXTEST").is_some();
+            if flags.contains(&option) {
+                cargo.arg(argument);
+            } else if with_value.contains(&option) && !is_nextests {
+                let value = if option == argument { arguments.next() } else { None };
+                cargo.arg(argument).args(value);
+                has_profile |= option == "--profile";
+            }
+        }
+        if !has_profile && (self.has(&["--release", "-r"]) || !cfg!(debug_assertions)) {
+            cargo.arg("--release");
+        }
+
         // Cargo has set these for this program. A build script that reads one would run again.
         for (name, _) in env::vars_os() {
             let name = name.to_string_lossy();
@@ -136,22 +266,42 @@ impl Package {
                 cargo.env_remove(&*name);
             }
         }
+        cargo.arg("--");
         cargo
     }
 
-    /// Builds its tests, and returns their names. Cargo prints the errors.
-    fn tests(&self) -> Option<Vec<String>> {
-        list(self.cargo().arg("--").stderr(Stdio::inherit()))
+    /// Builds the tests of a package, and returns their names. If cargo's messages are piped, the error has them.
+    fn tests(&self, package: &Package, messages: Stdio) -> io::Result<Vec<String>> {
+        let mut list = self.command(package);
+        let listed = list.args(["--list", "--format", "terse"]).stderr(messages).output()?;
+        if !listed.status.success() {
+            let (said, parts) = (String::from_utf8_lossy(&listed.stderr), package.parts.join(", "));
+            return Err(io::Error::other(format!("{said}the tests of {parts} cannot be run")));
+        }
+        let listed = String::from_utf8_lossy(&listed.stdout);
+        let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
+        Ok(names.map(str::to_owned).collect())
+    }
+
+    /// Runs the tests of these packages with the arguments of this program, and returns `true` if all pass. A lab that
+    /// fails, or does not compile, does not stop the others.
+    fn run<'a>(&self, packages: impl Iterator<Item = &'a Package>) -> bool {
+        let mut passed = true;
+        for package in packages {
+            let status = self.command(package).args(env::args().skip(1)).status();
+            passed &= status.is_ok_and(|status| status.success());
+        }
+        passed
     }
 }
 
-/// Returns `true` if the cargo that has started this program has one of these options.
-fn cargo_has(options: &[&str]) -> bool {
-    let cargo = parent_id().to_string();
-    let ps =
-        |_| Command::new("ps").args(["-o", "args=", "-p", &cargo]).output().map(|it| it.stdout);
-    let line = fs::read(format!("/proc/{cargo}/cmdline")).or_else(ps).unwrap_or_default();
-    String::from_utf8_lossy(&line).split(['\0', ' ', '\n']).any(|word| options.contains(&word))
+/// Returns an argument without its value: `--profile` for `--profile=ci`, and `-p` for `-praft`.
+fn option_of(argument: &str) -> &str {
+    if argument.starts_with("--") {
+        argument.split('=').next().unwrap_or(argument)
+    } else {
+        argument.get(..2).unwrap_or(argument)
+    }
 }
 
 /// Returns the filters among a test binary's arguments, and whether they must match whole names.
@@ -168,26 +318,6 @@ pub(crate) fn filters(arguments: impl IntoIterator<Item = String>) -> (Vec<Strin
         }
     }
     (filters, exact)
-}
-
-/// Returns the names of the graded tests, as listed by their binary, which Cargo has just built beside this one.
-fn own_tests() -> Option<Vec<String>> {
-    let here = env::current_exe().ok()?;
-    let is_lab = |path: &PathBuf| {
-        let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        let hash = name.strip_prefix("lab-").and_then(|rest| rest.strip_suffix(EXE_SUFFIX));
-        hash.is_some_and(|hash| hash.chars().all(|c| c.is_ascii_hexdigit()))
-    };
-    let files = fs::read_dir(here.parent()?).ok()?.flatten().map(|file| file.path());
-    let built = |path: &PathBuf| fs::metadata(path).and_then(|file| file.modified()).ok();
-    list(&mut Command::new(files.filter(is_lab).max_by_key(built)?))
-}
-
-fn list(tests: &mut Command) -> Option<Vec<String>> {
-    let listed = tests.args(["--list", "--format", "terse"]).output().ok()?;
-    let listed = listed.status.success().then_some(listed.stdout)?;
-    let listed = String::from_utf8(listed).ok()?;
-    Some(listed.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
 }
 
 fn matches(filter: &str, exact: bool, tests: &[String]) -> bool {
@@ -226,8 +356,8 @@ pub(crate) fn problem(
     })
 }
 
-/// Returns `true` if a filter is meant for the graded tests: it begins like their modules, begins with a digit (as no
-/// identifier can), or is a test's name without its module.
+/// Returns `true` if a filter is meant for the graded tests: it begins like their modules, has the form of a part, or
+/// is a test's name without its module.
 pub(crate) fn is_for_the_lab(filter: &str, tests: &[String]) -> bool {
     let begins_like = |test: &String| {
         let Some((word, rest)) = test.split_once('_') else { return false };
@@ -236,7 +366,7 @@ pub(crate) fn is_for_the_lab(filter: &str, tests: &[String]) -> bool {
     let name = format!("::{filter}");
     tests.iter().any(begins_like)
         || filter.starts_with("torture")
-        || filter.starts_with(|c: char| c.is_ascii_digit())
+        || names_a_part(filter)
         || tests.iter().any(|test| test.ends_with(&name))
 }
 

@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
 mod child;
+mod commands;
 mod recorder;
 mod stored;
 mod tester;

@@ -1,9 +1,9 @@
 //! Adapts the manifests of a tree to what the tree has.
 
 use anyhow::{Context as _, Result};
-use toml_edit::{Array, DocumentMut, Item, Table, TableLike, value};
+use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, TableLike, value};
 
-use super::tree::ALL_TESTS;
+use super::tree::{ALL_TESTS, FILTERS};
 use crate::labs::packages::{Packages, document};
 use crate::labs::{Labs, MANIFEST, crates_of};
 use crate::workspace::Files;
@@ -35,6 +35,7 @@ pub(super) fn adapt(tree: &mut Files) -> Result<()> {
     })?;
 
     let labs = Labs::of(tree)?;
+    let has_filters = tree.contains_key(FILTERS);
     for folder in &folders {
         edit(tree, &format!("{folder}/Cargo.toml"), |manifest| {
             let dev_dependencies = table(manifest.as_item_mut(), &["dev-dependencies"]);
@@ -45,6 +46,9 @@ pub(super) fn adapt(tree: &mut Files) -> Result<()> {
             }
             if crates_of(labs.all()).contains(&&**folder) {
                 for_students(manifest);
+                if has_filters {
+                    add_filters(manifest);
+                }
             }
         })?;
     }
@@ -63,6 +67,15 @@ fn for_students(manifest: &mut DocumentMut) {
     {
         manifest["package"]["description"] = value(format!("{subject}."));
     }
+}
+
+/// Makes `cargo test 3A` reach the graded tests from the folder of a student's crate.
+fn add_filters(manifest: &mut DocumentMut) {
+    let mut test = Table::new();
+    test["name"] = value("filters");
+    test["path"] = value(format!("../{FILTERS}"));
+    test["harness"] = value(false);
+    manifest["test"] = Item::ArrayOfTables(ArrayOfTables::from_iter([test]));
 }
 
 /// Makes exactly the chosen labs the default ones of the tree.

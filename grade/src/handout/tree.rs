@@ -30,8 +30,11 @@ const COMMON: [&str; 17] = [
     "book/zh/",
     "clippy.toml",
     "rustfmt.toml",
-    "tests/filters.rs",
+    FILTERS,
 ];
+
+/// The program that passes the filters of `cargo test` on to the labs.
+pub(super) const FILTERS: &str = "tests/filters.rs";
 
 /// Exceptions: pages for staff, and systematic exploration, which needs a working Raft.
 const EXCLUDED: [&str; 5] = [
