@@ -76,14 +76,42 @@ pub(crate) fn workspace() -> PathBuf {
     here.ancestors().find(is_workspace).unwrap_or(&here).to_path_buf()
 }
 
-/// Returns `target/lab` for the program `target/<profile>/deps/lab-<hash>`, or `lab2-<hash>`. Other test programs, some of which fail on
-/// purpose, have folders of their own.
+/// Returns `target/lab` for a program `lab-<hash>` or `lab2-<hash>` that is anywhere below `target/<profile>`. Other
+/// test programs, some of which fail on purpose, have folders of their own.
 pub fn folder() -> PathBuf {
-    let of_test = |program: PathBuf| {
-        let deps = program.parent().filter(|folder| folder.ends_with("deps"))?;
-        let (name, _hash) = program.file_name()?.to_str()?.rsplit_once('-')?;
-        let is_lab = name.trim_end_matches(|c: char| c.is_ascii_digit()) == "lab";
-        Some(deps.ancestors().nth(2)?.join(if is_lab { "lab" } else { name }))
-    };
-    env::current_exe().ok().and_then(of_test).unwrap_or_else(|| "target/lab".into())
+    folder_of(&env::current_exe().unwrap_or_default())
+}
+
+fn folder_of(program: &Path) -> PathBuf {
+    let name = program.file_name().and_then(|name| name.to_str()?.rsplit_once('-'));
+    // `grade` runs a renamed copy, in a folder of its own.
+    let Some((name, _hash)) = name else { return "target/lab".into() };
+    let is_lab = name.trim_end_matches(|c: char| c.is_ascii_digit()) == "lab";
+    let target = profile_of(program).and_then(Path::parent);
+    let target = target.map_or_else(|| workspace().join("target"), Path::to_owned);
+    target.join(if is_lab { "lab" } else { name })
+}
+
+/// Returns the folder `debug` or `release` in which cargo has built a program. What lies between the two depends on
+/// cargo's version.
+pub(crate) fn profile_of(program: &Path) -> Option<&Path> {
+    let mut below_workspace = program.ancestors().take_while(|it| !it.join("Cargo.lock").exists());
+    below_workspace.find(|folder| folder.ends_with("debug") || folder.ends_with("release"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_in_the_same_folder_with_either_layout_of_cargo() {
+        for (program, folder) in [
+            ("/release/target/debug/deps/lab-01ab", "/release/target/lab"),
+            ("/w/target/debug/build/kvsrv-lab/01ab/out/lab2-01ab", "/w/target/lab"),
+            ("/w/target/release/build/selftest/01ab/out/selftest-01ab", "/w/target/selftest"),
+            ("/debug/work/01ab/lab", "target/lab"),
+        ] {
+            assert_eq!(folder_of(Path::new(program)), Path::new(folder));
+        }
+    }
 }

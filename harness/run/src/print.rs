@@ -8,7 +8,7 @@ use crate::describe::Description;
 use crate::kit::Refusal;
 use crate::run::Case;
 use crate::variables::Values;
-use crate::{failures, log};
+use crate::{artefacts, failures, log};
 
 impl Case {
     /// Prints everything that is known about a failed run; or one line, if another test has failed in the same way.
@@ -81,5 +81,5 @@ impl Case {
 /// Returns `true` if this is a release build, which checks neither overflows nor debug assertions.
 fn is_release() -> bool {
     let program = env::current_exe().unwrap_or_default();
-    program.parent().is_some_and(|folder| folder.ends_with("release/deps"))
+    artefacts::profile_of(&program).is_some_and(|folder| folder.ends_with("release"))
 }
