@@ -28,6 +28,12 @@ pub(crate) const LOCK: &str = "target/grade.lock";
 
 const RAFTD: &str = "target/debug/raftd";
 
+/// The codegen units of the students' crates, in the first build and in that of a submission. They differ so that cargo
+/// cannot take one build for the other. It only compares times: with a clock that is behind that of the first build,
+/// the staff's solution would be graded.
+const STAFFS_UNITS: u32 = 2;
+const STUDENTS_UNITS: u32 = 1;
+
 const WITHHELD: &str = "The tests do not compile with this submission. The errors are not shown, because they could \
     quote hidden tests. If `cargo test` compiles on your machine, please tell the staff.";
 
@@ -89,10 +95,7 @@ impl Builder {
         let build = Build { root: root.to_owned() };
         let command = |arguments: &[String]| {
             let mut cargo = build.command_with(arguments);
-            cargo
-                .args(profile(&labs))
-                .args([cargo::JSON, "--locked"])
-                .env_remove("CARGO_TARGET_DIR");
+            cargo.args(profile(&labs, STAFFS_UNITS)).args([cargo::JSON, "--locked"]);
             configure(&mut cargo, root);
             cargo
         };
@@ -167,7 +170,7 @@ impl Builder {
     /// skeletons. The error is a [`CompileError`] if the files are to blame.
     pub(crate) fn build(&self, lab: &Lab, submission: &Files, stop: &AtomicBool) -> Result<Binary> {
         let copy = Scratch::new(&self.work)?;
-        let (root, target) = (&copy.0, copy.0.join("target"));
+        let root = &copy.0;
         let raftd = self.root.join(RAFTD);
         let skipped = self.own.iter().chain([&self.work, &raftd]).map(PathBuf::as_path);
         scratch::copy(&self.root, root, &skipped.collect::<Vec<_>>())?;
@@ -176,24 +179,20 @@ impl Builder {
         sources.extend(workspace::sources(&self.reference, &staffs));
         let mut files = workspace::overlay(&self.base, &sources);
         workspace::write(&files, root)?;
-        // Cargo compares times. If the clock were behind that of the first build, the solution would be graded.
-        let replaced = crates_of(self.labs.all());
-        for entry in fs::read_dir(target.join("debug/.fingerprint"))? {
-            let entry = entry?;
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if name.rsplit_once('-').is_some_and(|(package, _)| replaced.contains(&package)) {
-                fs::remove_dir_all(entry.path())?;
-            }
-        }
 
         let run = |mut arguments: Vec<String>| {
             // An error in the student's code can quote the function of the reference that it calls.
             let format = if staffs.is_empty() { cargo::JSON } else { cargo::JSON_WITHOUT_QUOTES };
             arguments.push(format.to_owned());
-            arguments.extend(profile(&self.labs));
+            arguments.extend(profile(&self.labs, STUDENTS_UNITS));
             self.compiler.cargo(&arguments, root, stop)
         };
         let mut output = run(cargo::arguments(lab))?;
+        let reused = cargo::reused(&output);
+        for name in crates_of(self.labs.all()) {
+            let manifest = workspace::resolved(&root.join(name).join("Cargo.toml"))?;
+            ensure!(!reused.contains(&manifest), "cargo has reused the staff's build of {name}");
+        }
         let with_raftd = self.with_raftd && lab.packages.iter().any(|folder| folder == "raftd");
         if with_raftd && cargo::reached_tests(&output) {
             ensure_raftd(&run(cargo::RAFTD_ARGUMENTS.map(str::to_owned).into())?)?;
@@ -236,9 +235,9 @@ fn ensure_raftd(built: &Output) -> Result<()> {
 
 /// Returns the arguments of cargo for the students' crates, which are built once and run thousands of times. Reports
 /// need no debug information to name a line.
-fn profile(labs: &Labs) -> Vec<String> {
+fn profile(labs: &Labs, codegen_units: u32) -> Vec<String> {
     let settings = |name| {
-        ["codegen-units=1", "debug=false"]
+        [format!("codegen-units={codegen_units}"), "debug=false".to_owned()]
             .map(|it| format!("--config=profile.dev.package.{name}.{it}"))
     };
     crates_of(labs.all()).into_iter().flat_map(settings).collect()

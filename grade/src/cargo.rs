@@ -22,6 +22,9 @@ pub const OPTIMIZED: [&str; 2] = [
     "--config=profile.dev.package.labstress.opt-level=2",
 ];
 
+/// The variables that name the folders of cargo's final and intermediate results. They override the user's settings.
+pub(crate) const FOLDERS: [&str; 2] = ["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"];
+
 /// Makes cargo print what [`Build::result`] reads.
 pub(crate) const JSON: &str = "--message-format=json";
 
@@ -70,7 +73,7 @@ impl Build {
 
     pub(crate) fn tests_of_in(&self, lab: &Lab, target: &Path) -> Result<TestBinary> {
         let mut cargo = self.command_for(lab);
-        cargo.env("CARGO_TARGET_DIR", target);
+        cargo.envs(FOLDERS.map(|name| (name, target)));
         self.run_for(lab, cargo)
     }
 
@@ -175,6 +178,12 @@ pub(crate) fn is_over_limit(output: &Output) -> bool {
 /// Returns `true` if a build has compiled all that the graded tests depend on.
 pub(crate) fn reached_tests(output: &Output) -> bool {
     messages(output).iter().any(is_about_tests)
+}
+
+/// Returns the manifests of the packages of which a build has reused a result.
+pub(crate) fn reused(output: &Output) -> Vec<PathBuf> {
+    let fresh = messages(output).into_iter().filter(|message| message["fresh"] == true);
+    fresh.filter_map(|message| message["manifest_path"].as_str().map(PathBuf::from)).collect()
 }
 
 /// Returns the cargo that started this program, or `cargo` if it was started directly.

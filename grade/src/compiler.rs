@@ -31,8 +31,17 @@ use crate::workspace::{self, Files};
 /// A build may take this many times its CPU limit in wall time.
 const WALL_PER_CPU: u64 = 4;
 
-/// The variables that cargo gets. The linker of macOS needs the last two, if they are set.
-const VARIABLES: [&str; 4] = ["PATH", "RUSTUP_TOOLCHAIN", "DEVELOPER_DIR", "SDKROOT"];
+/// The variables that cargo gets, if they are set.
+const VARIABLES: [&str; 6] = [
+    "PATH",
+    "RUSTUP_TOOLCHAIN",
+    // For the linker of macOS.
+    "DEVELOPER_DIR",
+    "SDKROOT",
+    // With another layout of its folder than in the first build, cargo would build everything again.
+    "CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT",
+    "RUSTC_BOOTSTRAP",
+];
 
 /// The variables that name the folders of cargo and rustup, and where these are in the user's home by default.
 const HOMES: [(&str, &str); 2] = [("CARGO_HOME", ".cargo"), ("RUSTUP_HOME", ".rustup")];
@@ -123,9 +132,11 @@ impl Compiler {
     }
 }
 
-/// Sets what the first build and those of submissions must have in common, so that cargo reuses its results.
+/// Sets what the first build and those of submissions must have in common, so that cargo reuses its results. It
+/// must run in `root`.
 pub(crate) fn configure(cargo: &mut Command, root: &Path) {
     cargo
+        .envs(cargo::FOLDERS.map(|name| (name, "target")))
         .env("TMPDIR", root.join("target/tmp"))
         .env("CARGO_INCREMENTAL", "0")
         .env_remove("RUSTFLAGS");

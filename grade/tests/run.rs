@@ -4,7 +4,7 @@
 
 mod common;
 
-use std::fs;
+use std::fs::{self, File};
 use std::path::Path;
 use std::process::Stdio;
 use std::thread;
@@ -21,6 +21,7 @@ use grade::workspace;
 use labrecord::Verdict;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use walkdir::WalkDir;
 
 /// The real tests can communicate with their supervisor from inside the sandbox.
 #[test]
@@ -93,6 +94,35 @@ fn a_class_of_four() {
     assert!(said.contains("belongs to another grading"), "{said}");
     let fewer = ["run", "../ada", "--out=../out", "--policy=../policy.toml", "--tests=3A"];
     assert!(refused(&workspace, &fewer).contains("belongs to another grading"));
+}
+
+/// Cargo reuses whatever is newer than its sources, and the staff's solution is built first.
+#[test]
+fn the_submission_is_graded_whatever_the_clock_and_cargos_folders() {
+    let new_layout = [("RUSTC_BOOTSTRAP", "1"), ("CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT", "true")];
+    let elsewhere = [("CARGO_BUILD_BUILD_DIR", "../built"), ("CARGO_BUILD_TARGET_DIR", "../done")];
+    for variables in [&[][..], &new_layout, &elsewhere] {
+        let workspace = toy("folders");
+        let folder = workspace.parent().unwrap();
+        let buggy = [("raft/src/lib.rs".to_owned(), "pub const WORKS: bool = false;".into())];
+        workspace::write(&buggy.into(), &folder.join("bob")).unwrap();
+        workspace::write(&sources(&workspace, &["raft"]), &folder.join("ada")).unwrap();
+        let score = |name: &str| {
+            let out = format!("{name}.out");
+            let run = ["run", name, "--root=toy", "--build=build", "--tests=3A", "--out", &out];
+            let output = command(folder, &run).envs(variables.iter().copied()).output().unwrap();
+            assert!(output.status.success(), "{variables:?}: {}", text(&output.stderr));
+            read_grade(&folder.join(out), name).score()
+        };
+        assert!(score("ada") > 0.0, "{variables:?}");
+
+        for entry in WalkDir::new(folder.join("build/target")) {
+            let file = File::open(entry.unwrap().path()).unwrap();
+            let built = file.metadata().unwrap().modified().unwrap();
+            file.set_modified(built + Duration::from_hours(24)).unwrap();
+        }
+        assert!(score("bob").abs() < 1e-9, "{variables:?}");
+    }
 }
 
 /// Checks the arguments of `grade sweep` and `grade merge` as well.
