@@ -25,7 +25,6 @@ use labrecord::Record;
 
 pub use tree::{Reader, staff};
 
-use crate::archive;
 use crate::cargo::{self, Build};
 use crate::labs::packages::Packages;
 use crate::labs::{Lab, Labs};
@@ -34,6 +33,7 @@ use crate::print::{phase, print};
 use crate::submit::PRISTINE;
 use crate::trial::run_graded;
 use crate::workspace::{self, Files};
+use crate::{archive, submission};
 
 /// Write the tree that students get, without the solution, and check it.
 #[derive(Debug, clap::Args)]
@@ -95,6 +95,12 @@ pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> R
     let mut handed_out = tree::hand_out(staff, reader, &included)?;
     let defaults = if reader == Reader::Student { &included } else { labs };
     manifests::set_defaults(&mut handed_out, defaults)?;
+    let unused = submission::unused(&handed_out, &included.crates());
+    ensure!(
+        unused.is_empty(),
+        "what students write in these files would not be compiled, because no `mod` names them:\n  {}",
+        unused.join("\n  ")
+    );
     let secrets = leak::secrets(staff, labs, reader);
     let leaks = leak::leaks(&secrets, &handed_out);
     ensure!(leaks.is_empty(), "students would see:\n  {}", leaks.join("\n  "));
@@ -155,7 +161,8 @@ fn check(root: &Path, folder: &Path) -> Result<()> {
     // The two trees share the builds of their dependencies. Their own crates differ in version.
     let target = std::path::absolute(cargo::target(root))?;
     let target = target.to_str().context("the target folder's name is not UTF-8")?;
-    let env = [("CARGO_TARGET_DIR", target), ("RUSTDOCFLAGS", "-D warnings")];
+    let mut env = vec![("RUSTDOCFLAGS", "-D warnings")];
+    env.extend(cargo::FOLDERS.map(|name| (name, target)));
     let labs = Labs::read(folder)?;
     // The other crates are the same as in the workspace, where `make lint` checks them.
     let mut skeleton = vec!["--locked", "--quiet", "--no-deps"];

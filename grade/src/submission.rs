@@ -16,7 +16,8 @@ use std::path::Path;
 use anyhow::Result;
 
 use crate::labs::Labs;
-use crate::workspace::Files;
+use crate::workspace::{self, Files};
+use choice::{Source, Sources};
 
 #[derive(Debug, Clone, Default)]
 pub struct Submission {
@@ -89,6 +90,15 @@ impl Submission {
     pub fn has(&self, lab: &str) -> bool {
         self.files.contains_key(&format!("{lab}/src/lib.rs"))
     }
+}
+
+/// Returns the Rust files in the `src` folders of these crates that the compiler would not read.
+pub(crate) fn unused(files: &Files, crates: &[&str]) -> Vec<String> {
+    let sources = workspace::sources(files, crates).into_iter();
+    let sources = sources.filter(|(path, _)| has_extension(path, "rs"));
+    let sources: Sources = sources.map(|(path, text)| (path, Source::Text(text))).collect();
+    let needed = modules::needed(&sources, crates);
+    sources.into_keys().filter(|path| !needed.contains_key(path)).collect()
 }
 
 pub(crate) fn has_extension(path: &str, extension: &str) -> bool {

@@ -4,7 +4,7 @@
 //! the files that you have written already. Section numbers are those of
 //! [Ongaro's dissertation](https://github.com/ongardie/dissertation).
 //!
-//! If your `raft/src` is from a hand-out without Lab 6, copy this file into it, and add `mod extensions;` to `lib.rs`.
+//! This file is compiled only if `lib.rs` has `mod extensions;`. Add both if your `raft/src` is from another hand-out.
 //!
 //! `Raft::new` must still pass Labs 3 and 4. It may have pre-vote and check-quorum as well, but its log has only
 //! commands.

@@ -74,6 +74,13 @@ fn copied_lines_of_the_solution_are_found() {
 }
 
 #[test]
+fn a_skeleton_that_would_not_be_compiled_is_refused() {
+    let staff = clone("no-mod", |files| plant(files, "staff/handout/raft/src/votes.rs"));
+    let said = refused(&staff, &HANDOUT);
+    assert!(said.ends_with("no `mod` names them:\n  raft/src/votes.rs\n"), "{said}");
+}
+
+#[test]
 fn a_folder_in_use_is_left_alone() {
     let used = scratch("in-use");
     fs::write(used.join("thesis.tex"), "two years of work").unwrap();

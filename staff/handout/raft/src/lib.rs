@@ -38,6 +38,9 @@
 //! it sent the request.
 
 mod election;
+// lab 6: from here
+mod extensions;
+// lab 6: to here
 mod message;
 mod persist;
 mod raft;
