@@ -20,6 +20,14 @@ pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     encoder.finish()
 }
 
+/// Like [`to_bytes`], but returns the reason for which that would panic.
+#[doc(hidden)]
+pub fn try_to_bytes<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, String> {
+    let mut output = Encoder::new().output;
+    wire::write(value, &mut output)?;
+    Ok(output)
+}
+
 /// An encoder for a sequence of values. A [`Decoder`](crate::Decoder) decodes them.
 #[derive(Debug, Default)]
 pub struct Encoder {

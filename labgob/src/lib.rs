@@ -63,5 +63,7 @@ mod wire;
 
 pub use bytes::Bytes;
 pub use decode::{Decoder, from_bytes};
+#[doc(hidden)]
+pub use encode::try_to_bytes;
 pub use encode::{Encoder, to_bytes};
 pub use error::DecodeError;

@@ -8,11 +8,12 @@
 //! therefore be used under the same lock, or checked again.
 
 use std::{
+    panic::Location,
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
-use labrt::{event, oneshot, sim};
+use labrt::{blame, event, oneshot, sim};
 use parking_lot::Mutex;
 
 use crate::{
@@ -40,6 +41,8 @@ pub(crate) struct Message {
     pub(crate) network: Arc<Shared>,
     pub(crate) route: Arc<Route>,
     pub(crate) method: &'static str,
+    /// The line that has sent the request.
+    pub(crate) called_at: &'static Location<'static>,
     /// The number of the call in the whole network.
     pub(crate) number: u64,
     /// The number of the request on its link; later, the number of the reply on the other link.
@@ -67,6 +70,7 @@ pub(crate) fn report_aborted(network: &Arc<Shared>, aborted: Vec<CallKey>) {
             network: network.clone(),
             route: call.route.clone(),
             method: call.method,
+            called_at: Location::caller(), // this message is never refused
             number: call.number,
             on_link: call.request,
             call: Some(key),
@@ -183,13 +187,14 @@ impl Message {
     }
 
     /// Reports a programming error. If the caller still waits, it panics at its own line; otherwise, this
-    /// function panics.
+    /// function panics, and names that line.
     pub(crate) fn refuse(&self, refusal: String) {
         if self.call.is_some() {
             return self.answer(Answer::Refused(refusal));
         }
         let Route { caller, server, .. } = &*self.route;
-        panic!("{caller} called {} of {server}, but {refusal}", self.method);
+        let message = format!("{caller} called {} of {server}, but {refusal}", self.method);
+        blame::panic_at(self.called_at, &message);
     }
 
     /// Wakes the caller with the answer, if it still waits.
@@ -210,7 +215,8 @@ impl Message {
     pub(crate) fn intercept(&self, kind: MessageKind) -> Decision {
         let Some(interceptor) = self.network.interceptor.get() else { return Decision::Default };
         let (from, to) = self.route.ends(kind);
-        interceptor(&Outgoing { from, to, kind, method: self.method, bytes: &self.body.bytes })
+        let outgoing = Outgoing { from, to, kind, method: self.method, bytes: &self.body.bytes };
+        blame::on_the_harness(|| interceptor(&outgoing))
     }
 
     /// Adds the message to the trace hash, with its size, so that runs with messages of different sizes have

@@ -1,4 +1,4 @@
-use std::{any::type_name, fmt, sync::Arc, sync::Weak, time::Duration};
+use std::{any::type_name, fmt, panic::Location, sync::Arc, sync::Weak, time::Duration};
 
 use labrt::{node::Node, oneshot};
 use serde::{Serialize, de::DeserializeOwned};
@@ -100,6 +100,7 @@ impl ClientEnd {
         transport.call(method, request).ok().map(Answer::Reply)
     }
 
+    #[track_caller]
     pub(crate) fn send(
         &self,
         network: Arc<Shared>,
@@ -111,6 +112,7 @@ impl ClientEnd {
             network,
             route: self.route.clone(),
             method,
+            called_at: Location::caller(),
             number: 0,
             on_link: 0,
             call: None,

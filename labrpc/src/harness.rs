@@ -26,7 +26,7 @@ pub fn client_end(server: &str, transport: Arc<dyn Transport>) -> ClientEnd {
 ///
 /// # Errors
 ///
-/// Returns a message if the service has no such method, or cannot decode the request.
+/// Returns a message if the service has no such method, or cannot decode the request or encode the reply.
 pub fn dispatch(service: &Service, method: &str, request: &[u8]) -> Result<Vec<u8>, String> {
     (service.method(method)?.handle)(request, false).map(|reply| reply.bytes)
 }

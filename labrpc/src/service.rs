@@ -65,7 +65,10 @@ impl Service {
             })?;
             let reply = handler(request);
             let content = with_content.then(|| content::show(&reply));
-            Ok(Body { bytes: labgob::to_bytes(&reply), content })
+            let bytes = labgob::try_to_bytes(&reply).map_err(|reason| {
+                format!("the reply, a {}, cannot be encoded: {reason}", type_name::<R::Reply>())
+            })?;
+            Ok(Body { bytes, content })
         };
         let (name, at) = (Arc::from(R::METHOD), Location::caller());
         self.and(Service { methods: vec![Method { name, at, handle: Arc::new(handle) }] })

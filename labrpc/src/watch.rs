@@ -126,7 +126,7 @@ impl Watch {
         let (event, mut rest) = (event(), &self.observers);
         for _ in 0..count {
             let Some((observer, next)) = rest.0.get().map(Box::as_ref) else { break };
-            observer(&event);
+            labrt::blame::on_the_harness(|| observer(&event));
             rest = next;
         }
     }

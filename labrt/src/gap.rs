@@ -3,6 +3,7 @@
 use std::panic::Location;
 use std::sync::Arc;
 
+use crate::blame;
 use crate::kernel::{self, Kernel};
 use crate::task;
 
@@ -58,7 +59,7 @@ pub(crate) fn offer(before: &'static Location<'static>) {
     if let Some((hook, gap)) = kernel::with(find)
         && !task::must_not_block()
     {
-        hook(gap);
+        blame::on_the_harness(|| hook(gap));
     }
 }
 

@@ -3,11 +3,13 @@
 use std::backtrace::Backtrace;
 use std::env;
 use std::fmt::{self, Write as _};
-use std::panic::{self, PanicHookInfo};
+use std::panic;
+use std::path::Path;
 use std::sync::Once;
 use std::time::Duration;
 
 use crate::backend;
+use crate::blame;
 use crate::kernel;
 use crate::mode::{Mode, mode};
 use crate::outcome::seconds;
@@ -35,11 +37,12 @@ pub(crate) fn install() {
         backend::install_overflow_handler();
         let previous = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
+            let panic = blame::describe(info);
             // Panics inside `sim::observe` are expected.
             if mode() == Mode::Observing {
                 return;
             }
-            let line = note(info);
+            let line = note(panic);
             // An unimplemented `todo!` is not a crash: its message in the failure is enough.
             let is_todo = kernel::panic_message(info.payload()).starts_with("not yet implemented");
             let is_known = line.is_some() && is_todo;
@@ -79,30 +82,36 @@ fn backtrace() -> String {
 /// Returns the function and the place (`file:line:column`) of each frame of the calling thread, except frames in the
 /// standard library, labrt, labrpc, and crates from a registry. This takes a few milliseconds.
 pub(crate) fn frames_of_lab_code() -> Vec<(String, String)> {
-    const RUNTIME: [&str; 6] =
-        ["/rustc/", "/labrt/src/", "/labrpc/src/", "/registry/src/", "/nptl/", "/sysdeps/"];
-    let root = env!("CARGO_MANIFEST_DIR").trim_end_matches("labrt");
+    const RUNTIME: [&str; 7] = [
+        "/rustc/",
+        "/rustlib/src/",
+        "/labrt/src/",
+        "/labrpc/src/",
+        "/registry/src/",
+        "/nptl/",
+        "/sysdeps/",
+    ];
     let here = env::current_dir().unwrap_or_default();
+    // In a workspace that was copied or moved, the crates that cargo has not rebuilt name its former folder.
+    let former = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
+    let roots = [here.ancestors().find(|folder| folder.join("Cargo.lock").exists()), former];
     let all = Backtrace::force_capture().to_string();
     let lines: Vec<&str> = all.lines().collect();
     let frame = |pair: &[&str]| {
         let place = pair[1].trim_start().strip_prefix("at ")?;
-        let place = match place.strip_prefix("./") {
-            Some(relative) => format!("{}/{relative}", here.display()),
-            None => place.to_owned(),
-        };
+        let place = here.join(place.trim_start_matches("./"));
         let function = pair[0].split_once(": ").map_or(pair[0], |(_number, function)| function);
-        let is_runtime = RUNTIME.iter().any(|path| place.contains(path));
-        (!is_runtime).then(|| (function.to_owned(), place.replace(root, "")))
+        let is_runtime = RUNTIME.iter().any(|path| place.to_string_lossy().contains(path));
+        let relative = roots.iter().flatten().find_map(|root| place.strip_prefix(root).ok());
+        let place = relative.unwrap_or(&place).display().to_string();
+        (!is_runtime).then(|| (function.to_owned(), place))
     };
     lines.windows(2).filter_map(frame).collect()
 }
 
 /// Records the panic for the failure's report. Returns the text to print, with the task and the time, or `None`
 /// outside a run.
-fn note(info: &PanicHookInfo<'_>) -> Option<String> {
-    let message = kernel::panic_message(info.payload());
-    let panic = Panic { message, place: info.location().map(kernel::file_line) };
+fn note(panic: Panic) -> Option<String> {
     if mode() == Mode::Real {
         return Some(real::note_panic(panic));
     }

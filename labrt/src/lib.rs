@@ -74,6 +74,8 @@
 #![expect(clippy::inline_always, reason = "only in every step or operation, where it was measured")]
 
 mod backend;
+#[doc(hidden)]
+pub mod blame;
 pub mod channel;
 pub mod collections;
 mod config;

@@ -35,6 +35,7 @@ pub struct EntryId {
 impl Term {
     /// Returns the next term.
     #[must_use]
+    #[track_caller]
     pub fn next(self) -> Term {
         Term(self.0 + 1)
     }
@@ -43,6 +44,7 @@ impl Term {
 impl LogIndex {
     /// Returns the next index.
     #[must_use]
+    #[track_caller]
     pub fn next(self) -> LogIndex {
         LogIndex(self.0 + 1)
     }
@@ -53,6 +55,7 @@ impl LogIndex {
     ///
     /// Panics if the index is 0.
     #[must_use]
+    #[track_caller]
     pub fn prev(self) -> LogIndex {
         LogIndex(self.0.checked_sub(1).expect("index 0 has no predecessor"))
     }

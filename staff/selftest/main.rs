@@ -5,6 +5,8 @@
 
 mod child;
 mod commands;
+#[path = "solution/src/mistakes.rs"]
+mod mistakes;
 mod recorder;
 mod stored;
 mod tester;

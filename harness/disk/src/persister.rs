@@ -6,6 +6,7 @@
 use std::{fmt, sync::Arc};
 
 use labgob::Bytes;
+use labrt::blame::on_the_harness;
 use parking_lot::Mutex;
 
 use crate::harness::Write;
@@ -96,13 +97,19 @@ impl Persister {
     /// # Panics
     ///
     /// Panics if the Raft state has fewer than `replaced` bytes.
+    #[track_caller]
     pub fn save_appended(&self, replaced: usize, head: &[u8], tail: &[u8]) {
         self.begin_save();
+        let (size, is_sealed) = {
+            let saved = self.saved.lock();
+            (saved.raft_state.len(), saved.sealed)
+        };
+        // A server that has crashed still counts the saves that had no effect.
+        let is_valid = replaced <= size || is_sealed;
+        assert!(is_valid, "cannot replace {replaced} bytes of a Raft state of {size}");
         self.write(Write::Appended { replaced, head, tail });
         self.finish_save(|saved| {
             let state = Arc::make_mut(&mut saved.raft_state);
-            let size = state.len();
-            assert!(replaced <= size, "cannot replace {replaced} bytes of a Raft state of {size}");
             if replaced == head.len() {
                 state[..replaced].copy_from_slice(head);
             } else {
@@ -140,7 +147,7 @@ impl Persister {
             if saved.sealed { Vec::new() } else { saved.before_save.clone() }
         };
         for before_save in before_save {
-            before_save(self);
+            on_the_harness(|| before_save(self));
         }
     }
 
@@ -166,7 +173,7 @@ impl Persister {
         };
         // Called without the lock, so that callbacks can read what was saved.
         for on_save in on_save {
-            on_save(self);
+            on_the_harness(|| on_save(self));
         }
     }
 

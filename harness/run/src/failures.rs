@@ -1,5 +1,8 @@
 //! Failures that no check of the tester raises, such as panics, deadlocks and time limits.
 
+use std::path::Path;
+
+use labrt::blame::{IN_A_CALL_AT, is_in_workspace};
 use labrt::sim::{self, FailureKind, TaskInfo};
 use labrt::time::Duration;
 use labworld::names::is_client;
@@ -67,23 +70,25 @@ fn of(task: Option<&TaskInfo>) -> String {
     task.map_or("a task".to_owned(), ToString::to_string)
 }
 
-/// Returns `true` if the tester's own code panicked. The tester's tasks also run the student's code, when
-/// they call `start` and the like, but only as visitors of a server's or client's node. The tester's code
-/// runs on these nodes as well: its service, and the operations of its clients.
-fn is_testers(task: Option<&TaskInfo>, place: &str, solution: &[&str]) -> bool {
+/// Returns `true` if a panic at this place is a fault of the harness.
+///
+/// A library of the harness that is misused names the line of its caller (see [`labrt::blame`]). So a line of the
+/// workspace is the student's if it is in the solution, and else the harness's, on whichever node it runs.
+fn is_testers(task: Option<&TaskInfo>, place: Option<&str>, solution: &[&str]) -> bool {
     let is_on_its_node = task.is_some_and(|task| task.node == "main");
     // Without a solution of its own, a test may have its servers in the same file.
     if solution.is_empty() {
         return is_on_its_node;
     }
-    // The tester's tasks may also drop a server's or a clerk's values.
-    let (folder, rest) = place.split_once('/').unwrap_or_default();
-    if solution.contains(&folder) && rest.starts_with("src/") {
-        return false;
+    match place.filter(|place| is_in_workspace(place)) {
+        Some(place) => !is_in(solution, place),
+        // The student's code runs in tasks, on the nodes of servers and clients.
+        None => is_on_its_node || task.is_none(),
     }
-    let is_in_a_lab =
-        !folder.is_empty() && (rest.starts_with("lab/") || rest.starts_with("check/"));
-    is_on_its_node || is_in_a_lab || ["tests", "harness"].contains(&folder)
+}
+
+fn is_in(solution: &[&str], place: &str) -> bool {
+    solution.iter().any(|folder| Path::new(place).starts_with(Path::new(folder).join("src")))
 }
 
 fn panicked(
@@ -93,8 +98,8 @@ fn panicked(
     place: Option<&str>,
     solution: &[&str],
 ) -> Failure {
-    let place = place.unwrap_or("the message above");
-    if let Some(failure) = unwritten::failure(&of(task), when, what, place, solution) {
+    let hint = place.unwrap_or("the message above");
+    if let Some(failure) = unwritten::failure(&of(task), when, what, hint, solution) {
         return failure;
     }
     let (verdict, title) = if is_testers(task, place, solution) {
@@ -104,11 +109,16 @@ fn panicked(
     } else {
         (Verdict::Panic, "a server panicked")
     };
+    // Only a build with line numbers knows the caller, so the verdict must not depend on it.
+    let (what, hint) = match what.rsplit_once(IN_A_CALL_AT) {
+        Some((what, caller)) if is_in(solution, caller) => (format!("{what}, at {hint}"), caller),
+        _ => (what.to_owned(), hint),
+    };
     Failure::new(verdict, title)
         .servers(task.and_then(|task| server(&task.node)))
         .expected("no panic")
         .observed(format!("{}, {}: {what}", of(task), at(when)))
-        .hint(place)
+        .hint(hint)
         .always()
 }
 
@@ -175,8 +185,10 @@ mod tests {
         }
         let tester = (Verdict::Tester, "the tester panicked".to_owned());
         assert_eq!(report("main", std), tester);
-        assert_eq!(report("S1", "harness/tester/src/service.rs:1:1"), tester);
-        assert_eq!(report("C0", "tests/lab/kvraft_4A.rs:1:1"), tester);
-        assert_eq!(report("G2.S0", "raft/lab/main.rs:1:1"), tester);
+        for place in ["harness/tester/src/service.rs", "raft/lab/main.rs", "exam/story.rs"] {
+            assert_eq!(report("S1", place), tester);
+            assert_eq!(report("C0", place), tester);
+        }
+        assert_eq!(report("main", "raft/src/tests/lab/check/mod.rs:1:1"), server);
     }
 }

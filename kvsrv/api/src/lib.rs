@@ -31,6 +31,7 @@ impl Version {
 
     /// Returns the version that a key has after a successful put at this one.
     #[must_use]
+    #[track_caller]
     pub const fn next(self) -> Version {
         Version(self.0 + 1)
     }

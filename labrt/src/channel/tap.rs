@@ -3,6 +3,7 @@
 use std::any::Any;
 use std::sync::Arc;
 
+use crate::blame;
 use crate::kernel;
 use crate::mode::{Mode, mode};
 use crate::observe;
@@ -21,7 +22,7 @@ pub fn tap<T: 'static>(hear: impl Fn(&T) + Send + Sync + 'static) {
     if mode() == Mode::Real {
         return;
     }
-    let tap: Tap<T> = Arc::new(hear);
+    let tap: Tap<T> = Arc::new(move |message| blame::on_the_harness(|| hear(message)));
     kernel::with(|kernel| kernel.taps.push(Box::new(tap)));
 }
 

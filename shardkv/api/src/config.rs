@@ -42,6 +42,7 @@ impl Config {
     }
 
     /// Returns the group that owns a shard.
+    #[track_caller]
     pub fn owner(&self, shard: Shard) -> GroupId {
         self.owners[shard.0]
     }

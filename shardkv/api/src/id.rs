@@ -57,6 +57,7 @@ impl ConfigNum {
 
     /// Returns the number of the configuration that follows this one.
     #[must_use]
+    #[track_caller]
     pub const fn next(self) -> ConfigNum {
         ConfigNum(self.0 + 1)
     }

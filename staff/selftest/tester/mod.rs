@@ -1,5 +1,6 @@
 //! Tests of the tester: its output, its settings, and its checks.
 
+mod blame;
 mod causes;
 mod drivers;
 mod failing;

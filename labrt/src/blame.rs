@@ -1,0 +1,85 @@
+//! Which line a panic is reported at. A harness reads from it whose fault the panic is.
+//!
+//! `#[track_caller]` moves a panic to the line that has misused a library. These functions are for where it cannot.
+
+use std::cell::Cell;
+use std::mem;
+use std::panic::{Location, PanicHookInfo};
+use std::path::Path;
+
+use crate::hook::{Panic, frames_of_lab_code};
+use crate::kernel;
+use crate::mode::{Mode, mode};
+
+/// In the message of a panic inside the standard library or a third-party crate, this precedes the innermost line of
+/// the workspace, if the program has line numbers.
+pub const IN_A_CALL_AT: &str = ", in a call at ";
+
+thread_local! {
+    /// The place of the panic that [`panic_at`] has begun.
+    static PLACE: Cell<Option<&'static Location<'static>>> = const { Cell::new(None) };
+}
+
+/// Returns `false` for a line of the standard library or of a third-party crate. Cargo gives only the files of the
+/// workspace a relative path.
+pub fn is_in_workspace(place: &str) -> bool {
+    !Path::new(place).has_root()
+}
+
+/// Panics as if at `place`: for a mistake in a call that has already returned.
+pub fn panic_at(place: &'static Location<'static>, message: &str) -> ! {
+    PLACE.set(Some(place));
+    panic!("{message}");
+}
+
+/// Runs a callback of the harness in a task of the code under test. In a simulation, a panic that it causes outside the
+/// workspace is reported at the line of this call.
+#[inline]
+#[track_caller]
+pub fn on_the_harness<T>(callback: impl FnOnce() -> T) -> T {
+    let unwinding = Claim(Location::caller());
+    let result = callback();
+    mem::forget(unwinding);
+    result
+}
+
+/// Moves the panic that drops it to this place.
+struct Claim(&'static Location<'static>);
+
+impl Drop for Claim {
+    #[cold]
+    fn drop(&mut self) {
+        kernel::try_with_unborrowed(|kernel| {
+            // A task that was killed unwinds without a panic.
+            let Some((panic, _)) = &mut kernel.last_panic else { return };
+            let Some(place) = panic.place.take_if(|place| !is_in_workspace(place)) else { return };
+            let message = panic.message.split(IN_A_CALL_AT).next().unwrap_or_default();
+            panic.message = format!("{message}, at {place}");
+            panic.place = Some(kernel::file_line(self.0));
+        });
+    }
+}
+
+/// Returns the panic that the hook has been called for.
+pub(crate) fn describe(info: &PanicHookInfo<'_>) -> Panic {
+    let place = PLACE.take().or(info.location()).map(kernel::file_line);
+    let mut message = kernel::panic_message(info.payload());
+
+    // A check of the harness fails with a payload of its own, and needs no backtrace.
+    let is_in_a_library = info.payload_as_str().is_some()
+        && place.as_deref().is_some_and(|place| !is_in_workspace(place));
+    if is_in_a_library
+        && matches!(mode(), Mode::Simulated | Mode::Real)
+        && let Some(caller) = caller()
+    {
+        message = format!("{message}{IN_A_CALL_AT}{caller}");
+    }
+    Panic { message, place }
+}
+
+/// Returns the innermost line of the workspace that the calling thread is in, as `file:line`.
+fn caller() -> Option<String> {
+    let mut places = frames_of_lab_code().into_iter().map(|(_function, place)| place);
+    let place = places.find(|place| is_in_workspace(place))?;
+    Some(place.rsplit_once(':')?.0.to_owned())
+}
