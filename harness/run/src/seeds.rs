@@ -104,7 +104,7 @@ impl Case {
             let description = self.run_on(seed, &settings);
             self.print(&description);
             let mut record = description.record;
-            if self.test.runs_per_seed > 1 {
+            if self.test.method == Method::Seeds {
                 record.seed = seed; // the report has the seed of the run that failed
             }
             keep(&record, &settings);

@@ -8,6 +8,7 @@ mod histories;
 mod hunts;
 mod logs;
 mod pauses;
+mod premises;
 mod regressions;
 mod replays;
 mod reports;
