@@ -36,6 +36,10 @@ impl Cluster {
             let _check =
                 self.world().check(&format!("the service works without {}", list(&absent)));
             self.disconnect_each(&absent);
+            // If shrinking has left that out, one of them may still lead, out of the client's reach.
+            if !self.all_faults_applied() {
+                return self.connect_each(&absent);
+            }
             let _serving = self.limit_turn(&absent);
 
             let (began, bytes) = (sim::elapsed(), self.commits().bytes());
