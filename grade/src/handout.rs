@@ -10,6 +10,7 @@
 //! Students also get the source of this crate, because they need `sweep` and `submit`. This is not a risk: the grader
 //! must be safe even if students know how it works. The policy, the hidden tests and the seeds stay secret.
 
+mod contents;
 mod leak;
 mod manifests;
 mod pages;
@@ -25,6 +26,7 @@ use labrecord::Record;
 
 pub use tree::{Reader, staff};
 
+use crate::archive;
 use crate::cargo::{self, Build};
 use crate::labs::packages::Packages;
 use crate::labs::{Lab, Labs};
@@ -33,7 +35,6 @@ use crate::print::{phase, print};
 use crate::submit::PRISTINE;
 use crate::trial::run_graded;
 use crate::workspace::{self, Files};
-use crate::{archive, submission};
 
 /// Write the tree that students get, without the solution, and check it.
 #[derive(Debug, clap::Args)]
@@ -81,46 +82,7 @@ pub fn write(staff: &Files, reader: Reader, folder: &Path) -> Result<Files> {
 
 /// Writes the tree of a reader, after searching it for secrets.
 pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> Result<Files> {
-    labs.check(staff)?;
-    let reference = if reader == Reader::Grader { labs.reference() } else { Vec::new() };
-    // The reference of a crate solves every lab that is written in that crate, and needs the libraries of all. Staff
-    // hand it in to try a grader.
-    let is_solved = |lab: &&Lab| {
-        reader == Reader::Grader && lab.crates.iter().any(|name| labs.crates().contains(&&**name))
-    };
-    let included = labs.chosen().into_iter().chain(labs.all().iter().filter(is_solved));
-    let included: Vec<String> = included.map(|lab| lab.name.clone()).collect();
-    let included = labs.clone().choose(&included)?.and_needed();
-
-    let mut handed_out = tree::hand_out(staff, reader, &included)?;
-    let defaults = if reader == Reader::Student { &included } else { labs };
-    manifests::set_defaults(&mut handed_out, defaults)?;
-    let unused = submission::unused(&handed_out, &included.crates());
-    ensure!(
-        unused.is_empty(),
-        "what students write in these files would not be compiled, because no `mod` names them:\n  {}",
-        unused.join("\n  ")
-    );
-    let secrets = leak::secrets(staff, labs, reader);
-    let leaks = leak::leaks(&secrets, &handed_out);
-    ensure!(leaks.is_empty(), "students would see:\n  {}", leaks.join("\n  "));
-    print(&format!("searched for {} secret lines: none is in the tree\n", secrets.len()));
-    let remnants = remnants::remnants(&handed_out);
-    ensure!(
-        remnants.is_empty() || reader == Reader::Grader,
-        "the tree contains things that only staff can use:\n  {}",
-        remnants.join("\n  ")
-    );
-    if !reference.is_empty() {
-        // As in the staff's workspace, the skeletons stand in for work that is not handed in.
-        for folder in included.used().into_iter().flat_map(|lab| lab.skeleton.values()) {
-            let files = workspace::below(staff, folder);
-            handed_out
-                .extend(files.map(|(path, text)| (format!("{folder}/{path}"), text.to_vec())));
-        }
-        handed_out = workspace::overlay(&handed_out, &workspace::sources(staff, &reference));
-        print(&format!("the tree has the reference of {}\n", reference.join(", ")));
-    }
+    let mut handed_out = contents::of(staff, reader, labs)?;
     // Writing the tree deletes everything else in the folder.
     let used = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
     ensure!(
