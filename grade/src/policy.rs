@@ -1,7 +1,8 @@
 //! The grading policy: `grade.toml`.
 
 mod choice;
-mod lenient;
+pub mod course;
+pub(crate) mod lenient;
 mod mit;
 #[cfg(test)]
 mod tests;
@@ -18,7 +19,10 @@ use crate::class::late::{Counts, Late};
 use crate::confine::Sandbox;
 use crate::labs::Labs;
 use crate::scan::{Finding, Kind};
-use crate::{suite, text};
+use crate::{real, suite, text};
+
+/// The parts of the stress tests and the real tests, which are graded only if a policy gives them points.
+const UNGRADED_PARTS: [&str; 2] = ["torture", real::PART];
 
 /// How submissions are graded. Missing fields have the values of [`Policy::default`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -140,6 +144,12 @@ pub struct Terms {
 fn locate(file: Option<&Path>, root: &Path) -> Option<PathBuf> {
     let usual = root.join("grade.toml");
     file.map(Path::to_owned).or(usual.exists().then_some(usual))
+}
+
+fn check_percent(per_day: Option<f64>) -> Result<()> {
+    let is_valid = per_day.is_none_or(|percent| (0.0..=100.0).contains(&percent));
+    ensure!(is_valid, "`percent_per_day` must be from 0 to 100");
+    Ok(())
 }
 
 fn one() -> f64 {
@@ -269,15 +279,15 @@ impl Policy {
     }
 
     pub fn parse(text: &str) -> Result<Policy> {
-        let policy: Policy = lenient::parse(text, |key| !Choice::has(key))?;
+        course::check_spelling(text)?;
+        let policy: Policy = lenient::parse(text, |key| !Choice::has(key) && !course::has(key))?;
         let (seeds, curve) = (Some(policy.seeds), Some(policy.curve));
         let usual = Exceptions { seeds, curve, ..Exceptions::default() };
         usual.check()?;
         for (name, exceptions) in policy.parts.iter().chain(&policy.tests) {
             exceptions.check().with_context(|| name.clone())?;
         }
-        let percent = policy.late.as_ref().map_or(0.0, |late| late.percent_per_day);
-        ensure!((0.0..=100.0).contains(&percent), "`percent_per_day` must be from 0 to 100");
+        check_percent(policy.late.as_ref().map(|late| late.percent_per_day))?;
         Ok(policy)
     }
 
@@ -297,12 +307,31 @@ impl Policy {
             eprintln!("part {part} is not graded: Lab {} is not chosen", lab.name);
             true
         };
+        let mut policy = self.without_parts(is_left_out);
+        // Only some labs have stress tests or real tests.
+        if labs.chosen().len() < labs.all().len() {
+            let is_missing = |part: &str| {
+                UNGRADED_PARTS.contains(&part) && suite.iter().all(|about| about.part != part)
+            };
+            policy = policy.without_parts(is_missing);
+        }
+        let is_of_another_lab = |test: &String| {
+            let mut others = labs.all().iter().filter(|lab| !labs.is_chosen(lab));
+            others.any(|lab| lab.stress.contains(test))
+        };
+        policy.tests.retain(|test, _| !is_of_another_lab(test));
+        policy.share_points(suite, labs)
+    }
+
+    /// Returns the policy without its settings for some parts and for their tests.
+    pub(crate) fn without_parts(&self, is_left_out: impl Fn(&str) -> bool) -> Policy {
         let mut policy = self.clone();
         policy.parts.retain(|part, _| !is_left_out(part));
         policy.tests.retain(|test, _| {
-            suite::crate_and_part(test).is_none_or(|(_, part)| !is_left_out(part))
+            let module = test.split("::").next().unwrap_or_default();
+            !is_left_out(suite::crate_and_part(test).map_or(module, |(_, part)| part))
         });
-        policy.share_points(suite, labs)
+        policy
     }
 
     fn share_points(&self, suite: &[About], labs: &Labs) -> Result<Vec<Terms>> {

@@ -41,7 +41,7 @@ impl Choice {
 }
 
 /// Reads names with or without quotes: `[2, 3, "4CD"]`.
-fn names<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+pub(super) fn names<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "expected the name of a lab")]
     enum Name {

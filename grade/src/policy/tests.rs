@@ -219,3 +219,14 @@ fn newer_settings_are_not_saved_unless_they_are_used() {
             .starts_with(r#"{"seeds":20,"final_seeds":null,"#)
     );
 }
+
+#[test]
+fn points_for_the_stress_tests_of_one_lab_do_not_stop_the_grading_of_another() {
+    let labs = Labs::default().choose(&["3".to_owned()]).unwrap();
+    let suite = [about("raft_3A::a", 4)];
+    for policy in ["parts.torture.points = 5", "tests.'torture::kv'.points = 5"] {
+        let policy = Policy::parse(policy).unwrap();
+        assert_eq!(policy.terms_for(&suite, &labs).unwrap().len(), 1);
+        assert!(policy.terms(&suite).is_err());
+    }
+}

@@ -1,0 +1,258 @@
+//! The tables of `grade.toml` that describe a term: `[term]` and `[assignments.NAME]`.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use super::{Policy, check_percent, choice, lenient, locate};
+use crate::class::late::Time;
+use crate::labs::Labs;
+use crate::text;
+
+const TABLES: [&str; 2] = ["term", "assignments"];
+
+/// The most slip days that a student can have.
+pub(crate) const MOST_SLIP_DAYS: u64 = 365;
+
+/// The assignments of a term.
+#[derive(Debug, Clone, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Course {
+    /// Number of late days in the whole term that cost a student nothing.
+    pub slip_days: u64,
+    /// In the order of their deadlines, and then of their names. Those without a deadline come first.
+    pub assignments: Vec<Assignment>,
+}
+
+/// Work that is handed in at one deadline. It is graded as with `--labs LABS --tests TESTS`.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub struct Assignment {
+    pub name: String,
+    /// Its name on the platform [default: `name`].
+    pub title: String,
+    /// The labs that it has at least a part of.
+    pub labs: Vec<String>,
+    /// The filters that select its tests; empty if it has whole labs and nothing else.
+    pub tests: Vec<String>,
+    /// Its parts, including those of whole labs.
+    pub parts: Vec<String>,
+    /// `None` if no work is late.
+    pub due: Option<Time>,
+    /// The deadline in the instructor's words, and so in the zone of the class.
+    pub due_as_written: Option<String>,
+    /// What full marks add to the term's total [default: its points].
+    pub weight: Option<f64>,
+    pub rules: Rules,
+}
+
+/// What late days cost in one assignment. Free days are used first, then slip days.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Rules {
+    /// Number of late days that cost neither points nor slip days.
+    pub free_days: u64,
+    /// The share of its score that a submission loses for each day that is not covered.
+    pub percent_per_day: f64,
+    /// The most slip days that a student can spend on it.
+    pub max_slip_days: Option<u64>,
+    /// A submission that is more days late is not accepted.
+    pub max_days_late: Option<u64>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct File {
+    term: Option<TermTable>,
+    assignments: BTreeMap<String, AssignmentTable>,
+}
+
+// The two tables repeat the fields of `Rules`, because serde reports no unknown key in a flattened struct.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields, expecting = "the table [term]")]
+struct TermTable {
+    slip_days: u64,
+    free_days: u64,
+    percent_per_day: Option<f64>,
+    max_slip_days: Option<u64>,
+    max_days_late: Option<u64>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields, expecting = "a table such as [assignments.lab3]")]
+struct AssignmentTable {
+    #[serde(deserialize_with = "choice::names")]
+    labs: Vec<String>,
+    parts: Vec<String>,
+    due: Option<String>,
+    weight: Option<f64>,
+    title: Option<String>,
+    free_days: Option<u64>,
+    percent_per_day: Option<f64>,
+    max_slip_days: Option<u64>,
+    max_days_late: Option<u64>,
+}
+
+pub(super) fn has(key: &str) -> bool {
+    TABLES.contains(&key)
+}
+
+/// Fails if a top-level key resembles one of these tables. The policy's own error would not list them.
+pub(super) fn check_spelling(policy: &str) -> Result<()> {
+    let keys: BTreeMap<String, IgnoredAny> = lenient::parse(policy, |key| !has(key))?;
+    for key in keys.keys() {
+        let is_close = |table: &&str| strsim::damerau_levenshtein(key, table) <= table.len() / 4;
+        if let Some(table) = TABLES.into_iter().find(is_close) {
+            bail!("unknown key `{key}`: did you mean `{table}`?");
+        }
+        ensure!(key != "slip_days", "`slip_days` belongs in the table [term]");
+    }
+    Ok(())
+}
+
+impl Course {
+    /// Reads the policy `file`, or else that of the workspace at `root`, if it has one.
+    pub fn find(file: Option<&Path>, root: &Path, labs: &Labs) -> Result<Course> {
+        let Some(file) = locate(file, root) else { return Ok(Course::default()) };
+        Course::parse(&text::read(&file)?, labs).with_context(|| file.display().to_string())
+    }
+
+    /// Reads the text of a policy. In `labs`, those are chosen that this policy names.
+    pub fn parse(text: &str, labs: &Labs) -> Result<Course> {
+        check_spelling(text)?;
+        let File { term, assignments } = lenient::parse(text, has)?;
+        if assignments.is_empty() {
+            ensure!(term.is_none(), "[term] needs assignments, such as [assignments.lab3]");
+            return Ok(Course::default());
+        }
+        let policy = Policy::parse(text)?;
+        ensure!(
+            policy.late.is_none(),
+            "[late] has one deadline for everything, which contradicts [assignments]: move `due` to an assignment, and \
+             the other keys to [term]"
+        );
+        let term = term.unwrap_or_default();
+        check_percent(term.percent_per_day).context("[term]")?;
+        ensure!(term.slip_days <= MOST_SLIP_DAYS, "`slip_days` must be at most {MOST_SLIP_DAYS}");
+
+        let mut course = Course { slip_days: term.slip_days, assignments: Vec::new() };
+        for (name, table) in assignments {
+            let assignment = table.resolve(&name, &term, &policy, labs);
+            let added = assignment.and_then(|assignment| course.add(assignment));
+            added.with_context(|| format!("[assignments.{name}]"))?;
+        }
+        course.assignments.sort_by_key(|assignment| assignment.due);
+        Ok(course)
+    }
+
+    fn add(&mut self, new: Assignment) -> Result<()> {
+        for other in &self.assignments {
+            let name = &other.name;
+            ensure!(
+                !other.is_called(&new.name) && !other.is_called(&new.title),
+                "`{name}` has the same name or title"
+            );
+            ensure!(
+                other.weight.is_some() == new.weight.is_some(),
+                "only one of this and `{name}` has a `weight`: give one to all assignments, or to none"
+            );
+        }
+        self.assignments.push(new);
+        Ok(())
+    }
+
+    /// Returns the assignment with this name or title, regardless of letter case and punctuation.
+    pub fn assignment(&self, name: &str) -> Result<&Assignment> {
+        self.assignments.iter().find(|assignment| assignment.is_called(name)).with_context(|| {
+            let names: Vec<&str> = self.assignments.iter().map(|one| &*one.name).collect();
+            let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+            format!("there is no assignment `{name}`: the policy has {names}")
+        })
+    }
+}
+
+impl Assignment {
+    fn is_called(&self, name: &str) -> bool {
+        [&self.name, &self.title].into_iter().any(|own| text::key(own) == text::key(name))
+    }
+}
+
+impl AssignmentTable {
+    fn resolve(
+        self,
+        name: &str,
+        term: &TermTable,
+        policy: &Policy,
+        labs: &Labs,
+    ) -> Result<Assignment> {
+        // It becomes the name of a folder, and of columns.
+        let is_plain = name.starts_with(char::is_alphanumeric)
+            && name.chars().all(|c| c.is_alphanumeric() || "-_".contains(c));
+        ensure!(is_plain, "a name has only letters, digits, `-` and `_`; `title` may be any text");
+        let is_valid = |weight: f64| weight >= 0.0 && weight.is_finite();
+        ensure!(self.weight.is_none_or(is_valid), "`weight` must not be negative");
+
+        let parts = self.all_parts(policy, labs)?;
+        let mut own_labs = labs.all().to_vec();
+        own_labs.retain(|lab| lab.parts.iter().any(|part| parts.contains(part)));
+        ensure!(!own_labs.is_empty(), "it needs `labs` or `parts` of a lab, such as labs = [3]");
+        if let Some(lab) = own_labs.iter().find(|lab| !labs.is_chosen(lab)) {
+            bail!("the course lacks Lab {}: add it to `labs` at the top of the file", lab.name);
+        }
+        Ok(Assignment {
+            name: name.to_owned(),
+            labs: own_labs.into_iter().map(|lab| lab.name).collect(),
+            tests: if self.parts.is_empty() { Vec::new() } else { parts.clone() },
+            parts,
+            due: self.due.clone().map(Time::try_from).transpose().context("`due`")?,
+            rules: self.rules(term)?,
+            weight: self.weight,
+            title: self.title.unwrap_or_else(|| name.to_owned()),
+            due_as_written: self.due,
+        })
+    }
+
+    /// Returns the parts of its labs and those that it names. A part of no lab must have settings in the policy.
+    fn all_parts(&self, policy: &Policy, labs: &Labs) -> Result<Vec<String>> {
+        let mut parts = Vec::new();
+        if !self.labs.is_empty() {
+            let whole = labs.clone().choose(&self.labs)?;
+            parts.extend(whole.chosen().into_iter().flat_map(|lab| lab.parts.clone()));
+        }
+        let of_labs = labs.all().iter().flat_map(|lab| &lab.parts);
+        let known: Vec<&str> = of_labs.chain(policy.parts.keys()).map(String::as_str).collect();
+        for name in &self.parts {
+            let Some(part) = known.iter().find(|part| part.eq_ignore_ascii_case(name.trim()))
+            else {
+                bail!("there is no part `{name}`: the parts are {}", known.join(", "));
+            };
+            parts.push((*part).to_owned());
+        }
+        parts.sort();
+        parts.dedup();
+        Ok(parts)
+    }
+
+    fn rules(&self, term: &TermTable) -> Result<Rules> {
+        if self.due.is_none() {
+            let days = self.free_days.or(self.max_slip_days).or(self.max_days_late);
+            let has_rules = days.is_some() || self.percent_per_day.is_some();
+            ensure!(!has_rules, "it has a rule for late work, but no `due`");
+            return Ok(Rules::default());
+        }
+        check_percent(self.percent_per_day)?;
+        let percent = self.percent_per_day.or(term.percent_per_day);
+        Ok(Rules {
+            free_days: self.free_days.unwrap_or(term.free_days),
+            percent_per_day: percent.context("`due` needs `percent_per_day`, here or in [term]")?,
+            max_slip_days: self.max_slip_days.or(term.max_slip_days),
+            max_days_late: self.max_days_late.or(term.max_days_late),
+        })
+    }
+}
