@@ -33,7 +33,7 @@ pub fn submissions(book: &Gradebook) -> Result<String> {
         let scores = columns.map(|tests| number(tests.iter().map(|n| book.points(row, *n)).sum()));
         writer.write_record(fields.into_iter().chain(scores))?;
     }
-    for_excel(writer)
+    text(writer)
 }
 
 /// Formats `students.csv`, which has a line for each student.
@@ -59,7 +59,7 @@ pub fn students(book: &Gradebook) -> Result<String> {
             notes.join("; "),
         ])?;
     }
-    for_excel(writer)
+    text(writer)
 }
 
 /// Formats the file for Canvas or Moodle.
@@ -81,17 +81,27 @@ pub fn sheet(book: &Gradebook, sheet: &Sheet) -> Result<String> {
     for_excel(writer)
 }
 
-/// Returns the text. Excel reads it as UTF-8 only after a byte order mark, which plain ASCII does not need.
-pub(crate) fn for_excel(writer: Writer<Vec<u8>>) -> Result<String> {
-    let text = String::from_utf8(writer.into_inner()?)?;
-    Ok(if text.is_ascii() { text } else { format!("\u{feff}{text}") })
+/// Returns what was written, without a byte order mark.
+pub(crate) fn text(writer: Writer<Vec<u8>>) -> Result<String> {
+    Ok(String::from_utf8(writer.into_inner()?)?)
 }
 
-fn writer() -> Writer<Vec<u8>> {
+/// Returns the text, after a byte order mark unless it is plain ASCII.
+pub(crate) fn for_excel(writer: Writer<Vec<u8>>) -> Result<String> {
+    let text = text(writer)?;
+    Ok(if text.is_ascii() { text } else { with_mark(&text) })
+}
+
+/// Prepends a byte order mark, without which Excel does not read a table as UTF-8.
+pub(crate) fn with_mark(table: &str) -> String {
+    format!("\u{feff}{table}")
+}
+
+pub(crate) fn writer() -> Writer<Vec<u8>> {
     WriterBuilder::new().terminator(Terminator::CRLF).from_writer(Vec::new())
 }
 
-fn number(points: Option<f64>) -> String {
+pub(crate) fn number(points: Option<f64>) -> String {
     points.map(|points| rounded(points).to_string()).unwrap_or_default()
 }
 

@@ -4,10 +4,12 @@ pub mod classroom50;
 pub mod csv;
 pub mod gradescope;
 pub mod junit;
+pub(crate) mod ledger;
 mod points;
 pub mod prairielearn;
 pub mod report;
 
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -16,6 +18,8 @@ use anyhow::{Context as _, Result};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+#[doc(hidden)]
+pub use self::ledger::{Ledger, save};
 use crate::grade::{Grade, TestGrade};
 
 /// The folder, in that of a submission's results, with everything that its student may see.
@@ -76,15 +80,18 @@ impl Formats {
     }
 }
 
-/// Writes a file atomically: readers see the old or the new text, never half of it.
+/// Writes a file atomically: readers see the old or the new text, never half of it. Whatever was there is lost.
 pub fn write(file: &Path, text: &str) -> Result<()> {
-    let mut name = file.file_name().unwrap_or_default().to_owned();
-    name.push(".new");
-    let new = file.with_file_name(name);
+    replace(file, text.as_bytes())
+}
+
+fn replace(file: &Path, contents: &[u8]) -> Result<()> {
+    let name = [".".as_ref(), file.file_name().unwrap_or_default(), ".new".as_ref()];
+    let new = file.with_file_name(OsString::from_iter(name));
     // Classroom 50's file is in the student's checkout, where this name could be a link.
     let _ = fs::remove_file(&new);
     File::create_new(&new)
-        .and_then(|mut new| new.write_all(text.as_bytes()))
+        .and_then(|mut new| new.write_all(contents))
         .and_then(|()| fs::rename(&new, file))
         .inspect_err(|_| drop(fs::remove_file(&new)))
         .with_context(|| file.display().to_string())
