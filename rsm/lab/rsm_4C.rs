@@ -188,12 +188,7 @@ fn restart_submit() {
 fn snapshot() {
     lab_4c("snapshots, and a restart").worth(2, &[RESTORED_AT_START]).run(|world| {
         Counters::play(world, THREE.as_in_go().snapshots(), |counters| {
-            for _ in 0..MANY {
-                counters.increment();
-            }
-            counters.expect_agreement();
-            world.sleep(Duration::from_secs(1));
-            expect_state_at_most(counters, 2 * LIMIT);
+            expect_short_logs_after_many_calls(counters);
             restart_all(counters);
             counters.expect_agreement();
         });
@@ -225,18 +220,19 @@ fn snapshots_resume_after_a_burst() {
             counters.strand(leader, MANY);
             world.sleep(Duration::from_millis(10));
             counters.connect(leader);
-            for _ in 0..MANY {
-                counters.increment();
-            }
-            counters.expect_agreement();
-            world.sleep(Duration::from_secs(1));
-            expect_state_at_most(counters, 2 * LIMIT);
+            expect_short_logs_after_many_calls(counters);
             restart_all(counters);
         });
     });
 }
 
-fn expect_state_at_most(counters: &Counters, limit: usize) {
+fn expect_short_logs_after_many_calls(counters: &Counters) {
+    for _ in 0..MANY {
+        counters.increment();
+    }
+    counters.expect_agreement();
+    counters.sleep(Duration::from_secs(1));
+    let limit = 2 * LIMIT;
     let (bytes, server) = counters.largest_state();
     if bytes > limit {
         Failure::budget("the log is too large")
