@@ -319,14 +319,14 @@ fn backup() {
 fn count() {
     lab("3B", "RPC counts are not too high").worth(2, &[COMMAND_APPLIED]).run(|cluster| {
         cluster.expect_one_leader();
+        // The Go test allows 30 in all, which a correct server exceeds if votes happen to split.
+        let limit = cluster.newest_term().0.saturating_mul(12).saturating_add(30);
         cluster.expect_at_most(
             Resource::Requests,
             "requests before the first command",
             cluster.requests_served(),
-            // The limit of the Go test. By now a leader may have led for half a second: 25 heartbeats a second to each
-            // follower, and the votes, make 28 requests.
-            30,
-            "an election takes two to four requests, and a leader sends at most a few dozen a second",
+            limit,
+            "12 for the elections of each term, and 30 for half a second of heartbeats",
             "how many requests an election sends, and how often a leader sends heartbeats",
         );
         cluster.in_one_term("twelve commands are agreed on", count_commands);
