@@ -44,7 +44,7 @@ fn run(world: &World, shape: Shape, campaign: Campaign, keys: usize) {
             service.fill_logs();
         }
         let load = Load { longest_pause: LONGEST_PAUSE, ..Load::on_keys(keys) };
-        campaign.run_workload(service, &mut service.racers(load));
+        campaign.as_in_go().run_workload(service, &mut service.racers(load));
     });
 }
 

@@ -46,10 +46,10 @@ fn run_calm(kv: &KvCluster, campaign: Campaign) {
     kv.expect_any_majority_to_serve();
 }
 
-/// Runs a campaign with faults, with the limits of the Go tests.
+/// Runs a campaign with the faults and the limits of the Go tests.
 fn run(kv: &KvCluster, campaign: Campaign) {
     kv.use_limits_of_go();
-    kv.hold_a_retry_during(|| campaign.run(kv));
+    kv.hold_a_retry_during(|| campaign.as_in_go().run(kv));
     kv.expect_any_majority_to_serve();
 }
 
@@ -331,7 +331,17 @@ fn persist_partition_unreliable() {
 #[test]
 fn persist_partition_unreliable_linearizable() {
     let lab = unreliable_4a("the same, 15 clients and 7 servers").servers(7);
-    lab.worth(5, RESTARTS).run_kv(|kv| run(kv, Campaign::of(15).rounds(2).crashes().partitions()));
+    lab.worth(4, RESTARTS).run_kv(|kv| run(kv, Campaign::of(15).rounds(2).crashes().partitions()));
+}
+
+/// The service is linearizable while servers crash one by one, some right after a reply, and a client is paused (Raft 8).
+#[test]
+fn servers_crash_under_load() {
+    unreliable_4a("single servers crash under load").worth(1, RESTARTS).run_kv(|kv| {
+        kv.use_limits_of_go();
+        kv.hold_a_retry_during(|| Campaign::of(5).rounds(2).crashes().partitions().run(kv));
+        kv.expect_any_majority_to_serve();
+    });
 }
 
 /// The service is linearizable for any keys and values, whichever server answers and however late a retry comes

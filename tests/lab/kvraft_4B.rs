@@ -52,6 +52,11 @@ fn run(kv: &KvCluster, campaign: Campaign) {
     kv.expect_any_majority_to_serve();
 }
 
+/// Like [`run`], with only the faults of the Go tests.
+fn run_as_in_go(kv: &KvCluster, campaign: Campaign) {
+    run(kv, campaign.as_in_go());
+}
+
 /// A server that was unreachable is brought up to date by a snapshot. When it becomes leader, it knows everything in
 /// the snapshot, including which operations it must not execute again (Raft 7, 8).
 #[test]
@@ -176,7 +181,7 @@ fn speed() {
 #[test]
 fn snapshot_recover() {
     lab_4b("restarts, snapshots, one client").worth(4, RESTARTS).servers(5).run_kv(|kv| {
-        run(kv, Campaign::of(1).rounds(2).own_keys().crashes());
+        run_as_in_go(kv, Campaign::of(1).rounds(2).own_keys().crashes());
     });
 }
 
@@ -184,7 +189,7 @@ fn snapshot_recover() {
 #[test]
 fn snapshot_recover_many_clients() {
     lab_4b("restarts, snapshots, many clients").worth(4, RESTARTS).servers(5).run_kv(|kv| {
-        run(kv, Campaign::of(20).rounds(2).crashes());
+        run_as_in_go(kv, Campaign::of(20).rounds(2).crashes());
     });
 }
 
@@ -193,7 +198,7 @@ fn snapshot_recover_many_clients() {
 fn snapshot_unreliable() {
     let lab = unreliable_4b("unreliable net, snapshots, many clients").servers(5);
     lab.worth(4, &[MESSAGE_LOST, SNAPSHOT_RESTORED, WRITE_IS_RETRIED])
-        .run_kv(|kv| run(kv, Campaign::of(5).rounds(1)));
+        .run_kv(|kv| run_as_in_go(kv, Campaign::of(5).rounds(1)));
 }
 
 /// An operation is executed once, even if its retry reaches a server that has the first attempt in its snapshot
@@ -201,22 +206,29 @@ fn snapshot_unreliable() {
 #[test]
 fn snapshot_unreliable_recover() {
     let lab = unreliable_4b("unreliable net, restarts, snapshots, many clients").servers(5);
-    lab.worth(4, RESTARTS).run_kv(|kv| run(kv, Campaign::of(5).crashes()));
+    lab.worth(4, RESTARTS).run_kv(|kv| run_as_in_go(kv, Campaign::of(5).crashes()));
 }
 
 /// The service is linearizable with snapshots, crashes, partitions and an unreliable network (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition() {
     let lab = unreliable_4b("unreliable net, restarts, partitions, snapshots").servers(5);
-    lab.worth(5, RESTARTS).run_kv(|kv| run(kv, Campaign::of(5).crashes().partitions()));
+    lab.worth(5, RESTARTS).run_kv(|kv| run_as_in_go(kv, Campaign::of(5).crashes().partitions()));
 }
 
 /// The service is linearizable with snapshots, fifteen clients, seven servers, crashes, partitions and an unreliable
 /// network (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
-    let lab = unreliable_4b("the same, 15 clients and 7 servers").worth(6, RESTARTS).servers(7);
-    lab.run_kv(|kv| run(kv, Campaign::of(15).rounds(2).crashes().partitions()));
+    let lab = unreliable_4b("the same, 15 clients and 7 servers").worth(5, RESTARTS).servers(7);
+    lab.run_kv(|kv| run_as_in_go(kv, Campaign::of(15).rounds(2).crashes().partitions()));
+}
+
+/// Servers restart from their snapshots one by one while the others serve, and a client is paused (Raft 7, 8).
+#[test]
+fn servers_crash_under_load() {
+    let lab = unreliable_4b("single servers crash under load").worth(1, RESTARTS).servers(5);
+    lab.run_kv(|kv| run(kv, Campaign::of(5).rounds(2).crashes().partitions()));
 }
 
 /// A server that got its state from a snapshot answers like any other, even if it has led before (Raft 7, 8).

@@ -38,12 +38,20 @@ pub struct Campaign {
     own_keys: bool,
     pub(super) crashes: bool,
     pub(super) partitions: bool,
+    pub(super) as_in_go: bool,
 }
 
 impl Campaign {
     /// Creates a campaign of `clients` clients, on keys that they share, without faults.
     pub const fn of(clients: u64) -> Campaign {
-        Campaign { clients, rounds: ROUNDS, own_keys: false, crashes: false, partitions: false }
+        Campaign {
+            clients,
+            rounds: ROUNDS,
+            own_keys: false,
+            crashes: false,
+            partitions: false,
+            as_in_go: false,
+        }
     }
 
     /// Sets the number of rounds.
@@ -66,6 +74,11 @@ impl Campaign {
     /// leader is in the minority.
     pub const fn partitions(self) -> Campaign {
         Campaign { partitions: true, ..self }
+    }
+
+    /// Leaves out the faults that the Go tests lack: no client is paused, and servers crash only all together.
+    pub const fn as_in_go(self) -> Campaign {
+        Campaign { as_in_go: true, ..self }
     }
 
     /// Runs the campaign with gets, puts and appends.

@@ -47,11 +47,13 @@ pub(super) fn inject(kv: &KvCluster, campaign: Campaign, round: u64, length: Dur
         let mut dice = kv.dice(&format!("{name} in round {round}"));
         phase.start(name, move || run(&task, &mut dice));
     };
-    start("sleeping client", Round::put_a_client_to_sleep);
+    if !campaign.as_in_go {
+        start("sleeping client", Round::put_a_client_to_sleep);
+    }
     if campaign.partitions {
         start("partitions", Round::partition_servers);
     }
-    if campaign.crashes {
+    if campaign.crashes && !campaign.as_in_go {
         start("crashes", Round::crash_one_at_a_time);
         start("crashes after answers", Round::crash_after_answers);
     }
