@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!  workspace ── what the chosen labs need (tree.rs) ──┐
-//!                                                     ├──▶ tree ──▶ no line of the solution? ──▶ written
-//!  skeletons; staff/handout/: README, Makefile ───────┘                 (leak.rs)                   │
+//!                                                     ├──▶ tree ──▶ no line of the solution? ──▶ merged into the folder
+//!  skeletons; staff/handout/: README, Makefile ───────┘                 (leak.rs)                   │  (update.rs)
 //!                              every graded test names the missing part ◀── builds ◀── lints ◀──────┘
 //! ```
 //!
@@ -17,27 +17,37 @@ mod manifests;
 mod pages;
 mod remnants;
 mod tree;
+pub(crate) mod update;
 
-use std::fs;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::{env, fs};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 
 pub use tree::{Reader, staff};
 
-use crate::labs::Labs;
+use self::update::{Deleted, Handout};
+use crate::labs::{Lab, Labs};
 use crate::policy::Choice;
 use crate::print::print;
+use crate::scratch::Scratch;
+use crate::submission::has_extension;
 use crate::submit::PRISTINE;
 use crate::workspace::{self, Files};
 use crate::{archive, cargo};
 
+pub(crate) const DEFAULT_FOLDER: &str = "target/handout";
+
+/// The advice for a hand-out with work in it that is among cargo's build results.
+pub(crate) const MOVE_IT: &str = "`cargo clean` would delete it: move that folder elsewhere, and run `make learn DIR=ITS-NEW-PLACE`.";
+
 /// Write the tree that students get, without the solution, and check it.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The folder to write. An earlier hand-out in it is replaced.
-    #[arg(long, default_value = "target/handout")]
+    /// The folder to write. An earlier hand-out in it is updated, and keeps what you have added or edited.
+    #[arg(long, default_value = DEFAULT_FOLDER)]
     out: PathBuf,
     /// The labs to hand out, such as 2,3, with those that they need [default: `labs` of grade.toml, or else 3,4].
     #[arg(long, value_delimiter = ',')]
@@ -45,22 +55,90 @@ pub struct Options {
     /// Write the tree and search it for leaks, but do not build and run it.
     #[arg(long)]
     no_build: bool,
+    #[command(flatten)]
+    deleted: Deleted,
 }
 
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let staff = staff(&root)?;
-    let folder = std::path::absolute(&options.out)?;
-    let labs = labs(&staff)?.choose(&options.labs)?;
-    let handed_out = write_for(&staff, Reader::Student, &labs, &folder)?;
+    let folder = folder(&options.out)?;
+    let course = labs(&staff)?;
+    let mut handout = Handout::open(&folder)?;
+    let (is_new, with_work) = (handout.is_new(), handout.crates_with_work()?);
+    let asked = course.clone().choose(&options.labs)?;
+    let labs = and_begun(&asked, &handout.labs()?, &with_work)?;
+    let tree = complete(&staff, Reader::Student, &labs)?;
+    let changes = handout.update(tree, options.deleted)?;
+
+    let tree = handout.latest();
     let names: Vec<&str> = labs.used().iter().map(|lab| &*lab.name).collect();
-    let bytes: usize = handed_out.values().map(Vec::len).sum();
-    let (files, size) = (handed_out.len(), bytes.div_ceil(1000));
-    print(&format!("{}: {files} files, {size} KB; labs: {}\n", folder.display(), names.join(", ")));
+    let size = tree.values().map(Vec::len).sum::<usize>().div_ceil(1000);
+    let (name, files) = (folder.display(), tree.len());
+    print(&format!("{name}: {files} files, {size} KB; labs: {}\n", names.join(", ")));
+    if !is_new {
+        print(&changes.to_string());
+    }
+    for name in &with_work {
+        print(&format!(
+            "note: {name}/src has somebody's work in it, which is kept: do not publish it\n"
+        ));
+    }
+    if !with_work.is_empty() && workspace::is_in_target(&folder, &root) {
+        print(&format!("note: {MOVE_IT}\n"));
+    }
+    if asked.chosen() != course.chosen() {
+        let names: Vec<&str> = asked.chosen().iter().map(|lab| &*lab.name).collect();
+        print(&format!(
+            "note: `grade run` grades {}; to grade these, write `labs = {names:?}` in grade.toml\n",
+            titled(&course.chosen())
+        ));
+    }
     if !options.no_build {
-        check::check(&root, &folder)?;
+        check(tree, &folder, &root)?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Also chooses those of the `earlier` labs in whose crates there is work, which would not compile without them.
+fn and_begun(labs: &Labs, earlier: &[String], with_work: &BTreeSet<String>) -> Result<Labs> {
+    let mut names: Vec<String> = labs.chosen().iter().map(|lab| lab.name.clone()).collect();
+    for lab in labs.all().iter().filter(|lab| !labs.used().contains(lab)) {
+        if earlier.contains(&lab.name)
+            && let Some(name) = lab.crates.iter().find(|name| with_work.contains(*name))
+        {
+            print(&format!("Lab {} stays, because {name}/src has work in it\n", lab.name));
+            names.push(lab.name.clone());
+        }
+    }
+    labs.clone().choose(&names)
+}
+
+/// Checks the tree: in its folder, or in a copy if edits of the folder could change the result.
+fn check(tree: &Files, folder: &Path, root: &Path) -> Result<()> {
+    let present = workspace::read(folder)?;
+    let is_intact = tree.iter().all(|(path, contents)| present.get(path) == Some(contents));
+    if is_intact && present.keys().all(|path| tree.contains_key(path) || !has_extension(path, "rs"))
+    {
+        return check::check(root, folder);
+    }
+    let copy = Scratch::new(&std::path::absolute(cargo::target(root))?)?;
+    workspace::write(tree, &copy.0)?;
+    print("checking the hand-out without the folder's edits\n");
+    check::check(root, &copy.0)
+}
+
+/// Returns the absolute path of a folder that a user has named. `make` and some shells leave `~` as it is.
+pub(crate) fn folder(named: &Path) -> Result<PathBuf> {
+    let at_home = named.strip_prefix("~").ok().and_then(|rest| Some(env::home_dir()?.join(rest)));
+    workspace::resolved(at_home.as_deref().unwrap_or(named))
+        .with_context(|| named.display().to_string())
+}
+
+/// Returns `Lab 3`, or `Labs 3, 4`.
+pub(crate) fn titled(labs: &[&Lab]) -> String {
+    let names: Vec<&str> = labs.iter().map(|lab| &*lab.name).collect();
+    format!("Lab{} {}", if names.len() == 1 { "" } else { "s" }, names.join(", "))
 }
 
 /// Returns the labs of the staff's workspace, with those chosen that its `grade.toml` names.
@@ -74,40 +152,41 @@ pub fn write(staff: &Files, reader: Reader, folder: &Path) -> Result<Files> {
     write_for(staff, reader, &labs(staff)?, folder)
 }
 
-/// Writes the tree of a reader, after searching it for secrets.
+/// Writes the tree of a reader, after searching it for secrets, and returns it. An earlier hand-out in the folder is
+/// updated, and keeps what others have added or edited.
 pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> Result<Files> {
-    let mut handed_out = contents::of(staff, reader, labs)?;
-    // Writing the tree deletes everything else in the folder.
-    let used = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
-    ensure!(
-        !used || folder.join(PRISTINE).is_file(),
-        "{} is in use: it is not an earlier hand-out",
-        folder.display()
-    );
-    // The lock file is made in a folder next to it, so that nothing half-written is left if cargo fails.
-    let mut name = folder.file_name().context("the tree needs a folder of its own")?.to_owned();
-    name.push(".unfinished");
-    let beside = folder.with_file_name(name);
-    let lock = lock_file(&handed_out, &beside);
-    let removed = fs::remove_dir_all(&beside);
-    handed_out.insert("Cargo.lock".to_owned(), lock?);
-    removed.with_context(|| beside.display().to_string())?;
-    manifests::prune_profile(&mut handed_out)?;
-    let pristine = archive::pack(&handed_out)?;
-    handed_out.insert(PRISTINE.to_owned(), pristine.clone());
-    // This file marks a tree that may be replaced. It is written first, so that an interrupted run can be repeated.
-    let mark = folder.join(PRISTINE);
-    fs::create_dir_all(mark.parent().unwrap_or(folder))?;
-    fs::write(&mark, pristine).with_context(|| mark.display().to_string())?;
-    workspace::write(&handed_out, folder)?;
-    Ok(handed_out)
+    let mut handout = Handout::open(folder)?;
+    let mut tree = complete(staff, reader, labs)?;
+    let changes = handout.update(tree.clone(), Deleted::default())?;
+    if !changes.is_routine() {
+        print(&format!("{}:\n{changes}", folder.display()));
+    }
+    tree.insert(PRISTINE.to_owned(), archive::pack(&tree)?);
+    Ok(tree)
 }
 
-/// Creates a lock file without the packages that only the staff's crates need. `folder` is used temporarily. This
-/// works offline if the machine has the registry's index.
-fn lock_file(tree: &Files, folder: &Path) -> Result<Vec<u8>> {
-    workspace::write(tree, folder)?;
-    let offline = cargo::run(folder, &["update", "--workspace", "--offline", "--quiet"], &[]);
-    offline.or_else(|_| cargo::run(folder, &["update", "--workspace", "--quiet"], &[]))?;
-    fs::read(folder.join("Cargo.lock")).context("Cargo.lock")
+/// Returns the tree of a reader with its lock file, but without its pristine copy.
+pub(crate) fn complete(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
+    let mut tree = contents::of(staff, reader, labs)?;
+    tree.insert("Cargo.lock".to_owned(), lock_file(&tree)?);
+    manifests::prune_profile(&mut tree)?;
+    Ok(tree)
+}
+
+/// Creates a lock file without the packages that only the staff's crates need. This works offline if the machine has
+/// the registry's index.
+fn lock_file(tree: &Files) -> Result<Vec<u8>> {
+    // Cargo needs only the names of sources, and other users can read temporary files.
+    let mut outline = tree.clone();
+    outline.retain(|path, _| has_extension(path, "rs") || path.contains("Cargo."));
+    outline.iter_mut().filter(|(path, _)| has_extension(path, "rs")).for_each(|(_, it)| it.clear());
+    let scratch = Scratch::new(&env::temp_dir())?;
+    workspace::write(&outline, &scratch.0)?;
+
+    // It runs here, where the user's settings for cargo apply.
+    let manifest = format!("--manifest-path={}", scratch.0.join("Cargo.toml").display());
+    let update = ["update", "--workspace", "--quiet", &manifest];
+    let offline = cargo::run(Path::new("."), &[&update[..], &["--offline"]].concat(), &[]);
+    offline.or_else(|_| cargo::run(Path::new("."), &update, &[]))?;
+    fs::read(scratch.0.join("Cargo.lock")).context("Cargo.lock")
 }

@@ -1,7 +1,7 @@
 //! The files of a workspace: finds them, reads them into memory, and writes them elsewhere.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::{Context as _, Result};
@@ -48,6 +48,16 @@ pub fn resolved(path: &Path) -> io::Result<PathBuf> {
     Ok(resolved)
 }
 
+/// Returns `true` if a folder is among cargo's build results, of this workspace or any other.
+pub(crate) fn is_in_target(folder: &Path, root: &Path) -> bool {
+    let configured = resolved(&crate::cargo::target(root)).ok();
+    folder.ancestors().any(|it| {
+        let tag = fs::read_to_string(it.join("CACHEDIR.TAG")).unwrap_or_default();
+        let is_default = it.ends_with("target") && it.with_file_name("Cargo.toml").exists();
+        is_default || tag.contains("cargo") || configured.as_deref() == Some(it)
+    })
+}
+
 /// Reads every file of a workspace except build results and history. Links are skipped.
 pub fn read(root: &Path) -> Result<Files> {
     let is_source = |entry: &DirEntry| {
@@ -61,7 +71,7 @@ pub fn read(root: &Path) -> Result<Files> {
             // No source has a name in another encoding, but a student's report may.
             let Some(name) = path.strip_prefix(root)?.to_str() else { continue };
             let contents = fs::read(path).with_context(|| path.display().to_string())?;
-            files.insert(name.to_owned(), contents);
+            files.insert(name.replace(MAIN_SEPARATOR, "/"), contents);
         }
     }
     Ok(files)
@@ -69,16 +79,13 @@ pub fn read(root: &Path) -> Result<Files> {
 
 /// Makes `folder` contain exactly these files, and leaves build results alone. Unchanged files keep their
 /// times, so that cargo builds only what has changed.
+///
+/// This deletes and overwrites without asking, so it is only for folders in which nobody else writes.
 pub fn write(files: &Files, folder: &Path) -> Result<()> {
     fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
     let present = read(folder)?;
     for stale in present.keys().filter(|path| !files.contains_key(*path)) {
-        let path = folder.join(stale);
-        fs::remove_file(&path).with_context(|| path.display().to_string())?;
-        for parent in path.ancestors().skip(1).take_while(|parent| *parent != folder) {
-            // This fails unless the folder is now empty.
-            let _ = fs::remove_dir(parent);
-        }
+        remove(folder, stale)?;
     }
     for (path, contents) in files {
         if present.get(path) != Some(contents) {
@@ -88,6 +95,19 @@ pub fn write(files: &Files, folder: &Path) -> Result<()> {
                 .and_then(|()| fs::write(&path, contents))
                 .with_context(|| path.display().to_string())?;
         }
+    }
+    Ok(())
+}
+
+/// Removes a file of a folder if it exists, and the folders between the two that are then empty.
+pub(crate) fn remove(folder: &Path, file: &str) -> Result<()> {
+    let path = folder.join(file);
+    if path.exists() {
+        fs::remove_file(&path).with_context(|| path.display().to_string())?;
+    }
+    for parent in path.ancestors().skip(1).take_while(|parent| *parent != folder) {
+        // This fails unless the folder is empty.
+        let _ = fs::remove_dir(parent);
     }
     Ok(())
 }
