@@ -5,7 +5,12 @@ PARTS := $(sort $(shell sed -n 's/^parts = //p' */lab.toml | tr -c '0-9A-Z' ' ')
 GRADE := cargo run -p grade --
 MUTANTS = cargo run -p mutants -- $(if $(JOBS),--jobs $(JOBS)) $(if $(ONLY),--only $(ONLY))
 BOOK := cargo run -p labbook --
+CONTENTS = $(addprefix --labs=,$(LABS)) $(if $(filter yes,$(RESTORE)),--restore)
 .DEFAULT_GOAL := help
+
+# Not from the environment, where these names may mean something else.
+DIR :=
+SECRET :=
 
 list = grep -hE '^[0-9A-Za-z-]+: $(1) ' Makefile | sed 's/: $(1) /\t/' | expand -t 19
 COMMON := \#\#
@@ -17,6 +22,9 @@ help: ## list these commands; `make help-all` adds those for maintainers
 help-all: help
 	@printf '\nFor maintainers:\n'
 	@$(call list,$(MAINTAINERS))
+
+learn: ## create your own folder for the labs; later, add labs or update it: make learn DIR=../my-labs LABS=3
+	$(GRADE) learn $(if $(DIR),"$(DIR)") $(CONTENTS)
 
 3A: ## run the tests of part 3A; every part has such a command
 $(PARTS):
@@ -128,11 +136,9 @@ example: #: test two-phase commit with the core, outside the workspace
 dead-faults: #: check that tests notice when one of the tester's faults does nothing
 	.ci/dead-faults
 
-handout: ## write the tree for students to target/handout, and check it: make handout LABS=2,3
-	$(GRADE) handout $(addprefix --labs=,$(LABS))
+handout: ## write or update the tree for students, and check it: make handout DIR=target/handout LABS=2,3
+	$(GRADE) handout $(if $(DIR),--out="$(DIR)") $(CONTENTS)
 
-# Not from the environment, where this name may mean something else.
-SECRET :=
 PACK = cargo run -p gradescope -- --for $@ $(addprefix --tests=,$(ONLY)) $(addprefix --time-limit=,$(TIME_LIMIT)) \
     $(addprefix --secret=,$(SECRET))
 

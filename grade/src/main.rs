@@ -4,7 +4,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use grade::{confine, diff, doctor, handout, luck, merge, run, scan, similar, submit, sweep};
+use grade::{
+    confine, diff, doctor, handout, learn, luck, merge, points, run, scan, similar, submit, sweep,
+};
 
 /// Sweep many seeds, compute scores, and grade submissions that may cheat.
 #[derive(Debug, Parser)]
@@ -20,6 +22,9 @@ struct Options {
 // Each command is a module of the library, with `Options` and `run`.
 #[derive(Debug, Subcommand)]
 enum Command {
+    Learn(learn::Options),
+    /// Show your points in all labs, and what to do next.
+    Points,
     Handout(handout::Options),
     Sweep(sweep::Options),
     Merge(merge::Options),
@@ -39,6 +44,8 @@ enum Command {
 fn main() -> ExitCode {
     let Options { root, command } = Options::parse();
     let result = match command {
+        Command::Learn(options) => learn::run(&options, &root),
+        Command::Points => points::run(&root),
         Command::Handout(options) => handout::run(&options, &root),
         Command::Sweep(options) => sweep::run(&options, &root),
         Command::Merge(options) => merge::run(&options),

@@ -9,6 +9,9 @@ GRADE := cargo run -p grade --
 help: ## list these commands
 	@grep -hE '^[0-9A-Za-z% -]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
 
+points: ## show your points in all labs, and what to do next
+	$(GRADE) points
+
 {{first part}}: ## run the tests of a part: {{parts}}
 $(PARTS):
 	cargo test $@
@@ -49,4 +52,4 @@ book: ## build the lab book in both languages: target/book/index.html (needs mdB
 doc: ## open the documentation of the lab's crates in a browser
 	cargo doc --open --no-deps $(addprefix -p ,$(CRATES) {{libraries}} labrt labrpc labgob)
 
-.PHONY: help $(PARTS) lint sweep doctor submit book doc
+.PHONY: help points $(PARTS) lint sweep doctor submit book doc

@@ -7,6 +7,7 @@ mod common;
 mod handout;
 mod hidden;
 mod labs;
+mod learner;
 mod mistakes;
 mod newcomer;
 mod submit;

@@ -1,0 +1,122 @@
+//! `grade learn`: gives somebody who learns alone a git repository with the labs of their choice, and keeps it current.
+
+pub(crate) mod git;
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result, ensure};
+
+use self::git::Git;
+use crate::handout::update::{Changes, Deleted, Handout};
+use crate::handout::{self, Reader};
+use crate::labs::Labs;
+use crate::print::print;
+use crate::submit::PRISTINE;
+use crate::workspace::{self, Files};
+
+/// Create a git repository in which to do the labs on your own. Repeat it to add labs, or to update the harness.
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    /// Your folder: a new one, or one with a hand-out. Your work in it is kept.
+    #[arg(default_value = "../my-labs")]
+    folder: PathBuf,
+    /// The labs to add, such as 3,4, with those that they need [default for a new folder: 3,4].
+    #[arg(long, value_delimiter = ',')]
+    labs: Vec<String>,
+    #[command(flatten)]
+    deleted: Deleted,
+}
+
+pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
+    Git::ensure_installed()?;
+    let root = workspace::find(root)?;
+    let mut staff = handout::staff(&root)?;
+    // A course's choices are not the learner's.
+    staff.remove("grade.toml");
+    let folder = handout::folder(&options.folder)?;
+    ensure_lasting(&folder, &root)?;
+
+    let mut handout = Handout::open(&folder)?;
+    let (is_new, earlier) = (handout.is_new(), handout.labs()?);
+    let labs = Labs::of(&staff)?.choose(&earlier);
+    let labs = labs.context("the folder has a lab that this copy of raftlab lacks")?;
+    let labs = labs.choose(&[&earlier[..], &options.labs].concat())?.and_needed();
+    let tree = handout::complete(&staff, Reader::Student, &labs)?;
+
+    fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
+    let git = Git(&folder);
+    git.init()?;
+    git.set_source(&root)?;
+    let clean = git.clean()?;
+    let changes = handout.update(tree, options.deleted)?;
+
+    let mut added = labs.chosen();
+    added.retain(|lab| !earlier.contains(&lab.name));
+    print(&format!("{}: {}\n", folder.display(), handout::titled(&labs.chosen())));
+    if !is_new {
+        print(&changes.to_string());
+    }
+    let message = if added.is_empty() {
+        "Update the harness".to_owned()
+    } else {
+        format!("Add {}", handout::titled(&added))
+    };
+    let committed = ours(&handout, &git.committed_hand_out(), &changes, &clean)
+        .and_then(|paths| git.commit(&paths, &message))
+        .context("the folder is complete, but the hand-out was not committed")?;
+    if committed {
+        let rest = if git.is_dirty()? { "; your own changes are not part of it" } else { "" };
+        print(&format!("  commit    \"{message}\"{rest}\n"));
+    }
+    if is_new {
+        warn_of_earlier_work(&root);
+    }
+    if let Some(lab) = added.first() {
+        print(&format!("In that folder, read book/en/src/{}, and run `make points`.\n", lab.page));
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Refuses a folder that `cargo clean` or `git clean` would delete.
+fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
+    let advice = if folder.join(PRISTINE).exists() {
+        "move it elsewhere, such as to ../my-labs, and name that folder"
+    } else {
+        "choose another folder, such as ../my-labs"
+    };
+    let name = folder.display();
+    ensure!(!workspace::is_in_target(folder, root), "`cargo clean` would delete {name}: {advice}");
+    ensure!(!folder.starts_with(root), "{name} is inside raftlab, beside the solutions: {advice}");
+    Ok(())
+}
+
+/// Returns the files that can be committed without committing any of the learner's work. `committed` is the hand-out
+/// of the last commit, and `clean` has the files that had no uncommitted changes before the update.
+fn ours(
+    handout: &Handout,
+    committed: &Files,
+    changes: &Changes,
+    clean: &BTreeSet<String>,
+) -> Result<BTreeSet<String>> {
+    let tree = handout.latest();
+    let mut paths = BTreeSet::from([PRISTINE.to_owned()]);
+    for path in committed.keys().chain(tree.keys()) {
+        if committed.get(path) != tree.get(path) && handout.is_pristine(path)? {
+            paths.insert(path.clone());
+        }
+    }
+    paths.extend(changes.merged().filter(|path| clean.contains(*path)).map(str::to_owned));
+    Ok(paths)
+}
+
+/// Points to work in the default folder of `grade handout`, which the new folder lacks.
+fn warn_of_earlier_work(root: &Path) {
+    let folder = root.join(handout::DEFAULT_FOLDER);
+    let work = Handout::open(&folder).and_then(|handout| handout.crates_with_work());
+    if work.is_ok_and(|crates| !crates.is_empty()) {
+        print(&format!("note: {} has work in it. {}\n", folder.display(), handout::MOVE_IT));
+    }
+}

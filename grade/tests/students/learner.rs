@@ -1,0 +1,207 @@
+//! Somebody who learns alone gets a folder, adds labs, updates the harness, and looks at the points.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs, process};
+
+use crate::common::{command, graded, refused, text, toy};
+use grade::workspace;
+
+const FAILS: &str = "pub const WORKS: bool = false;\n";
+const WORKS: &str = "pub const WORKS: bool = true;\n";
+const PAGE: &str = "book/en/src/raft/index.md";
+
+/// The toy workspace with skeletons, and a learner's folder. Lab 6 adds a module to the crate of Lab 3.
+struct Learner {
+    raftlab: PathBuf,
+    folder: PathBuf,
+}
+
+impl Learner {
+    fn new(name: &str) -> Learner {
+        let raftlab = toy(name);
+        let mut files = workspace::read(&raftlab).unwrap();
+        let manifest = |name: &str, parts: &str, krate: &str, more: &str| {
+            format!(
+                "name = '{name}'\ntitle = ''\nparts = [{parts}]\ncrates = ['{krate}']\n\
+                 tests = \"tests\"\nbinary = \"lab\"\n{more}"
+            )
+        };
+        let with_6 = format!("// lab 6: from here\nmod more;\n// lab 6: to here\n{FAILS}");
+        let of_6 = "needs = ['3']\nskeleton.raft = 'more/skeleton'";
+        let added = [
+            (".gitignore", "target/\n".to_owned()),
+            ("grade.toml", "labs = [4, 6]\n".to_owned()),
+            ("raft/lab.toml", manifest("3", r#""3A", "3B""#, "raft", "default = true")),
+            (
+                "kvraft/lab.toml",
+                manifest("4", r#""4A""#, "kvraft", "default = true\nneeds = ['3']"),
+            ),
+            ("more/lab.toml", manifest("6", r#""6A""#, "raft", of_6)),
+            ("raft/skeleton/lib.rs", with_6),
+            ("kvraft/skeleton/lib.rs", FAILS.to_owned()),
+            ("more/skeleton/more.rs", "// Lab 6\n".to_owned()),
+            (PAGE, "One.\n".to_owned()),
+        ];
+        files.extend(added.map(|(path, text)| (path.to_owned(), text.into())));
+        workspace::write(&files, &raftlab).unwrap();
+        // The usual folder of tests is among cargo's results.
+        Learner { raftlab, folder: env::temp_dir().join(format!("my {name} {}", process::id())) }
+    }
+
+    /// Runs `grade learn` on a machine where git has no identity, and ignores archives.
+    fn learn(&self, more: &[&str]) -> String {
+        let home = self.raftlab.with_file_name("home");
+        write(&home, "git/ignore", "*.gz\n");
+        write(&home, "git/config", "[user]\nuseConfigOnly = true\n[commit]\ngpgSign = true\n");
+        let mut learn = command(&self.raftlab, &["learn", self.folder.to_str().unwrap()]);
+        learn
+            .args(more)
+            .env("XDG_CONFIG_HOME", &home)
+            .env("GIT_CONFIG_GLOBAL", home.join("git/config"));
+        let output = learn.output().unwrap();
+        assert!(output.status.success(), "{}", text(&output.stderr));
+        text(&output.stdout)
+    }
+
+    fn git(&self, arguments: &[&str]) -> String {
+        let mut git = Command::new("git");
+        git.args(["-c", "user.name=Ada", "-c", "user.email=ada@example.org"]).args(arguments);
+        let output = git.current_dir(&self.folder).output().unwrap();
+        assert!(output.status.success(), "{}", text(&output.stderr));
+        text(&output.stdout)
+    }
+
+    fn read(&self, path: &str) -> String {
+        fs::read_to_string(self.folder.join(path)).unwrap()
+    }
+}
+
+impl Drop for Learner {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.folder);
+    }
+}
+
+fn write(folder: &Path, path: &str, text: &str) {
+    fs::create_dir_all(folder.join(path).parent().unwrap()).unwrap();
+    fs::write(folder.join(path), text).unwrap();
+}
+
+#[test]
+fn labs_are_added_and_committed_without_the_learners_work() {
+    let learner = Learner::new("learner");
+    assert!(learner.learn(&[]).contains(": Labs 3, 4\n"));
+    assert_eq!(learner.read("raft/src/lib.rs"), FAILS);
+    assert_eq!(learner.git(&["status", "--porcelain", "--ignored"]), "");
+
+    write(&learner.folder, "notes.md", "staged");
+    learner.git(&["add", "notes.md"]);
+    write(&learner.folder, "raft/src/lib.rs", WORKS);
+    write(&learner.raftlab, PAGE, "Two.\n");
+    let said = learner.learn(&["--labs=6"]);
+    assert!(
+        said.contains(": Labs 3, 4, 6\n") && said.contains("merged    raft/src/lib.rs"),
+        "{said}"
+    );
+    assert_eq!(learner.read("raft/src/lib.rs"), format!("{WORKS}mod more;\n"));
+    assert_eq!(learner.git(&["show", &format!("HEAD:{PAGE}")]), "Two.\n");
+    assert_eq!(learner.git(&["status", "--porcelain"]), "A  notes.md\n M raft/src/lib.rs\n");
+
+    assert!(learner.learn(&[]).ends_with(": Labs 3, 4, 6\n  up to date\n"));
+    assert_eq!(learner.git(&["log", "--format=%s"]), "Add Lab 6\nAdd Labs 3, 4\n");
+}
+
+#[test]
+fn a_merge_with_committed_work_is_committed() {
+    let learner = Learner::new("committed");
+    learner.learn(&[]);
+    write(&learner.folder, "raft/src/lib.rs", WORKS);
+    learner.git(&["commit", "--all", "--no-gpg-sign", "--message=Raft"]);
+
+    write(&learner.folder, ".git/MERGE_HEAD", "");
+    let said = refused(&learner.raftlab, &["learn", learner.folder.to_str().unwrap(), "--labs=6"]);
+    assert!(said.contains("finish what `git status` shows first"), "{said}");
+    fs::remove_file(learner.folder.join(".git/MERGE_HEAD")).unwrap();
+
+    learner.learn(&["--labs=6"]);
+    assert_eq!(learner.git(&["show", "HEAD:raft/src/lib.rs"]), format!("{WORKS}mod more;\n"));
+    assert_eq!(learner.git(&["status", "--porcelain"]), "");
+}
+
+#[test]
+fn work_in_a_hand_out_is_kept_and_can_move_out_of_target() {
+    let learner = Learner::new("moved");
+    let handout = learner.raftlab.join("target/handout");
+    graded(&learner.raftlab, &["handout", "--no-build"]);
+    for path in ["raft/src/lib.rs", "SYLLABUS.md", ".github/ci.yml"] {
+        write(&handout, path, WORKS);
+    }
+    let before = workspace::read(&handout).unwrap();
+    let said = graded(&learner.raftlab, &["handout", "--no-build", "--labs=4"]);
+    assert_eq!(workspace::read(&handout).unwrap(), before);
+    for words in ["Lab 6 stays", "do not publish", "`cargo clean`", "`grade run` grades Labs 4, 6"]
+    {
+        assert!(said.contains(words), "{said}");
+    }
+
+    let said = refused(&learner.raftlab, &["learn", "target/handout"]);
+    assert!(said.contains("`cargo clean` would delete") && said.contains("move it"), "{said}");
+    workspace::write(&before, &learner.folder).unwrap();
+    learner.learn(&[]);
+    assert_eq!(workspace::read(&learner.folder).unwrap(), before);
+    assert_eq!(
+        learner.git(&["ls-files", "--others"]),
+        ".github/ci.yml\nSYLLABUS.md\nraft/src/lib.rs\n"
+    );
+}
+
+#[test]
+fn nothing_is_written_to_a_bad_place_or_without_git() {
+    let learner = Learner::new("refused");
+    let folder = learner.folder.to_str().unwrap();
+    let said = refused(&learner.raftlab, &["learn", folder, "--labs=9"]);
+    assert!(said.contains("there is no lab `9`"), "{said}");
+    let output = command(&learner.raftlab, &["learn", folder]).env("PATH", "").output().unwrap();
+    assert!(text(&output.stderr).contains("git cannot be run: install it"));
+    assert!(!learner.folder.exists());
+
+    workspace::write(&workspace::read(&learner.raftlab).unwrap(), &learner.folder).unwrap();
+    for (place, words) in [("mine", "is inside raftlab"), ("raft/../target/mine", "`cargo clean`")]
+    {
+        let said = refused(&learner.folder, &["learn", place]);
+        assert!(said.contains(words), "{said}");
+    }
+}
+
+#[test]
+fn points_show_each_lab_that_compiles_and_the_next_step() {
+    let learner = Learner::new("points");
+    learner.learn(&[]);
+    let with = |verdict: &str| {
+        let raft = format!("{WORKS}pub fn verdict(test: &str, _: u64) -> &str {{ {verdict} }}\n");
+        write(&learner.folder, "raft/src/lib.rs", &raft);
+        graded(&learner.folder, &["points"])
+    };
+    // The toy's `raft_3B::agrees` fails on its third seed.
+    let said = with(r#"if test.contains("3B::slow") { "safety" } else { "pass" }"#);
+    let table = "Lab 3     5 of  25    3A  5/5     3B  0/20\nLab 4     0 of  10    4A  0/10\ntotal     5 of  35";
+    assert!(said.starts_with(table), "{said}");
+    assert!(said.contains("2 of 2 tests of part 3B fail; the first is raft_3B::agrees"), "{said}");
+    assert!(said.contains("rerun      LAB_SEED=0xa7d1647c cargo test raft_3B::agrees"), "{said}");
+    assert!(
+        said.ends_with(&format!(
+            " learn DIR='{}' LABS=6\n",
+            learner.folder.canonicalize().unwrap().display()
+        )),
+        "{said}"
+    );
+
+    write(&learner.folder, "kvraft/src/lib.rs", "pub const WORKS: bool = 1;\n");
+    let said = with(r#""pass""#);
+    assert!(said.contains("3B 10/20\nLab 4   does not compile\n"), "{said}");
+    assert!(
+        said.contains("`cargo test 4A` shows") && said.contains("kvraft/src/lib.rs:1"),
+        "{said}"
+    );
+}
