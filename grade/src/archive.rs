@@ -1,12 +1,19 @@
 //! Packs files into a `.tar.gz`, and unpacks it. Equal files give equal bytes. Archives from others are read as a stream.
 
+mod frames;
+pub(crate) mod names;
 pub(crate) mod stream;
+mod tars;
+#[cfg(feature = "formats")]
+mod zips;
 
-use std::io::{Read as _, Write as _};
+use std::io::{BufReader, Read as _, Write as _};
 
 use anyhow::{Context as _, Result, ensure};
-use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use flate2::{Compression, write::GzEncoder};
 
+use self::frames::{Frames, GZIP};
+use self::stream::{Budget, Member};
 use crate::workspace::Files;
 
 /// Largest total size of unpacked files, in bytes: a small archive can contain a huge file.
@@ -28,23 +35,20 @@ pub fn pack(files: &Files) -> Result<Vec<u8>> {
     Ok(packed.finish()?)
 }
 
-/// Unpacks the regular files of an archive into memory, up to 64 MiB in total.
-pub fn unpack(packed: &[u8]) -> Result<Files> {
+/// Verifies a `.tar.gz`, and unpacks its regular files into memory, up to 64 MiB in total.
+pub fn unpack(mut packed: &[u8]) -> Result<Files> {
     let mut files = Files::new();
     let mut left = MAX_UNPACKED;
-    // Names can be huge as well, and `tar` reads them into memory.
-    let mut archive = tar::Archive::new(GzDecoder::new(packed).take(2 * MAX_UNPACKED));
-    for entry in archive.entries()? {
-        let entry = entry.context("the archive is damaged")?;
-        if !entry.header().entry_type().is_file() {
-            continue;
-        }
-        let path = String::from_utf8(entry.path_bytes().into_owned())?;
+    let mut stream = BufReader::new(Frames::new(&mut packed, GZIP)?);
+    tars::walk(&mut stream, &Budget::default(), &mut |place, member| {
+        let Member::File(file) = member else { return Ok(()) };
+        let path = str::from_utf8(place.path)?;
         let mut contents = Vec::new();
-        let size = entry.take(left + 1).read_to_end(&mut contents)? as u64;
+        let size = (path.len() + file.take(left + 1).read_to_end(&mut contents)?) as u64;
         ensure!(size <= left, "the archive unpacks to more than {MAX_UNPACKED} bytes");
         left -= size;
-        files.insert(path.strip_prefix("./").unwrap_or(&path).to_owned(), contents);
-    }
+        files.insert(path.strip_prefix("./").unwrap_or(path).to_owned(), contents);
+        Ok(())
+    })?;
     Ok(files)
 }

@@ -19,6 +19,8 @@ mod archives;
 mod common;
 #[path = "archives/formats.rs"]
 mod formats;
+#[path = "archives/whole.rs"]
+mod whole;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

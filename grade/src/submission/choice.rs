@@ -1,6 +1,6 @@
 //! Chooses the work among all that was handed in, and lists the rest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, bail, ensure};
 
@@ -13,6 +13,7 @@ const MAX_IGNORED: usize = 50;
 const MAX_VERSIONS: usize = 5;
 
 /// A Rust file in the `src` folder of a lab.
+#[derive(PartialEq)]
 pub(super) enum Source {
     Text(Vec<u8>),
     /// It was not read, for this reason. That matters only if the compiler needs it.
@@ -27,6 +28,8 @@ pub(super) type Sources = BTreeMap<String, Source>;
 pub(super) struct Found {
     /// By the path of their folder, which is empty or ends in `/`.
     pub(super) workspaces: BTreeMap<String, Sources>,
+    /// The sources of each workspace that a tar has in an earlier version as well.
+    pub(super) replaced: BTreeMap<String, BTreeSet<String>>,
     /// The archives in it that have work, or may have.
     pub(super) archives: BTreeMap<String, Result<Submission>>,
     /// All other paths, each with the reason for ignoring it.
@@ -79,6 +82,9 @@ impl Found {
 
         let Version { path, work } = chosen;
         let mut work = if path.is_empty() { work? } else { work.with_context(|| path.clone())? };
+        let replaced = self.replaced.remove(&path).unwrap_or_default().into_iter();
+        let replaced = replaced.filter(|name| work.files.contains_key(name));
+        passed_over.extend(replaced.map(|name| format!("the earlier {path}{name}")));
         work.passed_over.extend(passed_over);
         work.passed_over.truncate(MAX_VERSIONS);
         list_ignored(&mut work, &path, &self.others);
@@ -120,8 +126,7 @@ fn list_ignored(work: &mut Submission, root: &str, others: &BTreeMap<String, &'s
         let path = within.unwrap_or(path);
         let mut folders = path.match_indices('/').map(|(slash, _)| &path[..=slash]);
         let shown = folders.find(|folder| !is_needed(folder)).unwrap_or(path);
-        let shown = shown.replace(char::is_control, "?");
-        work.ignored.entry(shown).or_insert_with(|| (*why).to_owned());
+        work.ignored.entry(shown.to_owned()).or_insert_with(|| (*why).to_owned());
     }
     if let Some(first_left_out) = work.ignored.keys().nth(MAX_IGNORED).cloned() {
         let count = work.ignored.split_off(&first_left_out).len();

@@ -10,6 +10,7 @@ use walkdir::WalkDir;
 
 use super::choice::{Found, Source};
 use super::{MAX_BYTES, NoWorkspace, Submission, Wanted, has_extension};
+use crate::archive::names;
 use crate::archive::stream::{self, Budget, Format, Member, NOT_REGULAR};
 use crate::submit::PRISTINE;
 use crate::workspace::is_source_of;
@@ -20,8 +21,11 @@ const MAX_KEPT: usize = 64 << 20;
 /// Number of folders and archives that may be around an archive. An archive can contain itself.
 const MAX_NESTING: usize = 3;
 
-/// Longer paths, in bytes, are cut off, and are not those of sources.
-const MAX_PATH: usize = 512;
+/// Largest length of a source's path, in bytes. Linux allows no more.
+const MAX_PATH: usize = 4096;
+
+/// Longer paths of other files, in bytes, are cut off.
+const MAX_SHOWN: usize = 512;
 
 const NOT_A_SOURCE: &str = "not a Rust source of the labs";
 
@@ -71,7 +75,8 @@ impl Search<'_> {
         let mut entries = WalkDir::new(root).min_depth(1).sort_by_file_name().into_iter();
         while let Some(entry) = entries.next() {
             let entry = entry?;
-            let path = entry.path().strip_prefix(root)?.to_string_lossy();
+            let path = entry.path().strip_prefix(root)?.as_os_str();
+            let path = names::of_file(path.as_encoded_bytes());
             let kind = entry.file_type();
             self.spent.budget.count_files(1)?;
             if !is_wanted(&path) {
@@ -86,12 +91,12 @@ impl Search<'_> {
             } else if kind.is_file() {
                 let opened = File::open(entry.path());
                 let mut file = opened.with_context(|| entry.path().display().to_string())?;
-                if self.take(&path, Member::File(&mut file))?.is_some() {
+                if self.take(&path, Member::File(&mut file), false)?.is_some() {
                     let within = self.within().and_then(|search| search.archive(file));
                     self.add_archive(&path, within);
                 }
             } else {
-                self.take(&path, Member::Other(NOT_REGULAR))?;
+                self.take(&path, Member::Other(NOT_REGULAR), false)?;
             }
         }
         Ok(())
@@ -99,14 +104,12 @@ impl Search<'_> {
 
     fn archive(mut self, mut file: impl Read + Seek) -> Result<Submission> {
         file.rewind()?;
-        stream::walk(file, &self.spent.budget, &mut |path, member| {
-            // Some programs on Windows write `\`.
-            let names = path.split(['/', '\\']).filter(|name| !["", "."].contains(name));
-            let path = names.collect::<Vec<_>>().join("/");
+        stream::walk(file, &self.spent.budget, &mut |place, member| {
+            let path = names::of_member(place.path);
             let Member::File(contents) = member else {
-                return self.take(&path, member).map(drop);
+                return self.take(&path, member, place.replaces).map(drop);
             };
-            if let Some(head) = self.take(&path, Member::File(contents))? {
+            if let Some(head) = self.take(&path, Member::File(contents), place.replaces)? {
                 let within = self.within().and_then(|search| {
                     let packed = search.keep(&mut head.as_slice().chain(contents), MAX_KEPT)?;
                     search.archive(Cursor::new(packed))
@@ -119,17 +122,18 @@ impl Search<'_> {
     }
 
     /// Keeps a source, or notes that a file is ignored. If it is an archive, returns the bytes that were read of it.
-    fn take(&mut self, path: &str, member: Member) -> Result<Option<Vec<u8>>> {
+    fn take(&mut self, path: &str, member: Member, replaces: bool) -> Result<Option<Vec<u8>>> {
         if let Some(folder) = clutter(path, self.wanted) {
             self.ignore(folder, NOT_A_SOURCE);
             return Ok(None);
         }
         self.found.has_rust |= has_extension(path, "rs");
-        if let Some((root, name)) = split(path, self.wanted).filter(|_| path.len() <= MAX_PATH)
+        if let Some((root, name)) = split(path, self.wanted)
             && is_plain(name)
             && has_extension(name, "rs")
         {
-            self.add_source(root, name, member).with_context(|| path.to_owned())?;
+            let source = self.source(path, member).with_context(|| shortened(path).to_owned())?;
+            self.add_source(root, name, source, replaces);
             return Ok(None);
         }
         match member {
@@ -149,25 +153,31 @@ impl Search<'_> {
         Ok(None)
     }
 
-    fn add_source(&mut self, root: &str, name: &str, member: Member) -> Result<()> {
-        let source = match member {
+    fn source(&self, path: &str, member: Member) -> Result<Source> {
+        ensure!(path.len() <= MAX_PATH, "the path is too long");
+        // The path is kept as well.
+        self.spend(path.len())?;
+        Ok(match member {
             Member::Other(why) => Source::Unavailable(why.to_owned()),
             Member::File(contents) => match self.keep(contents, MAX_BYTES)? {
                 contents if contents.len() <= MAX_BYTES => Source::Text(contents),
                 _ => Source::Unavailable(format!("larger than {MAX_BYTES} bytes")),
             },
-        };
+        })
+    }
+
+    fn add_source(&mut self, root: &str, name: &str, mut source: Source, replaces: bool) {
         let sources = self.found.workspaces.entry(root.to_owned()).or_default();
-        // A later file replaces an earlier one, as when the archive is unpacked. But if `tar` is given a file twice,
-        // it stores a link to the first copy.
-        let is_link = matches!(&source, Source::Unavailable(why) if why == NOT_REGULAR);
-        if is_link && sources.contains_key(name) {
-            return Ok(());
+        let differs = sources.get(name).is_some_and(|earlier| *earlier != source);
+        if differs && !replaces {
+            source =
+                Source::Unavailable("in the archive twice, with different contents".to_owned());
         }
-        if sources.insert(name.to_owned(), source).is_some() {
+        sources.insert(name.to_owned(), source);
+        if differs && replaces {
             self.ignore(&format!("{root}{name}"), "it occurs twice; the later one is graded");
+            self.found.replaced.entry(root.to_owned()).or_default().insert(name.to_owned());
         }
-        Ok(())
     }
 
     /// Reads a file into memory. One that is larger than `most` bytes is cut off after one more.
@@ -175,9 +185,16 @@ impl Search<'_> {
         let mut bytes = Vec::new();
         let left = MAX_KEPT.saturating_sub(self.spent.kept.get());
         contents.take(most.min(left) as u64 + 1).read_to_end(&mut bytes)?;
-        self.spent.kept.set(self.spent.kept.get() + bytes.len() + MAX_PATH);
-        ensure!(bytes.len() < left, "there are more than 64 MiB of sources and inner archives");
+        self.spend(bytes.len() + MAX_SHOWN)?;
         Ok(bytes)
+    }
+
+    /// Counts bytes that stay in memory.
+    fn spend(&self, bytes: usize) -> Result<()> {
+        let kept = &self.spent.kept;
+        kept.set(kept.get() + bytes);
+        ensure!(kept.get() < MAX_KEPT, "there are more than 64 MiB of sources and inner archives");
+        Ok(())
     }
 
     fn within(&self) -> Result<Search<'_>> {
@@ -198,9 +215,15 @@ impl Search<'_> {
             error.downcast_ref::<NoWorkspace>().is_some_and(|none| !none.has_rust)
         }) {
             self.ignore(path, NOT_A_SOURCE);
-        } else {
-            self.found.archives.insert(shortened(path).to_owned(), within);
+            return;
         }
+        let archives = &mut self.found.archives;
+        let mut name = shortened(path).to_owned();
+        // Two archives with the same name are two versions.
+        while archives.contains_key(&name) {
+            name = format!("{name} ({})", archives.len() + 1);
+        }
+        archives.insert(name, within);
     }
 
     fn ignore(&mut self, path: &str, why: &'static str) {
@@ -214,7 +237,7 @@ fn is_archive(path: &str, head: &[u8]) -> bool {
 }
 
 fn shortened(path: &str) -> &str {
-    &path[..path.floor_char_boundary(MAX_PATH)]
+    &path[..path.floor_char_boundary(MAX_SHOWN)]
 }
 
 /// Splits `lab/raft/src/log.rs` into the workspace, `lab/`, and the rest. Returns `None` outside the `src` folders.

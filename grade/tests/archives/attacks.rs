@@ -66,7 +66,7 @@ fn bombs_are_refused_within_512_mib() {
         }
     }
     // These formats allow one stream after another, which makes 6 GiB cheap to write.
-    for format in ["tar.gz", "tar.bz2", "tar.xz"] {
+    for format in &FORMATS[2..] {
         let repeated = |name: &str, size: u64, count| {
             let head = header(name.as_bytes(), EntryType::Regular, size, "");
             compress(format, &[&head[..], &vec![0; usize::try_from(size).unwrap()]].concat())
@@ -83,6 +83,8 @@ fn bombs_are_refused_within_512_mib() {
             "more than 64 MiB",
         );
     }
+    let frames = compress("tar.gz", b"").repeat(300_001);
+    refused("frames.tar.gz", &frames, "more than 300000 frames");
     let empty = header(b"target/a", EntryType::Regular, 0, "").repeat(1000);
     refused("files.tar", &empty.repeat(301), "more than 300000 files");
 

@@ -27,10 +27,16 @@ pub(crate) fn pack(format: &str, members: &Members) -> Vec<u8> {
 }
 
 fn zip(members: &Members) -> Vec<u8> {
+    // The library writes neither a name twice, nor one that is not UTF-8. So it gets others of the same length.
+    let stand_in = |n: usize, name: &[u8]| {
+        let is_first = members[..n].iter().all(|(earlier, _)| earlier != name);
+        let usual = String::from_utf8(name.to_vec()).ok().filter(|_| is_first);
+        usual.unwrap_or_else(|| format!("{n:~>width$}", width = name.len()))
+    };
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
     let options = zip::write::SimpleFileOptions::default();
-    for (name, member) in members {
-        let name = String::from_utf8_lossy(name);
+    for (n, (name, member)) in members.iter().enumerate() {
+        let name = stand_in(n, name);
         match member {
             Member::File(contents) => {
                 zip.start_file(name, options).unwrap();
@@ -41,7 +47,20 @@ fn zip(members: &Members) -> Vec<u8> {
             }
         }
     }
-    zip.finish().unwrap().into_inner()
+    let mut zip = zip.finish().unwrap().into_inner();
+    for (n, (name, _)) in members.iter().enumerate() {
+        let written = stand_in(n, name).into_bytes();
+        while written != *name
+            && let Some(at) = position(&zip, &written)
+        {
+            zip[at..at + name.len()].copy_from_slice(name);
+        }
+    }
+    zip
+}
+
+pub(crate) fn position(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
+    bytes.windows(wanted.len()).position(|window| window == wanted)
 }
 
 fn tar(members: &Members) -> Vec<u8> {

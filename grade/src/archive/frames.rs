@@ -1,0 +1,172 @@
+//! Decompresses a file to its very end.
+//!
+//! A compressed file is a sequence of frames, which gzip calls members, and bzip2 and xz call streams. Parallel
+//! compressors write many. Each has its own checksum. Zeros may follow a frame, because `tar` pads what it writes to a pipe.
+
+use std::io::{self, BufRead, Read};
+
+use flate2::bufread::GzDecoder;
+
+use super::stream::skip_zeros;
+
+/// Largest number of frames. Even an empty one takes time.
+const MAX_FRAMES: u32 = 300_000;
+
+type Source<'a> = &'a mut dyn BufRead;
+
+/// Begins to decompress the frame at the start of a source.
+pub(super) type Open = for<'a> fn(Source<'a>) -> io::Result<Box<dyn Frame<'a> + 'a>>;
+
+/// The contents of one frame. It ends only if its checksum is right.
+pub(super) trait Frame<'a>: Read {
+    /// Returns what follows the frame, once that has ended.
+    fn into_rest(self: Box<Self>) -> Source<'a>;
+}
+
+/// The contents of all frames.
+pub(super) struct Frames<'a> {
+    open: Open,
+    /// `None` after the last frame, and after an error.
+    current: Option<Box<dyn Frame<'a> + 'a>>,
+    count: u32,
+}
+
+impl<'a> Frames<'a> {
+    pub(super) fn new(source: Source<'a>, open: Open) -> io::Result<Frames<'a>> {
+        Ok(Frames { open, current: Some(open(source)?), count: 1 })
+    }
+}
+
+impl Read for Frames<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while let Some(mut frame) = self.current.take_if(|_| !buffer.is_empty()) {
+            let count = frame.read(buffer)?;
+            if count > 0 {
+                self.current = Some(frame);
+                return Ok(count);
+            }
+            let rest = frame.into_rest();
+            skip_zeros(rest)?;
+            if !rest.fill_buf()?.is_empty() {
+                self.count += 1;
+                if self.count > MAX_FRAMES {
+                    return Err(io::Error::other(format!("it has more than {MAX_FRAMES} frames")));
+                }
+                self.current = Some((self.open)(rest)?);
+            }
+        }
+        Ok(0)
+    }
+}
+
+pub(super) const GZIP: Open = |source| Ok(Box::new(GzDecoder::new(source)));
+
+impl<'a> Frame<'a> for GzDecoder<Source<'a>> {
+    fn into_rest(self: Box<Self>) -> Source<'a> {
+        self.into_inner()
+    }
+}
+
+#[cfg(feature = "formats")]
+pub(super) use formats::{BZIP2, XZ, ZSTD};
+
+#[cfg(feature = "formats")]
+mod formats {
+    use std::io::{self, Read, Take};
+
+    use bzip2::bufread::BzDecoder;
+    use lzma_rust2::XzReader;
+    use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
+    use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
+
+    use super::{Frame, Open, Source};
+
+    /// The memory for xz, in KiB. `xz -9` needs 65 MiB.
+    const XZ_MEMORY: u32 = 80 << 10;
+
+    /// The window of `zstd --long` and `zstd --ultra -22`, and the largest that `zstd -d` accepts unless it is told to.
+    const ZSTD_WINDOW: u64 = 128 << 20;
+
+    pub(crate) const BZIP2: Open = |source| Ok(Box::new(BzDecoder::new(source)));
+
+    impl<'a> Frame<'a> for BzDecoder<Source<'a>> {
+        fn into_rest(self: Box<Self>) -> Source<'a> {
+            self.into_inner()
+        }
+    }
+
+    pub(crate) const XZ: Open =
+        |source| Ok(Box::new(XzReader::new_mem_limit(source, false, XZ_MEMORY)));
+
+    impl<'a> Frame<'a> for XzReader<Source<'a>> {
+        fn into_rest(self: Box<Self>) -> Source<'a> {
+            self.into_inner()
+        }
+    }
+
+    pub(crate) const ZSTD: Open = |source| {
+        let mut decoder = FrameDecoder::new();
+        decoder.set_max_window_size(ZSTD_WINDOW);
+        match decoder.init(&mut *source) {
+            Ok(()) => Ok(Box::new(Zstd { source, decoder, size: 0 })),
+            Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {
+                length,
+                ..
+            })) => Ok(Box::new(Skippable(source.take(length.into())))),
+            Err(error) => Err(io::Error::other(error)),
+        }
+    };
+
+    /// A frame of zstd. The library computes its checksum, but does not compare it.
+    struct Zstd<'a> {
+        source: Source<'a>,
+        decoder: FrameDecoder,
+        /// The number of bytes read so far.
+        size: u64,
+    }
+
+    impl Read for Zstd<'_> {
+        fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+            let Zstd { source, decoder, size } = self;
+            while decoder.can_collect() == 0 && !decoder.is_finished() {
+                let one = BlockDecodingStrategy::UptoBlocks(1);
+                decoder.decode_blocks(&mut *source, one).map_err(io::Error::other)?;
+            }
+            let count = decoder.read(buffer)?;
+            *size += count as u64;
+            if count == 0 {
+                // A frame may lack either; a missing size is 0.
+                let stored = decoder.get_checksum_from_data();
+                if stored.is_some() && stored != decoder.get_calculated_checksum() {
+                    return Err(io::Error::other("the checksum of a frame is wrong"));
+                }
+                if ![0, *size].contains(&decoder.content_size()) {
+                    return Err(io::Error::other("the size of a frame is wrong"));
+                }
+            }
+            Ok(count)
+        }
+    }
+
+    impl<'a> Frame<'a> for Zstd<'a> {
+        fn into_rest(self: Box<Self>) -> Source<'a> {
+            self.source
+        }
+    }
+
+    /// A frame of zstd without contents. `pzstd` writes one before each other frame.
+    struct Skippable<'a>(Take<Source<'a>>);
+
+    impl Read for Skippable<'_> {
+        fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+            io::copy(&mut self.0, &mut io::sink())?;
+            if self.0.limit() == 0 { Ok(0) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+        }
+    }
+
+    impl<'a> Frame<'a> for Skippable<'a> {
+        fn into_rest(self: Box<Self>) -> Source<'a> {
+            self.0.into_inner()
+        }
+    }
+}

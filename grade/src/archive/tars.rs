@@ -1,0 +1,114 @@
+//! Reads a tar, and any others that follow it in the same stream.
+
+use std::cell::Cell;
+use std::io::{self, BufRead, Read};
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::names::of_member;
+use super::stream::{
+    Budget, DAMAGED, Member, NOT_REGULAR, Place, Visit, skip_zeros, visit_and_verify,
+};
+
+/// The size of a header.
+pub(super) const BLOCK: usize = 512;
+
+/// Largest size of the headers of one file, which are read into memory.
+const MAX_HEADERS: u64 = 1 << 20;
+
+/// The start of the index that `pixz` appends to a tar.
+const PIXZ_INDEX: [u8; 8] = 0xdbae_14d6_2e32_4ca6_u64.to_le_bytes();
+
+/// Returns `true` for the header of a tar. The oldest have no signature, but all have a checksum.
+pub(super) fn is_header(head: &[u8]) -> bool {
+    if head.len() != BLOCK {
+        return false;
+    }
+    let header = tar::Header::from_byte_slice(head);
+    let mut recomputed = header.clone();
+    recomputed.set_cksum();
+    header.cksum().is_ok_and(|sum| recomputed.cksum().is_ok_and(|right| sum == right))
+}
+
+/// Calls `visit` for everything but folders, and reads the stream to its end.
+pub(super) fn walk(stream: &mut dyn BufRead, budget: &Budget, visit: &mut Visit) -> Result<()> {
+    // `tar --update` appends newer files to a tar, and every program unpacks the last of a name. But some programs stop
+    // at the end of the first tar, and others do not.
+    walk_one(stream, true, budget, visit)?;
+    loop {
+        budget.count_unpacked(skip_zeros(stream).context(DAMAGED)?)?;
+        let mut start = Vec::new();
+        stream.take(PIXZ_INDEX.len() as u64).read_to_end(&mut start).context(DAMAGED)?;
+        if start.is_empty() {
+            return Ok(());
+        } else if start == PIXZ_INDEX {
+            skip_index(stream, budget)?;
+        } else {
+            walk_one(&mut start.as_slice().chain(&mut *stream), false, budget, visit)?;
+        }
+    }
+}
+
+/// Skips an index of `pixz`: names that end in a zero, each with a position of eight bytes. The last name is empty.
+fn skip_index(stream: &mut dyn BufRead, budget: &Budget) -> Result<()> {
+    loop {
+        let length = stream.take(MAX_HEADERS).skip_until(0).context(DAMAGED)?;
+        stream.read_exact(&mut [0; 8]).context(DAMAGED)?;
+        budget.count_unpacked((BLOCK + length) as u64)?;
+        if length == 1 {
+            return Ok(());
+        }
+    }
+}
+
+fn walk_one(
+    stream: &mut dyn Read,
+    replaces: bool,
+    budget: &Budget,
+    visit: &mut Visit,
+) -> Result<()> {
+    let allowed = Cell::new(MAX_HEADERS);
+    let since_last_file = || MAX_HEADERS - allowed.get();
+    let mut archive = tar::Archive::new(Metered { inner: stream, allowed: &allowed });
+    for entry in archive.entries()? {
+        let mut entry = entry.context(DAMAGED)?;
+        // The header has the size, so a huge file is refused before it is unpacked.
+        budget.count_unpacked(since_last_file().saturating_add(entry.size()))?;
+        budget.count_files(1)?;
+        allowed.set(entry.size());
+
+        let path = entry.path_bytes().into_owned();
+        let place = Place { path: &path, replaces };
+        let kind = entry.header().entry_type();
+        // If `tar` is given a file twice, it stores a link to the first copy.
+        let is_repeated = kind.is_hard_link()
+            && entry.link_name_bytes().is_some_and(|to| of_member(&to) == of_member(&path));
+        if kind.is_file() || kind.is_contiguous() {
+            visit_and_verify(place, &mut entry, visit)?;
+        } else {
+            if !kind.is_dir() && !kind.is_pax_global_extensions() && !is_repeated {
+                visit(place, Member::Other(NOT_REGULAR))?;
+            }
+            io::copy(&mut entry, &mut io::sink()).context(DAMAGED)?;
+        }
+        allowed.set(MAX_HEADERS);
+    }
+    // Without the block of zeros, a tar that was cut off between two files would seem complete.
+    ensure!(since_last_file() >= BLOCK as u64, "{DAMAGED}: its end is missing");
+    Ok(())
+}
+
+/// A reader that fails after a number of bytes, which its owner can raise while a library uses it.
+struct Metered<'a> {
+    inner: &'a mut dyn Read,
+    allowed: &'a Cell<u64>,
+}
+
+impl Read for Metered<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.inner.read(buffer)?;
+        let left = self.allowed.get().checked_sub(count as u64);
+        self.allowed.set(left.ok_or_else(|| io::Error::other("its headers are too large"))?);
+        Ok(count)
+    }
+}

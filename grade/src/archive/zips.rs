@@ -1,0 +1,165 @@
+//! Reads a zip, and checks what its checksums do not cover.
+//!
+//! ```text
+//!  header, contents │ header, contents │ ... │ directory: the headers again, each with its position │ end
+//! ```
+//!
+//! Programs find the files through the directory, which has no checksum. Damage there would rename or hide a file.
+
+use std::io::{self, Read, Seek, SeekFrom};
+
+use anyhow::{Context as _, Result, ensure};
+use zip::read::{Config, ZipFileEntry, ZipReadOptions};
+use zip::result::ZipError;
+use zip::unstable::read::ZipIterable;
+
+use super::names::of_member;
+use super::stream::{Budget, DAMAGED, Member, NOT_REGULAR, Place, Visit, visit_and_verify};
+
+/// The start of the header before a file's contents.
+const FILE: &[u8] = b"PK\x03\x04";
+
+/// What may follow the directory: its end, that of Zip64, or a digital signature.
+const ENDS: [&[u8]; 3] = [b"PK\x05\x06", b"PK\x06\x06", b"PK\x05\x05"];
+
+/// More than fits between the directory and the end of a zip.
+const MAX_END: u64 = 256 << 10;
+
+/// The length of the mark with which the only part of a split zip begins.
+const SPLIT_MARK: u64 = 4;
+
+/// Calls `visit` for everything but folders. Every file is unpacked, unless it is encrypted or its method is unknown.
+pub(super) fn walk(file: impl Read + Seek, budget: &Budget, visit: &mut Visit) -> Result<()> {
+    // `ZipArchive` would keep only the last of several files with the same name.
+    let mut zip = ZipIterable::try_new(file, Config::default()).context(DAMAGED)?;
+    budget.count_files(zip.len() as u64)?;
+
+    let entries = zip.files().context(DAMAGED)?;
+    let (mut first_file, mut end_of_directory) = (0, 0);
+    while let Some(entry) = entries.next() {
+        let entry = entry.context(DAMAGED)?;
+        budget.count_unpacked(entry.size().max(entry.compressed_size()))?;
+        let is_first = end_of_directory == 0;
+        if is_first || entry.header_start() < first_file {
+            first_file = entry.header_start();
+        }
+        end_of_directory = compare_headers(&entry, entries.reader_mut()).context(DAMAGED)?;
+    }
+    // If a zip is cut off, the library may find the directory of another zip inside it.
+    let is_whole = first_file <= SPLIT_MARK && is_end(entries.reader_mut(), end_of_directory)?;
+    ensure!(is_whole, "{DAMAGED}: it has files that its directory does not list");
+
+    let entries = zip.files().context(DAMAGED)?;
+    while let Some(entry) = entries.next() {
+        visit_entry(entry.context(DAMAGED)?, entries.reader_mut(), visit)?;
+    }
+    Ok(())
+}
+
+fn visit_entry(
+    entry: ZipFileEntry<'static>,
+    file: &mut (impl Read + Seek),
+    visit: &mut Visit,
+) -> Result<()> {
+    let path = entry.name_raw().to_vec();
+    let place = Place { path: &path, replaces: false };
+    if entry.is_dir() && entry.size() == 0 {
+        return Ok(());
+    }
+    if entry.is_symlink() {
+        return visit(place, Member::Other(NOT_REGULAR));
+    }
+    if entry.encrypted() {
+        return visit(place, Member::Other("encrypted"));
+    }
+    match entry.with_reader(file, ZipReadOptions::default()) {
+        Ok(mut contents) => visit_and_verify(place, &mut contents, visit),
+        Err(ZipError::CompressionMethodNotSupported(_) | ZipError::UnsupportedArchive(_)) => {
+            visit(place, Member::Other("compressed in an unusual way"))
+        }
+        Err(error) => Err(error).context(DAMAGED),
+    }
+}
+
+/// Returns `true` if nothing but the end of the zip follows this position.
+fn is_end(file: &mut (impl Read + Seek), position: u64) -> io::Result<bool> {
+    let mut rest = Vec::new();
+    file.seek(SeekFrom::Start(position))?;
+    file.take(MAX_END).read_to_end(&mut rest)?;
+    let has_a_file = rest.windows(FILE.len()).any(|bytes| bytes == FILE);
+    Ok(ENDS.iter().any(|end| rest.starts_with(end)) && !has_a_file)
+}
+
+/// Checks that the two headers of a file agree, and returns the position after the one in the directory.
+///
+/// The library's own check also compares times and flags that have no effect here.
+fn compare_headers(entry: &ZipFileEntry, file: &mut (impl Read + Seek)) -> Result<u64> {
+    let own = Header::read(file, entry.header_start(), &BEFORE_CONTENTS)?;
+    let listed = Header::read(file, entry.central_header_start(), &IN_DIRECTORY)?;
+    let agree = (&own.name, own.method, own.is_encrypted)
+        == (&listed.name, listed.method, listed.is_encrypted)
+        // A program that writes to a pipe does not know the checksum yet.
+        && [0, listed.checksum].contains(&own.checksum)
+        && (own.unicode_name.is_none() || own.unicode_name == listed.unicode_name);
+    ensure!(agree, "the two headers of {:.200} differ", of_member(&own.name));
+    Ok(listed.end)
+}
+
+/// The positions of the fields in a header (sections 4.3.7 and 4.3.12 of PKWARE's APPNOTE).
+struct Layout {
+    /// The flags, the method and the checksum follow at the same distances in both headers, and so do the lengths of the
+    /// name and of the extra fields.
+    flags: usize,
+    comment_length: Option<usize>,
+    name: usize,
+}
+
+const BEFORE_CONTENTS: Layout = Layout { flags: 6, comment_length: None, name: 30 };
+const IN_DIRECTORY: Layout = Layout { flags: 8, comment_length: Some(32), name: 46 };
+
+struct Header {
+    is_encrypted: bool,
+    method: u16,
+    checksum: u32,
+    name: Vec<u8>,
+    /// The extra field that has the name in UTF-8.
+    unicode_name: Option<Vec<u8>>,
+    /// The position after the header.
+    end: u64,
+}
+
+impl Header {
+    fn read(file: &mut (impl Read + Seek), position: u64, layout: &Layout) -> io::Result<Header> {
+        file.seek(SeekFrom::Start(position))?;
+        let mut next = |length: usize| {
+            let mut bytes = vec![0; length];
+            file.read_exact(&mut bytes).map(|()| bytes)
+        };
+        let fixed = next(layout.name)?;
+        let number = |at: usize| u16::from_le_bytes([fixed[at], fixed[at + 1]]);
+        let field = |distance: usize| number(layout.flags + distance);
+        let name = next(field(20).into())?;
+        let extra = next(field(22).into())?;
+        let comment = layout.comment_length.map_or(0, number);
+        Ok(Header {
+            is_encrypted: field(0) & 1 != 0,
+            method: field(2),
+            checksum: u32::from(field(8)) | u32::from(field(10)) << 16,
+            unicode_name: unicode_name(&extra).map(<[u8]>::to_vec),
+            end: position + (fixed.len() + name.len() + extra.len()) as u64 + u64::from(comment),
+            name,
+        })
+    }
+}
+
+/// Finds the field `up` among extra fields, each of which has a tag, a length and data.
+fn unicode_name(mut extra: &[u8]) -> Option<&[u8]> {
+    loop {
+        let (&[a, b, low, high], rest) = extra.split_first_chunk()?;
+        let (data, rest) = rest.split_at_checked(u16::from_le_bytes([low, high]).into())?;
+        if [a, b] == *b"up" {
+            return Some(data);
+        }
+        extra = rest;
+    }
+}
