@@ -32,7 +32,7 @@ use self::roster::Roster;
 use self::sheet::Sheet;
 use self::time::{Order, Time, Zone};
 use crate::labs::Labs;
-use crate::outputs::csv::{for_excel, harmless};
+use crate::outputs::csv::{harmless, text};
 use crate::workspace::resolved;
 
 /// One submission of one student.
@@ -54,7 +54,7 @@ pub(crate) struct Class {
     pub(crate) entries: Vec<Entry>,
     /// The students on the roster, each with the days by which the deadline is extended.
     pub(crate) roster: BTreeMap<String, u64>,
-    sheet: Option<Sheet>,
+    pub(crate) sheet: Option<Sheet>,
 }
 
 /// The tables that describe a class.
@@ -133,6 +133,6 @@ impl Class {
         for entry in &self.entries {
             writer.serialize((harmless(&entry.name), harmless(&entry.student), entry.time))?;
         }
-        for_excel(writer)
+        text(writer)
     }
 }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::fs::{File, Permissions};
 use std::io::Read as _;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -20,6 +20,7 @@ use crate::process::{self, Limits};
 use crate::scratch::{Binary, create_folder};
 use crate::trial::{Notes, Trial};
 use crate::user::User;
+use crate::workspace::Files;
 use crate::{hash, outputs, real};
 
 /// Seconds for which a failing run is shrunk.
@@ -95,17 +96,16 @@ impl Examiner<'_> {
         }
     }
 
-    /// Repeats a failed run as the student would, and writes its replay and timeline to `folder`. Returns the full
-    /// report, or `None` if the run does not fail in the same way.
+    /// Repeats a failed run as the student would. Returns the full report, and its replay and timeline by their
+    /// names, or `None` if the run does not fail in the same way.
     ///
     /// The process learns no other seed, and nothing that it writes affects a score.
     pub(crate) fn analyse(
         &self,
         binary: &Binary,
         failed: &Record,
-        folder: &Path,
-    ) -> Result<Option<String>> {
-        let stem = format!("{}-{}", failed.test.replace("::", "."), failed.seed);
+    ) -> Result<Option<(String, Files)>> {
+        let stem = outputs::stem(failed);
         let path = |ending| PathBuf::from(format!("target/lab/{stem}.{ending}"));
         for place in ["target", "target/lab"] {
             create_folder(&binary.folder().join(place), 0o711)?;
@@ -148,14 +148,15 @@ impl Examiner<'_> {
         if let Some(shrunk) = shrunk {
             write!(text, "\n  shrunk     {shrunk}")?;
         }
+        let mut written = Files::new();
         for file in files {
             let (ending, file) = file?;
             let contents = contents(file)?;
             if !contents.is_empty() {
-                outputs::write(&folder.join(format!("{stem}.{ending}")), &contents)?;
+                written.insert(format!("{stem}.{ending}"), contents.into_bytes());
             }
         }
-        Ok(Some(text))
+        Ok(Some((text, written)))
     }
 }
 

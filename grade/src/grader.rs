@@ -10,8 +10,6 @@
 //! worker is under way, and a single submission still uses all workers.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -24,14 +22,14 @@ use serde::{Deserialize, Serialize};
 use crate::builder::Builder;
 use crate::cargo::CompileError;
 use crate::class::Entry;
-use crate::class::gradebook::Gradebook;
 use crate::class::progress::Progress;
 use crate::confine::Confinement;
 use crate::examiner::Examiner;
 use crate::grade::{Grade, Problem, TestGrade};
 use crate::labs::Lab;
 use crate::loops::Loops;
-use crate::outputs::{self, Formats};
+use crate::outputs::Formats;
+use crate::outputs::results::Results;
 use crate::policy::{Action, Choice, Detail, Policy, Terms};
 use crate::scan::{self, Finding, Kind};
 use crate::scratch::Binary;
@@ -58,14 +56,13 @@ pub(crate) struct Grading {
 }
 
 pub(crate) struct Grader<'a> {
-    pub(crate) out: PathBuf,
+    pub(crate) results: Results,
     pub(crate) formats: Formats,
     pub(crate) grading: &'a Grading,
     pub(crate) builder: Builder,
     pub(crate) examiner: Examiner<'a>,
     pub(crate) terms: Vec<Terms>,
     pub(crate) confinement: Confinement,
-    pub(crate) gradebook: Mutex<Gradebook>,
     pub(crate) progress: Progress,
 }
 
@@ -125,13 +122,12 @@ impl Grader<'_> {
 
     /// Grades submissions. It fails only if results cannot be written, or a replay cannot be started.
     pub(crate) fn grade_all(&self, entries: &[&Entry], jobs: usize) -> Result<()> {
-        self.gradebook.lock().write(&self.out)?;
+        self.results.checkpoint()?;
         let tasks = entries.iter().map(|entry| Task::Prepare(entry));
         parallel::depth_first(jobs, tasks, |task| match task {
             Task::Prepare(entry) => self.prepare(entry),
             Task::Test(shared, n) => self.test(&shared, n).map(|()| Vec::new()),
-        })?;
-        self.gradebook.lock().write(&self.out)
+        })
     }
 
     fn is_stopped(&self) -> bool {
@@ -178,15 +174,14 @@ impl Grader<'_> {
         }
         let files = submission.map(|submission| hash::of_files(&submission.files));
         let key = hash::of_parts([&*serde_json::to_vec(&(self.grading, &terms, files))?]);
-        let folder = self.out.join(&entry.name);
-        if let Ok(mut kept) = outputs::read::<Grade>(&folder.join("grade.json"))
+        if let Some(mut kept) = self.results.stored(&entry.name, &self.formats)?
             && kept.key == key
         {
             kept.reopen();
             return Ok(kept);
         }
         // Replays of other work under the same name.
-        let _ = fs::remove_dir_all(folder.join(outputs::FEEDBACK));
+        self.results.clear_feedback(&entry.name)?;
         Ok(Grade {
             submission: entry.name.clone(),
             key,
@@ -293,7 +288,7 @@ impl Grader<'_> {
             self.save(grade)?;
         } else if counts && self.formats.names_a_file() {
             // A platform may kill this process at any time, and then uses what it finds.
-            self.formats.write(grade, &self.out.join(&grade.submission))?;
+            self.results.publish(grade, &self.formats)?;
         }
         if *left == 0 { self.finish(grade, binaries) } else { Ok(()) }
     }
@@ -306,14 +301,12 @@ impl Grader<'_> {
         grade.complete = grade.problem.is_some() || !grade.tests.iter().any(TestGrade::is_left);
         self.save(grade)?;
         self.progress.done(grade);
-        let mut gradebook = self.gradebook.lock();
-        gradebook.enter(grade);
-        if self.is_stopped() { Ok(()) } else { gradebook.write(&self.out) }
+        self.results.enter(grade);
+        if self.is_stopped() { Ok(()) } else { self.results.checkpoint() }
     }
 
     /// Writes replays and timelines of the first failures that differ, if the student may see them.
     fn analyse(&self, grade: &mut Grade, binaries: &Binaries) -> Result<()> {
-        let folder = self.out.join(&grade.submission).join(outputs::FEEDBACK);
         let mut seen = BTreeSet::new();
         for (n, binary) in binaries {
             let test = &mut grade.tests[*n];
@@ -323,16 +316,16 @@ impl Grader<'_> {
                 && !self.is_stopped()
             {
                 self.progress.stage(&grade.submission, &format!("replaying {}", failed.test));
-                test.analysis = self.examiner.analyse(binary, failed, &folder)?;
+                let (report, files) = self.examiner.analyse(binary, failed)?.unzip();
+                self.results.add_feedback(&grade.submission, &files.unwrap_or_default())?;
+                test.analysis = report;
             }
         }
         Ok(())
     }
 
     fn save(&self, grade: &Grade) -> Result<()> {
-        let folder = self.out.join(&grade.submission);
-        self.formats.write(grade, &folder)?;
-        outputs::write(&folder.join("grade.json"), &(serde_json::to_string(grade)? + "\n"))
+        self.results.save(grade, &self.formats)
     }
 }
 

@@ -5,6 +5,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::class::gradebook::Gradebook;
 use crate::grader::Grading;
+use crate::outputs::results::Results;
 use crate::print::print;
 use crate::tally::Sweep;
 use crate::{outputs, scratch, sweep, workspace};
@@ -52,7 +53,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
 fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
     let grading_of = |folder: &Path| outputs::read::<Grading>(&folder.join("grading.json"));
     let grading = grading_of(&shards[0])?;
-    let is_free = grading_of(out).ok().is_none_or(|there| there == grading);
+    let is_free = !out.join("grading.json").exists() || grading_of(out)? == grading;
     ensure!(is_free, "{} belongs to another grading", out.display());
     let mut whole = Gradebook::read(&shards[0])?.unmarked();
     let mut graded = Vec::new();
@@ -69,16 +70,16 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
             part.rows.into_iter().filter_map(|row| row.marks.map(|_| (shard, row.submission))),
         );
     }
+    Results::check(out, whole.sheet.as_ref())?;
     // It contains the secret.
     scratch::create_folder(out, 0o700)?;
-    std::fs::copy(shards[0].join("grading.json"), out.join("grading.json"))?;
+    let settings = shards[0].join("grading.json");
+    outputs::write(&out.join("grading.json"), &std::fs::read_to_string(settings)?)?;
+    let results = Results::new(out, whole);
     for (shard, name) in graded {
-        // An earlier merge may have left feedback that the policy no longer allows.
-        let _ = std::fs::remove_dir_all(out.join(&name).join(outputs::FEEDBACK));
-        scratch::copy(&shard.join(&name), &out.join(&name), &[])?;
+        results.copy(&name, shard)?;
     }
-    whole.write(out)?;
-    print(&whole.summary()?);
+    let whole = results.close()?;
     let good = whole.rows.iter().all(|row| whole.score(row).is_some());
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -8,7 +8,6 @@ use std::{env, fs, thread};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::About;
-use parking_lot::Mutex;
 
 use crate::builder::{Builder, LOCK};
 use crate::class::gradebook::{Gradebook, Marks};
@@ -19,7 +18,8 @@ use crate::class::{Class, Entry, Layout, Tables};
 use crate::examiner::Examiner;
 use crate::grader::{Grader, Grading};
 use crate::labs::Labs;
-use crate::outputs::{self, Formats, classroom50};
+use crate::outputs::results::Results;
+use crate::outputs::{self, Formats, classroom50, csv};
 use crate::policy::{Choice, Policy, Terms};
 use crate::print::{phase, print};
 use crate::shard::Shard;
@@ -48,6 +48,9 @@ pub struct Options {
     /// Only list the submissions and their students, in the format of --times.
     #[arg(long)]
     list: bool,
+    /// Begin the list with a byte order mark, without which Excel garbles accents.
+    #[arg(long, requires = "list")]
+    bom: bool,
     /// This is the grading after the deadline: use the policy's `final_seeds`.
     #[arg(long = "final")]
     is_final: bool,
@@ -104,7 +107,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let labs = labs.with(&choice)?.and_named_by(&options.tests);
     let mut class = Class::find(&options.submissions, &options.tables, layout, &labs)?;
     let Some(out) = options.out.as_ref().filter(|_| !options.list) else {
-        print(&class.list()?);
+        let list = class.list()?;
+        print(&if options.bom { csv::with_mark(&list) } else { list });
         return Ok(ExitCode::SUCCESS);
     };
     ensure!(
@@ -127,6 +131,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let build =
         options.build.as_ref().map_or_else(|| Ok(out.join("build")), |path| resolved(path))?;
     check_places(&root, &out, &build, &options.submissions)?;
+    Results::check(&out, class.sheet.as_ref())?;
     // It contains the secret.
     scratch::create_folder(&out, 0o700)?;
 
@@ -146,7 +151,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let entries = (0..).zip(&class.entries).filter(|(n, _)| shard.has(*n));
     let entries: Vec<&Entry> = entries.map(|(_, entry)| entry).collect();
     let grader = Grader {
-        out,
+        results: Results::new(&out, Gradebook::new(&class, &terms, &policy)),
         formats,
         grading: &grading,
         builder,
@@ -156,15 +161,14 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
             stop: &stop,
             is_patient: options.patient,
         },
-        gradebook: Mutex::new(Gradebook::new(&class, &terms, &policy)),
         terms,
         confinement,
         progress: Progress::new(entries.len(), options.quiet),
     };
     grader.try_sandbox()?;
     grader.grade_all(&entries, parallel::jobs(options.jobs))?;
-    let gradebook = grader.gradebook.into_inner();
-    print(&format!("\n{}", gradebook.summary()?));
+    print("\n");
+    let gradebook = grader.results.close()?;
     let good = gradebook.rows.iter().filter_map(|row| row.marks.as_ref()).all(Marks::is_final);
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

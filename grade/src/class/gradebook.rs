@@ -1,6 +1,7 @@
 //! The scores of a class. They contain no measured time, so equal gradings give equal files.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
@@ -8,10 +9,13 @@ use serde::{Deserialize, Serialize};
 
 use super::Class;
 use super::late::{Counts, Late, Time};
-use super::sheet::{self, Sheet};
+use super::sheet::Sheet;
 use crate::grade::{Grade, TestGrade};
-use crate::outputs::{self, csv};
+use crate::outputs::{self, results::GRADEBOOK};
 use crate::policy::{Policy, Terms};
+
+/// The note of a student without a score.
+pub(crate) const NO_SCORE: &str = "no score yet";
 
 /// Saved as OUT/gradebook.json.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -110,27 +114,12 @@ impl Gradebook {
     }
 
     pub fn read(folder: &Path) -> Result<Gradebook> {
-        outputs::read(&folder.join("gradebook.json"))
-    }
-
-    pub(crate) fn write(&self, folder: &Path) -> Result<()> {
-        outputs::write(&folder.join("gradebook.json"), &(serde_json::to_string(self)? + "\n"))?;
-        outputs::write(&folder.join("grades.csv"), &csv::submissions(self)?)?;
-        outputs::write(&folder.join("students.csv"), &csv::students(self)?)?;
-        for file in [sheet::CANVAS, sheet::MOODLE] {
-            match self.sheet.as_ref().filter(|sheet| sheet.file == file) {
-                Some(sheet) => outputs::write(&folder.join(file), &csv::sheet(self, sheet)?)?,
-                // An earlier run, with another roster, may have left old scores.
-                None => drop(std::fs::remove_file(folder.join(file))),
-            }
-        }
-        outputs::write(&folder.join("summary.txt"), &self.summary()?)
-    }
-
-    pub(crate) fn enter(&mut self, grade: &Grade) {
-        if let Some(row) = self.rows.iter_mut().find(|row| row.submission == grade.submission) {
-            row.marks = Some(Marks::of(grade));
-        }
+        let file = folder.join(GRADEBOOK);
+        let book: Gradebook = outputs::read(&file)?;
+        let mut marks = book.rows.iter().filter_map(|row| row.marks.as_ref());
+        let is_whole = marks.all(|marks| marks.passed.len() == book.tests.len());
+        ensure!(is_whole, "{}: the marks do not match the tests", file.display());
+        Ok(book)
     }
 
     /// Adds the marks of another shard.
@@ -155,6 +144,17 @@ impl Gradebook {
         self.tests.iter().map(|terms| terms.points).sum()
     }
 
+    /// Returns each part, and the positions of its tests.
+    pub(crate) fn parts(&self) -> Vec<(&str, Range<usize>)> {
+        let mut parts = Vec::new();
+        let mut start = 0;
+        for tests in self.tests.chunk_by(|a, b| a.about.part == b.about.part) {
+            parts.push((&*tests[0].about.part, start..start + tests.len()));
+            start += tests.len();
+        }
+        parts
+    }
+
     /// Returns the points of a submission in the `n`-th test, or `None` if they are not known yet.
     pub fn points(&self, row: &Row, n: usize) -> Option<f64> {
         let (marks, terms) = (row.marks.as_ref()?, &self.tests[n]);
@@ -168,13 +168,23 @@ impl Gradebook {
 
     /// Returns the standing of each student who is on the roster or has handed something in.
     pub fn standings(&self) -> Vec<Standing<'_>> {
-        let students = self.roster.keys().chain(self.rows.iter().map(|row| &row.student));
-        let students: BTreeSet<&String> = students.collect();
-        students.into_iter().map(|student| self.standing(student)).collect()
+        let has_stranger = self.rows.iter().any(|row| !self.roster.contains_key(&row.student));
+        let students = self.rows_by_student().into_iter();
+        students.map(|(student, own)| self.standing(student, &own, has_stranger)).collect()
     }
 
-    fn standing<'a>(&'a self, student: &'a str) -> Standing<'a> {
-        let own: Vec<&Row> = self.rows.iter().filter(|row| row.student == student).collect();
+    /// Returns the submissions of each student who is on the roster or has handed something in.
+    pub(crate) fn rows_by_student(&self) -> BTreeMap<&str, Vec<&Row>> {
+        let mut rows: BTreeMap<&str, Vec<&Row>> =
+            self.roster.keys().map(|student| (&**student, Vec::new())).collect();
+        for row in &self.rows {
+            rows.entry(&row.student).or_default().push(row);
+        }
+        rows
+    }
+
+    /// `has_stranger` is `true` if some submission of the class is not on the roster.
+    fn standing<'a>(&self, student: &'a str, own: &[&'a Row], has_stranger: bool) -> Standing<'a> {
         let extra_days = self.roster.get(student).copied();
         let days = |row: &Row| match (&self.late, row.time) {
             (Some(late), Some(time)) => late.days(time, extra_days.unwrap_or(0)),
@@ -203,14 +213,13 @@ impl Gradebook {
         let is_unordered =
             row.is_some_and(|last| !rivals.iter().all(|other| other.is_numbered_like(last)));
         // The work may have come under another name.
-        let may_be_unmatched =
-            own.is_empty() && self.rows.iter().any(|row| !self.roster.contains_key(&row.student));
+        let may_be_unmatched = own.is_empty() && has_stranger;
         let score = row
             .map_or(Some(0.0), worth)
             .filter(|_| !is_mixed && !is_unordered && !may_be_unmatched);
         let notes = [
             (own.is_empty(), "nothing handed in"),
-            (score.is_none(), "no score yet"),
+            (score.is_none(), NO_SCORE),
             (extra_days.is_none() && !self.roster.is_empty(), "not on the roster"),
             (may_be_unmatched, "may be one of those not on the roster"),
             (lacks_time, "time unknown"),

@@ -9,21 +9,13 @@ use anyhow::{Context as _, Result, ensure};
 use super::{Entry, Layout, sheet};
 use crate::archive::stream::without_ending;
 use crate::labs::Labs;
+use crate::outputs::results;
 use crate::submission::{NoWorkspace, Submission};
 use crate::workspace::resolved;
 use crate::{hash, text};
 
 /// Files and folders that are beside the folders of the submissions' results.
-const RESERVED: [&str; 8] = [
-    "build",
-    sheet::CANVAS,
-    "gradebook.json",
-    "grades.csv",
-    "grading.json",
-    sheet::MOODLE,
-    "students.csv",
-    "summary.txt",
-];
+const RESERVED: [&[&str]; 3] = [&["build", "grading.json"], &results::FILES, &sheet::FILES];
 
 /// What Gradescope, macOS and Windows put beside the submissions of an export.
 const NOBODYS: [&str; 5] =
@@ -104,7 +96,7 @@ fn entry(path: &Path, paths: &[PathBuf]) -> Result<Entry> {
     );
     let (student, account) = owner(&stem(named));
     let is_allowed =
-        !student.starts_with('.') && !student.is_empty() && !RESERVED.contains(&&*student);
+        !student.starts_with('.') && !student.is_empty() && !RESERVED.concat().contains(&&*student);
     ensure!(is_allowed, "{}: a student cannot be named `{student}`", path.display());
     Ok(Entry {
         name: student.clone(),

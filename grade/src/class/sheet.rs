@@ -18,6 +18,9 @@ use crate::text;
 pub(crate) const CANVAS: &str = "canvas.csv";
 pub(crate) const MOODLE: &str = "moodle.csv";
 
+/// The names of all files that go back.
+pub(crate) const FILES: [&str; 2] = [CANVAS, MOODLE];
+
 /// The title of an assignment that was not named. Canvas and Moodle ask which one is meant.
 const UNNAMED: &str = "raftlab";
 

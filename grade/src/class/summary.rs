@@ -1,132 +1,178 @@
-//! The summary of a grading, for staff.
+//! The summary of a grading, for staff: in full for `summary.txt`, and cut to a screen for the terminal.
 
-use std::collections::BTreeMap;
-use std::fmt::{self, Write as _};
+use std::collections::BTreeSet;
+use std::path::Path;
 
-use super::gradebook::{Gradebook, Marks};
-use super::sheet::Sheet;
-use crate::grade::Problem;
+use crate::outputs::overview::{Concern, Overview, Rate, averages, step};
 use crate::outputs::rounded;
+
+/// The size of a screen. One line is left for the prompt, and one for a space above.
+const LINES: usize = 22;
+const COLUMNS: usize = 100;
+
+/// The most tests that a screen shows.
+const TESTS: usize = 5;
+
+/// The columns that a long title must leave to the names after it.
+const NAMES: usize = 18;
 
 /// The width of the longest bar of the distribution.
 const BAR: usize = 40;
 
-/// With fewer results than this, a test that nearly all fail is not remarkable.
-const MANY: usize = 5;
+impl Overview<'_> {
+    /// Returns the summary with every test that fails, and every name.
+    pub(crate) fn in_full(&self) -> String {
+        let mut rates: Vec<String> = self.rates.iter().map(|rate| self.rate(rate)).collect();
+        for (line, _) in rates.iter_mut().zip(&self.rates).filter(|(_, it)| it.nearly_all_fail()) {
+            line.push_str("  (nearly all fail: check the test, its limits and the assignment)");
+        }
+        if !rates.is_empty() {
+            let count = rates.len();
+            rates.insert(0, format!("pass rates of the {count} tests that some submission fails:"));
+        }
+        let mut concerns: Vec<&Concern> = self.concerns.iter().collect();
+        concerns.sort_by_key(|concern| concern.title);
+        let concerns = concerns.into_iter().map(|concern| cases(concern, usize::MAX)).collect();
 
-impl Gradebook {
-    pub(crate) fn summary(&self) -> Result<String, fmt::Error> {
-        let mut text = String::new();
-        self.distribution(&mut text)?;
-        self.pass_rates(&mut text)?;
-        self.attention(&mut text)?;
-        self.sheet_notes(&mut text)?;
-        Ok(text)
+        let mut lines = paragraphs([self.distribution(), rates, concerns]);
+        lines.extend(self.sheet_notes(usize::MAX));
+        lines.join("\n") + "\n"
     }
 
-    fn distribution(&self, text: &mut String) -> fmt::Result {
-        let mut scores: Vec<f64> = self.rows.iter().filter_map(|row| self.score(row)).collect();
-        scores.sort_by(f64::total_cmp);
-        let (count, most) = (scores.len(), self.max_score());
-        write!(text, "{count} of {} submissions have a score", self.rows.len())?;
-        if count < 2 {
-            return writeln!(text);
-        }
-        let mean = rounded(scores.iter().sum::<f64>() / count as f64);
-        let median = rounded(f64::midpoint(scores[(count - 1) / 2], scores[count / 2]));
-        writeln!(text, ": mean {mean}, median {median}, of {}\n", rounded(most))?;
+    /// Returns the summary for a screen, which ends with the path of the `page`. It counts what it leaves out.
+    pub(crate) fn in_brief(&self, page: &Path) -> String {
+        let mut distribution = self.distribution();
+        distribution.retain(|line| !line.is_empty());
+        let mut notes = self.sheet_notes(COLUMNS);
+        notes.extend(self.free_lateness());
+
+        // The page takes a line, and two are empty. The concerns leave the tests their heading and three lines.
+        let room = LINES - distribution.len() - notes.len() - 3;
+        let mut concerns = self.first_concerns(room - 4);
+        let rates = self.lowest_rates(TESTS.min(room - concerns.len() - 1));
+        concerns.extend(notes);
+
+        let lines = paragraphs([distribution, rates, concerns]);
+        let lines: String = lines.iter().map(|line| cut(line, COLUMNS) + "\n").collect();
+        format!("{lines}the page: {}\n", page.display())
+    }
+
+    fn distribution(&self) -> Vec<String> {
+        let book = self.book;
+        let scores: Vec<f64> = book.rows.iter().filter_map(|row| book.score(row)).collect();
+        let most = book.max_score();
+        let count = format!("{} of {} submissions have a score", scores.len(), book.rows.len());
+        let Some((mean, median)) = averages(&scores).filter(|_| scores.len() > 1) else {
+            return vec![count];
+        };
+        let headline = format!("{count}: mean {mean}, median {median}, of {}", rounded(most));
+        let mut lines = vec![headline, String::new()];
+
         let mut bins = [0_usize; 6];
         for score in scores {
-            bins[(1..=5)
-                .filter(|fifths| score + 1e-9 >= most * f64::from(*fifths) / 5.0)
-                .count()] += 1;
+            bins[step(score, most, 5)] += 1;
         }
         let highest = bins.into_iter().fold(BAR, usize::max);
         let labels = ["0-19", "20-39", "40-59", "60-79", "80-99", "100"];
         for (label, count) in labels.into_iter().zip(bins).rev() {
-            let line =
-                format!("{label:>7} % {count:>4} {}", "#".repeat((count * BAR).div_ceil(highest)));
-            writeln!(text, "{}", line.trim_end())?;
+            let bar = "#".repeat((count * BAR).div_ceil(highest));
+            lines.push(format!("{label:>7} % {count:>4} {bar}").trim_end().to_owned());
         }
-        Ok(())
+        lines
     }
 
-    fn pass_rates(&self, text: &mut String) -> fmt::Result {
-        let mut rates = Vec::new();
-        for (n, terms) in self.tests.iter().enumerate() {
-            let results = self.rows.iter().filter_map(|row| row.marks.as_ref()?.passed[n]);
-            let clean = results.clone().filter(|passed| *passed == terms.seeds).count();
-            let tested = results.count();
-            if clean < tested {
-                rates.push((100 * clean / tested, clean, tested, &terms.about.test));
-            }
-        }
-        rates.sort_by_key(|(percent, ..)| *percent);
-        if !rates.is_empty() {
-            writeln!(
-                text,
-                "\npass rates of the {} tests that some submission fails:",
-                rates.len()
-            )?;
-        }
-        for (percent, clean, tested, test) in rates {
-            write!(text, "{percent:>7} % {clean:>4} of {tested:<4} {test}")?;
-            if tested >= MANY && percent <= 10 {
-                write!(text, "  (nearly all fail: check the test, its limits and the assignment)")?;
-            }
-            writeln!(text)?;
-        }
-        Ok(())
+    fn rate(&self, rate @ Rate { test, clean, tested }: &Rate) -> String {
+        let (percent, test) = (rate.percent(), &self.book.tests[*test].about.test);
+        format!("{percent:>7} % {clean:>4} of {tested:<4} {test}")
     }
 
-    fn attention(&self, text: &mut String) -> fmt::Result {
-        let mut lists: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        for row in &self.rows {
-            let Some(marks) = &row.marks else { continue };
-            let Marks { complete, problem, findings, needs_staff, timed_out, .. } = marks;
-            let is_unreadable =
-                problem.as_deref() == Some(Problem::Unreadable(String::new()).title());
-            let reasons = [
-                is_unreadable.then_some("needs staff, cannot be read"),
-                (*needs_staff && !is_unreadable).then_some("needs staff, the grader failed"),
-                (marks.passed_over > 0).then_some("has other versions that were not graded"),
-                (*findings > 0).then_some("needs staff, findings of the scan"),
-                timed_out.then_some("timed out"),
-                (!complete).then_some("unfinished"),
-                problem.as_deref().filter(|_| !needs_staff),
-            ];
-            for reason in reasons.into_iter().flatten() {
-                lists.entry(reason).or_default().push(&row.submission);
+    /// Returns a heading, and the lines of at most `most` tests.
+    fn lowest_rates(&self, most: usize) -> Vec<String> {
+        let mut heading = match self.rates.len() {
+            0 => return Vec::new(),
+            count if count <= most => {
+                "pass rates of the tests that some submission fails".to_owned()
             }
+            count => format!("lowest pass rates of the {count} tests that some submission fails"),
+        };
+        if let hard @ 1.. = self.rates.iter().filter(|rate| rate.nearly_all_fail()).count() {
+            heading = format!("{heading} (nearly all fail {hard})");
         }
-        for standing in self.standings() {
-            for note in standing.notes {
-                lists.entry(note).or_default().push(standing.student);
-            }
-        }
-        if !lists.is_empty() {
-            writeln!(text)?;
-        }
-        lists
-            .iter()
-            .try_for_each(|(why, who)| writeln!(text, "{why} ({}): {}", who.len(), who.join(", ")))
+        let rates = self.rates.iter().take(most).map(|rate| self.rate(rate));
+        [heading + ":"].into_iter().chain(rates).collect()
     }
 
-    fn sheet_notes(&self, text: &mut String) -> fmt::Result {
-        let Some(sheet @ Sheet { file, maximum, scale, .. }) = &self.sheet else { return Ok(()) };
-        let mut left_out = self.standings();
-        left_out.retain(|standing| sheet.line(standing).is_none());
-        if !left_out.is_empty() {
-            let names: Vec<&str> = left_out.iter().map(|standing| standing.student).collect();
-            writeln!(text, "not in {file} ({}): {}", names.len(), names.join(", "))?;
+    /// Returns at most `most` lines. If there are more concerns, the last line is about all that remain.
+    fn first_concerns(&self, most: usize) -> Vec<String> {
+        let shown = if self.concerns.len() > most { most - 1 } else { self.concerns.len() };
+        let (shown, others) = self.concerns.split_at(shown);
+        let mut lines: Vec<String> = shown.iter().map(|concern| cases(concern, COLUMNS)).collect();
+        if !others.is_empty() {
+            let names = others.iter().flat_map(|concern| &concern.cases).map(|case| case.name);
+            let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
+            lines.push(list(&format!("{} other reasons to look", others.len()), &names, COLUMNS));
         }
-        let most = rounded(self.max_score());
-        if let Some(maximum) = maximum.filter(|maximum| !scale && (maximum - most).abs() > 0.001) {
-            writeln!(
-                text,
-                "{file} has scores out of {most}, but the assignment has {maximum} points; --scale converts them"
-            )?;
+        lines
+    }
+
+    fn sheet_notes(&self, columns: usize) -> Vec<String> {
+        let left_out = self.left_out().map(|(file, standings)| {
+            let names: Vec<&str> = standings.iter().map(|standing| standing.student).collect();
+            list(&format!("not in {file}"), &names, columns)
+        });
+        left_out.into_iter().chain(self.other_scale()).collect()
+    }
+}
+
+/// Joins the paragraphs that have lines, with an empty line between them.
+fn paragraphs(paragraphs: [Vec<String>; 3]) -> Vec<String> {
+    let paragraphs: Vec<_> = paragraphs.into_iter().filter(|lines| !lines.is_empty()).collect();
+    paragraphs.join(&String::new())
+}
+
+fn cases(concern: &Concern, columns: usize) -> String {
+    let names: Vec<&str> = concern.cases.iter().map(|case| case.name).collect();
+    list(concern.title, &names, columns)
+}
+
+/// Returns a line with a title, the number of names, and as many of these as fit.
+fn list(title: &str, names: &[&str], columns: usize) -> String {
+    let count = format!(" ({}): ", names.len());
+    let all = names.join(", ");
+    let start = cut(title, columns - count.len() - width(&all).min(NAMES)) + &count;
+    if width(&start) + width(&all) <= columns {
+        return start + &all;
+    }
+    let mut line = start;
+    for name in names {
+        if width(&line) + width(name) + ", ...".len() > columns {
+            break;
         }
-        Ok(())
+        line.extend([name, ", "]);
+    }
+    line + "..."
+}
+
+/// Shortens a line to a width, and replaces its control characters, which a terminal would obey.
+fn cut(line: &str, columns: usize) -> String {
+    let mut line = line.replace(char::is_control, "?");
+    if width(&line) > columns {
+        while width(&line) + "...".len() > columns {
+            line.pop();
+        }
+        line.push_str("...");
+    }
+    line
+}
+
+/// Returns an upper bound on the columns that a text takes. No character before U+1100 is wide.
+fn width(text: &str) -> usize {
+    text.chars().map(|c| if c < '\u{1100}' { 1 } else { 2 }).sum()
+}
+
+#[cfg(test)]
+impl super::gradebook::Gradebook {
+    pub(super) fn summary(&self) -> String {
+        Overview::new(self, &crate::outputs::details::AllDetails::new()).in_full()
     }
 }

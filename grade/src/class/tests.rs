@@ -217,7 +217,7 @@ fn a_time_is_not_lost_when_a_second_submission_renames_the_first() {
 fn the_summary_points_out_a_test_that_nearly_all_fail() {
     let summary = |best| {
         let rows = [Some(0), Some(10), Some(20), Some(30), Some(best), None];
-        book("", &rows.map(|passed| ("ada", "", passed))).summary().unwrap()
+        book("", &rows.map(|passed| ("ada", "", passed))).summary()
     };
     let hard = summary(90);
     assert!(

@@ -9,13 +9,11 @@ use crate::class::sheet::{CANVAS, Sheet};
 
 /// Formats `grades.csv`, which has a line for each submission.
 pub fn submissions(book: &Gradebook) -> Result<String> {
-    let tests: Vec<usize> = (0..book.tests.len()).collect();
-    let part = |n: &usize| &*book.tests[*n].about.part;
-    let parts: Vec<&[usize]> = tests.chunk_by(|a, b| part(a) == part(b)).collect();
+    let parts = book.parts();
     let mut writer = writer();
     let mut header =
         vec!["submission", "score", "max_score", "complete", "problem", "findings", "needs_staff"];
-    header.extend(parts.iter().map(|tests| part(&tests[0])));
+    header.extend(parts.iter().map(|(part, _)| *part));
     header.extend(book.tests.iter().map(|terms| &*terms.about.test));
     writer.write_record(header)?;
     for row in &book.rows {
@@ -29,8 +27,9 @@ pub fn submissions(book: &Gradebook) -> Result<String> {
             marks.findings.to_string(),
             marks.needs_staff.to_string(),
         ];
-        let columns = parts.iter().copied().chain(tests.chunks(1));
-        let scores = columns.map(|tests| number(tests.iter().map(|n| book.points(row, *n)).sum()));
+        let tests = (0..book.tests.len()).map(|n| n..n + 1);
+        let columns = parts.iter().map(|(_, tests)| tests.clone()).chain(tests);
+        let scores = columns.map(|tests| number(tests.map(|n| book.points(row, n)).sum()));
         writer.write_record(fields.into_iter().chain(scores))?;
     }
     text(writer)

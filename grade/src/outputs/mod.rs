@@ -1,20 +1,29 @@
-//! The files that are written for a grade, one module for each format.
+//! The files that a grading writes, one module for each format.
+//!
+//! `results` is the folder that has them all. It writes through a `ledger`, which leaves other people's files alone.
+//! The summary and the `page` show an `overview` of the gradebook, with the `details` of each grade.
 
 pub mod classroom50;
 pub mod csv;
+pub(crate) mod details;
 pub mod gradescope;
+pub(crate) mod html;
 pub mod junit;
 pub(crate) mod ledger;
+pub(crate) mod overview;
+mod page;
 mod points;
 pub mod prairielearn;
 pub mod report;
+pub(crate) mod results;
 
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
+use labrecord::Record;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -26,7 +35,7 @@ use crate::grade::{Grade, TestGrade};
 pub(crate) const FEEDBACK: &str = "feedback";
 
 /// Further places for the results of a single submission.
-#[derive(Debug, Clone, clap::Args)]
+#[derive(Debug, Clone, Default, clap::Args)]
 #[command(next_help_heading = "For a single submission")]
 pub(crate) struct Formats {
     /// Also write Gradescope's results.json to this file.
@@ -55,29 +64,66 @@ impl Formats {
         [&self.gradescope, &self.classroom50, &self.prairielearn, &self.junit].into_iter().flatten()
     }
 
-    /// Creates the folders of the files. PrairieLearn, for one, leaves that to the grader.
+    /// Creates the folders of the files, which PrairieLearn leaves to the grader. It fails if a file is there that has
+    /// no results. Classroom 50's is not checked: it is in the student's checkout, which may have anything.
     pub(crate) fn create_folders(&self) -> Result<()> {
+        for file in [&self.gradescope, &self.prairielearn, &self.junit].into_iter().flatten() {
+            let has_results = || fs::read(file).is_ok_and(|there| is_replaceable(&there));
+            let is_free = !file.exists() || (file.is_file() && has_results());
+            ensure!(is_free, "{} is in the way, and has no results: move it", file.display());
+        }
         for folder in self.files().filter_map(|file| file.parent()) {
             fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
         }
         Ok(())
     }
 
-    /// Writes a grade to `folder` in every format.
-    pub(crate) fn write(&self, grade: &Grade, folder: &Path) -> Result<()> {
-        let feedback = folder.join(FEEDBACK);
-        fs::create_dir_all(&feedback).with_context(|| folder.display().to_string())?;
-        let put = |name: &str, also: &Option<PathBuf>, text: String| {
-            also.iter().chain([&folder.join(name)]).try_for_each(|file| write(file, &text))
-        };
-        put("results.json", &self.gradescope, gradescope::results(grade)?)?;
-        put("prairielearn.json", &self.prairielearn, prairielearn::results(grade)?)?;
-        put("junit.xml", &self.junit, junit::report(grade)?)?;
+    /// Returns a grade in every format.
+    fn of(&self, grade: &Grade) -> Result<Vec<Output<'_>>> {
+        let mut outputs = vec![
+            Output::new("results.json", self.gradescope.as_deref(), gradescope::results(grade)?),
+            Output::new(
+                "prairielearn.json",
+                self.prairielearn.as_deref(),
+                prairielearn::results(grade)?,
+            ),
+            Output::new("junit.xml", self.junit.as_deref(), junit::report(grade)?),
+            Output::new("feedback/report.txt", None, report::text(grade)?),
+        ];
         if let Some(identity) = &self.identity {
-            put("result.json", &self.classroom50, classroom50::results(grade, identity)?)?;
+            let text = classroom50::results(grade, identity)?;
+            outputs.push(Output::new("result.json", self.classroom50.as_deref(), text));
         }
-        write(&feedback.join("report.txt"), &report::text(grade)?)
+        Ok(outputs)
     }
+}
+
+/// A grade in one format.
+struct Output<'a> {
+    /// Its path in the folder of the submission's results.
+    name: &'static str,
+    /// A further place for it.
+    also: Option<&'a Path>,
+    text: String,
+}
+
+impl<'a> Output<'a> {
+    fn new(name: &'static str, also: Option<&'a Path>, text: String) -> Output<'a> {
+        Output { name, also, text }
+    }
+}
+
+/// Returns `true` for an empty file, and for results in one of the formats. A platform may put in some for a start.
+fn is_replaceable(contents: &[u8]) -> bool {
+    let json: Value = serde_json::from_slice(contents).unwrap_or_default();
+    contents.is_empty()
+        || ["tests", "score", "gradable"].iter().any(|key| json.get(key).is_some())
+        || String::from_utf8_lossy(contents).contains(r#"<testsuites name="raftlab: "#)
+}
+
+/// Returns the name, without an ending, of the replay and the timeline of a run.
+pub(crate) fn stem(run: &Record) -> String {
+    format!("{}-{}", run.test.replace("::", "."), run.seed)
 }
 
 /// Writes a file atomically: readers see the old or the new text, never half of it. Whatever was there is lost.

@@ -115,12 +115,14 @@ fn killed_while_unpacking_and_writing() {
         ("grading.json", 1),
         ("gradebook.json", 2),
         ("grades.csv", 2),
+        (".written-by-grade/grades.csv", 2),
         ("ada/results.json", 2),
         ("ada/feedback/report.txt", 3),
         ("ada/grade.json", 3),
     ] {
         for call in ["write", "close"] {
-            kill(call, nth, Some(&format!("cut/{file}.new")));
+            let (folder, name) = file.split_at(file.rfind('/').map_or(0, |slash| slash + 1));
+            kill(call, nth, Some(&format!("cut/{folder}.{name}.new")));
         }
     }
 }
@@ -182,7 +184,10 @@ fn limits_of_the_submission_and_of_the_grading_are_told_apart() {
     let began = Instant::now();
     let printed = course.run("--out=cut --jobs=1 --time=20s --prairielearn=results.json", 1);
     assert!(began.elapsed() < Duration::from_secs(25));
-    assert!(printed.contains("timed out (1): ada\nunfinished (1): ada"), "{printed}");
+    assert!(
+        printed.contains("unfinished (1): ada\nno score yet (1): ada\ntimed out (1): ada"),
+        "{printed}"
+    );
     let results: Value = outputs::read(&course.0.join("results.json")).unwrap();
     assert!((results["score"].as_f64().unwrap() - 15.0 / 35.0).abs() < 1e-9, "{results:#}");
     assert_eq!(results["message"], "The grading ended before all tests were run.");

@@ -93,7 +93,7 @@ impl Course {
 
     #[track_caller]
     fn expect_same(&self, a: &str, b: &str) {
-        for file in ["gradebook.json", "grades.csv", "students.csv", "summary.txt"] {
+        for file in ["gradebook.json", "grades.csv", "students.csv", "summary.txt", "index.html"] {
             assert_eq!(self.read(&format!("{a}/{file}")), self.read(&format!("{b}/{file}")));
         }
     }

@@ -17,11 +17,6 @@ fn merged_shards_equal_the_grading_in_one_piece() {
     assert!(course.read("merged/wrong1/feedback/report.txt").starts_with("wrong1: 0 of 35"));
     assert_eq!(graded(&course.0, &["diff", "whole", "merged"]), "the same grades\n");
 
-    let stale = course.0.join("merged/wrong1/feedback/stale.replay");
-    fs::write(&stale, "").unwrap();
-    graded(&course.0, &["merge", "2", "1", "--out=merged"]);
-    assert!(!stale.exists());
-
     assert!(refused(&course.0, &["merge", "1", "1", "--out=twice"]).contains("in two shards"));
     let printed = ended(command(&course.0, &["merge", "1", "--out=half"]), 1);
     assert!(printed.contains("no score yet (1): wrong1"), "{printed}");

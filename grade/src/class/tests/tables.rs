@@ -57,10 +57,7 @@ fn sheet(class: &Class) -> (String, String) {
     for row in &mut book.rows {
         row.marks = Some(Marks { complete: true, passed: vec![Some(4)], ..Marks::default() });
     }
-    (
-        csv::sheet(&book, book.sheet.as_ref().unwrap()).unwrap().replace('\r', ""),
-        book.summary().unwrap(),
-    )
+    (csv::sheet(&book, book.sheet.as_ref().unwrap()).unwrap().replace('\r', ""), book.summary())
 }
 
 #[test]

@@ -1,0 +1,66 @@
+//! What staff are shown of a grade beyond its marks. It is taken from `grade.json`, and is not stored by itself.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use super::{FEEDBACK, stem};
+use crate::grade::{Grade, TestGrade};
+
+/// The details of each submission that has marks.
+pub(crate) type AllDetails = BTreeMap<String, Details>;
+
+/// Each text has one line for each item, and is empty if there is none.
+#[derive(Debug, Default)]
+pub(crate) struct Details {
+    /// Why the submission was not tested, or how the grader failed in its tests.
+    pub(crate) problem: String,
+    pub(crate) findings: String,
+    pub(crate) passed_over: String,
+    /// The tests that timed out.
+    pub(crate) timed_out: String,
+    /// The tests that have a failed run, by their position.
+    pub(crate) failures: BTreeMap<usize, Failure>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Failure {
+    /// The first line of its report.
+    pub(crate) title: String,
+    /// The name of its timeline in the student's feedback, if there is one.
+    pub(crate) timeline: Option<String>,
+}
+
+impl Details {
+    /// Returns the details of a grade whose results are in `folder`.
+    pub(crate) fn of(grade: &Grade, folder: &Path) -> Details {
+        let trouble =
+            |test: &TestGrade| Some(format!("{}: {}", test.terms.about.test, test.trouble()?));
+        let problem = grade.problem.iter().map(|problem| problem.text().to_owned());
+        let timed_out = grade.tests.iter().filter(|test| test.timed_out);
+        let failure = |(n, test)| Some((n, Failure::of(test, folder)?));
+        Details {
+            problem: lines(problem.chain(grade.tests.iter().filter_map(trouble))),
+            findings: lines(grade.findings.iter().map(ToString::to_string)),
+            passed_over: grade.passed_over.join("\n"),
+            timed_out: lines(timed_out.map(|test| test.terms.about.test.clone())),
+            failures: grade.tests.iter().enumerate().filter_map(failure).collect(),
+        }
+    }
+}
+
+impl Failure {
+    fn of(test: &TestGrade, folder: &Path) -> Option<Failure> {
+        if test.forged.is_some() {
+            return Some(Failure { title: "forged results".to_owned(), timeline: None });
+        }
+        let record = test.first_failure()?;
+        let title = record.report.as_ref()?.title.clone();
+        let timeline = test.analysis.as_ref().map(|_| format!("{}.html", stem(record)));
+        let timeline = timeline.filter(|name| folder.join(FEEDBACK).join(name).is_file());
+        Some(Failure { title, timeline })
+    }
+}
+
+fn lines(items: impl Iterator<Item = String>) -> String {
+    items.collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,38 @@
+//! What the pages for staff have in common. They have no script, and load nothing.
+
+use std::fmt::Write as _;
+
+pub(crate) use super::junit::escaped;
+
+/// Returns the beginning of a page, up to its heading.
+pub(crate) fn head(title: &str, style: &str) -> String {
+    let (title, common) = (escaped(title), include_str!("html.css"));
+    format!(
+        r#"<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>{title}</title>
+<style>
+{common}{style}</style>
+<h1>{title}</h1>
+"#
+    )
+}
+
+/// Returns the relative address of a file, from the names in its path.
+pub(crate) fn address(names: &[&str]) -> String {
+    let encoded = |name: &&str| {
+        let mut encoded = String::new();
+        for byte in name.bytes() {
+            if byte.is_ascii_alphanumeric() || b"-._".contains(&byte) {
+                encoded.push(char::from(byte));
+            } else {
+                let _ = write!(encoded, "%{byte:02X}");
+            }
+        }
+        encoded
+    };
+    names.iter().map(encoded).collect::<Vec<_>>().join("/")
+}

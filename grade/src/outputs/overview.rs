@@ -1,0 +1,216 @@
+//! What the summary and the page of a grading both show: the tests that fail, and what staff should look at.
+
+use std::collections::BTreeMap;
+
+use super::details::{AllDetails, Details};
+use super::rounded;
+use crate::class::gradebook::{Gradebook, Marks, NO_SCORE, Row, Standing};
+use crate::class::sheet::Sheet;
+use crate::grade::Problem;
+
+/// With fewer results than this, a test that nearly all fail is not remarkable.
+const MANY: usize = 5;
+
+const UNREADABLE: &str = "needs staff, cannot be read";
+const GRADER_FAILED: &str = "needs staff, the grader failed";
+const FINDINGS: &str = "needs staff, findings of the scan";
+const PASSED_OVER: &str = "has other versions that were not graded";
+const TIMED_OUT: &str = "timed out";
+const UNFINISHED: &str = "unfinished";
+
+/// The concerns that may cost somebody a correct score, the most urgent first, and what to do about them.
+const URGENT: [(&str, &str); 8] = [
+    (UNREADABLE, "Repack the submission, and repeat the command."),
+    (GRADER_FAILED, "Repeat the command. If it fails again, enter a score on your platform."),
+    (UNFINISHED, "Repeat the command to finish the grading."),
+    (NO_SCORE, "Their other notes say why. Without any, their shard is missing or not finished."),
+    (FINDINGS, "Read the lines that the scan has found."),
+    ("not on the roster", "Add the student to the roster, or give a row this alias."),
+    ("may be one of those not on the roster", "Match the submissions that are not on the roster."),
+    ("the last by name is not the best", "Say with --times which submission came last."),
+];
+
+/// The concerns that follow all others, such as a lab that does not compile.
+const MINOR: [(&str, &str); 4] = [
+    (TIMED_OUT, "If the machine was overloaded, delete these results and repeat the command."),
+    (PASSED_OVER, "Check that the right version was graded."),
+    ("time unknown", "Add the time to --times. A submission without one is not late."),
+    ("nothing handed in", "They have 0 points, and are not in the files that go back."),
+];
+
+pub(crate) struct Overview<'a> {
+    pub(crate) book: &'a Gradebook,
+    details: &'a AllDetails,
+    pub(crate) standings: Vec<Standing<'a>>,
+    /// The tests that some submission fails, the lowest pass rate first.
+    pub(crate) rates: Vec<Rate>,
+    /// The most urgent first.
+    pub(crate) concerns: Vec<Concern<'a>>,
+}
+
+/// How many submissions pass a test on all seeds.
+pub(crate) struct Rate {
+    /// The position of the test.
+    pub(crate) test: usize,
+    pub(crate) clean: usize,
+    /// Number of submissions with a result.
+    pub(crate) tested: usize,
+}
+
+/// A reason to look at some submissions or students.
+pub(crate) struct Concern<'a> {
+    pub(crate) title: &'a str,
+    pub(crate) cases: Vec<Case<'a>>,
+}
+
+pub(crate) struct Case<'a> {
+    /// The name of the submission or of the student.
+    pub(crate) name: &'a str,
+    pub(crate) row: Option<&'a Row>,
+    /// More about this case, such as the compiler's errors; it may be empty.
+    pub(crate) text: &'a str,
+}
+
+impl Rate {
+    pub(crate) fn percent(&self) -> usize {
+        100 * self.clean / self.tested
+    }
+
+    pub(crate) fn nearly_all_fail(&self) -> bool {
+        self.tested >= MANY && self.percent() <= 10
+    }
+}
+
+impl Concern<'_> {
+    pub(crate) fn advice(&self) -> Option<&'static str> {
+        URGENT
+            .iter()
+            .chain(&MINOR)
+            .find(|(title, _)| *title == self.title)
+            .map(|(_, advice)| *advice)
+    }
+
+    pub(crate) fn is_urgent(&self) -> bool {
+        self.rank().0 < URGENT.len()
+    }
+
+    fn rank(&self) -> (usize, Option<usize>) {
+        let position = |list: &[(&str, &str)]| list.iter().position(|(it, _)| *it == self.title);
+        (position(&URGENT).unwrap_or(URGENT.len()), position(&MINOR))
+    }
+
+    /// Returns `true` if its cases have no score.
+    pub(crate) fn withholds_score(&self) -> bool {
+        [UNREADABLE, GRADER_FAILED, UNFINISHED, NO_SCORE].contains(&self.title)
+    }
+}
+
+impl<'a> Overview<'a> {
+    pub(crate) fn new(book: &'a Gradebook, details: &'a AllDetails) -> Overview<'a> {
+        let standings = book.standings();
+        let concerns = concerns(book, details, &standings);
+        Overview { book, details, standings, rates: rates(book), concerns }
+    }
+
+    pub(crate) fn details(&self, row: &Row) -> Option<&'a Details> {
+        self.details.get(&row.submission)
+    }
+
+    /// Returns the name of the file that goes back to a platform, and the students whom it lacks, if there are any.
+    pub(crate) fn left_out(&self) -> Option<(&'a str, Vec<&Standing<'a>>)> {
+        let sheet = self.book.sheet.as_ref()?;
+        let lacks = |standing: &&Standing| sheet.line(standing).is_none();
+        let left_out: Vec<_> = self.standings.iter().filter(lacks).collect();
+        (!left_out.is_empty()).then_some((&sheet.file, left_out))
+    }
+
+    /// Returns a warning if the platform's assignment has other points than the tests.
+    pub(crate) fn other_scale(&self) -> Option<String> {
+        let Sheet { file, maximum, scale, .. } = self.book.sheet.as_ref()?;
+        let most = rounded(self.book.max_score());
+        let maximum = maximum.filter(|maximum| !scale && (maximum - most).abs() > 0.001)?;
+        Some(format!(
+            "{file} has scores out of {most}, but the assignment has {maximum} points; --scale converts them"
+        ))
+    }
+
+    /// Returns a note if students are late, but that costs nothing in this grading.
+    pub(crate) fn free_lateness(&self) -> Option<String> {
+        self.book.late.as_ref().filter(|late| late.percent_per_day == 0.0)?;
+        let late = self.standings.iter().filter(|standing| standing.days_late > 0).count();
+        (late > 0).then(|| format!("{late} late; this grading deducts nothing for that"))
+    }
+}
+
+/// Returns the mean and the median, if there are scores.
+pub(crate) fn averages(scores: &[f64]) -> Option<(f64, f64)> {
+    let mut scores = scores.to_vec();
+    scores.sort_by(f64::total_cmp);
+    let count = scores.len();
+    let median = f64::midpoint(scores[count.checked_sub(1)? / 2], scores[count / 2]);
+    Some((rounded(scores.iter().sum::<f64>() / count as f64), rounded(median)))
+}
+
+/// Returns how many of `steps` equal shares of `most` a score reaches.
+pub(crate) fn step(score: f64, most: f64, steps: usize) -> usize {
+    (1..=steps).filter(|step| score + 1e-9 >= most * *step as f64 / steps as f64).count()
+}
+
+fn rates(book: &Gradebook) -> Vec<Rate> {
+    let mut rates = Vec::new();
+    for (test, terms) in book.tests.iter().enumerate() {
+        let results = book.rows.iter().filter_map(|row| row.marks.as_ref()?.passed[test]);
+        let clean = results.clone().filter(|passed| *passed == terms.seeds).count();
+        let tested = results.count();
+        if clean < tested {
+            rates.push(Rate { test, clean, tested });
+        }
+    }
+    rates.sort_by_key(Rate::percent);
+    rates
+}
+
+fn concerns<'a>(
+    book: &'a Gradebook,
+    details: &'a AllDetails,
+    standings: &[Standing<'a>],
+) -> Vec<Concern<'a>> {
+    let mut cases: BTreeMap<&str, Vec<Case>> = BTreeMap::new();
+    for row in &book.rows {
+        let Some(marks) = &row.marks else { continue };
+        for (title, text) in reasons(marks, details.get(&row.submission)) {
+            cases.entry(title).or_default().push(Case {
+                name: &row.submission,
+                row: Some(row),
+                text,
+            });
+        }
+    }
+    for Standing { student, row, notes, .. } in standings {
+        for note in notes {
+            cases.entry(note).or_default().push(Case { name: student, row: *row, text: "" });
+        }
+    }
+    let mut concerns: Vec<Concern> =
+        cases.into_iter().map(|(title, cases)| Concern { title, cases }).collect();
+    concerns.sort_by_key(Concern::rank);
+    concerns
+}
+
+/// Returns the title and the text of each reason to look at a submission.
+fn reasons<'a>(marks: &'a Marks, details: Option<&'a Details>) -> Vec<(&'a str, &'a str)> {
+    let text = |field: fn(&Details) -> &str| details.map_or("", field);
+    let problem = text(|details| &details.problem);
+    let is_unreadable =
+        marks.problem.as_deref() == Some(Problem::Unreadable(String::new()).title());
+    let reasons = [
+        is_unreadable.then_some((UNREADABLE, problem)),
+        (marks.needs_staff && !is_unreadable).then_some((GRADER_FAILED, problem)),
+        (marks.passed_over > 0).then_some((PASSED_OVER, text(|details| &details.passed_over))),
+        (marks.findings > 0).then_some((FINDINGS, text(|details| &details.findings))),
+        marks.timed_out.then_some((TIMED_OUT, text(|details| &details.timed_out))),
+        (!marks.complete).then_some((UNFINISHED, "")),
+        marks.problem.as_deref().filter(|_| !marks.needs_staff).map(|title| (title, problem)),
+    ];
+    reasons.into_iter().flatten().collect()
+}

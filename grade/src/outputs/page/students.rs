@@ -1,0 +1,136 @@
+//! The table of all students on the page.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Write as _};
+use std::ops::Range;
+use std::ptr;
+
+use labrecord::About;
+
+use super::{Page, feedback, link};
+use crate::class::gradebook::{Row, Standing};
+use crate::outputs::csv::number;
+use crate::outputs::html::escaped;
+use crate::outputs::overview::{Overview, step};
+use crate::outputs::rounded;
+
+/// More parts than this have one column for each crate.
+const PARTS: usize = 12;
+
+const LEGEND: &str = "<p class=dim>A name opens the report. Submissions that do not count are indented. \
+<span class=part>Parts are before late days: <span class=some>some points lost</span>, \
+<span class=little>more than half lost</span>.</span></p>\n";
+
+/// Tests whose points are added up.
+struct Column {
+    title: String,
+    tests: Range<usize>,
+    most: f64,
+}
+
+impl Page<'_> {
+    pub(super) fn students(&mut self) -> fmt::Result {
+        let Overview { book, standings, concerns, .. } = self.overview;
+        let columns = self.columns();
+        let most = rounded(book.max_score());
+        self.html.push_str("<section id=students><h2>Students</h2>\n");
+        self.html.push_str(LEGEND);
+        write!(
+            self.html,
+            "<div class=wide><table><thead><tr><th>student<th>points<small>of {most}</small>"
+        )?;
+        for Column { title, most, .. } in &columns {
+            write!(
+                self.html,
+                "<th class=part>{}<small>{}</small>",
+                escaped(title),
+                rounded(*most)
+            )?;
+        }
+        self.html.push_str("<th class=text>notes<th class=timelines>timelines<tbody>\n");
+
+        let mut notes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for concern in concerns {
+            for row in concern.cases.iter().filter_map(|case| case.row) {
+                notes.entry(&row.submission).or_default().push(concern.title);
+            }
+        }
+        let rows = book.rows_by_student();
+        for standing in standings {
+            let Standing { student, row: counted, score, .. } = standing;
+            write!(self.html, "<tr><th>{}<td><b>{}</b>", link(student, *counted), number(*score))?;
+            self.points(*counted, &columns)?;
+            let own =
+                counted.and_then(|row| notes.get(&*row.submission)).unwrap_or(&standing.notes);
+            self.notes(*counted, lateness(standing), own)?;
+
+            let others = rows.get(student).into_iter().flatten().copied();
+            for row in others.filter(|row| !counted.is_some_and(|counted| ptr::eq(*row, counted))) {
+                let (name, score) = (link(&row.submission, Some(row)), number(book.score(row)));
+                write!(self.html, r#"<tr class="other dim"><th>{name}<td>{score}"#)?;
+                self.points(Some(row), &columns)?;
+                self.notes(
+                    Some(row),
+                    None,
+                    notes.get(&*row.submission).map_or(&[], Vec::as_slice),
+                )?;
+            }
+        }
+        writeln!(self.html, "</table></div></section>")
+    }
+
+    fn columns(&self) -> Vec<Column> {
+        let tests = &self.overview.book.tests;
+        let parts = self.overview.book.parts();
+        let is_same_column = |(_, a): &(_, Range<usize>), (_, b): &(_, Range<usize>)| {
+            parts.len() > PARTS && tests[a.start].about.lab == tests[b.start].about.lab
+        };
+        let column = |parts: &[(&str, Range<usize>)]| {
+            let ((first, start), (last, end)) = (&parts[0], &parts[parts.len() - 1]);
+            let title = if first == last { (*first).to_owned() } else { format!("{first}-{last}") };
+            let most = tests[start.start..end.end].iter().map(|terms| terms.points).sum();
+            Column { title, tests: start.start..end.end, most }
+        };
+        parts.chunk_by(is_same_column).map(column).collect()
+    }
+
+    fn points(&mut self, row: Option<&Row>, columns: &[Column]) -> fmt::Result {
+        let book = self.overview.book;
+        for Column { tests, most, .. } in columns {
+            let points: Option<f64> = tests.clone().map(|n| book.points(row?, n)).sum();
+            let class = match points.map(|points| step(points, *most, 2)) {
+                Some(0) => "part little",
+                Some(1) => "part some",
+                _ => "part dim",
+            };
+            write!(self.html, r#"<td class="{class}">{}"#, number(points))?;
+        }
+        Ok(())
+    }
+
+    /// Writes the last two cells of a line.
+    fn notes(&mut self, row: Option<&Row>, late: Option<String>, notes: &[&str]) -> fmt::Result {
+        let notes: Vec<String> = notes.iter().map(|note| escaped(note)).chain(late).collect();
+        write!(self.html, "<td class=text>{}<td class=timelines>", notes.join("; "))?;
+        if let Some(row) = row
+            && let Some(details) = self.overview.details(row)
+        {
+            for (n, failure) in &details.failures {
+                let Some(file) = &failure.timeline else { continue };
+                let About { test, part, .. } = &self.overview.book.tests[*n].about;
+                let label = format!("{part} {}", test.rsplit("::").next().unwrap_or(test));
+                let (test, link) = (escaped(test), feedback(&label, row, file));
+                write!(self.html, r#"<span title="{test}">{link}</span> "#)?;
+            }
+        }
+        writeln!(self.html)
+    }
+}
+
+fn lateness(standing: &Standing) -> Option<String> {
+    match standing.days_late {
+        0 => None,
+        1 => Some("1 day late".to_owned()),
+        days => Some(format!("{days} days late")),
+    }
+}

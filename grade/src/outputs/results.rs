@@ -1,0 +1,245 @@
+//! The folder of a grading: the files about the class, and a folder for each submission.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+use std::{env, fs};
+
+use anyhow::Result;
+use parking_lot::Mutex;
+
+use super::details::{AllDetails, Details};
+use super::overview::Overview;
+use super::{FEEDBACK, Formats, Ledger, Output, csv, page, read, stem, write};
+use crate::class::gradebook::{Gradebook, Marks};
+use crate::class::sheet::{self, Sheet};
+use crate::grade::Grade;
+use crate::print::print;
+use crate::workspace::{self, Files};
+
+pub(crate) const GRADEBOOK: &str = "gradebook.json";
+const GRADE: &str = "grade.json";
+const PAGE: &str = "index.html";
+const SUMMARY: &str = "summary.txt";
+
+/// The files about the class that every grading has, in the order of [`class_files`].
+pub(crate) const FILES: [&str; 7] = [
+    GRADEBOOK,
+    "grades-excel.csv",
+    "grades.csv",
+    "students-excel.csv",
+    "students.csv",
+    SUMMARY,
+    PAGE,
+];
+
+/// After the files about the class are written, this many times as long passes before a checkpoint writes them again.
+/// They grow with the class, so writing them after each submission would take quadratic time.
+const REST: u32 = 20;
+
+pub(crate) struct Results {
+    ledger: Ledger,
+    state: Mutex<State>,
+}
+
+struct State {
+    book: Gradebook,
+    /// The position of each submission's row.
+    rows: BTreeMap<String, usize>,
+    details: AllDetails,
+    next_checkpoint: Instant,
+}
+
+impl Results {
+    /// Fails if somebody else's file has the name of a file about the class.
+    pub(crate) fn check(folder: &Path, sheet: Option<&Sheet>) -> Result<()> {
+        let ledger = Ledger::new(folder);
+        if ledger.is_unknown(GRADEBOOK)
+            && let Ok(book) = Gradebook::read(folder)
+        {
+            adopt_class(&ledger, &book)?;
+        }
+        ledger.ensure_free(FILES.into_iter().chain(sheet.map(|sheet| &*sheet.file)))
+    }
+
+    /// Starts to collect results, in a folder that has passed [`check`](Self::check).
+    pub(crate) fn new(folder: &Path, book: Gradebook) -> Results {
+        let rows = book.rows.iter().map(|row| row.submission.clone()).zip(0..).collect();
+        let state =
+            State { book, rows, details: AllDetails::new(), next_checkpoint: Instant::now() };
+        Results { ledger: Ledger::new(folder), state: Mutex::new(state) }
+    }
+
+    /// Returns the grade that an earlier command has left for a submission.
+    pub(crate) fn stored(&self, submission: &str, formats: &Formats) -> Result<Option<Grade>> {
+        let folder = Path::new(submission);
+        let Ok(grade) = read(&self.ledger.folder().join(folder).join(GRADE)) else {
+            return Ok(None);
+        };
+        if self.ledger.is_unknown(folder.join(GRADE)) {
+            adopt_submission(&self.ledger, folder, &grade, formats)?;
+        }
+        Ok(Some(grade))
+    }
+
+    /// Deletes the report, replays and timelines of a submission.
+    pub(crate) fn clear_feedback(&self, submission: &str) -> Result<()> {
+        self.ledger.clear(&Path::new(submission).join(FEEDBACK))
+    }
+
+    /// Adds files to a submission's feedback.
+    pub(crate) fn add_feedback(&self, submission: &str, files: &Files) -> Result<()> {
+        self.write_in(&Path::new(submission).join(FEEDBACK), files)
+    }
+
+    /// Writes a grade in every format but its own.
+    pub(crate) fn publish(&self, grade: &Grade, formats: &Formats) -> Result<()> {
+        for Output { name, also, text } in formats.of(grade)? {
+            also.iter().try_for_each(|file| write(file, &text))?;
+            self.ledger.write(Path::new(&grade.submission).join(name), text)?;
+        }
+        Ok(())
+    }
+
+    /// Writes a grade in every format. Its own is the last, because a grading resumes from it.
+    pub(crate) fn save(&self, grade: &Grade, formats: &Formats) -> Result<()> {
+        self.publish(grade, formats)?;
+        let json = serde_json::to_string(grade)? + "\n";
+        self.ledger.write(Path::new(&grade.submission).join(GRADE), json)
+    }
+
+    /// Replaces the results of a submission by those of a shard.
+    pub(crate) fn copy(&self, submission: &str, shard: &Path) -> Result<()> {
+        let grade: Grade = read(&shard.join(submission).join(GRADE))?;
+        let files = workspace::read(&shard.join(submission))?;
+        if self.ledger.is_unknown(Path::new(submission).join(GRADE)) {
+            self.stored(submission, &Formats::default())?;
+        }
+        // An earlier merge may have left feedback that the policy does not allow.
+        self.clear_feedback(submission)?;
+        self.write_in(Path::new(submission), &files)?;
+        let details = Details::of(&grade, &shard.join(submission));
+        self.state.lock().details.insert(submission.to_owned(), details);
+        Ok(())
+    }
+
+    /// Enters a saved grade into the gradebook.
+    pub(crate) fn enter(&self, grade: &Grade) {
+        let details = Details::of(grade, &self.ledger.folder().join(&grade.submission));
+        let state = &mut *self.state.lock();
+        if let Some(n) = state.rows.get(&grade.submission) {
+            state.book.rows[*n].marks = Some(Marks::of(grade));
+        }
+        state.details.insert(grade.submission.clone(), details);
+    }
+
+    /// Writes the files about the class, unless that has been done a moment ago.
+    pub(crate) fn checkpoint(&self) -> Result<()> {
+        let state = &mut *self.state.lock();
+        let began = Instant::now();
+        if began >= state.next_checkpoint {
+            write_class(&self.ledger, &Overview::new(&state.book, &state.details))?;
+            state.next_checkpoint = Instant::now() + REST * began.elapsed();
+        }
+        Ok(())
+    }
+
+    /// Writes the files about the class, and prints the summary. It fails if an edited file lacks new results.
+    pub(crate) fn close(self) -> Result<Gradebook> {
+        let State { book, details, .. } = self.state.into_inner();
+        let overview = Overview::new(&book, &details);
+        write_class(&self.ledger, &overview)?;
+        print(&overview.in_brief(&shortened(self.ledger.folder().join(PAGE))));
+        self.ledger.close()?;
+        Ok(book)
+    }
+
+    fn write_in(&self, folder: &Path, files: &Files) -> Result<()> {
+        files.iter().try_for_each(|(name, text)| self.ledger.write(folder.join(name), text))
+    }
+}
+
+/// Returns the names and contents of the files about a class.
+fn class_files<'a>(overview: &Overview<'a>) -> Result<Vec<(&'a str, String)>> {
+    let book = overview.book;
+    let (grades, students) = (csv::submissions(book)?, csv::students(book)?);
+    let contents: [String; FILES.len()] = [
+        serde_json::to_string(book)? + "\n",
+        csv::with_mark(&grades),
+        grades,
+        csv::with_mark(&students),
+        students,
+        overview.in_full(),
+        page::page(overview)?,
+    ];
+    let mut files: Vec<_> = FILES.into_iter().zip(contents).collect();
+    if let Some(sheet) = &book.sheet {
+        files.push((&sheet.file, csv::sheet(book, sheet)?));
+    }
+    Ok(files)
+}
+
+fn write_class(ledger: &Ledger, overview: &Overview) -> Result<()> {
+    let files = class_files(overview)?;
+    files.iter().try_for_each(|(name, text)| ledger.write(name, text))?;
+    // An earlier run, with another roster, may have left old scores.
+    let is_stale = |sheet: &&str| files.iter().all(|(name, _)| name != sheet);
+    sheet::FILES.into_iter().filter(is_stale).try_for_each(|sheet| ledger.remove(sheet))
+}
+
+/// Recognizes the files of a grading without stamps, which is from an earlier release or was copied without hidden
+/// files. A file is unedited if it can be made again from the gradebook and the grades.
+fn adopt_class(ledger: &Ledger, book: &Gradebook) -> Result<()> {
+    let mut details = AllDetails::new();
+    // Earlier releases had no remarks in the summary.
+    let earlier_summary = Overview::new(book, &details).in_full();
+    for row in book.rows.iter().filter(|row| row.marks.is_some()) {
+        let folder = ledger.folder().join(&row.submission);
+        if let Ok(grade) = read(&folder.join(GRADE)) {
+            details.insert(row.submission.clone(), Details::of(&grade, &folder));
+        }
+    }
+    for (name, text) in class_files(&Overview::new(book, &details))? {
+        match name {
+            GRADEBOOK => {}
+            SUMMARY => ledger.adopt(name, &[&earlier_summary, &text])?,
+            // Earlier releases marked the tables that had an accent.
+            _ => {
+                let plain = text.trim_start_matches('\u{feff}');
+                ledger.adopt(name, &[plain, &csv::with_mark(plain), &text])?;
+            }
+        }
+    }
+    adopt_as_it_is(ledger, Path::new(GRADEBOOK))
+}
+
+/// Like [`adopt_class`], for the folder of a submission. Replays cannot be made again, and are known by their names.
+fn adopt_submission(
+    ledger: &Ledger,
+    folder: &Path,
+    grade: &Grade,
+    formats: &Formats,
+) -> Result<()> {
+    for Output { name, text, .. } in formats.of(grade)? {
+        ledger.adopt(folder.join(name), &[text])?;
+    }
+    for failed in grade.tests.iter().filter_map(|test| test.first_failure()) {
+        for ending in ["html", "replay", "txt"] {
+            let name = format!("{}.{ending}", stem(failed));
+            adopt_as_it_is(ledger, &folder.join(FEEDBACK).join(name))?;
+        }
+    }
+    adopt_as_it_is(ledger, &folder.join(GRADE))
+}
+
+fn adopt_as_it_is(ledger: &Ledger, name: &Path) -> Result<()> {
+    fs::read(ledger.folder().join(name)).map_or(Ok(()), |contents| ledger.adopt(name, &[contents]))
+}
+
+/// Returns an absolute path relative to the working folder, if it is below or beside that.
+fn shortened(path: PathBuf) -> PathBuf {
+    let here = env::current_dir().unwrap_or_default();
+    let relative =
+        |(above, start): (&Path, &str)| Some(Path::new(start).join(path.strip_prefix(above).ok()?));
+    here.ancestors().zip(["", ".."]).find_map(relative).unwrap_or(path)
+}
