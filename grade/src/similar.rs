@@ -6,17 +6,18 @@ mod page;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, ensure};
 
 use self::fingerprint::{Passage, passages, winnow};
-use crate::class::{Class, Layout, Tables};
+use crate::class::{Class, Entry, Layout, Tables};
 use crate::labs::Labs;
 use crate::print::print;
 use crate::submission::Submission;
-use crate::workspace::Files;
+use crate::workspace::{Files, is_source_of};
 use crate::{outputs, workspace};
 
 /// Find pairs of submissions that share code, and show them side by side.
@@ -33,10 +34,10 @@ pub struct Options {
     /// The code that all students were given [default: the workspace's skeletons].
     #[arg(long)]
     skeleton: Option<PathBuf>,
-    /// The labs to compare, such as 2,3 [default: those of grade.toml].
+    /// The labs to compare, each by itself, such as 2,3 [default: those of grade.toml].
     #[arg(long, value_delimiter = ',')]
     labs: Vec<String>,
-    /// Number of pairs to show.
+    /// Number of pairs to show for each lab.
     #[arg(long, default_value_t = 20)]
     pairs: usize,
     /// Ignore code that more than this number of students have.
@@ -62,6 +63,14 @@ struct Pair<'a> {
     percent: usize,
 }
 
+/// Crates that are compared together.
+#[derive(Debug)]
+struct Subject<'a> {
+    /// The names of the labs in which students write them.
+    labs: Vec<&'a str>,
+    crates: &'a [String],
+}
+
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root);
     let labs = root.as_deref().map_or_else(|_| Ok(Labs::default()), Labs::of_course)?;
@@ -72,28 +81,72 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     };
     ensure!(!skeleton.is_empty(), "this workspace has no skeleton: use --skeleton");
     let given = hashes(&skeleton);
-    let mut works = Vec::new();
+    let mut submissions = Vec::new();
     for entry in
         Class::find(&options.submissions, &Tables::default(), Layout::Class, &labs)?.entries
     {
         match Submission::read_for(&entry.path, &labs) {
-            Ok(read) => works.push(Work::new(entry.name, entry.student, read.files, &given)),
+            Ok(read) => submissions.push((entry, read.files)),
             Err(error) => eprintln!("skipped {}: {error:#}", entry.name),
         }
     }
-    let mut pairs = pairs(&works, options.common);
-    pairs.truncate(options.pairs);
-    for pair in &pairs {
-        print(&format!("{}\n", pair.title()));
+
+    let mut html = page::head();
+    let mut shown = 0;
+    for (n, subject) in subjects(&labs).iter().enumerate() {
+        let work = |(entry, files): &(Entry, Files)| {
+            Work::new(entry.name.clone(), entry.student.clone(), subject.select(files), &given)
+        };
+        let mut works: Vec<Work> = submissions.iter().map(work).collect();
+        works.retain(|work| !work.files.is_empty());
+        let mut pairs = pairs(&works, options.common);
+        let title =
+            format!("{}: {} pairs of {} submissions", subject.title(), pairs.len(), works.len());
+        pairs.truncate(options.pairs);
+        let lines: String = pairs.iter().map(|pair| pair.title() + "\n").collect();
+        print(&format!("{title}\n{lines}\n"));
+        page::section(&mut html, n, &title, &pairs)?;
+        shown += pairs.len();
     }
-    outputs::write(&options.out, &page::page(&pairs)?)?;
-    print(&format!(
-        "{}: {} pairs of {} submissions\n",
-        options.out.display(),
-        pairs.len(),
-        works.len()
-    ));
+    save(&options.out, &html)?;
+    let out = options.out.display();
+    print(&format!("{out}: {shown} pairs of {} submissions\n", submissions.len()));
     Ok(ExitCode::SUCCESS)
+}
+
+/// Writes the page. It replaces one of an earlier release, but no other file that it does not know.
+fn save(file: &Path, html: &str) -> Result<()> {
+    if let Some(earlier) =
+        fs::read_to_string(file).ok().filter(|it| page::is_of_earlier_release(it))
+    {
+        let (ledger, name) = outputs::ledger::beside(file)?;
+        ledger.adopt(name, &[earlier])?;
+    }
+    outputs::save(file, html)
+}
+
+/// Returns what students write in each chosen lab. Labs that extend the same crates cannot be told apart.
+fn subjects(labs: &Labs) -> Vec<Subject<'_>> {
+    let mut subjects: Vec<Subject> = Vec::new();
+    for lab in labs.chosen() {
+        match subjects.iter_mut().find(|subject| subject.crates == lab.crates) {
+            Some(subject) => subject.labs.push(&lab.name),
+            None => subjects.push(Subject { labs: vec![&lab.name], crates: &lab.crates }),
+        }
+    }
+    subjects
+}
+
+impl Subject<'_> {
+    fn title(&self) -> String {
+        format!("Lab {} ({})", self.labs.join(" and Lab "), self.crates.join(", "))
+    }
+
+    fn select(&self, files: &Files) -> Files {
+        let mut files = files.clone();
+        files.retain(|path, _| self.crates.iter().any(|name| is_source_of(name, path)));
+        files
+    }
 }
 
 /// Returns the hashes of all passages, because an edit nearby can make any of them a fingerprint.

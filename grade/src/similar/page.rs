@@ -4,40 +4,51 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
 use super::Pair;
-use crate::outputs::junit::escaped;
+use crate::outputs::html::{self, escaped};
 
-const HEAD: &str = r#"<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<title>Similar submissions</title>
-<style>
-body { font-family: sans-serif }
-summary { cursor: pointer; padding: .3em }
+const STYLE: &str = "\
+summary { padding: .3em }
 div { display: grid; grid-template-columns: 1fr 1fr; gap: 1em }
-pre { height: 80vh; overflow: auto; border: 1px solid #aaa; margin: 0 }
-pre a { background: #fe9; color: inherit; text-decoration: none }
-pre a:target { background: #fb5 }
-</style>
-<h1>Similar submissions</h1>
-<p>Marked lines are in both submissions, and not in the skeleton. Click one to find it on the other side.</p>
-"#;
+pre { height: 80vh }
+pre a { background: var(--warn-back); color: inherit }
+pre a:target { background: var(--bad-back) }
+";
 
-pub(super) fn page(pairs: &[Pair]) -> Result<String, fmt::Error> {
-    let mut html = HEAD.to_owned();
-    for (n, pair) in pairs.iter().enumerate() {
-        let open = if n == 0 { " open" } else { "" };
-        writeln!(html, "<details{open}><summary>{}</summary><div>", escaped(&pair.title()))?;
-        side(&mut html, n, pair, 0)?;
-        side(&mut html, n, pair, 1)?;
-        writeln!(html, "</div></details>")?;
-    }
-    Ok(html)
+pub(super) fn head() -> String {
+    html::head("Similar submissions", STYLE)
+        + "<p>Marked lines are in both submissions, and not in the skeleton. Click one to find it on the other side.</p>\n"
 }
 
-/// Writes the files of one work of the `n`-th pair that have shared code.
-fn side(html: &mut String, n: usize, pair: &Pair, side: usize) -> fmt::Result {
+/// Returns `true` if a page begins and ends as those of the releases that left no stamps.
+pub(super) fn is_of_earlier_release(page: &str) -> bool {
+    let start = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>Similar submissions</title>";
+    let ends = ["</pre>\n</div></details>\n", "on the other side.</p>\n"];
+    page.starts_with(start) && ends.iter().any(|end| page.ends_with(end))
+}
+
+/// Appends the section with this number.
+pub(super) fn section(
+    html: &mut String,
+    number: usize,
+    title: &str,
+    pairs: &[Pair],
+) -> fmt::Result {
+    writeln!(html, "<h2>{}</h2>", escaped(title))?;
+    for (n, pair) in pairs.iter().enumerate() {
+        let open = if (number, n) == (0, 0) { " open" } else { "" };
+        writeln!(html, "<details{open}><summary>{}</summary><div>", escaped(&pair.title()))?;
+        let id = format!("p{number}-{n}");
+        side(html, &id, pair, 0)?;
+        side(html, &id, pair, 1)?;
+        writeln!(html, "</div></details>")?;
+    }
+    Ok(())
+}
+
+/// Writes the files of one work of a pair that have shared code. The ids of their lines begin with `prefix`.
+fn side(html: &mut String, prefix: &str, pair: &Pair, side: usize) -> fmt::Result {
     let (work, other) = (pair.works[side], pair.works[1 - side]);
-    let id = |side: usize, file: usize, line: usize| format!("p{n}-{side}-{file}-{line}");
+    let id = |side: usize, file: usize, line: usize| format!("{prefix}-{side}-{file}-{line}");
     let mut opposite = BTreeMap::new();
     for (file, prints) in other.prints.values().enumerate() {
         opposite.extend(prints.iter().map(|one| (one.hash, id(1 - side, file, one.lines.0))));

@@ -20,7 +20,8 @@ fn a_disguised_copy_is_found_and_the_skeleton_is_not() {
     assert_eq!(pairs.len(), 1);
     assert!(pairs[0].title().starts_with("100 %  ada and eve"), "{}", pairs[0].title());
 
-    let page = page::page(&pairs).unwrap();
+    let mut page = page::head();
+    page::section(&mut page, 0, "Lab 3", &pairs).unwrap();
     assert!(page.contains("&lt;script&gt;</a>") && !page.contains("<script>"));
     for link in page.split("href=\"#").skip(1) {
         assert!(page.contains(&format!("id=\"{}\"", link.split('"').next().unwrap())));
