@@ -1,4 +1,16 @@
-//! What is written for a grade, in each format.
+//! What is written for a grade, in each format, and about a class.
+
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
+
+mod common;
+#[path = "outputs/folder.rs"]
+mod folder;
+#[path = "outputs/invented.rs"]
+mod invented;
+#[path = "outputs/page.rs"]
+mod page;
+#[path = "outputs/similar.rs"]
+mod similar;
 
 use std::fs;
 

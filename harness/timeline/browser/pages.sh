@@ -1,10 +1,16 @@
 #!/usr/bin/env bash
 # Creates the pages that the browser tests open, in the given folder: for recorded failures, for runs that
-# pass, for a test that fails on purpose, for two runs side by side, and for the variants of `variants.mjs`.
+# pass, for a test that fails on purpose, for two runs side by side, for the variants of `variants.mjs`, and for a grading.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 mkdir -p "$1"
 pages=$(cd "$1" && pwd)
+mark=$pages/.browser-pages
+if [[ $pages != "$root/target/timeline-pages" && ! -e $mark && -n $(ls -A "$pages") ]]; then
+    echo "$pages has other files: use an empty folder" >&2
+    exit 1
+fi
+touch "$mark"
 rm -f "$pages"/*.html
 cd "$root"
 cargo build --quiet --workspace --bin timeline
@@ -30,3 +36,9 @@ if cargo test --quiet --workspace --test selftest -- recorder::fails_on_purpose 
 fi
 page=$(awk '$1 == "timeline" { sub(/^ *timeline +/, ""); print; exit }' "$pages/failed.txt")
 mv "$page" "$pages/fails_on_purpose.html" || { cat "$pages/failed.txt"; exit 1; }
+
+# An invented class, moved away from where it was merged, with real timelines.
+cargo test --quiet --workspace --test outputs -- page::every_report
+rm -rf "$pages/grading"
+mv "${CARGO_TARGET_DIR:-target}/tmp/page/graded" "$pages/grading"
+find "$pages/grading" -path "$pages/grading/.*" -prune -o -path '*/feedback/*.html' -exec cp "$pages/deadlock.html" {} ';'

@@ -1,6 +1,6 @@
-// Opens pages in headless Chromium and uses them as a student would: `node run.mjs <folder of pages>`.
+// Opens pages in headless Chromium and uses them as students and staff would: `node run.mjs <folder of pages>`.
 //
-// Each page is made by the timeline's own binary or by a test that failed; see `pages.sh`.
+// Each page is made by the timeline's own binary, by a test that failed, or by `grade`; see `pages.sh`.
 // With PAINT=9, it only measures the first paint of 10,000 messages, nine times.
 
 import assert from "node:assert/strict";
@@ -430,6 +430,50 @@ const figures = {
   },
 };
 
+/// Tests for the page about a grading. Its class is that of `grade/tests/outputs/invented.rs`.
+const grading = {
+  async "each name opens its report, whatever its characters"(tab, name) {
+    for (const student of ["王小明", "Zoë O'Hara #1", "100% sure? a%20b", "<img src=x onerror=alert(1)>&amp;", 'javascript:alert("x")']) {
+      await tab.goto(pathToFileURL(join(folder, name)).href);
+      await tab.locator("#students").getByRole("link", { name: student, exact: true }).click();
+      await tab.waitForURL(/report.txt$/);
+      assert.ok((await tab.locator("body").innerText()).startsWith(`${student}: `), student);
+    }
+  },
+  async "a timeline is a click away"(tab, name) {
+    await tab.goto(pathToFileURL(join(folder, name)).href);
+    await tab.locator("tr", { hasText: "#1" }).locator(".timelines a").first().click();
+    await tab.waitForFunction(() => document.documentElement.dataset.ready === "yes");
+    await tab.goBack();
+  },
+  async "a click shows why staff are needed, as text"(tab) {
+    const concern = tab.locator("#staff details", { hasText: "does not compile" });
+    assert.ok(await concern.locator("pre").first().isHidden());
+    await concern.locator("summary").click();
+    assert.match(await concern.locator("pre").first().innerText(), /"<\/pre><script>alert\(1\)<\/script>"/);
+    assert.equal(await tab.locator("script, img").count(), 0);
+  },
+  async "the distribution has every student with points, and tests are ordered by their failures"(tab) {
+    const counts = async (selector) => (await tab.locator(selector).allTextContents()).map((text) => parseInt(text));
+    const scored = await tab.locator("tbody tr:has(th a) b:not(:empty)").count();
+    assert.equal((await counts("#points .count")).reduce((sum, count) => sum + count), scored);
+    const failures = await counts("#tests .count");
+    assert.ok(failures.length > 12);
+    assert.deepEqual(failures, [...failures].sort((a, b) => b - a));
+  },
+  async "it fits wide and narrow windows, in light and dark"(tab) {
+    const backgrounds = new Set();
+    for (const [width, colorScheme] of [[1400, "light"], [800, "dark"], [360, "light"]]) {
+      await tab.setViewportSize({ width, height: 1600 });
+      await tab.emulateMedia({ colorScheme });
+      assert.equal(await tab.evaluate(() => document.documentElement.scrollWidth), width);
+      backgrounds.add(await tab.evaluate(() => getComputedStyle(document.body).backgroundColor));
+      if (pictures) await tab.screenshot({ path: join(pictures, `grading-${width}.png`) });
+    }
+    assert.equal(backgrounds.size, 2);
+  },
+};
+
 if (process.env.PAINT) {
   const times = [];
   while (times.length < Number(process.env.PAINT)) times.push(await firstPaint("long.html"));
@@ -461,6 +505,7 @@ for (const name of new Set([...pages, ...Object.keys(special)])) {
   await run({ ...common, ...special[name] }, tab, name);
 }
 await run(figures, tab, "the book's figures");
+await run(grading, tab, "grading/index.html");
 await browser.close();
-console.log(`${pages.length} pages: ${passed} tests passed, ${failed} failed`);
+console.log(`${pages.length + 1} pages: ${passed} tests passed, ${failed} failed`);
 process.exit(failed ? 1 : 0);
