@@ -8,7 +8,6 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 use super::{Policy, check_percent, choice, lenient, locate};
 use crate::class::late::Time;
@@ -105,7 +104,7 @@ pub(super) fn has(key: &str) -> bool {
 
 /// Fails if a top-level key resembles one of these tables. The policy's own error would not list them.
 pub(super) fn check_spelling(policy: &str) -> Result<()> {
-    let keys: BTreeMap<String, IgnoredAny> = lenient::parse(policy, |key| !has(key))?;
+    let keys: toml::Table = lenient::parse(policy, |key| !has(key))?;
     for key in keys.keys() {
         let is_close = |table: &&str| strsim::damerau_levenshtein(key, table) <= table.len() / 4;
         if let Some(table) = TABLES.into_iter().find(is_close) {
