@@ -17,7 +17,7 @@ use toml_edit::{Item, Table, value};
 use crate::cargo::{self, Build, CompileError};
 use crate::compiler::{Compiler, configure};
 use crate::labs::packages::document;
-use crate::labs::{Lab, Labs, crates_of};
+use crate::labs::{Labs, Recipe, crates_of};
 use crate::policy::Policy;
 use crate::scratch::{self, Binary, Scratch};
 use crate::workspace::{self, Files};
@@ -84,7 +84,8 @@ impl Builder {
         let pristine = hardened(pristine, &labs)?;
         let skeleton = labs.skeleton(&pristine)?;
         for name in labs.reference() {
-            let has_solution = skeleton.contains_key(&format!("{name}/src/lib.rs"));
+            let is_staffs_workspace = skeleton.contains_key(&format!("{name}/src/lib.rs"));
+            let has_solution = is_staffs_workspace || labs.is_handed_out(name);
             ensure!(
                 has_solution,
                 "the policy asks for the reference of {name}, but this is a hand-out"
@@ -133,7 +134,7 @@ impl Builder {
         Ok(Builder {
             root: build.root,
             base,
-            reference: workspace::sources(&pristine, &labs.reference()),
+            reference: labs.staffs_sources(&pristine, &labs.reference())?,
             labs,
             hidden,
             compiler: Compiler::new(limits, &work)?,
@@ -146,43 +147,41 @@ impl Builder {
         })
     }
 
-    /// Returns `true` if this test of the suite is one of this lab.
-    pub(crate) fn is_of(&self, about: &About, lab: &Lab) -> bool {
-        self.lab_of_test.get(&about.test) == Some(&lab.name)
+    /// Returns `true` if this test of the suite is built by this recipe.
+    pub(crate) fn is_of(&self, about: &About, recipe: &Recipe) -> bool {
+        self.lab_of_test.get(&about.test) == Some(&recipe.lab.name)
+            && self.labs.recipe_for(recipe.lab, about) == *recipe
     }
 
-    /// Returns the crates with which a lab is built: the student's, and the staff's.
-    pub(crate) fn crates(&self, lab: &Lab) -> (Vec<&str>, Vec<&str>) {
-        let used = crates_of(self.labs.used_by([lab]));
-        used.into_iter().partition(|name| !self.labs.is_staffs(name, lab))
+    /// Returns `true` if a submission has a version of a crate that is not the staff's.
+    pub(crate) fn differs(&self, submission: &Files, name: &str) -> bool {
+        let own = workspace::sources(submission, &[name]);
+        own.iter().any(|(path, contents)| self.reference.get(path) != Some(contents))
     }
 
-    /// Returns `true` if the binary that was built for `other` has the tests of `lab`, with the same sources.
-    pub(crate) fn can_share(&self, lab: &Lab, other: &Lab) -> bool {
-        let (students, staffs) = self.crates(lab);
-        let (other_students, other_staffs) = self.crates(other);
-        lab.shares_binary_with(other)
-            && students.iter().all(|name| other_students.contains(name))
-            && staffs.iter().all(|name| other_staffs.contains(name))
-    }
-
-    /// Builds the tests of a lab offline, with those of a submission's files that it uses. All other crates are
-    /// skeletons. The error is a [`CompileError`] if the files are to blame.
-    pub(crate) fn build(&self, lab: &Lab, submission: &Files, stop: &AtomicBool) -> Result<Binary> {
+    /// Builds the tests of a recipe offline, with those of a submission's files that it uses. The error is a
+    /// [`CompileError`] if the files are to blame.
+    pub(crate) fn build(
+        &self,
+        recipe: &Recipe,
+        submission: &Files,
+        stop: &AtomicBool,
+    ) -> Result<Binary> {
+        let Recipe { lab, students, staffs } = recipe;
         let copy = Scratch::new(&self.work)?;
         let root = &copy.0;
         let raftd = self.root.join(RAFTD);
         let skipped = self.own.iter().chain([&self.work, &raftd]).map(PathBuf::as_path);
         scratch::copy(&self.root, root, &skipped.collect::<Vec<_>>())?;
-        let (students, staffs) = self.crates(lab);
-        let mut sources = workspace::sources(submission, &students);
-        sources.extend(workspace::sources(&self.reference, &staffs));
+        let mut sources = workspace::sources(submission, students);
+        sources.extend(workspace::sources(&self.reference, staffs));
         let mut files = workspace::overlay(&self.base, &sources);
         workspace::write(&files, root)?;
 
+        let has_secret = self.labs.secret_reference().iter().any(|name| staffs.contains(name));
         let run = |mut arguments: Vec<String>| {
             // An error in the student's code can quote the function of the reference that it calls.
-            let format = if staffs.is_empty() { cargo::JSON } else { cargo::JSON_WITHOUT_QUOTES };
+            let format = if has_secret { cargo::JSON_WITHOUT_QUOTES } else { cargo::JSON };
             arguments.push(format.to_owned());
             arguments.extend(profile(&self.labs, STUDENTS_UNITS));
             self.compiler.cargo(&arguments, root, stop)

@@ -1,5 +1,7 @@
 //! The grade of a submission, from which all output files are made.
 
+mod remarks;
+
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io;
@@ -7,6 +9,7 @@ use std::io;
 use labrecord::{Record, Verdict};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::remarks::Remark;
 use crate::binomial::upper_bound;
 use crate::confine::Confinement;
 use crate::policy::{Detail, Terms};
@@ -23,7 +26,7 @@ pub struct Grade {
     pub lacks_replays: bool,
     pub problem: Option<Problem>,
     pub findings: Vec<Finding>,
-    /// Files that were ignored: path and reason.
+    /// Files that were ignored: path and reason. Also the parts that do not compile with the staff's crates.
     pub ignored: BTreeMap<String, String>,
     /// Workspaces and archives with other versions of the work, which were not graded.
     #[serde(default)]
@@ -69,6 +72,15 @@ impl Problem {
         }
     }
 
+    /// Adds a paragraph to its text.
+    pub(crate) fn add(&mut self, paragraph: &str) {
+        let (Problem::Unreadable(text)
+        | Problem::Rejected(text)
+        | Problem::Uncompiled(text)
+        | Problem::Grader(text)) = self;
+        text.extend(["\n\n", paragraph]);
+    }
+
     pub fn text(&self) -> &str {
         let (Problem::Unreadable(text)
         | Problem::Rejected(text)
@@ -111,18 +123,6 @@ impl Grade {
             || self.tests.iter().any(|test| test.trouble().is_some())
     }
 
-    /// Skips the tests at these positions, whose lab has a problem that other labs do not have. The first test that the
-    /// student sees has the details.
-    pub(crate) fn skip(&mut self, tests: &[usize], problem: &Problem) {
-        for n in tests {
-            self.tests[*n].skipped = Some(format!("not run: {}", problem.title()));
-        }
-        if let Some(first) = tests.iter().find(|n| !self.tests[**n].terms.hidden) {
-            let details = format!("not run: {}\n\n{}", problem.title(), problem.text());
-            self.tests[*first].skipped = Some(details);
-        }
-    }
-
     /// Discards the results that need staff, so that they are tried again.
     pub(crate) fn reopen(&mut self) {
         if self.needs_staff() {
@@ -135,12 +135,16 @@ impl Grade {
 
     /// Returns what the student must know about the whole submission, if anything.
     pub fn notice(&self) -> String {
-        let state = self.state();
-        if self.passed_over.is_empty() {
-            return state;
+        let mut notes = Vec::new();
+        if !self.passed_over.is_empty() {
+            let others = self.passed_over.join(", ");
+            notes.push(format!(
+                "Your sources were graded, and not these other versions of them: {others}"
+            ));
         }
-        let (graded, others) = ("Your sources were graded, and not", self.passed_over.join(", "));
-        format!("{graded} these other versions of them: {others}\n\n{state}").trim_end().to_owned()
+        notes.extend(self.fallbacks().map(|Remark { title, text }| format!("{title}\n\n{text}")));
+        notes.push(self.state());
+        notes.join("\n\n").trim_end().to_owned()
     }
 
     fn state(&self) -> String {

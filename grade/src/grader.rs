@@ -9,6 +9,8 @@
 //! Each worker takes a test if one is waiting, and otherwise the next submission. So at most one submission for each
 //! worker is under way, and a single submission still uses all workers.
 
+mod building;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -20,21 +22,18 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::builder::Builder;
-use crate::cargo::CompileError;
 use crate::class::Entry;
 use crate::class::progress::Progress;
 use crate::confine::Confinement;
 use crate::examiner::Examiner;
 use crate::grade::{Grade, Problem, TestGrade};
-use crate::labs::Lab;
 use crate::loops::Loops;
 use crate::outputs::Formats;
 use crate::outputs::results::Results;
-use crate::policy::{Action, Choice, Detail, Policy, Terms};
-use crate::scan::{self, Finding, Kind};
+use crate::policy::{Choice, Detail, Policy, Terms};
 use crate::scratch::Binary;
 use crate::submission::Submission;
-use crate::workspace::{Files, is_source_of};
+use crate::workspace::Files;
 use crate::{hash, parallel};
 
 /// How often results are saved while tests run. `grade.json` is too large to write after each test.
@@ -103,10 +102,10 @@ impl Grader<'_> {
                 eprintln!("for {what}, {deviation}");
             }
         }
-        let labs = self.builder.labs.chosen();
-        let lab =
-            labs.iter().find(|lab| self.builder.is_of(&first.about, lab)).context("no lab")?;
-        let binary = match self.builder.build(lab, &Files::new(), self.examiner.stop) {
+        let recipes = self.builder.labs.recipes();
+        let recipe =
+            recipes.iter().find(|it| self.builder.is_of(&first.about, it)).context("no lab")?;
+        let binary = match self.builder.build(recipe, &Files::new(), self.examiner.stop) {
             Err(_) if self.is_stopped() => return Ok(()),
             built => built.context("nothing can be built in the sandbox of this machine")?,
         };
@@ -140,7 +139,7 @@ impl Grader<'_> {
         let submission = Submission::read_for(&entry.path, &self.builder.labs);
         let mut grade = self.resume(entry, submission.as_ref().ok())?;
         if let Ok(submission) = &submission {
-            grade.ignored.clone_from(&submission.ignored);
+            grade.ignore(self.ignored_in(submission));
             grade.passed_over.clone_from(&submission.passed_over);
         }
         let binaries = match submission {
@@ -189,84 +188,6 @@ impl Grader<'_> {
             leaderboard: policy.leaderboard,
             tests: terms.into_iter().map(TestGrade::new).collect(),
             ..Grade::default()
-        })
-    }
-
-    /// Scans a submission, and builds each lab with the crates that it uses. The tests of a lab that does not compile
-    /// are skipped. If no lab compiles, that is the grade's problem.
-    fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Binaries> {
-        let policy = &self.grading.policy;
-        let findings = scan::scan_for(&submission.files, &self.builder.labs).into_iter();
-        grade.findings = findings.filter(|found| policy.action(found) != Action::Allow).collect();
-        let mut rejected = grade.findings.clone();
-        rejected.retain(|found| policy.action(found) == Action::Reject);
-        // A file that is not Rust is no attempt to cheat. It only stops the labs that use it.
-        if rejected.iter().any(|found| found.kind != Kind::Unreadable) {
-            grade.problem = Some(rejection(&rejected));
-            return Ok(Binaries::new());
-        }
-        for test in &mut grade.tests {
-            let lab = &test.terms.about.lab;
-            if !submission.has(lab) {
-                test.skipped = Some(format!("{lab}/src was not handed in"));
-            }
-        }
-        self.save(grade)?;
-        self.progress.stage(&grade.submission, "building");
-
-        let files = scan::scanned(&submission.files);
-        let mut binaries = Binaries::new();
-        let mut built: Vec<(&Lab, Arc<Binary>)> = Vec::new();
-        let mut failed: Vec<(Vec<usize>, Problem)> = Vec::new();
-        // A lab comes before those that it needs, which may then use its binary.
-        for lab in self.builder.labs.chosen().into_iter().rev() {
-            let is_open = |test: &TestGrade| {
-                test.skipped.is_none() && self.builder.is_of(&test.terms.about, lab)
-            };
-            let tests: Vec<usize> =
-                (0..grade.tests.len()).filter(|n| is_open(&grade.tests[*n])).collect();
-            if tests.is_empty() {
-                continue;
-            }
-            let shared = built.iter().find(|(other, _)| self.builder.can_share(lab, other));
-            let shared = shared.map(|(_, binary)| Ok(Arc::clone(binary)));
-            match shared.unwrap_or_else(|| self.build_lab(lab, &files, &rejected).map(Arc::new)) {
-                Ok(binary) => {
-                    binaries.extend(tests.into_iter().map(|n| (n, Arc::clone(&binary))));
-                    built.push((lab, binary));
-                }
-                Err(Problem::Grader(_)) if self.is_stopped() => return Ok(Binaries::new()),
-                Err(problem @ Problem::Grader(_)) => {
-                    grade.problem = Some(problem);
-                    return Ok(Binaries::new());
-                }
-                Err(problem) => failed.push((tests, problem)),
-            }
-        }
-        if binaries.is_empty() {
-            grade.problem = failed.pop().map(|(_, problem)| problem);
-        } else {
-            for (tests, problem) in &failed {
-                grade.skip(tests, problem);
-            }
-        }
-        Ok(binaries)
-    }
-
-    fn build_lab(&self, lab: &Lab, files: &Files, rejected: &[Finding]) -> Result<Binary, Problem> {
-        let (crates, _) = self.builder.crates(lab);
-        let mut rejected = rejected.to_vec();
-        rejected.retain(|found| crates.iter().any(|name| is_source_of(name, &found.file)));
-        if !rejected.is_empty() {
-            return Err(rejection(&rejected));
-        }
-        let build = || self.builder.build(lab, files, self.examiner.stop);
-        let again = |error: anyhow::Error| {
-            if error.is::<CompileError>() || self.is_stopped() { Err(error) } else { build() }
-        };
-        build().or_else(again).map_err(|error| match error.downcast() {
-            Ok(CompileError(text)) => Problem::Uncompiled(text),
-            Err(error) => Problem::Grader(format!("{error:#}")),
         })
     }
 
@@ -327,8 +248,4 @@ impl Grader<'_> {
     fn save(&self, grade: &Grade) -> Result<()> {
         self.results.save(grade, &self.formats)
     }
-}
-
-fn rejection(findings: &[Finding]) -> Problem {
-    Problem::Rejected(findings.iter().map(Finding::to_string).collect::<Vec<_>>().join("\n"))
 }

@@ -4,6 +4,8 @@
 //! `parts`, `tests` and `binary` as lines.
 
 pub(crate) mod packages;
+mod recipe;
+mod supply;
 #[cfg(test)]
 mod tests;
 
@@ -15,6 +17,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::About;
 use serde::Deserialize;
 
+pub(crate) use self::recipe::Recipe;
+pub(crate) use self::supply::{BESIDE, Place};
 use crate::policy::Choice;
 use crate::sections;
 use crate::workspace::{self, Files};
@@ -80,6 +84,12 @@ pub struct Lab {
     /// For each library of the workspace that its crates depend on, the items that the scan allows.
     #[serde(default)]
     pub allowed: BTreeMap<String, String>,
+    /// For each crate that it adds to, the folder of the modules that replace its solution if that crate is supplied.
+    #[serde(default)]
+    pub(crate) without: BTreeMap<String, String>,
+    /// In a hand-out: its crates of which the course uses the staff's version, and where that is.
+    #[serde(default)]
+    pub(crate) staffs: BTreeMap<String, Place>,
 }
 
 /// All labs of a workspace, of which some are chosen.
@@ -90,6 +100,8 @@ pub struct Labs {
     chosen: BTreeSet<String>,
     /// The crates that labs use in the staff's version, unless they are their own.
     reference: Vec<String>,
+    /// Like `reference`, but students get them.
+    supplied: BTreeSet<String>,
 }
 
 impl Lab {
@@ -199,7 +211,10 @@ impl Labs {
             all.push(unsorted.remove(next));
         }
         let chosen = all.iter().filter(|lab| lab.default).map(|lab| lab.name.clone()).collect();
-        Ok(Labs { all, chosen, reference: Vec::new() })
+        let handed_out =
+            all.iter().flat_map(|lab| &lab.staffs).filter(|(_, place)| **place != Place::Grader);
+        let supplied = handed_out.map(|(name, _)| name.clone()).collect();
+        Ok(Labs { all, chosen, reference: Vec::new(), supplied })
     }
 
     /// Reads the manifests, and chooses the labs that the workspace's `grade.toml` names.
@@ -214,7 +229,7 @@ impl Labs {
             ensure!(is_known, "`reference` names {name}, which is no crate of a lab");
         }
         self.reference.clone_from(&choice.reference);
-        self.choose(&choice.labs)
+        self.supply(&choice.supplied)?.choose(&choice.labs)
     }
 
     /// Chooses the labs with these names, if there are any names.
@@ -300,7 +315,7 @@ impl Labs {
         self.all.iter().filter(|lab| names.contains(&lab.name)).collect()
     }
 
-    /// Returns the crates that students hand in.
+    /// Returns the crates of the chosen labs, and of all that they need.
     pub fn crates(&self) -> Vec<&str> {
         crates_of(self.used())
     }
@@ -316,16 +331,15 @@ impl Labs {
 
     /// Returns `true` if a lab is graded with the staff's version of a crate.
     pub fn is_staffs(&self, name: &str, lab: &Lab) -> bool {
-        self.reference.iter().any(|it| it == name) && !lab.crates.iter().any(|own| own == name)
+        let is_named = self.reference.iter().any(|it| it == name) || self.supplied.contains(name);
+        is_named && !lab.crates.iter().any(|own| own == name)
     }
 
-    /// Returns the crates with whose reference some chosen lab is graded.
+    /// Returns the crates with whose reference some chosen lab is graded, including supplied ones.
     pub fn reference(&self) -> Vec<&str> {
-        let is_used = |name: &&str, lab: &Lab| {
-            self.is_staffs(name, lab) && crates_of(self.used_by([lab])).contains(name)
-        };
+        let recipes = self.recipes();
         let mut crates = self.crates();
-        crates.retain(|name| self.chosen().iter().any(|lab| is_used(name, lab)));
+        crates.retain(|name| recipes.iter().any(|recipe| recipe.staffs.contains(name)));
         crates
     }
 

@@ -57,15 +57,18 @@ impl Wanted<'_> {
     }
 }
 
-/// Largest total size of the files, in bytes.
+/// Largest total size of the files of one crate, in bytes.
 pub const MAX_BYTES: usize = 1 << 20;
 
 /// The reason for ignoring a source that the compiler would not read.
 pub(crate) const UNUSED: &str = "no `mod` names it";
 
+/// The start of the reason for ignoring a whole crate.
+const LEFT_OUT: &str = "left out, because ";
+
 impl Submission {
     /// Reads a folder or an archive that has a workspace at any depth, possibly in another archive. It must have one of
-    /// [`Labs::first_crates`], and its sources must not exceed [`MAX_BYTES`] in total.
+    /// [`Labs::first_crates`], and a crate is left out if its sources exceed [`MAX_BYTES`].
     ///
     /// Sources count before an archive beside them, which is usually left from an earlier `make submit`, and a
     /// workspace counts before those inside it. Any other choice between different versions is an error.
@@ -85,6 +88,11 @@ impl Submission {
 
     pub(crate) fn of_workspace_for(root: &Path, labs: &Labs) -> Result<Submission> {
         search::in_workspace(root, &Wanted::of(labs))
+    }
+
+    /// Returns why a crate that was handed in cannot be read, if that is so.
+    pub(crate) fn why_left_out(&self, name: &str) -> Option<&str> {
+        self.ignored.get(&format!("{name}/src/"))?.strip_prefix(LEFT_OUT)
     }
 
     pub fn has(&self, lab: &str) -> bool {

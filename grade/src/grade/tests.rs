@@ -18,3 +18,25 @@ fn another_attempt_does_not_erase_the_failure_of_a_real_run() {
         assert!(grade.tests[0].records.iter().map(|record| &record.verdict).eq(kept));
     }
 }
+
+#[test]
+fn what_happened_to_single_labs_is_remarked() {
+    let suite =
+        ["raft_3A::a", "kvraft_4A::a", "kvraft_4B::a", "kvraft_4B::b"].map(|it| about(it, 1));
+    let terms = Policy::default().terms(&suite).unwrap();
+    let mut grade =
+        Grade { tests: terms.into_iter().map(TestGrade::new).collect(), ..Grade::default() };
+    assert_eq!(grade.remarks(), []);
+
+    grade.skip(&[1, 2, 3], &Problem::Uncompiled("error\n\nmore".to_owned()));
+    grade.fall_back(&[0], &["rsm"], "no such method");
+    // A grading that resumes lists the ignored files again.
+    grade.ignore([("notes.txt".to_owned(), "not a source".to_owned())].into());
+    let remarks = grade.remarks();
+    let remarks: Vec<_> = remarks.iter().map(|it| (&*it.title, &*it.text)).collect();
+    let expected = [
+        ("4A, 4B: does not compile", "error\n\nmore"),
+        ("3A: does not compile with the staff's rsm, graded on the student's", "no such method"),
+    ];
+    assert_eq!((remarks, grade.ignored_files().len()), (expected.to_vec(), 1));
+}

@@ -34,7 +34,7 @@ pub fn results(grade: &Grade) -> Result<String> {
         "extra_data": {
             "findings": grade.findings.iter().map(ToString::to_string).collect::<Vec<_>>(),
             "needs_staff": grade.needs_staff(),
-            "ignored": grade.ignored,
+            "ignored": grade.ignored_files(),
             "confinement": grade.confinement,
         },
     });

@@ -18,10 +18,11 @@ pub fn text(grade: &Grade) -> Result<String> {
     if !notice.is_empty() {
         writeln!(report, "\n{notice}")?;
     }
-    if !grade.ignored.is_empty() {
+    let ignored = grade.ignored_files();
+    if !ignored.is_empty() {
         writeln!(report, "\nIgnored:")?;
     }
-    for (path, why) in &grade.ignored {
+    for (path, why) in ignored {
         writeln!(report, "  {path}: {why}")?;
     }
     if grade.problem.is_some() {

@@ -18,6 +18,9 @@ pub struct Choice {
     pub labs: Vec<String>,
     /// The crates whose reference solution replaces the student's, in the labs that only use them.
     pub reference: Vec<String>,
+    /// The crates that the hand-out has in working order. They replace the student's as those of `reference` do.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub supplied: Vec<String>,
 }
 
 impl Choice {
@@ -32,7 +35,7 @@ impl Choice {
     }
 
     pub(super) fn has(key: &str) -> bool {
-        ["labs", "reference"].contains(&key)
+        ["labs", "reference", "supplied"].contains(&key)
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 
-use super::{MAX_BYTES, Submission, UNUSED, Wanted, modules};
+use super::{LEFT_OUT, MAX_BYTES, Submission, UNUSED, Wanted, modules};
+use crate::workspace::Files;
 
 /// Number of ignored paths that are named.
 const MAX_IGNORED: usize = 50;
@@ -98,21 +99,45 @@ impl Version {
     }
 }
 
-/// Returns the sources that the compiler reads.
+/// Returns the sources that the compiler reads. A crate that cannot be read is left out, so that it costs only the labs
+/// that use it.
 fn used(mut sources: Sources, wanted: &Wanted) -> Result<Submission> {
     let mut work = Submission::default();
-    for (path, handed_in_as) in modules::needed(&sources, &wanted.crates) {
+    for name in &wanted.crates {
+        match take_crate(&mut sources, name) {
+            Ok(files) => work.files.extend(files),
+            Err(why) => {
+                work.ignored.insert(format!("{name}/src/"), format!("{LEFT_OUT}{why}"));
+            }
+        }
+    }
+    if !wanted.first.iter().any(|name| work.has(name)) {
+        let why = wanted.first.iter().find_map(|name| work.why_left_out(name));
+        return Err(why.map_or_else(|| wanted.missing(true).into(), |why| anyhow!("{why}")));
+    }
+    work.ignored.extend(sources.into_keys().map(|path| (path, UNUSED.to_owned())));
+    Ok(work)
+}
+
+/// Removes the files that the compiler reads for a crate from `sources`, and returns them.
+fn take_crate(sources: &mut Sources, name: &str) -> Result<Files> {
+    let mut files = Files::new();
+    let mut unavailable = None;
+    for (path, handed_in_as) in modules::needed(sources, &[name]) {
         match sources.remove(&handed_in_as) {
-            Some(Source::Text(text)) => drop(work.files.insert(path, text)),
-            Some(Source::Unavailable(why)) => bail!("{handed_in_as} is {why}"),
+            Some(Source::Text(text)) => drop(files.insert(path, text)),
+            Some(Source::Unavailable(why)) => {
+                unavailable = Some(anyhow!("{handed_in_as} is {why}"));
+            }
             None => {}
         }
     }
-    ensure!(wanted.first.iter().any(|name| work.has(name)), wanted.missing(true));
-    let bytes: usize = work.files.values().map(Vec::len).sum();
-    ensure!(bytes <= MAX_BYTES, "its sources have {bytes} bytes; the limit is {MAX_BYTES}");
-    work.ignored = sources.into_keys().map(|path| (path, UNUSED.to_owned())).collect();
-    Ok(work)
+    let bytes: usize = files.values().map(Vec::len).sum();
+    ensure!(
+        bytes <= MAX_BYTES,
+        "{name}/src has {bytes} bytes of sources; the limit is {MAX_BYTES}"
+    );
+    unavailable.map_or(Ok(files), Err)
 }
 
 /// Adds the paths that are not part of the work at `root`. A folder without any of the work stands for all its files.
@@ -129,7 +154,9 @@ fn list_ignored(work: &mut Submission, root: &str, others: &BTreeMap<String, &'s
         work.ignored.entry(shown.to_owned()).or_insert_with(|| (*why).to_owned());
     }
     if let Some(first_left_out) = work.ignored.keys().nth(MAX_IGNORED).cloned() {
-        let count = work.ignored.split_off(&first_left_out).len();
+        let mut rest = work.ignored.split_off(&first_left_out);
+        work.ignored.extend(rest.extract_if(.., |_, why| why.starts_with(LEFT_OUT)));
+        let count = rest.len();
         work.ignored.insert(format!("~ and {count} more"), "too many to list".to_owned());
     }
 }

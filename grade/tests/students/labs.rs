@@ -8,13 +8,13 @@ use grade::handout::{self, Reader};
 use grade::labs::Labs;
 use grade::workspace::{self, Files};
 
-const WORKS: &str = "pub const WORKS: bool = true;\n";
-const FAILS: &str = "pub const WORKS: bool = false;\n";
-const ILL_TYPED: &str = "pub const WORKS: bool = 1;\n";
+pub(crate) const WORKS: &str = "pub const WORKS: bool = true;\n";
+pub(crate) const FAILS: &str = "pub const WORKS: bool = false;\n";
+pub(crate) const ILL_TYPED: &str = "pub const WORKS: bool = 1;\n";
 const NOT_RUST: &str = "pub const WORKS: bool = (true;\n";
 
 /// Returns the toy workspace with skeletons, and with a Lab 5 in a binary of its own, which works if Raft does.
-fn course(name: &str) -> PathBuf {
+pub(crate) fn course(name: &str) -> PathBuf {
     let folder = toy(name);
     let mut files = workspace::read(&folder).unwrap();
     let from = |path: &str| text(&files[path]);
@@ -29,6 +29,7 @@ fn course(name: &str) -> PathBuf {
     let tests = from("tests/lab/main.rs").replace("const TESTS: [Test; 5]", only_5a);
     let package =
         from("tests/Cargo.toml").replace("labtests", "shardkv-lab").replace("lab/main", "main");
+    let on_raft = "[dependencies]\nraft = { path = '../raft' }\n";
     let added = [
         ("Cargo.toml", from("Cargo.toml").replace(r#""tests"]"#, r#""tests", "shardkv/lab"]"#)),
         ("raft/lab.toml", manifest("3", r#""3A", "3B""#, "raft", "tests", "default = true")),
@@ -37,7 +38,7 @@ fn course(name: &str) -> PathBuf {
             manifest("4", r#""4A""#, "kvraft", "tests", "default = true\nneeds = ['3']"),
         ),
         ("shardkv/lab.toml", manifest("5", r#""5A""#, "shardkv", "shardkv/lab", "needs = ['3']")),
-        ("shardkv/Cargo.toml", from("kvraft/Cargo.toml").replace("kvraft", "shardkv")),
+        ("shardkv/Cargo.toml", from("kvraft/Cargo.toml").replace("kvraft", "shardkv") + on_raft),
         ("shardkv/src/lib.rs", WORKS.to_owned()),
         ("shardkv/lab/Cargo.toml", package.replace("kvraft", "shardkv").replace("../", "../../")),
         ("shardkv/lab/main.rs", tests.replace("kvraft::WORKS", "WORKS && shardkv::WORKS")),
@@ -51,40 +52,76 @@ fn course(name: &str) -> PathBuf {
     folder
 }
 
-/// Grades a submission with these `lib.rs` files under a policy.
-fn grade(course: &Path, name: &str, policy: &str, crates: &[(&str, &str)]) -> Grade {
+/// The `lib.rs` of each crate that a student hands in.
+pub(crate) type Work<'a> = &'a [(&'a str, &'a str)];
+
+/// Grades a class under a policy, into the folder `NAME/out` beside the course.
+pub(crate) fn grade_all<const N: usize>(
+    course: &Path,
+    name: &str,
+    policy: &str,
+    class: [Work; N],
+) -> [Grade; N] {
     let folder = course.with_file_name(name);
-    let source = |(name, text): &(&str, &str)| (format!("ada/{name}/src/lib.rs"), (*text).into());
-    let mut files: Files = crates.iter().map(source).collect();
-    files.insert("policy.toml".to_owned(), format!("seeds = 1\n{policy}").into());
+    let students: [String; N] = std::array::from_fn(|n| format!("student{n}"));
+    let mut files =
+        Files::from([("policy.toml".to_owned(), format!("seeds = 1\n{policy}").into())]);
+    for (student, work) in students.iter().zip(class) {
+        files.extend(
+            work.iter()
+                .map(|(name, text)| (format!("{student}/{name}/src/lib.rs"), (*text).into())),
+        );
+    }
     workspace::write(&files, &folder).unwrap();
-    graded(
-        &folder,
-        &["run", "ada", "--root=../toy", "--policy=policy.toml", "--out=out", "--build=../build"],
-    );
-    read_grade(&folder.join("out"), "ada")
+    let mut run =
+        vec!["run", "--root=../toy", "--policy=policy.toml", "--out=out", "--build=../build"];
+    run.extend(students.iter().map(String::as_str));
+    graded(&folder, &run);
+    students.map(|student| read_grade(&folder.join("out"), &student))
+}
+
+fn grade(course: &Path, name: &str, policy: &str, work: Work) -> Grade {
+    let [grade] = grade_all(course, name, policy, [work]);
+    grade
 }
 
 /// Returns each part with its score, such as `3A 5, 3B 0`.
-fn scores(grade: &Grade) -> String {
+pub(crate) fn scores(grade: &Grade) -> String {
     let score = |tests: &[TestGrade]| tests.iter().map(|test| test.score().abs()).sum::<f64>();
     let parts = grade.parts().map(|(part, tests)| format!("{part} {}", score(tests)));
     parts.collect::<Vec<_>>().join(", ")
 }
 
 #[test]
-fn a_lab_that_does_not_compile_costs_only_the_labs_that_use_it() {
-    let course = course("uncompiled");
+fn unfinished_work_costs_only_the_labs_that_use_it() {
+    let too_large = format!("{WORKS}{}", "//\n".repeat(400_000));
+    let unfinished = [
+        (ILL_TYPED, "does not compile"),
+        (NOT_RUST, "rejected"),
+        ("mod missing;", "does not compile"),
+        ("pub static WORKS: bool = true;", "rejected"),
+        (&too_large, "cannot be read"),
+        // A module of this name changes what the scan allows in the crates that are built with it.
+        ("mod time {}", "rejected"),
+    ];
+    let raft = format!("{WORKS}#[cfg(any())] use labrt::time;");
+    let class =
+        unfinished.map(|(kvraft, _)| [("raft", &*raft), ("kvraft", kvraft), ("shardkv", WORKS)]);
+    let course = course("unfinished");
     let all = "labs = [3, 4, 5]";
-    for (name, broken) in [("types", ILL_TYPED), ("brackets", NOT_RUST)] {
-        let work = [("raft", WORKS), ("kvraft", broken), ("shardkv", WORKS)];
-        let grade = grade(&course, name, all, &work);
-        assert_eq!((&*scores(&grade), &grade.problem), ("3A 5, 3B 20, 4A 0, 5A 7", &None));
+    let grades = grade_all(&course, "class", all, class.each_ref().map(|work| &work[..]));
+    for (grade, (_, why)) in grades.iter().zip(unfinished) {
+        assert_eq!((&*scores(grade), &grade.problem), ("3A 5, 3B 20, 4A 0, 5A 7", &None));
         let said = grade.tests[3].text();
-        assert!(said.starts_with("not run: ") && said.contains("kvraft/src/lib.rs:1"), "{said}");
+        assert!(
+            said.starts_with(&format!("not run: {why}")) && said.contains("raft/src/lib.rs"),
+            "{said}"
+        );
     }
-    let grade = grade(&course, "raft", all, &[("raft", ILL_TYPED), ("shardkv", WORKS)]);
-    assert!(matches!(grade.problem, Some(Problem::Uncompiled(_))), "{:?}", grade.problem);
+
+    let grade = grade(&course, "raft", all, &[("raft", ILL_TYPED), ("shardkv", NOT_RUST)]);
+    let Some(Problem::Uncompiled(why)) = grade.problem else { panic!("{:?}", grade.problem) };
+    assert!(why.contains("mismatched types") && why.contains("5A: rejected"), "{why}");
 }
 
 #[test]

@@ -1,0 +1,102 @@
+//! What happened to a single lab of a submission: it was not tested, or not on the staff's crates.
+//!
+//! [`Grade`] can get no further field, so this is kept in the texts of `skipped` and `ignored`. Only this file writes
+//! and reads them.
+
+use std::collections::BTreeMap;
+
+use super::{Grade, Problem};
+
+/// The start of `skipped`, for a test whose lab has a problem.
+const NOT_RUN: &str = "not run: ";
+
+/// The start of the reason in `ignored`, for crates of the staff with which a lab does not compile.
+const ON_THEIR_OWN: &str = "does not compile with the staff's ";
+
+/// Something about a graded submission that staff should know.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Remark {
+    /// The parts, and what happened to them, such as `4A, 4B: does not compile`. It is the same for all students.
+    pub(crate) title: String,
+    /// The details, such as the compiler's errors. It may be empty.
+    pub(crate) text: String,
+}
+
+impl Grade {
+    /// Returns the remarks about single labs. A problem of the whole submission is in `problem` instead.
+    pub(crate) fn remarks(&self) -> Vec<Remark> {
+        let mut skipped: BTreeMap<&str, (Vec<usize>, Vec<&str>)> = BTreeMap::new();
+        for (n, test) in self.tests.iter().enumerate() {
+            let Some(why) = test.skipped.as_ref().and_then(|it| it.strip_prefix(NOT_RUN)) else {
+                continue;
+            };
+            let (title, details) = why.split_once("\n\n").unwrap_or((why, ""));
+            let (tests, texts) = skipped.entry(title).or_default();
+            tests.push(n);
+            texts.extend(Some(details).filter(|it| !it.is_empty() && !texts.contains(it)));
+        }
+        let skipped = skipped.into_iter().map(|(title, (tests, texts))| Remark {
+            title: format!("{}: {title}", self.parts_of(&tests)),
+            text: texts.join("\n\n"),
+        });
+        skipped.chain(self.fallbacks()).collect()
+    }
+
+    /// Returns the remarks about labs that were graded on the student's own crates, in place of the staff's.
+    pub(super) fn fallbacks(&self) -> impl Iterator<Item = Remark> {
+        self.ignored.iter().filter(|(_, why)| is_fallback(why)).map(|(parts, why)| {
+            let (title, text) = why.split_once("\n\n").unwrap_or((why, ""));
+            Remark { title: format!("{parts}: {title}"), text: text.to_owned() }
+        })
+    }
+
+    /// Returns the files that were ignored, each with the reason.
+    pub(crate) fn ignored_files(&self) -> BTreeMap<&String, &String> {
+        self.ignored.iter().filter(|(_, why)| !is_fallback(why)).collect()
+    }
+
+    /// Sets the files that were ignored.
+    pub(crate) fn ignore(&mut self, files: BTreeMap<String, String>) {
+        self.ignored.retain(|_, why| is_fallback(why));
+        self.ignored.extend(files);
+    }
+
+    /// Skips the tests at these positions, whose lab has a problem that other labs do not have. The first test that the
+    /// student sees has the details.
+    pub(crate) fn skip(&mut self, tests: &[usize], problem: &Problem) {
+        let why = format!("{NOT_RUN}{}", problem.title_for_a_lab());
+        for n in tests {
+            self.tests[*n].skipped = Some(why.clone());
+        }
+        if let Some(first) = tests.iter().find(|n| !self.tests[**n].terms.hidden) {
+            self.tests[*first].skipped = Some(format!("{why}\n\n{}", problem.text()));
+        }
+    }
+
+    /// Notes that the tests at these positions run on the student's own `crates`, because of these `errors` with the
+    /// staff's.
+    pub(crate) fn fall_back(&mut self, tests: &[usize], crates: &[&str], errors: &str) {
+        let crates = crates.join(" and ");
+        let why = format!("{ON_THEIR_OWN}{crates}, graded on the student's\n\n{errors}");
+        self.ignored.insert(self.parts_of(tests), why);
+    }
+
+    /// Lists the parts of the tests at these positions.
+    pub(crate) fn parts_of(&self, tests: &[usize]) -> String {
+        let mut parts: Vec<&str> =
+            tests.iter().map(|n| &*self.tests[*n].terms.about.part).collect();
+        parts.dedup();
+        parts.join(", ")
+    }
+}
+
+impl Problem {
+    /// Returns the title of a problem that only one lab has.
+    pub(crate) fn title_for_a_lab(&self) -> &'static str {
+        if let Problem::Unreadable(_) = self { "cannot be read" } else { self.title() }
+    }
+}
+
+fn is_fallback(why: &str) -> bool {
+    why.starts_with(ON_THEIR_OWN)
+}
