@@ -12,10 +12,12 @@
 
 mod check;
 mod contents;
+mod course;
 mod leak;
 mod manifests;
 mod pages;
 mod remnants;
+mod supplied;
 mod tree;
 pub(crate) mod update;
 

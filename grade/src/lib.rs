@@ -63,6 +63,7 @@ pub mod submission;
 pub mod submit;
 pub mod suite;
 pub mod sweep;
+pub mod switch;
 pub mod tally;
 mod text;
 pub mod trial;

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use grade::{
     confine, diff, doctor, handout, learn, luck, merge, points, run, scan, similar, submit, sweep,
+    switch,
 };
 
 /// Sweep many seeds, compute scores, and grade submissions that may cheat.
@@ -37,6 +38,7 @@ enum Command {
     #[command(hide = true)]
     Confine(confine::Options),
     Submit(submit::Options),
+    Use(switch::Options),
     /// List code that graders may reject. `grade submit` and `grade run` use the same scan.
     Scan,
 }
@@ -56,6 +58,7 @@ fn main() -> ExitCode {
         Command::Doctor => doctor::run(&root),
         Command::Confine(options) => confine::run(&options),
         Command::Submit(options) => submit::run(&options, &root),
+        Command::Use(options) => switch::run(&options, &root),
         Command::Scan => scan::run(&root),
     };
     result.unwrap_or_else(|error| {

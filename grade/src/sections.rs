@@ -4,12 +4,14 @@ use anyhow::{Result, ensure};
 
 use crate::labs::Labs;
 
-/// Removes the sections `lab NAME` of the labs that are not used, and the comments around the others.
+/// Removes the sections `lab NAME` of the labs that are not used, and the comments around the others. Sections
+/// `chosen NAME` are kept only if that lab itself is chosen.
 pub(crate) fn of_labs(labs: &Labs, path: &str, contents: &[u8]) -> Result<Vec<u8>> {
     let used = labs.used();
     let mut contents = contents.to_vec();
     for lab in labs.all() {
         contents = cut(&format!("lab {}", lab.name), used.contains(&lab), path, &contents)?;
+        contents = cut(&format!("chosen {}", lab.name), labs.is_chosen(lab), path, &contents)?;
     }
     Ok(contents)
 }

@@ -112,6 +112,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let plan = Plan { sources: hash::of_files(&workspace::read(&root)?), runs, fresh };
     let labs = Labs::of_course(&root)?.narrowed_to(&options.tests);
+    crate::switch::remind(&root, &labs);
     let (suite, binaries) = build(&Build { root }, &labs)?;
     let abouts = suite::select(&suite, &options.tests)?;
     let open = |file: &PathBuf| {
@@ -195,6 +196,7 @@ fn build(build: &Build, labs: &Labs) -> Result<(Vec<About>, BTreeMap<String, Tes
 fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
     let build = Build { root: workspace::find(root)? };
     let labs = Labs::of_course(&build.root)?;
+    crate::switch::remind(&build.root, &labs);
     let known: Vec<&str> = labs.all().iter().flat_map(|lab| &lab.hunts).map(|it| &**it).collect();
     ensure!(!known.is_empty(), "these labs have no hunts");
     for test in &options.tests {

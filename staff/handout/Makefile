@@ -40,6 +40,12 @@ cluster: ## run three servers for Redis clients, with a live page
 	cargo run -p raftd -- cluster --page
 
 # lab 4: to here
+use-supplied: ## build on the crates that your course supplies, if any, and keep yours
+	$(GRADE) use supplied $(ONLY)
+
+use-own: ## build on your own crates again
+	$(GRADE) use own $(ONLY)
+
 doctor: ## check whether this machine can run the lab
 	$(GRADE) doctor
 
@@ -52,4 +58,4 @@ book: ## build the lab book in both languages: target/book/index.html (needs mdB
 doc: ## open the documentation of the lab's crates in a browser
 	cargo doc --open --no-deps $(addprefix -p ,$(CRATES) {{libraries}} labrt labrpc labgob)
 
-.PHONY: help points $(PARTS) lint sweep doctor submit book doc
+.PHONY: help points $(PARTS) lint sweep use-supplied use-own doctor submit book doc

@@ -10,7 +10,7 @@ use crate::cargo::{self, Build};
 use crate::labs::packages::Packages;
 use crate::labs::{Lab, Labs};
 use crate::print::{phase, print};
-use crate::trial::run_graded;
+use crate::trial::run_all;
 use crate::workspace;
 
 /// The maximum number of seconds in which the skeleton must fail a test.
@@ -40,7 +40,10 @@ pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
     let build = Build { root: folder.to_owned() };
     let mut records = Vec::new();
     for lab in labs.binaries() {
-        let of_lab = run_graded(&build.tests_of_in(lab, Path::new(target))?)?;
+        let binary = build.tests_of_in(lab, Path::new(target))?;
+        // The tests of a lab whose crate is supplied pass.
+        let tests = binary.describe(&binary.graded()?, lab, &labs)?;
+        let of_lab = run_all(&tests, 1, false, || binary.command())?;
         of_lab.iter().try_for_each(names_the_missing_part)?;
         let first = of_lab.first().and_then(|record| record.report.as_ref());
         samples_are_current(folder, lab, &first.context("no graded test ran")?.to_string())?;

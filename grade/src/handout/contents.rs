@@ -1,17 +1,18 @@
 //! What a reader's tree contains, once it has been searched for secrets.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 
-use super::{Reader, leak, manifests, remnants, tree};
+use super::{Reader, course, leak, manifests, remnants, supplied, tree};
 use crate::labs::{Lab, Labs};
+use crate::policy::course::Course;
 use crate::print::print;
-use crate::submission;
 use crate::workspace::{self, Files};
+use crate::{submission, text};
 
 /// Returns the files of a reader's tree, without its lock file and its pristine copy.
 pub(super) fn of(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
     labs.check(staff)?;
-    let reference = if reader == Reader::Grader { labs.reference() } else { Vec::new() };
+    let reference = if reader == Reader::Grader { labs.secret_reference() } else { Vec::new() };
     // The reference of a crate solves every lab that is written in that crate, and needs the libraries of all. Staff
     // hand it in to try a grader.
     let is_solved = |lab: &&Lab| {
@@ -19,11 +20,12 @@ pub(super) fn of(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
     };
     let included = labs.chosen().into_iter().chain(labs.all().iter().filter(is_solved));
     let included: Vec<String> = included.map(|lab| lab.name.clone()).collect();
-    let included = labs.clone().choose(&included)?.and_needed();
+    let included = labs.clone().choose(&included)?.and_needed_unless_supplied();
 
     let mut handed_out = tree::hand_out(staff, reader, &included)?;
     let defaults = if reader == Reader::Student { &included } else { labs };
     manifests::set_defaults(&mut handed_out, defaults)?;
+    manifests::record_staffs(&mut handed_out, &included)?;
     let unused = submission::unused(&handed_out, &included.crates());
     ensure!(
         unused.is_empty(),
@@ -40,6 +42,16 @@ pub(super) fn of(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
         "the tree contains things that only staff can use:\n  {}",
         remnants.join("\n  ")
     );
+    // Only now, so that the searches above have covered everything else.
+    supplied::add(&mut handed_out, staff, reader, &included)?;
+    let course = if reader == Reader::Student { course_of(staff)? } else { Course::default() };
+    if let Some(readme) = handed_out.get_mut("README.md") {
+        let sections = course::sections(&course, &included)?;
+        *readme = String::from_utf8_lossy(readme).replace("{{course}}\n\n", &sections).into();
+    }
+    if reader == Reader::Student {
+        supplied::announce(labs, &course);
+    }
     if !reference.is_empty() {
         // As in the staff's workspace, the skeletons stand in for work that is not handed in.
         for folder in included.used().into_iter().flat_map(|lab| lab.skeleton.values()) {
@@ -51,4 +63,9 @@ pub(super) fn of(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
         print(&format!("the tree has the reference of {}\n", reference.join(", ")));
     }
     Ok(handed_out)
+}
+
+fn course_of(staff: &Files) -> Result<Course> {
+    let Some(policy) = staff.get("grade.toml") else { return Ok(Course::default()) };
+    Course::parse(&text::decode(policy).text, &super::labs(staff)?).context("grade.toml")
 }

@@ -56,6 +56,22 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
     secrets
 }
 
+/// Returns the secrets that the `supplied` sources must not contain: those of all other files, except the patches, which
+/// quote the supplied ones.
+pub(super) fn not_supplied(
+    staff: &Files,
+    labs: &Labs,
+    reader: Reader,
+    supplied: &Files,
+) -> BTreeMap<String, String> {
+    let mut others = staff.clone();
+    others.retain(|path, contents| {
+        let is_supplied = supplied.get(path).is_some_and(|own| own.ends_with(contents));
+        !is_supplied && !labs.all().iter().any(|lab| path.starts_with(&lab.mutants))
+    });
+    secrets(&others, labs, reader)
+}
+
 /// Describes the leaks in a tree: where each is, where it is from, and its first line.
 pub(super) fn leaks(secrets: &BTreeMap<String, String>, tree: &Files) -> Vec<String> {
     let mut leaks = Vec::new();
@@ -79,7 +95,8 @@ pub(super) fn leaks(secrets: &BTreeMap<String, String>, tree: &Files) -> Vec<Str
 fn lines_that_count(contents: &[u8]) -> Vec<(usize, String)> {
     let text = String::from_utf8_lossy(contents);
     let lines = text.lines().map(|line| line.strip_prefix(['+', '-']).unwrap_or(line).trim());
-    let counts = |line: &str| line.len() >= MIN_LENGTH && !line.starts_with("use ");
+    let is_import = |line: &str| line.trim_start_matches(['/', '!', ' ']).starts_with("use ");
+    let counts = |line: &str| line.len() >= MIN_LENGTH && !is_import(line);
     let numbered = (1..).zip(lines).filter(|(_, line)| counts(line));
     numbered.map(|(number, line)| (number, line.to_owned())).collect()
 }

@@ -5,7 +5,7 @@ use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, TableLike, value
 
 use super::tree::{ALL_TESTS, FILTERS};
 use crate::labs::packages::{Packages, document};
-use crate::labs::{Labs, MANIFEST, crates_of};
+use crate::labs::{Labs, MANIFEST, Place, crates_of};
 use crate::workspace::Files;
 
 /// Removes the packages that the tree lacks from Cargo's manifests, and the staff's lints from those of the students.
@@ -85,6 +85,26 @@ pub(super) fn set_defaults(tree: &mut Files, labs: &Labs) -> Result<()> {
         if tree.contains_key(&path) {
             edit(tree, &path, |manifest| manifest["default"] = value(labs.is_chosen(lab)))?;
         }
+    }
+    Ok(())
+}
+
+/// Records in the manifests of the labs where the staff's versions of their crates are.
+pub(super) fn record_staffs(tree: &mut Files, labs: &Labs) -> Result<()> {
+    for name in labs.crates() {
+        let (Some(place), [first, later @ ..]) = (labs.place_of(name), &labs.writing(name)[..])
+        else {
+            continue;
+        };
+        edit(tree, &format!("{}/{MANIFEST}", first.folder), |manifest| {
+            manifest["staffs"].or_insert(toml_edit::table())[name] = value(place.name());
+            // A supplied crate also depends on the libraries of the later labs.
+            for (library, items) in later.iter().flat_map(|lab| &lab.allowed) {
+                if place != Place::Grader {
+                    manifest["allowed"][library].or_insert(value(items));
+                }
+            }
+        })?;
     }
     Ok(())
 }

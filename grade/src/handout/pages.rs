@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use crate::labs::Labs;
+use crate::labs::{Labs, Place};
 use crate::submission::has_extension;
 use crate::workspace::Files;
 
@@ -36,30 +36,37 @@ pub(super) fn adapt(tree: &mut Files, labs: &Labs) {
 fn filled_in(text: String, labs: &Labs, paths: &BTreeSet<String>) -> String {
     let used = labs.used();
     let parts: Vec<&str> = used.iter().flat_map(|lab| &lab.parts).map(String::as_str).collect();
-    let libraries: BTreeSet<&str> =
+    let mut libraries: BTreeSet<&str> =
         used.iter().flat_map(|lab| lab.allowed.keys()).map(String::as_str).collect();
+    libraries.extend(labs.placed(Place::Src));
+    let (written, supplied) = (labs.written(), labs.supplied());
     let folders = |crates: &[&str]| format!("`{}/src`", crates.join("/src`, `"));
 
     let mut table = String::from(
         "| lab | you build | in | parts | read first |\n| --- | --- | --- | --- | --- |",
     );
     for lab in &used {
+        let mut crates = crate::labs::crates_of([*lab]);
+        crates.retain(|name| labs.is_chosen(lab) || !supplied.contains(name));
+        if crates.is_empty() {
+            continue;
+        }
         let first = format!("book/en/src/{}", lab.page);
         let folder = format!("book/en/src/{}/", lab.folder);
         let page = paths.get(&first).or_else(|| paths.iter().find(|it| it.starts_with(&folder)));
         let links =
             page.map(|en| format!("[English]({en}), [中文]({})", en.replacen("/en/", "/zh/", 1)));
-        let crates = folders(&crate::labs::crates_of([*lab]));
+        let crates = folders(&crates);
         let cells =
             [&lab.name, &lab.title, &crates, &lab.parts.join(", "), &links.unwrap_or_default()];
         let _ = write!(table, "\n| {} |", cells.map(String::as_str).join(" | "));
     }
     [
         ("{{parts}}", parts.join(" ")),
-        ("{{first part}}", parts[0].to_owned()),
-        ("{{crates}}", labs.crates().join(" ")),
+        ("{{first part}}", labs.chosen()[0].parts[0].clone()),
+        ("{{crates}}", written.join(" ")),
         ("{{libraries}}", Vec::from_iter(libraries).join(" ")),
-        ("{{folders}}", folders(&labs.crates())),
+        ("{{folders}}", folders(&written)),
         ("{{labs}}", table),
     ]
     .iter()

@@ -61,9 +61,9 @@ const OVERLAY: &str = "staff/handout";
 /// The reader of a tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reader {
-    /// Students get neither the hidden tests nor any solution.
+    /// Students get no hidden test, and no solution but those of the supplied crates.
     Student,
-    /// An external grader, such as Gradescope. It gets only the solutions that the policy's `reference` names.
+    /// An external grader, such as Gradescope. It also gets the solutions that the policy's `reference` names.
     Grader,
 }
 
@@ -98,10 +98,16 @@ pub fn staff(root: &Path) -> Result<Files> {
 
 /// Returns the tree with the chosen labs and those that they need. All crates of students are skeletons.
 pub(super) fn hand_out(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
+    let supplied = labs.supplied();
     let cut = |path: &str, contents: &[u8]| {
         let mut contents = sections::without("staff", path, contents)?;
         if reader == Reader::Student {
             contents = sections::without("hidden", path, &contents)?;
+        }
+        // A supplied crate needs the libraries of all labs that are written in it.
+        if let Some(name) = path.strip_suffix("/Cargo.toml").filter(|it| supplied.contains(it)) {
+            let names: Vec<String> = labs.writing(name).iter().map(|it| it.name.clone()).collect();
+            return sections::of_labs(&labs.clone().choose(&names)?, path, &contents);
         }
         sections::of_labs(labs, path, &contents)
     };
@@ -165,7 +171,9 @@ impl Selection<'_> {
         }
         for lab in self.labs.all() {
             let is_used = used.contains(&lab);
-            if lab.skeleton.values().chain([&lab.mutants]).any(|it| inside(it, path).is_some()) {
+            let mut for_staff =
+                lab.skeleton.values().chain(lab.without.values()).chain([&lab.mutants]);
+            if for_staff.any(|it| inside(it, path).is_some()) {
                 return None;
             }
             if path.starts_with(&lab.hidden()) {
