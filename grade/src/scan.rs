@@ -7,34 +7,22 @@
 //! list of the names that may be used (`ALLOWED`, and `allowed` in each `lab.toml`), not of those that may not, so it also finds tricks that we have not
 //! thought of. A clean scan is not a proof: see "What cannot be stopped" in `grade/README.md`.
 
+mod command;
 mod test_modules;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
-use std::process::ExitCode;
 
-use anyhow::Result;
 use proc_macro2::{Delimiter, Group, Ident, Spacing, TokenStream, TokenTree};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::command::report;
+pub use self::command::run;
 use self::test_modules::{Modules, without_test_modules};
 use crate::labs::Labs;
-use crate::print::print;
-use crate::submission::Submission;
-use crate::workspace::{self, Files};
-
-pub fn run(root: &Path) -> Result<ExitCode> {
-    let root = workspace::find(root)?;
-    let labs = Labs::of_course(&root)?;
-    let findings = scan_for(&Submission::of_workspace_for(&root, &labs)?.files, &labs);
-    for finding in &findings {
-        print(&format!("{finding}: graders may reject it\n"));
-    }
-    Ok(if findings.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
-}
+use crate::workspace::Files;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Finding {

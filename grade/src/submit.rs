@@ -1,25 +1,29 @@
 //! `grade submit`: checks a student's work as it will be graded, and packs it.
 //!
 //! Graders use only the `src` folders of the labs' crates. So if anything else was changed, this command copies them over the
-//! tree as it was handed out. It then runs every graded test once. Work that depends on a change elsewhere fails
-//! here, before it is graded.
+//! tree as it was handed out. It then runs every graded test once. Work that depends on a change elsewhere, or on an
+//! addition to a crate that graders replace, fails here, before it is graded.
+
+mod changes;
+mod rehearsal;
 
 use std::fmt::{self, Write as _};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::{Record, Verdict};
 
-use crate::cargo::{self, Build, CompileError};
+use self::rehearsal::{Outcome, Rehearsal};
 use crate::labs::Labs;
 use crate::print::print;
-use crate::submission::{MAX_BYTES, Submission, UNUSED, has_extension};
+use crate::submission::{Submission, UNUSED};
 use crate::suite::crate_and_part;
-use crate::trial::run_graded;
-use crate::workspace::{self, Files};
-use crate::{archive, scan};
+use crate::{archive, scan, workspace};
+
+/// Number of findings of the scan that are shown.
+const MAX_FINDINGS: usize = 10;
 
 /// The path, in a hand-out, of an archive with the original files.
 pub const PRISTINE: &str = "grade/pristine.tar.gz";
@@ -38,53 +42,44 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let pristine = fs::read(root.join(PRISTINE))
         .with_context(|| format!("{PRISTINE} is missing; every tree that was handed out has it"))?;
     let pristine = archive::unpack(&pristine).context(PRISTINE)?;
-    let labs = Labs::of(&pristine)?;
-    let submission = Submission::of_workspace_for(&root, &labs)?;
-    for (path, why) in &submission.ignored {
-        print(&format!("ignored: {path}: {why}\n"));
-    }
-    let changes = changed_elsewhere(&pristine, &workspace::read(&root)?, &labs.crates());
-    for (path, what) in &changes {
-        print(&format!("ignored: {path}: {what}\n"));
-    }
-    for finding in scan::scan_for(&submission.files, &labs) {
-        print(&format!("{finding}: graders may reject it\n"));
-    }
+    let labs = Labs::of(&pristine)?.as_announced();
+    let mut submission = Submission::of_workspace_for(&root, &labs)?;
+    submission.files = workspace::sources(&submission.files, &labs.written());
+    ensure!(
+        !submission.files.is_empty(),
+        "nothing was packed: there is no readable work in {}/src",
+        labs.written().join("/src or ")
+    );
 
-    let is_as_graded = changes.is_empty() && submission.ignored.values().all(|why| why == UNUSED);
-    let mut target = std::path::absolute(cargo::target(&root))?;
-    let mut build = Build { root };
-    if !is_as_graded {
-        build.root = target.join("submit/tree");
-        workspace::write(&workspace::overlay(&pristine, &submission.files), &build.root)?;
-        print("building your work in the tree as it was handed out\n");
-        // This must not be the student's target folder, because cargo would confuse the crates of the two trees.
-        target.push("submit/build");
+    let mut ignored = changes::elsewhere(&pristine, &workspace::read(&root)?, &labs);
+    let is_as_graded = ignored.is_empty() && submission.ignored.values().all(|why| why == UNUSED);
+    ignored.extend(submission.ignored.clone());
+    print(&changes::listed(&ignored));
+    print(&scan::report(&submission, &labs, MAX_FINDINGS));
+    print(&replacements(&labs));
+
+    let rehearsal = Rehearsal {
+        root: &root,
+        labs: &labs,
+        pristine: &pristine,
+        submission: &submission,
+        is_as_graded,
+    };
+    let Outcome { records, compiles, failed, warnings } = rehearsal.run()?;
+    if !compiles && let Some((_, why)) = failed.first() {
+        bail!("nothing was packed: {why}");
     }
-    let mut records = Vec::new();
-    let mut uncompiled = Vec::new();
-    for lab in labs.binaries() {
-        let built =
-            if is_as_graded { build.tests_of(lab) } else { build.tests_of_in(lab, &target) };
-        match built {
-            Ok(binary) => records.extend(run_graded(&binary)?),
-            Err(error) if error.is::<CompileError>() => uncompiled.push((lab, error)),
-            Err(error) => return Err(error),
-        }
-    }
-    if records.is_empty() && !uncompiled.is_empty() {
-        return Err(uncompiled.remove(0).1.context("nothing was packed"));
-    }
-    for (lab, error) in uncompiled {
-        let hosted = labs.all().iter().filter(|other| other.shares_binary_with(lab));
-        let parts: Vec<&str> = hosted.flat_map(|lab| &lab.parts).map(String::as_str).collect();
-        print(&format!("{} cannot be tested: your work {error}\n\n", parts.join(", ")));
+    for labs in failed.chunk_by(|(_, a), (_, b)| a == b) {
+        let titles: Vec<&str> = labs.iter().map(|(title, _)| &**title).collect();
+        print(&format!("{} cannot be tested: your work {}\n\n", titles.join(", "), labs[0].1));
     }
     print(&table(&records)?);
+    for warning in warnings {
+        print(&format!("\nwarning: {warning}\n\n"));
+    }
 
     let packed = archive::pack(&submission.files)?;
     let size = packed.len();
-    ensure!(size <= MAX_BYTES, "the archive has {size} bytes; the limit is {MAX_BYTES}");
     fs::write(&options.out, &packed).with_context(|| options.out.display().to_string())?;
     print(&format!("{}: {size} bytes, with\n", options.out.display()));
     for (path, contents) in &submission.files {
@@ -93,25 +88,22 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Lists files outside the student's folders that differ from those handed out.
-fn changed_elsewhere(pristine: &Files, present: &Files, crates: &[&str]) -> Vec<(String, String)> {
-    let only = format!(
-        "only {}/src {} handed in",
-        crates.join("/src and "),
-        if crates.len() == 1 { "is" } else { "are" }
-    );
-    let mut changed = Vec::new();
-    for path in pristine.keys().chain(present.keys().filter(|path| !pristine.contains_key(*path))) {
-        let what = match (pristine.get(path), present.get(path)) {
-            _ if crates.iter().any(|lab| workspace::is_source_of(lab, path)) => continue,
-            (Some(_), None) => "you deleted it; grading restores it",
-            (Some(old), Some(new)) if old != new => "you changed it; grading uses the original",
-            (None, _) if has_extension(path, "rs") => &only,
-            _ => continue,
-        };
-        changed.push((path.clone(), what.to_owned()));
-    }
-    changed
+/// Says which labs are graded on the staff's version of a crate.
+fn replacements(labs: &Labs) -> String {
+    let supplied = labs.supplied();
+    let version = |name: &&str| {
+        if supplied.contains(name) {
+            format!("the supplied {name}")
+        } else {
+            format!("the staff's {name} (tested here on yours)")
+        }
+    };
+    let recipes = labs.recipes().into_iter().rev().filter(|recipe| !recipe.staffs.is_empty());
+    let lines = recipes.map(|recipe| {
+        let versions: Vec<String> = recipe.staffs.iter().map(version).collect();
+        format!("{} is graded on {}\n", recipe.title(), versions.join(", "))
+    });
+    lines.collect::<Vec<_>>().concat()
 }
 
 fn table(records: &[Record]) -> Result<String, fmt::Error> {

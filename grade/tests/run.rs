@@ -164,8 +164,8 @@ fn students_can_run_the_scan() {
     fs::write(place.join("raft/src/more.rs"), "\nstatic SHARED: u8 = 0;\n").unwrap();
     let output = command(&place, &["scan"]).output().unwrap();
     assert_eq!(output.status.code(), Some(1));
-    let said =
-        "raft/src/more.rs:2: static (shared by all servers of a cluster): graders may reject it\n";
+    let said = "raft/src/more.rs:2: static (shared by all servers of a cluster): graders may reject it\n\
+        this can cost the points of Lab 3, Lab 4, and of no other lab\n";
     assert_eq!(text(&output.stdout), said);
     let makefile = fs::read_to_string(root().join("staff/handout/Makefile")).unwrap();
     let lint = makefile.split("\n\n").find(|rule| rule.starts_with("lint:")).unwrap();

@@ -2,6 +2,7 @@ use std::path::Path;
 
 use super::*;
 use crate::fixtures::files;
+use crate::workspace;
 
 fn found(text: &str) -> Vec<(Kind, String)> {
     let found = scan(&files([("raft/src/lib.rs", text)]));

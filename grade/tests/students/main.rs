@@ -11,3 +11,4 @@ mod learner;
 mod mistakes;
 mod newcomer;
 mod submit;
+mod supplied;

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::common::{graded, refused, toy};
+use crate::common::{graded, refused, text, toy};
 use grade::submit::PRISTINE;
 use grade::{archive, workspace};
 
@@ -15,8 +15,15 @@ fn work_is_checked_and_packed() {
     let write = |path: &str, contents: &str| fs::write(tree.join(path), contents).unwrap();
     let packed = || fs::read(tree.join("submission.tar.gz"));
 
-    // Without changes elsewhere, the student's own build is used.
-    assert!(graded(&tree, &["submit"]).contains("  raft 3B     2 of  2 pass\n"));
+    // Without changes elsewhere, the student's own build is used. Line ends are no change.
+    for (path, contents) in &pristine {
+        write(path, &text(contents).replace('\n', "\r\n"));
+    }
+    let printed = graded(&tree, &["submit"]);
+    assert!(
+        printed.contains("  raft 3B     2 of  2 pass\n") && !printed.contains("ignored"),
+        "{printed}"
+    );
     assert!(packed().is_ok() && !tree.join("target/submit").exists());
 
     // Changes elsewhere are ignored: the tests run as they were handed out.
@@ -28,14 +35,25 @@ fn work_is_checked_and_packed() {
     let ignored: Vec<&str> =
         printed.lines().filter_map(|line| line.strip_prefix("ignored: ")).collect();
     let expected = [
-        "Cargo.lock: you deleted it; grading restores it",
-        "tests/lab/main.rs: you changed it; grading uses the original",
         "raft/build.rs: only raft/src and kvraft/src are handed in",
+        "tests/lab/main.rs: you changed it; grading uses the original",
+        "Cargo.lock: you deleted it; grading restores it",
     ];
     assert_eq!(ignored, expected);
     assert!(printed.contains("  raft 3B     2 of  2 pass\n"), "{printed}");
     let files = archive::unpack(&packed().unwrap()).unwrap();
     assert!(files.keys().eq(["kvraft/src/lib.rs", "raft/src/lib.rs"]), "{files:?}");
+
+    // Labs 3 and 4 share a test binary, but Lab 3 does not use kvraft.
+    for (unfinished, why) in
+        [("mod missing;", "does not compile"), (&"//\n".repeat(400_000), "cannot be read")]
+    {
+        write("kvraft/src/lib.rs", unfinished);
+        let printed = graded(&tree, &["submit"]);
+        assert!(printed.contains(&format!("Lab 4 cannot be tested: your work {why}")), "{printed}");
+        assert!(printed.contains("  raft 3B     2 of  2 pass\n"), "{printed}");
+    }
+    write("kvraft/src/lib.rs", "");
     fs::remove_file(tree.join("submission.tar.gz")).unwrap();
 
     write("raft/src/lib.rs", "pub const WORKS: bool = \"log\";\n");
@@ -49,7 +67,7 @@ fn work_is_checked_and_packed() {
     let said = refused(&tree, &["submit"]);
     assert!(said.contains("raft/src/large.rs is larger than 1048576 bytes"), "{said}");
     write("raft/src/large.rs", &"//\n".repeat(200_000));
-    write("kvraft/src/large.rs", &"//\n".repeat(200_000));
+    write("raft/src/lib.rs", &format!("mod large;{}", "//\n".repeat(200_000)));
     assert!(refused(&tree, &["submit"]).contains("the limit is 1048576"));
 
     fs::remove_file(tree.join("raft/src/lib.rs")).unwrap();

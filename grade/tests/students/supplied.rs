@@ -1,0 +1,216 @@
+//! Courses that supply a crate, or replace it when they grade.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::common::{command, containing, graded, read_grade, refused, root, scratch, text};
+use crate::labs::{FAILS, ILL_TYPED, WORKS, course, grade_all, scores};
+use grade::cargo::Build;
+use grade::handout::{self, Reader};
+use grade::labs::Labs;
+use grade::trial::run_all;
+use grade::workspace::{self, Files};
+use grade::{archive, process};
+use labrecord::Verdict;
+
+/// A Raft with an item that the staff's lacks, and a Lab 5 that uses it.
+const ADDED: &str = "pub const WORKS: bool = true;\npub const ADDED: bool = true;\n";
+const USES_ADDED: &str = "pub const WORKS: bool = raft::ADDED;\n";
+
+/// Returns the hand-out of the toy course for a policy, and the warnings for the instructor.
+fn hand_out(name: &str, policy: &str) -> (PathBuf, String) {
+    let course = course(name);
+    fs::write(course.join("grade.toml"), policy).unwrap();
+    let output = command(&course, &["handout", "--no-build", "--out=../ada"]).output().unwrap();
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    (course.with_file_name("ada"), text(&output.stderr))
+}
+
+fn write(tree: &Path, name: &str, source: &str) {
+    fs::write(tree.join(name).join("src/lib.rs"), source).unwrap();
+}
+
+fn packed(tree: &Path) -> Files {
+    archive::unpack(&fs::read(tree.join("submission.tar.gz")).unwrap()).unwrap()
+}
+
+/// Returns the hand-out of this workspace for a policy, after a change of the staff's files.
+fn real_tree(
+    folder: &Path,
+    policy: &str,
+    change: impl FnOnce(&mut Files),
+) -> anyhow::Result<Files> {
+    let mut staff = handout::staff(root()).unwrap();
+    staff.insert("grade.toml".to_owned(), policy.into());
+    change(&mut staff);
+    handout::write(&staff, Reader::Student, folder)
+}
+
+#[test]
+fn work_that_needs_the_students_own_raft_is_graded_on_it() {
+    let course = course("fallback");
+    let [added, alone, rejected] = grade_all(
+        &course,
+        "class",
+        "labs = [3, 5]\nreference = ['raft']",
+        [
+            &[("raft", ADDED), ("shardkv", USES_ADDED)],
+            &[("shardkv", USES_ADDED)],
+            &[("raft", &ADDED.replace("const", "static")), ("shardkv", WORKS)],
+        ],
+    );
+    assert_eq!(scores(&added), "3A 5, 3B 20, 5A 7");
+    let notice = "5A: does not compile with the staff's raft, graded on the student's\n\nshardkv/src/lib.rs:1";
+    assert!(added.notice().starts_with(notice), "{}", added.notice());
+    assert!(alone.notice().contains("is built with the staff's raft"), "{}", alone.notice());
+    assert_eq!(scores(&rejected), "3A 0, 3B 0, 5A 7");
+}
+
+#[test]
+fn submit_checks_the_interface_of_a_crate_that_grading_replaces() {
+    let (tree, _) = hand_out("replaced", "labs = [3, 4, 5]\nreference = ['raft']");
+    write(&tree, "raft", ADDED);
+    write(&tree, "shardkv", USES_ADDED);
+    let said = graded(&tree, &["submit"]);
+    assert!(
+        said.contains("Lab 4 is graded on the staff's raft (tested here on yours)\n"),
+        "{said}"
+    );
+    assert!(
+        said.contains("warning: Lab 5 is graded on the staff's raft") && said.contains("`ADDED`"),
+        "{said}"
+    );
+    assert!(said.contains("shardkv 5A  1 of  1 pass"), "{said}");
+
+    write(&tree, "raft", ILL_TYPED);
+    write(&tree, "shardkv", WORKS);
+    let said = graded(&tree, &["submit"]);
+    assert!(
+        said.contains("warning: Lab 5 compiles with the interface of the staff's raft"),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_course_can_start_after_a_supplied_crate() {
+    let (tree, warnings) = hand_out("in-src", "labs = [4, 5]\nsupplied = ['raft']");
+    assert!(!warnings.contains("warning"), "{warnings}");
+    write(&tree, "shardkv", WORKS);
+    let said = graded(&tree, &["submit"]);
+    assert!(said.contains("shardkv 5A  1 of  1 pass") && !said.contains("3A"), "{said}");
+    assert!(packed(&tree).keys().eq(["kvraft/src/lib.rs", "shardkv/src/lib.rs"]));
+    assert!(refused(&tree, &["use", "own"]).contains("no crate has two versions"));
+
+    write(&tree, "raft", FAILS);
+    let said = graded(&tree, &["submit"]);
+    assert!(
+        said.contains(
+            "raft/src/lib.rs: you changed it; grading uses this crate as it was supplied"
+        ),
+        "{said}"
+    );
+    assert!(said.contains("shardkv 5A  1 of  1 pass"), "{said}");
+
+    let folder = tree.parent().unwrap();
+    graded(folder, &["run", "ada/submission.tar.gz", "--root=toy", "--out=out"]);
+    assert_eq!(scores(&read_grade(&folder.join("out"), "ada")), "4A 0, 5A 7");
+}
+
+#[test]
+fn a_student_can_switch_to_the_supplied_crate_and_back() {
+    let due = "[assignments.raft]\nlabs = [3]\ndue = '2199-01-01T00:00:00Z'\npercent_per_day = 5";
+    let (tree, warnings) =
+        hand_out("beside", &format!("labs = [3, 4, 5]\nsupplied = ['raft']\n{due}"));
+    assert!(
+        warnings.contains("only after its deadline, which is still ahead (2199-"),
+        "{warnings}"
+    );
+    write(&tree, "raft", &format!("// Mine.\n{FAILS}"));
+    write(&tree, "shardkv", WORKS);
+    let before = workspace::read(&tree).unwrap();
+    let sweep = || command(&tree, &["sweep", "5A", "--runs=1"]).output().unwrap();
+    assert!(!sweep().status.success());
+
+    graded(&tree, &["use", "supplied"]);
+    let swept = sweep();
+    assert!(swept.status.success() && text(&swept.stderr).contains("the supplied raft is in use"));
+    // Lab 3 is tested on the student's Raft all the same.
+    let said = graded(&tree, &["submit"]);
+    assert!(
+        said.contains("raft 3A     0 of  1 pass") && said.contains("shardkv 5A  1 of  1 pass"),
+        "{said}"
+    );
+    assert!(!said.contains("ignored"), "{said}");
+    assert_eq!(packed(&tree)["raft/src/lib.rs"], before["raft/src/lib.rs"]);
+
+    // An autograder that students may read is such a hand-out.
+    let folder = tree.parent().unwrap();
+    graded(&tree, &["use", "own", "raft"]);
+    assert!(!sweep().status.success());
+    let after = workspace::read(&tree).unwrap();
+    assert!(before.iter().all(|(path, contents)| after[path] == *contents));
+    fs::rename(tree.join("submission.tar.gz"), folder.join("ada.tar.gz")).unwrap();
+    graded(folder, &["run", "ada.tar.gz", "--root=ada", "--out=out"]);
+    assert_eq!(scores(&read_grade(&folder.join("out"), "ada")), "3A 0, 3B 0, 4A 0, 5A 7");
+}
+
+#[test]
+fn a_supplied_raft_gives_away_no_other_lab() {
+    let policy = "labs = [5]\nsupplied = ['raft', 'rsm']\nreference = ['kvsrv']\nseeds = 987654";
+    let tree = real_tree(&scratch("supplied"), policy, |_| {}).unwrap();
+    assert!(
+        !containing(&tree, &["todo!("])
+            .iter()
+            .any(|it| it.starts_with("raft/") || it.starts_with("rsm/src/"))
+    );
+    for name in ["kvsrv", "kvrsm", "shardkv"] {
+        assert!(
+            containing(&tree, &["todo!("]).iter().any(|it| workspace::is_source_of(name, it)),
+            "{name}"
+        );
+    }
+    assert!(
+        !tree.keys().any(|path| path.starts_with("raft/src/extensions/") || path.contains("_6A"))
+    );
+    let readme = text(&tree["README.md"]);
+    assert!(readme.contains("| `raft` | Lab 5 | supplied in `raft/src`"), "{readme}");
+    assert!(readme.contains("| `kvsrv` | Lab 5 | only yours"), "{readme}");
+    assert!(
+        !readme.contains("{{") && !readme.contains("987654") && !tree.contains_key("grade.toml")
+    );
+
+    let secrets = ["raft/src/extensions/reads.rs", "shardkv/src/controller.rs"];
+    let copy = |staff: &mut Files| {
+        let lines = secrets.map(|path| staff[path].clone()).concat();
+        staff.get_mut("raft/src/log.rs").unwrap().extend(lines);
+    };
+    let error = real_tree(&scratch("supplied"), policy, copy).unwrap_err().to_string();
+    assert!(secrets.iter().all(|path| error.contains(&format!(" is {path}:"))), "{error}");
+}
+
+/// Lab 5 passes on the supplied crates, and Lab 6 starts from the supplied Raft.
+#[test]
+#[ignore = "builds two hand-outs: some minutes"]
+fn the_supplied_crates_work() {
+    let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("supplied-build");
+    let solution = workspace::sources(&handout::staff(root()).unwrap(), &["shardkv"]);
+    for chosen in ["[5]", "[5, 6]"] {
+        let folder = scratch("supplied-for-real");
+        let policy = format!("labs = {chosen}\nsupplied = ['raft', 'rsm', 'kvrsm', 'kvsrv']");
+        let tree = real_tree(&folder, &policy, |_| {}).unwrap();
+        workspace::write(&workspace::overlay(&tree, &solution), &folder).unwrap();
+        let (labs, build) = (Labs::read(&folder).unwrap(), Build { root: folder.clone() });
+        for lab in labs.chosen() {
+            let mut cargo = build.command_for(lab);
+            cargo.env("CARGO_TARGET_DIR", &target);
+            let binary = build.run(cargo).unwrap();
+            let tests = process::describe(binary.command(), &binary.graded().unwrap()).unwrap();
+            for record in run_all(&tests, 1, false, || binary.command()).unwrap() {
+                match (&*lab.name, &record.report) {
+                    ("6", Some(report)) => assert_eq!(report.title, "part 6A is not written yet"),
+                    _ => assert!(lab.name == "5" && record.verdict == Verdict::Pass, "{record:#?}"),
+                }
+            }
+        }
+    }
+}
