@@ -81,6 +81,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     if !is_new {
         print(&changes.to_string());
     }
+    supplied::announce(&labs, &contents::course_of(&staff)?);
     for name in &with_work {
         print(&format!(
             "note: {name}/src has somebody's work in it, which is kept: do not publish it\n"

@@ -49,9 +49,6 @@ pub(super) fn of(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
         let sections = course::sections(&course, &included)?;
         *readme = String::from_utf8_lossy(readme).replace("{{course}}\n\n", &sections).into();
     }
-    if reader == Reader::Student {
-        supplied::announce(labs, &course);
-    }
     if !reference.is_empty() {
         // As in the staff's workspace, the skeletons stand in for work that is not handed in.
         for folder in included.used().into_iter().flat_map(|lab| lab.skeleton.values()) {
@@ -65,7 +62,8 @@ pub(super) fn of(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
     Ok(handed_out)
 }
 
-fn course_of(staff: &Files) -> Result<Course> {
+/// Reads the assignments of the staff's `grade.toml`.
+pub(super) fn course_of(staff: &Files) -> Result<Course> {
     let Some(policy) = staff.get("grade.toml") else { return Ok(Course::default()) };
     Course::parse(&text::decode(policy).text, &super::labs(staff)?).context("grade.toml")
 }
