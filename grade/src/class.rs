@@ -1,17 +1,22 @@
 //! A class: who handed in what and when, and what each student gets for it.
 //!
 //! ```text
-//!   paths ──names──▶ entries ──grader──▶ gradebook ──┬──────────▶ grades.csv, summary
-//!                       ▲                            └──late────▶ students.csv ──sheet──▶ canvas.csv, moodle.csv
-//!   roster, times ──table──people
+//!   paths ──platforms──▶ uploads ──names──▶ entries ──grader──▶ gradebook ──┬───────▶ grades.csv, summary
+//!                                              ▲                            └─late──▶ students.csv ──sheet──▶ canvas.csv, ...
+//!   roster, times ──cells──table──people──matching
 //! ```
 
+mod cells;
 mod columns;
 pub mod gradebook;
+pub(crate) mod identity;
 pub mod late;
+mod matching;
 pub(crate) mod metadata;
 mod names;
+mod paths;
 mod people;
+mod platforms;
 pub(crate) mod progress;
 mod roster;
 pub mod sheet;
@@ -25,9 +30,11 @@ mod times;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 
-use self::names::Account;
+use self::identity::Identity;
+pub(crate) use self::platforms::Platform;
+use self::platforms::{Account, Attempt};
 use self::roster::Roster;
 use self::sheet::Sheet;
 use self::time::{Order, Time, Zone};
@@ -42,6 +49,7 @@ pub(crate) struct Entry {
     pub(crate) name: String,
     pub(crate) student: String,
     account: Option<Account>,
+    attempt: Option<Attempt>,
     pub(crate) path: PathBuf,
     pub(crate) time: Option<Time>,
     /// Number of earlier submissions of the student.
@@ -54,31 +62,42 @@ pub(crate) struct Class {
     pub(crate) entries: Vec<Entry>,
     /// The students on the roster, each with the days by which the deadline is extended.
     pub(crate) roster: BTreeMap<String, u64>,
+    /// By student.
+    pub(crate) identities: BTreeMap<String, Identity>,
     pub(crate) sheet: Option<Sheet>,
 }
 
 /// The tables that describe a class.
-#[derive(Debug, Default, clap::Args)]
+#[derive(Debug, Clone, Default, clap::Args)]
 pub(crate) struct Tables {
-    /// A table with the column `student`, and optionally `alias` and `extra_days`; or an export of Canvas, Moodle or
-    /// Gradescope.
+    /// Where the submissions were downloaded from [default: as their names show].
+    #[arg(long)]
+    platform: Option<Platform>,
+    /// A table with the column `student`, and optionally `alias`, `group` and `extra_days`; or a platform's gradebook.
     #[arg(long)]
     roster: Option<PathBuf>,
-    /// A table with the columns `submission` and `time`: when each was handed in; or an export of Moodle or Gradescope.
+    /// A table with the columns `submission` and `time`: when each was handed in; or a platform's export that has the times.
     #[arg(long)]
     times: Option<PathBuf>,
-    /// The zone of times that have none, such as `America/New_York`, UTC or -05:00.
-    #[arg(long, requires = "times", allow_hyphen_values = true)]
+    /// The zone of times that have none, in --times or in the names of a download: `America/New_York`, UTC or -05:00.
+    #[arg(long, allow_hyphen_values = true)]
     time_zone: Option<Zone>,
-    /// How to read a date such as 01/02/2026 [default: as the other dates show].
-    #[arg(long, requires = "times")]
-    date_order: Option<Order>,
-    /// The title of the assignment, for canvas.csv and moodle.csv.
+    /// How to read a date such as 01/02/03 [default: as the other dates show].
     #[arg(long)]
-    assignment: Option<String>,
-    /// Convert the scores in canvas.csv and moodle.csv to the points that the assignment has in the roster.
+    date_order: Option<Order>,
+    /// The title of the assignment, for the file that goes back to the platform.
+    #[arg(long)]
+    pub(crate) assignment: Option<String>,
+    /// Convert the scores in the file that goes back to the points that the assignment has in the roster.
     #[arg(long, requires = "roster")]
     scale: bool,
+}
+
+impl Tables {
+    /// Creates options without any table.
+    pub(crate) fn of(platform: Option<Platform>) -> Tables {
+        Tables { platform, ..Tables::default() }
+    }
 }
 
 /// What a path stands for.
@@ -88,6 +107,16 @@ pub(crate) enum Layout {
     Class,
     /// All of it is one submission, as a platform passes it.
     Single,
+}
+
+impl Entry {
+    /// Returns the time in the name of its download, as long as that has not become its `time`.
+    fn missing_time(&self) -> Option<&str> {
+        match (&self.attempt, self.time) {
+            (Some(Attempt::At(text)), None) => Some(text),
+            _ => None,
+        }
+    }
 }
 
 impl Class {
@@ -102,28 +131,51 @@ impl Class {
         let files: Vec<PathBuf> = files.filter_map(|file| resolved(file).ok()).collect();
         let mut paths = paths.to_vec();
         paths.retain(|path| !resolved(path).is_ok_and(|path| files.contains(&path)));
-        let mut entries = names::entries(&paths, layout, labs)?;
+        let roster = tables.roster.as_deref().map(roster::read).transpose()?;
+        let (platform, uploads) = names::uploads(&paths, tables.platform, roster.as_ref(), layout)?;
+        let mut entries = names::entries(uploads, layout, labs)?;
         ensure!(!entries.is_empty(), "none of the paths is a submission");
 
-        let roster =
-            tables.roster.as_deref().map(|file| Roster::read(file, &entries)).transpose()?;
+        let roster = roster.map(|table| Roster::new(table, platform, &entries)).transpose()?;
         if let Some(roster) = &roster {
-            entries = roster.rename(entries)?;
+            entries = roster.rename(platform, &entries)?;
+            names::check_unique(&entries)?;
         }
         if let Some(file) = &tables.times {
             let people = roster.as_ref().map_or(&[][..], |roster| &roster.people);
-            times::assign(file, tables, &mut entries, people)?;
+            times::from_table(file, tables, platform, &mut entries, people)?;
         }
+        ensure!(
+            tables.times.is_some()
+                || (tables.time_zone.is_none() && tables.date_order.is_none())
+                || entries.iter().any(|entry| entry.missing_time().is_some()),
+            "--time-zone and --date-order need --times, since these names have no times"
+        );
+        times::from_names(tables, &mut entries)?;
         entries.sort_by_cached_key(|one| (one.student.clone(), one.time, names::order(&one.name)));
         for own in entries.chunk_by_mut(|a, b| a.student == b.student) {
             own.iter_mut().enumerate().for_each(|(n, entry)| entry.earlier = n);
         }
-        let sheet = Sheet::new(roster.as_ref(), &entries, tables)?;
+        let sheet = Sheet::new(platform, roster.as_ref(), &entries, tables)?;
+        let identities = identity::of_class(platform, roster.as_ref(), &entries);
         Ok(Class {
             entries,
             roster: roster.map(|roster| roster.extra_days).unwrap_or_default(),
+            identities,
             sheet,
         })
+    }
+
+    /// Checks that the times in the names of a download have a zone, so that late days can be counted.
+    pub(crate) fn require_times(&self) -> Result<()> {
+        if let Some(entry) = self.entries.iter().find(|entry| entry.missing_time().is_some()) {
+            bail!(
+                "{}: the time in this name has no zone; pass the one that the platform shows you, such as --time-zone \
+                 America/New_York",
+                entry.path.display()
+            );
+        }
+        Ok(())
     }
 
     /// Lists the submissions in the format of `times.csv`.

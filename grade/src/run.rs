@@ -37,7 +37,7 @@ const PRAIRIELEARN_TIME: Duration = Duration::from_secs(570);
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct Options {
     /// Folders, zips or tars that have the `src` folders of the labs' crates at any depth, or a folder of these
-    /// for each student. The names in exports of Canvas, Moodle and Gradescope are understood.
+    /// for each student. The downloads of the platforms in --platform are understood.
     #[arg(required = true)]
     submissions: Vec<PathBuf>,
     /// The folder for the grades: grades.csv, and a folder for each submission.
@@ -119,6 +119,9 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = root?;
     let formats = options.formats(&root)?;
     let mut policy = Policy::find(options.policy.as_deref(), &root)?;
+    if policy.late.is_some() {
+        class.require_times()?;
+    }
     let metadata: Option<Metadata> = options.metadata.as_deref().map(outputs::read).transpose()?;
     if let Some(metadata) = &metadata {
         class.entries[0].earlier = metadata.earlier();

@@ -13,7 +13,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result, ensure};
 
 use self::fingerprint::{Passage, passages, winnow};
-use crate::class::{Class, Entry, Layout, Tables};
+use crate::class::{Class, Entry, Layout, Platform, Tables};
 use crate::labs::Labs;
 use crate::print::print;
 use crate::submission::Submission;
@@ -28,6 +28,9 @@ pub struct Options {
     /// Submissions, as for `grade run`. Add those of earlier years, and published solutions.
     #[arg(required = true)]
     submissions: Vec<PathBuf>,
+    /// Where the submissions were downloaded from [default: as their names show].
+    #[arg(long)]
+    platform: Option<Platform>,
     /// The page to write.
     #[arg(long, short)]
     out: PathBuf,
@@ -83,7 +86,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let given = hashes(&skeleton);
     let mut submissions = Vec::new();
     for entry in
-        Class::find(&options.submissions, &Tables::default(), Layout::Class, &labs)?.entries
+        Class::find(&options.submissions, &Tables::of(options.platform), Layout::Class, &labs)?
+            .entries
     {
         match Submission::read_for(&entry.path, &labs) {
             Ok(read) => submissions.push((entry, read.files)),

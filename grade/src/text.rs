@@ -1,9 +1,16 @@
 //! Text as people save it: in any encoding, and with any line ends.
 
-use std::fs;
+use std::fs::File;
+use std::io::Read as _;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
+
+/// Largest size of a file. A gradebook of 5,000 students and 200 assignments has a third of that.
+pub(crate) const MAX_BYTES: usize = 16 << 20;
+
+/// Number of characters of a user's text that a message quotes.
+const EXCERPT: usize = 100;
 
 pub(crate) struct Decoded {
     pub(crate) text: String,
@@ -14,16 +21,38 @@ pub(crate) struct Decoded {
 /// Reads a text file. Lines end in `\n`, and those of a Markdown code fence are empty.
 pub(crate) fn read(file: &Path) -> Result<String> {
     let name = file.display();
-    let bytes = fs::read(file).with_context(|| name.to_string())?;
+    let mut bytes = Vec::new();
+    // A pipe has no size.
+    let read =
+        File::open(file).and_then(|file| file.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes));
+    ensure!(
+        read.with_context(|| name.to_string())? <= MAX_BYTES,
+        "{name} is larger than {} MiB",
+        MAX_BYTES >> 20
+    );
     let is_office = bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0");
     ensure!(!is_office, "{name} is a workbook or a document: save it as CSV or as plain text");
-    let Decoded { text, guess } = decode(&bytes);
+    let Decoded { mut text, guess } = decode(&bytes);
     if let Some(guess) = guess {
         eprintln!("{name} is not UTF-8, and is read as {guess}");
     }
-    let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n").replace('\r', "\n");
-    let lines = text.split('\n').map(|line| if line.starts_with("```") { "" } else { line });
-    Ok(lines.collect::<Vec<_>>().join("\n"))
+    drop(bytes);
+    for end in ["\r\r\n", "\r\n", "\r"] {
+        text = text.replace(end, "\n");
+    }
+    if text.contains("```") {
+        let lines = text.split_inclusive('\n');
+        text = lines.map(|line| if line.starts_with("```") { "\n" } else { line }).collect();
+    }
+    Ok(text)
+}
+
+/// Returns the start of a text, for a message.
+pub(crate) fn excerpt(text: &str) -> String {
+    match text.char_indices().nth(EXCERPT) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
 }
 
 /// Decodes UTF-8 and UTF-16, with or without a byte order mark, and guesses any other encoding.
@@ -48,7 +77,10 @@ fn guessed(bytes: &[u8]) -> Decoded {
     use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-    detector.feed(bytes, true);
+    // More than this does not improve the guess, and takes seconds.
+    let start = encoding_rs::Encoding::ascii_valid_up_to(bytes);
+    let end = bytes.len().min(start + (1 << 16));
+    detector.feed(&bytes[..end], end == bytes.len());
     let encoding: &encoding_rs::Encoding = detector.guess(None, Utf8Detection::Deny);
     Decoded { text: encoding.decode(bytes).0.into_owned(), guess: Some(encoding.name()) }
 }

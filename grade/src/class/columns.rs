@@ -1,5 +1,6 @@
-//! The columns of rosters and tables of times, and how people, Canvas, Moodle and Gradescope spell them.
+//! The columns of rosters and tables of times, and how people and platforms spell them.
 
+use super::platforms;
 use crate::text;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -8,6 +9,9 @@ pub(super) enum Column {
     FirstName,
     LastName,
     Login,
+    Github,
+    /// PrairieLearn's name for a user, which looks like an address.
+    Uid,
     Email,
     /// A number that the school has given the student.
     Number,
@@ -15,8 +19,9 @@ pub(super) enum Column {
     CanvasId,
     /// Moodle's `Participant 7001`.
     Participant,
-    /// Gradescope's number of the submission.
+    /// Gradescope's or PrairieLearn's number of the submission.
     SubmissionId,
+    Group,
     ExtraDays,
     Submission,
     Time,
@@ -27,29 +32,38 @@ impl Column {
     /// Returns the accepted headers as [`text::key`] writes them, the best first.
     fn spellings(self) -> &'static str {
         match self {
-            Column::Student => "student students studentname fullname name 学生 姓名",
+            Column::Student => {
+                "student students studentname fullname rosteridentifier name 学生 姓名"
+            }
             Column::FirstName => "firstname givenname",
             Column::LastName => "lastname surname familyname",
-            Column::Login => "username login sisloginid loginid netid user githubusername github",
+            Column::Login => "username login sisloginid loginid netid user",
+            Column::Github => "githubusername github",
+            Column::Uid => "uid",
             Column::Email => "emailaddress email mail 邮箱",
-            Column::Number => "studentid studentnumber sid sisuserid idnumber 学号",
+            Column::Number => {
+                "studentid studentnumber sid sisuserid idnumber orgdefinedid uin 学号"
+            }
             Column::Alias => "alias aliases 别名",
-            Column::CanvasId => "id userid canvasid canvasuserid",
+            // Beside `canvas_user_id`, `user_id` is the school's number.
+            Column::CanvasId => "canvasuserid canvasid id userid",
             Column::Participant => "identifier",
             Column::SubmissionId => "submissionid",
+            Column::Group => "group groupname team teamname 小组",
             Column::ExtraDays => "extradays extraday extensiondays 延期天数",
-            Column::Submission => "submission submissions submissionname filename file folder",
+            Column::Submission => {
+                "submission submissions submissionname filename file folder studentrepositoryname"
+            }
             Column::Time => {
                 "time times submissiontime lastmodifiedsubmission submittedat timesubmitted timestamp datetime \
-                 submitted createdat received 提交时间 时间"
+                 submissiontimestamp submitted createdat received 提交时间 时间"
             }
             Column::Date => "date submissiondate datesubmitted 日期",
         }
     }
 
-    /// Returns how good a spelling of this column the header is, from 0, or `None` if it is none.
-    pub(super) fn rank(self, header: &str) -> Option<usize> {
-        let key = text::key(header);
+    /// Returns how good a spelling of this column a header's key is, from 0, or `None` if it is none.
+    pub(super) fn rank(self, key: &str) -> Option<usize> {
         self.spellings().split_whitespace().position(|spelling| spelling == key)
     }
 
@@ -65,12 +79,12 @@ impl Column {
         }
     }
 
-    /// Returns the usual header if an unknown one looks like a misspelling of it.
-    pub(super) fn misspelt_as(self, header: &str) -> Option<&'static str> {
+    /// Returns the usual header if the key of an unknown one looks like a misspelling of it.
+    pub(super) fn misspelt_as(self, key: &str) -> Option<&'static str> {
         let usual = self.usual().or((self == Column::Student).then_some("student"))?;
         let mistakes = if usual.len() <= 5 { 1 } else { 2 };
-        let distance = strsim::damerau_levenshtein(&text::key(header), &text::key(usual));
-        (distance <= mistakes).then_some(usual)
+        let distance = || strsim::damerau_levenshtein(key, &text::key(usual));
+        (key.len() <= 2 * usual.len() && distance() <= mistakes).then_some(usual)
     }
 }
 
@@ -81,11 +95,5 @@ pub(super) fn suggests_extension(header: &str) -> bool {
         && ["extra", "late", "slip", "grace", "free", "add"].iter().any(|word| key.contains(word));
     let is_extension =
         key.contains("exten") || key.contains("延期") || ["extra", "days"].contains(&&*key);
-    (is_about_days || is_extension) && canvas_assignment(header).is_none()
-}
-
-/// Returns the title in the header of an assignment of Canvas, such as `Lab 3 (551)`.
-pub(super) fn canvas_assignment(header: &str) -> Option<&str> {
-    let (title, id) = header.strip_suffix(')')?.rsplit_once(" (")?;
-    id.parse::<u64>().is_ok().then_some(title)
+    (is_about_days || is_extension) && !platforms::is_assignment(header)
 }

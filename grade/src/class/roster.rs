@@ -1,14 +1,15 @@
-//! The roster: the students' names in the gradebook, and their extensions.
+//! The roster: the students' names in the gradebook, their groups, and their extensions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
 use super::Entry;
 use super::columns::Column;
-use super::names::Platform;
+use super::matching::{Authors, Evidence, Match, Matches};
 use super::people::{self, Person};
+use super::platforms::{Account, Platform, canvas};
 use super::table::{self, Row, Table};
 use crate::text;
 
@@ -19,87 +20,144 @@ pub(super) struct Roster {
     pub(super) extra_days: BTreeMap<String, u64>,
 }
 
+pub(super) fn read(file: &Path) -> Result<Table> {
+    Table::read(file, &[&people::COLUMNS[..], &[Column::ExtraDays]].concat())
+}
+
 impl Roster {
-    pub(super) fn read(file: &Path, entries: &[Entry]) -> Result<Roster> {
-        let table = Table::read(file, &[&people::COLUMNS[..], &[Column::ExtraDays]].concat())?;
-        let people = table.rows.iter().map(|row| Person::of(&table, row));
+    pub(super) fn new(table: Table, platform: Platform, entries: &[Entry]) -> Result<Roster> {
+        let with_ids = people::has_ids(&table, platform, entries).then_some(platform);
+        let people = table.rows.iter().map(|row| Person::of(&table, row, with_ids));
         let mut people: Vec<Person> = people.collect::<Result<_>>()?;
-        // In a table that Canvas has not made, `id` may be any number. It is Canvas's if the file names have it too.
-        let is_in_a_name = |id: &String| {
-            let mut accounts = entries.iter().filter_map(|entry| entry.account.as_ref());
-            accounts.any(|account| account.platform == Platform::Canvas && account.id == *id)
-        };
-        let mut ids = people.iter().filter_map(|person| person.ids.get(&Platform::Canvas));
-        if !table.is_of_canvas() && !ids.any(is_in_a_name) {
-            for person in &mut people {
-                person.ids.remove(&Platform::Canvas);
-            }
-        }
         tell_namesakes_apart(&table, &mut people)?;
         let mut extra_days = BTreeMap::new();
         for (person, row) in people.iter().zip(&table.rows) {
-            extra_days.insert(person.name.clone(), days(&table, row)?);
-        }
-        let extended = extra_days.iter().filter(|(_, days)| **days > 0);
-        let extended: Vec<String> =
-            extended.map(|(name, days)| format!("{name} +{days}")).collect();
-        if !extended.is_empty() {
-            eprintln!("extra days: {}", extended.join("; "));
+            let days = days(&table, row)?;
+            if days > 0 {
+                eprintln!("extra days: {} +{days}", person.name);
+            }
+            extra_days.insert(person.name.clone(), days);
         }
         Ok(Roster { table, people, extra_days })
     }
 
+    pub(super) fn rows(&self) -> impl Iterator<Item = (&Person, &Row)> {
+        self.people.iter().zip(&self.table.rows)
+    }
+
     /// Gives the entries the names of the roster. Each member of a group gets an entry for its submission.
-    pub(super) fn rename(&self, entries: Vec<Entry>) -> Result<Vec<Entry>> {
-        let authors = people::authors(&entries, &[]);
-        let found = people::find(&self.people, &authors)?;
-        if let [first, _, ..] = &authors[..]
-            && !self.people.is_empty()
-        {
+    pub(super) fn rename(&self, platform: Platform, entries: &[Entry]) -> Result<Vec<Entry>> {
+        let authors = Authors::new(platform, entries, &[]);
+        let matches = authors.matches(&self.people)?;
+        if let [first, _, ..] = authors.all() {
             ensure!(
-                found.iter().any(Option::is_some),
-                "{}: no row matches a submission, such as `{}`; a column `alias` can have these names or numbers",
+                !matches.is_empty() || self.people.is_empty(),
+                "{}: no row matches a submission, such as `{}`; a column `alias` can have these names or numbers, and \
+                 a column `group` those of groups",
                 self.table.name,
                 first.student
             );
         }
+        let incomplete = self.incomplete_groups(platform, &authors, &matches);
         let mut renamed = Vec::new();
         for entry in entries {
-            let is_theirs =
-                |n: &usize| found[*n].is_some_and(|author| author.student == entry.student);
-            let group: Vec<&Person> =
-                (0..found.len()).filter(is_theirs).map(|n| &self.people[n]).collect();
-            for (n, person) in (1..).zip(&group) {
-                let name = if n == 1 { entry.name.clone() } else { format!("{}~{n}", entry.name) };
-                renamed.push(Entry { name, student: person.name.clone(), ..entry.clone() });
+            let Some(own) = matches.get(&*entry.student) else {
+                ensure!(
+                    !self.extra_days.contains_key(&entry.student),
+                    "{}: `{}` has this name, but another id, alias or submission; rename the file, or correct the row in {}",
+                    entry.path.display(),
+                    entry.student,
+                    self.table.name
+                );
+                renamed.push(entry.clone());
+                continue;
+            };
+            let name = |n| if n == 1 { entry.name.clone() } else { format!("{}~{n}", entry.name) };
+            for (n, Match { person, .. }) in (1..).zip(own) {
+                let is_group = own[0].evidence == Evidence::Group;
+                let account = if is_group {
+                    Some(account_of(person, platform))
+                } else {
+                    entry.account.clone()
+                };
+                renamed.push(Entry {
+                    name: name(n),
+                    student: person.name.clone(),
+                    account,
+                    ..entry.clone()
+                });
             }
-            if group.is_empty() {
-                renamed.push(entry);
+            // Since this is not on the roster, those who seem to have handed in nothing get no zero.
+            if incomplete.contains(&*entry.student) {
+                let student = format!("others in {}", entry.student);
+                renamed.push(Entry { name: name(2), student, account: None, ..entry.clone() });
             }
         }
         Ok(renamed)
+    }
+
+    /// Returns the groups on Canvas of which only one member is known, if others on the roster could be members.
+    fn incomplete_groups<'a>(
+        &self,
+        platform: Platform,
+        authors: &Authors<'a>,
+        matches: &Matches,
+    ) -> BTreeSet<&'a str> {
+        let is_of_canvas = platform == Platform::Canvas && canvas::is_export(&self.table);
+        if !is_of_canvas || matches.values().flatten().count() >= self.people.len() {
+            return BTreeSet::new();
+        }
+        let mut groups = BTreeSet::new();
+        for author in authors.all() {
+            if let Some([Match { person, evidence: Evidence::Id }]) =
+                matches.get(author.student).map(Vec::as_slice)
+                && !author.is_named_after(person)
+            {
+                eprintln!(
+                    "{}: `{}` is not named after `{}`, and may be a group's; a column `group` can name its members",
+                    person.place, author.student, person.given
+                );
+                groups.insert(author.student);
+            }
+        }
+        groups
+    }
+}
+
+/// Returns the account of a member of a group. The id in the group's files is not this member's.
+fn account_of(person: &Person, platform: Platform) -> Account {
+    let alias = person.alias.as_ref().filter(|_| platform == Platform::Canvas);
+    Account {
+        name: person.given.clone(),
+        id: person.id.as_ref().or(alias).cloned().unwrap_or_default(),
     }
 }
 
 /// Adds an id to the names that several rows have. Rows that no id tells apart are an error.
 fn tell_namesakes_apart(table: &Table, people: &mut [Person]) -> Result<()> {
-    let ids = [Column::CanvasId, Column::Participant, Column::Login, Column::Email, Column::Number];
-    let id = |row| ids.into_iter().find_map(|column| table.value(row, column));
+    use Column::{CanvasId, Email, Github, Login, Number, Participant, Uid};
+    let ids = [CanvasId, Participant, Login, Github, Email, Uid, Number];
+    let id = |n: usize| ids.into_iter().find_map(|column| table.value(&table.rows[n], column));
     let mut by_name: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (n, person) in people.iter().enumerate() {
         by_name.entry(text::normalized(&person.name).to_lowercase()).or_default().push(n);
     }
     for namesakes in by_name.values().filter(|rows| rows.len() > 1) {
-        for n in namesakes {
-            let row = &table.rows[*n];
-            let others =
-                namesakes.iter().filter(|other| *other != n).map(|other| &table.rows[*other]);
-            let mut twins = others.filter(|other| id(row).is_none() || id(other) == id(row));
-            if let Some(twin) = twins.next() {
-                let (place, name) = (table.place_in(row, Column::Student), &people[*n].name);
-                bail!("{place}: `{name}` is in the roster twice, here and in row {}", twin.number);
+        let mut by_id = BTreeMap::new();
+        for &n in namesakes {
+            let twin = match id(n) {
+                Some(id) => by_id.insert(id.to_lowercase(), n),
+                None => namesakes.iter().copied().find(|other| *other != n),
+            };
+            if let Some(twin) = twin {
+                let (place, name) =
+                    (table.place_in(&table.rows[n], Column::Student), &people[n].name);
+                bail!(
+                    "{place}: `{name}` is in the roster twice, here and in row {}",
+                    table.rows[twin].number
+                );
             }
-            people[*n].name = format!("{} ({})", people[*n].name, id(row).unwrap_or_default());
+            people[n].name = format!("{} ({})", people[n].name, id(n).unwrap_or_default());
         }
     }
     Ok(())

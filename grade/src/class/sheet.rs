@@ -1,28 +1,31 @@
-//! The file that takes the scores back to Canvas or Moodle.
+//! The file that takes the scores back to a platform.
 //!
 //! It has only the columns that identify a student, and the score, so that importing it changes nothing else.
 
 use std::collections::BTreeMap;
 
 use anyhow::{Result, bail, ensure};
+use csv::{QuoteStyle, Terminator, WriterBuilder};
 use serde::{Deserialize, Serialize};
 
-use super::columns::{Column, canvas_assignment};
+use super::columns::Column;
 use super::gradebook::Standing;
-use super::names::Platform;
+use super::platforms::{Platform, blackboard, brightspace, canvas, moodle, prairielearn};
 use super::roster::Roster;
-use super::table::{self, Row, Table};
+use super::table::Table;
 use super::{Entry, Tables};
-use crate::text;
+use crate::outputs::csv::{harmless, number, text};
+use crate::text::key;
 
+pub(super) const BLACKBOARD: &str = "blackboard.csv";
+pub(super) const BRIGHTSPACE: &str = "brightspace.csv";
 pub(crate) const CANVAS: &str = "canvas.csv";
 pub(crate) const MOODLE: &str = "moodle.csv";
+pub(super) const PRAIRIELEARN: &str = "prairielearn.csv";
+pub(crate) const FILES: [&str; 5] = [BLACKBOARD, BRIGHTSPACE, CANVAS, MOODLE, PRAIRIELEARN];
 
-/// The names of all files that go back.
-pub(crate) const FILES: [&str; 2] = [CANVAS, MOODLE];
-
-/// The title of an assignment that was not named. Canvas and Moodle ask which one is meant.
-const UNNAMED: &str = "raftlab";
+/// The title of an assignment that was not named. The platform asks which one is meant, or adds a column.
+pub(super) const UNNAMED: &str = "raftlab";
 
 /// The file without the scores.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -38,43 +41,48 @@ pub struct Sheet {
     pub scale: bool,
 }
 
+/// What the header of a column in a platform's gradebook says.
+pub(super) struct Assignment<'a> {
+    pub(super) title: &'a str,
+    pub(super) points: Option<f64>,
+}
+
 impl Sheet {
-    /// Returns the sheet for the platform that the roster or the submissions come from, if there is one.
+    /// Returns the sheet for the platform that the roster is from, or else that of the submissions, if there is one.
     pub(super) fn new(
+        platform: Platform,
         roster: Option<&Roster>,
         entries: &[Entry],
         options: &Tables,
     ) -> Result<Option<Sheet>> {
-        let is_from = |platform| {
-            entries
-                .iter()
-                .filter_map(|entry| entry.account.as_ref())
-                .any(|account| account.platform == platform)
-        };
-        let assignment = options.assignment.as_deref();
-        let sheet = match roster {
-            Some(roster)
-                if roster
-                    .people
-                    .iter()
-                    .any(|person| person.ids.contains_key(&Platform::Moodle)) =>
-            {
-                Some(worksheet(roster))
+        let named = options.assignment.as_deref();
+        let of_canvas = if platform == Platform::Canvas { entries } else { &[] };
+        let sheet = match (roster, platform) {
+            (Some(roster), _) if moodle::is_worksheet(&roster.table) => {
+                Some(moodle::worksheet(roster))
             }
-            Some(roster) if roster.table.is_of_canvas() => {
-                Some(canvas(Some(roster), entries, assignment)?)
+            (Some(roster), _) if canvas::is_export(&roster.table) => {
+                Some(canvas::sheet(Some(roster), of_canvas, named)?)
             }
-            _ if is_from(Platform::Canvas) => Some(canvas(None, entries, assignment)?),
-            Some(roster) if is_from(Platform::Moodle) && roster.table.has(Column::Email) => {
-                Some(by_email(roster, assignment))
+            (Some(roster), _) if blackboard::is_gradebook(&roster.table) => {
+                Some(blackboard::sheet(roster, named)?)
             }
+            (Some(roster), _) if brightspace::is_gradebook(&roster.table) => {
+                Some(brightspace::sheet(roster, named)?)
+            }
+            (Some(roster), Platform::Moodle) if roster.table.has(Column::Email) => {
+                Some(moodle::by_email(roster, named))
+            }
+            (_, Platform::Canvas) => Some(canvas::sheet(None, entries, named)?),
+            (_, Platform::PrairieLearn) => Some(prairielearn::sheet(entries)),
             _ => None,
         };
         ensure!(
             !options.scale || sheet.as_ref().is_some_and(|sheet| sheet.maximum.is_some()),
-            "--scale needs the assignment's points: a roster from Canvas with --assignment, or Moodle's grading worksheet"
+            "--scale needs the assignment's points: a gradebook as the roster with --assignment, or Moodle's grading \
+             worksheet"
         );
-        Ok(sheet.map(|sheet| Sheet { scale: options.scale, ..sheet }))
+        Ok(sheet.map(|sheet| Sheet { scale: sheet.scale || options.scale, ..sheet }))
     }
 
     /// Returns the cells and the score of a student's line, if there is one. Canvas takes an empty cell as the removal of
@@ -83,94 +91,79 @@ impl Sheet {
         Some((self.rows.get(standing.student)?, standing.row.and(standing.score)?))
     }
 
-    fn with_header(file: &str, header: &[&str]) -> Sheet {
+    /// Formats the file with these students' scores, which are out of `most` points.
+    pub(crate) fn text(&self, most: f64, scores: &[(&str, f64)]) -> Result<String> {
+        let quotes =
+            if self.file == BLACKBOARD { QuoteStyle::Always } else { QuoteStyle::Necessary };
+        let mut writer = WriterBuilder::new()
+            .terminator(Terminator::CRLF)
+            .quote_style(quotes)
+            .from_writer(Vec::new());
+        let [last_header, last_cell] = brightspace::END_OF_LINE
+            .map(|cell| (self.file == BRIGHTSPACE).then(|| cell.to_owned()));
+        writer.write_record(self.header.iter().map(|cell| harmless(cell)).chain(last_header))?;
+        if self.file == CANVAS {
+            writer.write_record([
+                "Points Possible",
+                "",
+                "",
+                &number(self.maximum.or(Some(most))),
+            ])?;
+        }
+        let factor =
+            self.maximum.filter(|_| self.scale && most > 0.0).map_or(1.0, |maximum| maximum / most);
+        for (student, score) in scores {
+            let Some(cells) = self.rows.get(*student) else { continue };
+            let cells = cells.iter().map(|cell| harmless(cell));
+            writer.write_record(
+                cells.chain([number(Some(score * factor))]).chain(last_cell.clone()),
+            )?;
+        }
+        text(writer)
+    }
+
+    pub(super) fn with_header(file: &str, header: &[&str]) -> Sheet {
         let header = header.iter().map(ToString::to_string).collect();
         Sheet { file: file.to_owned(), header, ..Sheet::default() }
     }
-}
 
-/// Canvas requires `Student`, `ID` and `Section` in this order, and finds students by `ID`.
-fn canvas(export: Option<&Roster>, entries: &[Entry], assignment: Option<&str>) -> Result<Sheet> {
-    let mut sheet =
-        Sheet::with_header(CANVAS, &["Student", "ID", "Section", assignment.unwrap_or(UNNAMED)]);
-    for Entry { student, account, .. } in entries {
-        // An anonymous id is not one that Canvas imports.
-        if let Some(account) =
-            account.as_ref().filter(|one| one.platform == Platform::Canvas && one.name != "anon")
-        {
-            sheet
-                .rows
-                .insert(student.clone(), vec![student.clone(), account.id.clone(), String::new()]);
+    /// Creates a sheet with these columns of the roster, and one for the score.
+    pub(super) fn copying(file: &str, roster: &Roster, copied: &[&str], score: &str) -> Sheet {
+        let mut sheet = Sheet::with_header(file, &[copied, &[score]].concat());
+        for (person, row) in roster.rows() {
+            let cells = copied.iter().map(|header| roster.table.cell(row, header).to_owned());
+            sheet.rows.insert(person.name.clone(), cells.collect());
         }
-    }
-    let Some(Roster { table, people, .. }) = export else { return Ok(sheet) };
-    for (person, row) in people.iter().zip(&table.rows) {
-        if let Some(id) = person.ids.get(&Platform::Canvas) {
-            sheet.rows.insert(
-                person.name.clone(),
-                vec![person.name.clone(), id.clone(), cell(table, row, "Section")],
-            );
-        }
-    }
-    if let Some(n) = assignment_column(table, assignment)? {
-        sheet.header[3].clone_from(&table.header.cells[n]);
-        sheet.maximum = table.points_possible.as_ref().and_then(|row| table::number(&row.cells[n]));
-    }
-    Ok(sheet)
-}
-
-/// Returns the column of the named assignment, or else that of the only one, if it has no scores that could be lost.
-fn assignment_column(table: &Table, named: Option<&str>) -> Result<Option<usize>> {
-    let headers = &table.header.cells;
-    let all: Vec<usize> =
-        (0..headers.len()).filter(|n| canvas_assignment(&headers[*n]).is_some()).collect();
-    let Some(named) = named else {
-        let is_unused = |n: &usize| table.rows.iter().all(|row| row.cells[*n].is_empty());
-        return Ok(all.first().copied().filter(|n| all.len() == 1 && is_unused(n)));
-    };
-    let is_named = |n: &&usize| {
-        let names = [Some(&*headers[**n]), canvas_assignment(&headers[**n])];
-        names.into_iter().flatten().any(|name| text::key(name) == text::key(named))
-    };
-    match all.iter().filter(is_named).collect::<Vec<_>>()[..] {
-        [n] => Ok(Some(*n)),
-        [] if all.is_empty() => Ok(None),
-        _ => {
-            let all: Vec<&str> = all.iter().map(|n| &*headers[*n]).collect();
-            bail!(
-                "{}: --assignment must name one of `{}`",
-                table.place(&table.header),
-                all.join("`, `")
-            )
-        }
-    }
-}
-
-/// Moodle's grading worksheet. With `Last modified (grade)`, Moodle protects grades that were entered since the export.
-fn worksheet(Roster { table, people, .. }: &Roster) -> Sheet {
-    let copied = ["Identifier", "Full name", "Last modified (grade)"];
-    let mut sheet = Sheet::with_header(MOODLE, &[&copied[..], &["Grade"]].concat());
-    for (person, row) in people.iter().zip(&table.rows) {
         sheet
-            .rows
-            .insert(person.name.clone(), copied.map(|header| cell(table, row, header)).into());
     }
-    sheet.maximum =
-        table.rows.first().and_then(|row| table::number(&cell(table, row, "Maximum grade")));
-    sheet
-}
 
-/// For the import into Moodle's gradebook, which finds students by their address.
-fn by_email(Roster { table, people, .. }: &Roster, assignment: Option<&str>) -> Sheet {
-    let mut sheet = Sheet::with_header(MOODLE, &["Email address", assignment.unwrap_or(UNNAMED)]);
-    for (person, row) in people.iter().zip(&table.rows) {
-        if let Some(email) = table.value(row, Column::Email) {
-            sheet.rows.insert(person.name.clone(), vec![email.to_owned()]);
-        }
+    /// Takes the header and the points of the named assignment from a gradebook, or else those of the only one, if it
+    /// has no scores that could be lost. Returns the position of its column.
+    pub(super) fn choose_column(
+        &mut self,
+        table: &Table,
+        named: Option<&str>,
+        read: fn(&str) -> Option<Assignment<'_>>,
+    ) -> Result<Option<usize>> {
+        let headers = &table.header.cells;
+        let all: Vec<usize> = (0..headers.len()).filter(|n| read(&headers[*n]).is_some()).collect();
+        let has_no_score = |cell: &str| ["", "Needs Grading", "Needs Marking"].contains(&cell);
+        let is_meant = |n: &usize| match (named, read(&headers[*n])) {
+            (Some(named), Some(one)) => [key(&headers[*n]), key(one.title)].contains(&key(named)),
+            _ => all.len() == 1 && table.rows.iter().all(|row| has_no_score(&row.cells[*n])),
+        };
+        let n = match all.iter().copied().filter(is_meant).collect::<Vec<_>>()[..] {
+            [n] => n,
+            [] if all.is_empty() || named.is_none() => return Ok(None),
+            _ => bail!(
+                "{}: --assignment, or its `title` in grade.toml, must name one of {}",
+                table.place(&table.header),
+                table.headers(&all)
+            ),
+        };
+        self.header.pop();
+        self.header.push(headers[n].clone());
+        self.maximum = read(&headers[n]).and_then(|assignment| assignment.points);
+        Ok(Some(n))
     }
-    sheet
-}
-
-fn cell(table: &Table, row: &Row, header: &str) -> String {
-    table.position(header).map(|n| row.cells[n].clone()).unwrap_or_default()
 }

@@ -4,17 +4,19 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
+pub(super) use super::cells::Row;
+use super::cells::{self, MAX_CELL, MAX_CELLS, MAX_ROWS};
 use super::columns::{Column, suggests_extension};
-use crate::outputs::csv::harmless;
-use crate::text;
+use crate::text::{self, excerpt};
 
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
 
-/// The header is among this number of rows at the top.
+/// The header is among this number of rows at the top, and within this number of bytes.
 const TOP: usize = 20;
+const TOP_BYTES: usize = 1 << 18;
 
-/// Number of ignored columns that are named.
-const MAX_IGNORED: usize = 12;
+/// Number of headers that a message names.
+const MAX_NAMED: usize = 12;
 
 pub(super) struct Table {
     /// The path of the file, for messages.
@@ -24,60 +26,42 @@ pub(super) struct Table {
     pub(super) rows: Vec<Row>,
     /// Canvas's row with the maximum of each assignment.
     pub(super) points_possible: Option<Row>,
+    /// The headers as [`text::key`] writes them.
+    keys: Vec<String>,
     /// The known columns, each with its position, and the better spellings first.
     columns: Vec<(Column, usize)>,
-}
-
-#[derive(Clone)]
-pub(super) struct Row {
-    /// As a spreadsheet shows it: from 1, and counting empty rows.
-    pub(super) number: usize,
-    pub(super) cells: Vec<String>,
 }
 
 impl Table {
     /// Reads a table that may have these columns.
     pub(super) fn read(file: &Path, known: &[Column]) -> Result<Table> {
-        let (name, text) = (file.display().to_string(), text::read(file)?);
-        let count_known = |row: &Row| {
-            known
-                .iter()
-                .filter(|column| row.cells.iter().any(|cell| column.rank(cell).is_some()))
-                .count()
-        };
-        // The header is the first row with the most known columns, whichever separator gives that.
-        let mut best: Option<(usize, char, Row)> = None;
-        for separator in SEPARATORS {
-            for row in rows(&text, separator).0.into_iter().take(TOP) {
-                if count_known(&row) > best.as_ref().map_or(0, |(most, ..)| *most) {
-                    best = Some((count_known(&row), separator, row));
-                }
-            }
-        }
-        let Some((_, separator, header)) = best else {
-            let first = text.lines().find(|line| !line.trim().is_empty());
-            let first = first.with_context(|| format!("{name} is empty"))?;
-            bail!(
-                "{name}: no row is a header with the column `student` or `submission`; the first is `{first}`"
-            );
-        };
-        let (rows, is_closed) = rows(&text, separator);
-        let last = rows.last().map_or(0, |row| row.number);
-        ensure!(is_closed, "{name}: row {last}: a quote is not closed");
+        Table::parse(file.display().to_string(), &text::read(file)?, known)
+    }
 
-        let mut table =
-            Table { name, header, rows: Vec::new(), points_possible: None, columns: Vec::new() };
-        let mut above = rows.iter().take(table.header.number - 1).flat_map(|row| &row.cells);
-        if above.any(|cell| !cell.is_empty()) {
+    pub(super) fn parse(name: String, text: &str, known: &[Column]) -> Result<Table> {
+        let (separator, header) = find_header(text, known).with_context(|| name.clone())?;
+        let keys = header.cells.iter().map(|cell| text::key(cell)).collect();
+        let mut table = Table {
+            name,
+            header,
+            rows: Vec::new(),
+            points_possible: None,
+            keys,
+            columns: Vec::new(),
+        };
+        let mut has_title = false;
+        for row in cells::rows(text, separator) {
+            let row = row.with_context(|| table.name.clone())?;
+            has_title |= row.number < table.header.number;
+            table.add(row)?;
+        }
+        if has_title {
             eprintln!(
                 "{} is the header; the rows above it are ignored",
                 table.place(&table.header)
             );
         }
-        for row in rows {
-            table.add(row)?;
-        }
-        if table.rows.last().is_some_and(Row::is_total) {
+        if table.rows.last().is_some_and(is_total) {
             eprintln!("{}: the last row is a total, and is ignored", table.name);
             table.rows.pop();
         }
@@ -86,6 +70,7 @@ impl Table {
         }
         table.find_columns(known)?;
         table.check_other_columns(known)?;
+        table.check_values()?;
         Ok(table)
     }
 
@@ -104,11 +89,18 @@ impl Table {
         }
         if let Some(surplus) = row.cells.iter().skip(width).find(|cell| !cell.is_empty()) {
             bail!(
-                "{}: `{surplus}` is in no column of the header; put quotes around a cell that has the separator",
-                self.place(&row)
+                "{}: `{}` is in no column of the header; put quotes around a cell that has the separator",
+                self.place(&row),
+                excerpt(surplus)
             );
         }
+        ensure!(
+            self.rows.len() < MAX_ROWS && (self.rows.len() + 1) * width <= MAX_CELLS,
+            "{}: a table may have at most {MAX_ROWS} rows and {MAX_CELLS} cells",
+            self.place(&row)
+        );
         row.cells.resize(width, String::new());
+        row.cells.shrink_to_fit();
         let is_of_posting = |cell: &String| {
             cell.is_empty() || cell == "Muted" || cell.starts_with("Manual Posting")
         };
@@ -122,9 +114,9 @@ impl Table {
 
     fn find_columns(&mut self, known: &[Column]) -> Result<()> {
         for column in known {
-            let headers = self.header.cells.iter().enumerate();
+            let keys = self.keys.iter().enumerate();
             let mut found: Vec<(usize, usize)> =
-                headers.filter_map(|(n, header)| Some((column.rank(header)?, n))).collect();
+                keys.filter_map(|(n, key)| Some((column.rank(key)?, n))).collect();
             found.sort_unstable();
             for [(rank, first), (other_rank, second)] in found.array_windows() {
                 // Beside `time`, a `timestamp` is something else. Beside `submitted`, nobody can tell.
@@ -140,45 +132,75 @@ impl Table {
             let count = if column.usual().is_some() { 1 } else { found.len() };
             self.columns.extend(found.into_iter().take(count).map(|(_, n)| (*column, n)));
         }
+        // GitHub Classroom has the staff's name for a student in `identifier`. Students write their own `name`.
+        if let Some(n) = self.position("identifier").filter(|_| self.has(Column::Github)) {
+            self.columns.retain(|(_, n)| !["identifier", "name"].contains(&&*self.keys[*n]));
+            self.columns.push((Column::Student, n));
+        }
         Ok(())
     }
 
     /// Refuses a column that may be meant as a known one, and names the others.
     fn check_other_columns(&self, known: &[Column]) -> Result<()> {
-        let lacks_extensions = known.contains(&Column::ExtraDays) && !self.has(Column::ExtraDays);
         let mut ignored = Vec::new();
         for (n, header) in self.header.cells.iter().enumerate() {
             let has_values = self.rows.iter().any(|row| !["", "-"].contains(&&*row.cells[n]));
             if !has_values || self.columns.iter().any(|(_, used)| *used == n) {
                 continue;
             }
-            let misspelt = known.iter().find_map(|column| column.misspelt_as(header));
-            let renamed = (lacks_extensions && suggests_extension(header)).then_some("extra_days");
-            if let Some(usual) = misspelt.or(renamed) {
+            let misspelt = known.iter().find_map(|column| column.misspelt_as(&self.keys[n]));
+            let is_extension = known.contains(&Column::ExtraDays) && suggests_extension(header);
+            if let Some(usual) = misspelt.or(is_extension.then_some("extra_days")) {
+                let advice = if self.position(usual).is_some() {
+                    "put its values into that column, and remove it"
+                } else {
+                    "use that name, or remove the column"
+                };
                 bail!(
-                    "{}: the column `{header}` is unknown, but resembles `{usual}`; use that name, or remove the column",
+                    "{}: the column `{header}` is unknown, but resembles `{usual}`; {advice}",
                     self.place(&self.header)
                 );
             }
-            ignored.push(if header.is_empty() {
-                format!("number {}", n + 1)
-            } else {
-                format!("`{header}`")
-            });
-        }
-        if ignored.len() > MAX_IGNORED {
-            let more = ignored.split_off(MAX_IGNORED).len();
-            ignored.push(format!("and {more} more"));
+            ignored.push(n);
         }
         if !ignored.is_empty() {
-            eprintln!("{}: ignored columns: {}", self.name, ignored.join(", "));
+            eprintln!("{}: ignored columns: {}", self.name, self.headers(&ignored));
         }
         Ok(())
     }
 
-    pub(super) fn is_of_canvas(&self) -> bool {
-        let is_export = self.points_possible.is_some() || self.position("SIS Login ID").is_some();
-        is_export && self.has(Column::CanvasId)
+    /// Refuses values of known columns that were cut off, or that a spreadsheet has rounded.
+    fn check_values(&self) -> Result<()> {
+        for row in &self.rows {
+            for (column, n) in &self.columns {
+                let (cell, place) = (&row.cells[*n], || self.place_in(row, *column));
+                ensure!(
+                    cell.len() <= MAX_CELL,
+                    "{}: `{}` is longer than {MAX_CELL} bytes",
+                    place(),
+                    excerpt(cell)
+                );
+                ensure!(
+                    !is_rounded(cell),
+                    "{}: `{cell}` has lost digits in a spreadsheet; use the original file",
+                    place()
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Names the first few of the columns at these positions, for a message.
+    pub(super) fn headers(&self, positions: &[usize]) -> String {
+        let name = |n: &usize| match &*self.header.cells[*n] {
+            "" => format!("number {}", n + 1),
+            header => format!("`{}`", excerpt(header)),
+        };
+        let mut names: Vec<String> = positions.iter().take(MAX_NAMED).map(name).collect();
+        if positions.len() > MAX_NAMED {
+            names.push(format!("and {} more", positions.len() - MAX_NAMED));
+        }
+        names.join(", ")
     }
 
     pub(super) fn has(&self, column: Column) -> bool {
@@ -188,16 +210,32 @@ impl Table {
     /// Returns the values of a row in all columns of one kind, without empty ones.
     pub(super) fn values<'a>(&self, row: &'a Row, column: Column) -> impl Iterator<Item = &'a str> {
         let positions = self.columns.iter().filter(move |(known, _)| *known == column);
-        positions.map(|(_, n)| &*row.cells[*n]).filter(|cell| !["", "-"].contains(cell))
+        // Brightspace puts `#` before its keys.
+        let mark = if matches!(column, Column::Login | Column::Number) { "#" } else { "" };
+        let cells = positions.map(|(_, n)| &*row.cells[*n]);
+        cells
+            .map(move |cell| cell.strip_prefix(mark).unwrap_or(cell))
+            .filter(|cell| !["", "-"].contains(cell))
     }
 
     pub(super) fn value<'a>(&self, row: &'a Row, column: Column) -> Option<&'a str> {
         self.values(row, column).next()
     }
 
+    /// Like [`Table::value`], for an id.
+    pub(super) fn id(&self, row: &Row, column: Column) -> Option<String> {
+        self.value(row, column).map(id)
+    }
+
     /// Returns the position of a column that only one platform has.
     pub(super) fn position(&self, header: &str) -> Option<usize> {
-        self.header.cells.iter().position(|cell| text::key(cell) == text::key(header))
+        let key = text::key(header);
+        self.keys.iter().position(|other| *other == key)
+    }
+
+    /// Returns the cell in a column that only one platform has. It is empty if the column is missing.
+    pub(super) fn cell<'a>(&self, row: &'a Row, header: &str) -> &'a str {
+        self.position(header).map_or("", |n| &row.cells[n])
     }
 
     pub(super) fn place(&self, row: &Row) -> String {
@@ -212,45 +250,49 @@ impl Table {
     }
 }
 
-impl Row {
-    fn is_total(&self) -> bool {
-        ["total", "totals", "合计"].contains(&&*text::key(&self.cells[0]))
-    }
-}
-
-/// Splits text into rows, and returns whether the last quote is closed.
-///
-/// The crate `csv` does not take `a, "b, c"` for two cells, and lets an open quote swallow the rest of the file.
-fn rows(text: &str, separator: char) -> (Vec<Row>, bool) {
-    let mut rows = Vec::new();
-    let (mut cells, mut cell) = (Vec::new(), String::new());
-    let mut is_quoted = false;
-    let mut chars = text.chars().chain(['\n']).peekable();
-    while let Some(c) = chars.next() {
-        match c {
-            '"' if is_quoted && chars.next_if_eq(&'"').is_some() => cell.push('"'),
-            '"' if is_quoted || cell.trim().is_empty() => is_quoted = !is_quoted,
-            _ if is_quoted || (c != separator && c != '\n') => cell.push(c),
-            _ => {
-                cells.push(unescaped(cell.trim()).to_owned());
-                cell.clear();
-                if c == '\n' {
-                    rows.push(Row { number: rows.len() + 1, cells: std::mem::take(&mut cells) });
-                }
+/// Returns the separator and the header: the first row with the most known columns, whichever separator gives that.
+fn find_header(text: &str, known: &[Column]) -> Result<(char, Row)> {
+    let top = &text[..text.floor_char_boundary(TOP_BYTES)];
+    let mut best: Option<(usize, char, Row)> = None;
+    for separator in SEPARATORS {
+        let rows = cells::rows(top, separator).map_while(Result::ok);
+        for row in rows.take(TOP) {
+            let keys: Vec<String> = row.cells.iter().map(|cell| text::key(cell)).collect();
+            let is_there = |column: &&Column| keys.iter().any(|key| column.rank(key).is_some());
+            let count = known.iter().filter(is_there).count();
+            if count > best.as_ref().map_or(0, |(most, ..)| *most) {
+                best = Some((count, separator, row));
             }
         }
     }
-    if is_quoted {
-        rows.push(Row { number: rows.len() + 1, cells: vec![String::new()] });
+    if let Some((_, separator, header)) = best {
+        return Ok((separator, header));
     }
-    (rows, !is_quoted)
+    // Too many columns are the better explanation.
+    cells::rows(top, ',').next().transpose()?;
+    let first = text.trim_start().lines().next().context("it is empty")?;
+    bail!(
+        "no row is a header with the column `student` or `submission`; the first is `{}`",
+        excerpt(first)
+    )
 }
 
-/// Undoes what keeps a cell from being taken for a formula or a number: `'=1`, and `="007"`.
-fn unescaped(cell: &str) -> &str {
-    let quoted = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
-    let marked = cell.strip_prefix('\'').filter(|rest| harmless(rest) == cell);
-    quoted.or(marked).unwrap_or(cell)
+fn is_total(row: &Row) -> bool {
+    ["total", "totals", "合计"].contains(&&*text::key(&row.cells[0]))
+}
+
+/// Restores an id that a spreadsheet has taken for a number, such as `4101.0` or `4.101E+3`.
+pub(super) fn id(cell: &str) -> String {
+    let is_respelt = cell.contains(['.', ',']) || cell.to_uppercase().contains("E+");
+    let whole = number(cell).filter(|number| is_respelt && number.fract() == 0.0);
+    whole.map_or_else(|| cell.to_owned(), |number| number.to_string())
+}
+
+/// Returns `true` for a number such as `2.02601E+07`, which has fewer digits than the id that it was.
+fn is_rounded(cell: &str) -> bool {
+    let Some((mantissa, exponent)) = cell.split_once("E+") else { return false };
+    let digits = mantissa.bytes().filter(u8::is_ascii_digit).count();
+    number(cell).is_some() && exponent.parse().is_ok_and(|exponent: usize| digits <= exponent)
 }
 
 /// Reads a number that may have a decimal comma. `1,000` and `1.000` could be a thousand or one, and are refused.

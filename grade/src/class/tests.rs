@@ -1,3 +1,4 @@
+mod platforms;
 mod tables;
 
 use std::os::unix::fs::symlink;
@@ -133,7 +134,7 @@ fn links_in_a_students_folder_are_not_submissions() {
     workspace::write(&files, &folder.0).unwrap();
     symlink("../ada", folder.0.join("eve/mine")).unwrap();
     symlink("../bob.tgz", folder.0.join("eve/mine.tgz")).unwrap();
-    let entries = names::entries(&[folder.0.join("eve")], Layout::Class, &Labs::default()).unwrap();
+    let entries = find(&[folder.0.join("eve")], None, None).unwrap().entries;
     assert!(entries.len() == 1 && entries[0].path.ends_with("eve"), "{entries:?}");
 }
 

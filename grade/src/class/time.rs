@@ -1,5 +1,6 @@
 //! Instants, as people, spreadsheets and platforms write them. What could mean two instants is an error.
 
+use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::time::{Duration, SystemTime};
 
@@ -45,24 +46,31 @@ pub(crate) enum Zone {
     Named(String),
 }
 
-/// How to read `01/02/2026`.
+/// How to read `01/02/03`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[expect(clippy::enum_variant_names, reason = "they are the values of --date-order")]
 pub(crate) enum Order {
     DayFirst,
     MonthFirst,
+    YearFirst,
 }
 
-/// A time whose zone, and the order of whose day and month, may still be open.
+pub(super) const ORDERS: [Order; 3] = [Order::DayFirst, Order::MonthFirst, Order::YearFirst];
+
+/// A time whose zone, and the order of whose day, month and year, may still be open.
 pub(super) struct Written {
-    year: u32,
-    /// The day and the month, as they were written.
-    numbers: [u32; 2],
-    order: Option<Order>,
-    /// `true` if the date has no name of a month and does not begin with the year.
-    is_local_style: bool,
+    /// The days that it can be, each with the order that gives it. A date that shows its own order has all orders.
+    readings: Vec<(Order, Date)>,
     /// `23:59:00`, possibly with a fraction.
     clock: String,
     zone: Option<Zone>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Date {
+    year: u32,
+    month: u32,
+    day: u32,
 }
 
 impl TryFrom<String> for Time {
@@ -70,9 +78,12 @@ impl TryFrom<String> for Time {
 
     fn try_from(text: String) -> Result<Time> {
         let written = Written::parse(&text)?;
-        ensure!(!written.lacks_order(), "`{text}` can be two dates: write the year first");
+        ensure!(
+            !written.is_ambiguous(&ORDERS),
+            "`{text}` can be two dates: write the year first, with four digits"
+        );
         ensure!(!written.lacks_zone(), "`{text}` needs a zone, such as -05:00 or America/New_York");
-        written.time(None, None).with_context(|| format!("`{text}`"))
+        written.time(&ORDERS, None).with_context(|| format!("`{text}`"))
     }
 }
 
@@ -91,26 +102,42 @@ impl Written {
         })
     }
 
-    /// Returns the order that this date shows for others that are written like it.
-    pub(super) fn shown_order(&self) -> Option<Order> {
-        self.order.filter(|_| self.is_local_style)
+    /// Rewrites a time as `2026-11-25-20-00-00`, if it is one day in any order.
+    pub(super) fn sortable(text: &str) -> Option<String> {
+        let written = Written::parse(text).ok().filter(|one| !one.is_ambiguous(&ORDERS))?;
+        Some(written.local(&ORDERS).ok()?.replace(['T', ':'], "-"))
     }
 
-    pub(super) fn lacks_order(&self) -> bool {
-        self.order.is_none() && self.numbers[0] != self.numbers[1]
+    pub(super) fn allows(&self, order: Order) -> bool {
+        !self.days(&[order]).is_empty()
+    }
+
+    pub(super) fn is_ambiguous(&self, orders: &[Order]) -> bool {
+        self.days(orders).len() > 1
     }
 
     pub(super) fn lacks_zone(&self) -> bool {
         self.zone.is_none()
     }
 
-    /// Returns the instant. `order` and `zone` apply only if the text has left them open.
-    pub(super) fn time(&self, order: Option<Order>, zone: Option<&Zone>) -> Result<Time> {
-        let [first, second] = self.numbers;
-        let is_day_first = self.order.or(order) == Some(Order::DayFirst);
-        let (day, month) = if is_day_first { (first, second) } else { (second, first) };
-        ensure!((1971..3000).contains(&self.year), "the year is not plausible");
-        let local = format!("{}-{month:02}-{day:02}T{}", self.year, self.clock);
+    fn days(&self, orders: &[Order]) -> BTreeSet<Date> {
+        let allowed = self.readings.iter().filter(|(order, _)| orders.contains(order));
+        allowed.map(|(_, day)| *day).collect()
+    }
+
+    /// Returns the time as in RFC 3339, without a zone.
+    fn local(&self, orders: &[Order]) -> Result<String> {
+        ensure!(!self.readings.is_empty(), "there is no such day or time");
+        let day = self.days(orders).pop_first();
+        let Date { year, month, day } =
+            day.context("it is no date in the order of --date-order")?;
+        ensure!((1971..3000).contains(&year), "the year is not plausible");
+        Ok(format!("{year}-{month:02}-{day:02}T{}", self.clock))
+    }
+
+    /// Returns the instant, which must not be ambiguous in these orders. `zone` applies only if the text has none.
+    pub(super) fn time(&self, orders: &[Order], zone: Option<&Zone>) -> Result<Time> {
+        let local = self.local(orders)?;
         let as_if_utc = humantime::parse_rfc3339(&format!("{local}Z"));
         let as_if_utc = as_if_utc.map_err(|_| anyhow!("there is no such day or time"))?;
         let minutes = match self.zone.as_ref().or(zone).context("the zone is unknown")? {
@@ -151,31 +178,37 @@ fn split(text: &str) -> Option<Written> {
             Err(_) => date = format!("{date} {word}"),
         }
     }
-    let date = Date::read(&date.to_lowercase().replace(".m.", "m"))?;
+    let date = Parts::read(&date.to_lowercase().replace(".m.", "m"))?;
     let hour = match date.is_afternoon {
         Some(true) if hour > 12 => hour,
         Some(_) if hour > 12 => return None,
         Some(is_afternoon) => hour % 12 + 12 * u32::from(is_afternoon),
         None => hour,
     };
-    date.with(format!("{hour:02}:{minutes}{seconds}"), zone)
+    let clock = format!("{hour:02}:{minutes}{seconds}");
+    Some(Written { readings: date.readings()?, clock, zone })
 }
 
+/// The numbers and words of a date.
 #[derive(Default)]
-struct Date {
+struct Parts {
     numbers: Vec<u32>,
+    /// The number of digits that each of them was written with.
+    digits: Vec<usize>,
     named_month: Option<u32>,
     is_afternoon: Option<bool>,
     has_dots: bool,
+    is_chinese: bool,
 }
 
-impl Date {
+impl Parts {
     /// Returns `None` if there is a word that it does not know, such as `EST`, which several zones are called.
-    fn read(text: &str) -> Option<Date> {
-        let mut date =
-            Date { has_dots: text.contains('.') && !text.contains('/'), ..Date::default() };
+    fn read(text: &str) -> Option<Parts> {
+        let has_dots = text.contains('.') && !text.contains('/');
+        let mut date = Parts { has_dots, is_chinese: text.contains('年'), ..Parts::default() };
         for digits in text.split(|c: char| !c.is_ascii_digit()).filter(|run| !run.is_empty()) {
             date.numbers.push(digits.parse().ok()?);
+            date.digits.push(digits.len());
         }
         for word in text.split(|c: char| !c.is_alphabetic()) {
             let abbreviates = |name: &&str| word.len() >= 3 && name.starts_with(word);
@@ -193,22 +226,38 @@ impl Date {
         Some(date)
     }
 
-    fn with(self, clock: String, zone: Option<Zone>) -> Option<Written> {
-        use Order::{DayFirst, MonthFirst};
-        let is_local_style = self.named_month.is_none() && *self.numbers.first()? < 1000;
-        let (year, numbers, order) = match (self.named_month, &self.numbers[..]) {
-            (Some(month), &([year @ 1000..=9999, day] | [day, year]))
-            | (None, &([year @ 1000..=9999, month, day] | [month, day @ 13..=31, year])) => {
-                (year, [month, day], Some(MonthFirst))
+    /// Returns the days that this can be in each order, or `None` if it has too few or too many numbers.
+    fn readings(&self) -> Option<Vec<(Order, Date)>> {
+        let day = |year, month, day| Date {
+            year: if year < 100 { 2000 + year } else { year },
+            month,
+            day,
+        };
+        let mut readings = match (self.named_month, &self.numbers[..]) {
+            (Some(month), &([year @ 1000..=9999, number] | [number, year])) => {
+                ORDERS.map(|order| (order, day(year, month, number))).into()
             }
-            (None, &[day, month, year]) if day > 12 || self.has_dots => {
-                (year, [day, month], Some(DayFirst))
+            (None, &[year, month, number]) if year >= 1000 || self.is_chinese => {
+                ORDERS.map(|order| (order, day(year, month, number))).into()
             }
-            (None, &[first, second, year]) => (year, [first, second], None),
+            (None, &[first, second, third]) => {
+                let mut readings = vec![(Order::DayFirst, day(third, second, first))];
+                // Those who write dots do not begin with the month.
+                if !self.has_dots || second > 12 {
+                    readings.push((Order::MonthFirst, day(third, first, second)));
+                }
+                if self.digits[2] < 2 {
+                    readings.clear();
+                }
+                if self.digits[0] == 2 {
+                    readings.push((Order::YearFirst, day(first, second, third)));
+                }
+                readings
+            }
             _ => return None,
         };
-        let year = if year < 100 { 2000 + year } else { year };
-        Some(Written { year, numbers, order, is_local_style, clock, zone })
+        readings.retain(|(_, one)| (1..=12).contains(&one.month) && (1..=31).contains(&one.day));
+        Some(readings)
     }
 }
 
@@ -247,8 +296,7 @@ impl FromStr for Zone {
 fn offset_in(zone: &str, local: &str) -> Result<i64> {
     use jiff::tz::{AmbiguousOffset, TimeZone};
 
-    let rules =
-        TimeZone::get(zone).with_context(|| format!("this machine knows no zone {zone}"))?;
+    let rules = TimeZone::get(zone).with_context(|| format!("there is no zone {zone}"))?;
     match rules.to_ambiguous_timestamp(local.parse()?).offset() {
         AmbiguousOffset::Unambiguous { offset } => Ok(i64::from(offset.seconds() / 60)),
         _ => bail!("the clocks change in that hour in {zone}: add the offset, such as -05:00"),
@@ -284,6 +332,7 @@ mod tests {
             "Fri Nov 27 21:05:00 2026 -0500",
             "27-Nov-26 21:05 -05:00",
             "2026年11月28日 星期六 10:05 +08:00",
+            "26年11月28日 10:05 +08:00",
             "2026-11-27T21:05:00-05:00[America/New_York]",
             "1795831500",
             "1795831500000",
@@ -302,6 +351,10 @@ mod tests {
             ("Nov 27 9:00 UTC", "is not a date with a time"),
             ("ééééé:", "is not a date with a time"),
             ("01/12/2026 9:00 UTC", "can be two dates"),
+            ("26/11/25 20:00 UTC", "can be two dates"),
+            ("26-11-25 20:00 UTC", "can be two dates"),
+            ("26.11.25 20:00 UTC", "can be two dates"),
+            ("13/13/2026 9:00 UTC", "no such day"),
             ("2026-02-30 9:00 UTC", "no such day"),
             ("2026-11-10 25:00 UTC", "no such day"),
             ("1970-01-01 0:00 +01:00", "not plausible"),

@@ -1,84 +1,126 @@
-//! The table of times: when each submission was handed in.
+//! When each submission was handed in: from a table of times, or else from its name in a download.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 
 use super::columns::Column;
-use super::people::{self, Author, Person};
+use super::matching::{Authors, Evidence};
+use super::people::{self, Person};
+use super::platforms::{Account, Attempt, Platform, prairielearn};
 use super::table::{Row, Table};
-use super::time::{Order, Time, Written};
+use super::time::{ORDERS, Order, Time, Written};
 use super::{Entry, Tables};
-use crate::outputs::csv::harmless;
 use crate::text;
 
 /// Sets the times of the entries. Every time in the file must belong to one of them.
-pub(super) fn assign(
+pub(super) fn from_table(
     file: &Path,
     options: &Tables,
+    platform: Platform,
     entries: &mut [Entry],
     roster: &[Person],
 ) -> Result<()> {
-    let own = [Column::Submission, Column::Time, Column::Date];
-    let table = Table::read(file, &[&people::COLUMNS[..], &own].concat())?;
-    ensure!(
-        table.has(Column::Time) || table.has(Column::Date),
-        "{}: there is no column `time` among `{}`",
-        table.place(&table.header),
-        table.header.cells.join("`, `")
-    );
-    let authors = people::authors(entries, roster);
+    let table = read(file)?;
+    let finder = Finder::new(&table, platform, entries, roster);
     let mut given: BTreeMap<usize, (&Row, Time)> = BTreeMap::new();
     for (row, time) in times(&table, options)? {
-        let meant = submissions(&table, row, entries, &authors)?;
-        // Each member of a group has a row.
-        let may_repeat = meant.len() > 1 || table.value(row, Column::SubmissionId).is_some();
-        for n in meant {
+        for n in finder.entries(row)? {
+            // Each member of a group may have a row.
             if let Some((earlier, its_time)) = given.insert(n, (row, time)) {
                 ensure!(
-                    may_repeat && its_time == time,
+                    its_time == time,
                     "{}: `{}` already has a time, in row {}",
                     table.place_in(row, Column::Time),
                     entries[n].name,
                     earlier.number
                 );
             }
-            entries[n].time = Some(time);
         }
     }
+    for (n, (_, time)) in given {
+        entries[n].time = Some(time);
+    }
     Ok(())
+}
+
+/// Sets the missing times that the names of a download have. Without a zone, they only order a student's attempts.
+pub(super) fn from_names(options: &Tables, entries: &mut [Entry]) -> Result<()> {
+    let mut open = Vec::new();
+    let mut texts = Vec::new();
+    for entry in entries {
+        let Some(text) = entry.missing_time() else { continue };
+        let has_label = entry.name.contains('@');
+        if options.time_zone.is_some() || (has_label && Written::sortable(text).is_none()) {
+            texts.push((entry.path.display().to_string(), text.to_owned()));
+            open.push(entry);
+        }
+    }
+    let times =
+        instants(&texts, options).context("a time that is not in --times must be in its name")?;
+    for (entry, time) in open.into_iter().zip(times) {
+        entry.time = Some(time);
+    }
+    Ok(())
+}
+
+fn read(file: &Path) -> Result<Table> {
+    let known = [&people::COLUMNS[..], &[Column::Submission, Column::Time, Column::Date]].concat();
+    let table = match prairielearn::times(file)? {
+        Some(text) => Table::parse(file.display().to_string(), &text.replace('\r', ""), &known)?,
+        None => Table::read(file, &known)?,
+    };
+    ensure!(
+        table.has(Column::Time) || table.has(Column::Date),
+        "{}: there is no column `time` among {}",
+        table.place(&table.header),
+        table.headers(&(0..table.header.cells.len()).collect::<Vec<_>>())
+    );
+    Ok(table)
 }
 
 /// Returns the rows that have a time.
 fn times<'a>(table: &'a Table, options: &Tables) -> Result<Vec<(&'a Row, Time)>> {
     let column = if table.has(Column::Time) { Column::Time } else { Column::Date };
-    let status = table.position("Status");
-    let mut written = Vec::new();
+    let (mut rows, mut texts) = (Vec::new(), Vec::new());
     for row in &table.rows {
         // Moodle can have a time for a student who has only opened the assignment.
-        let is_missing = status.is_some_and(|n| row.cells[n].starts_with("No submission"));
+        let is_missing = table.cell(row, "Status").starts_with("No submission");
         if let Some(text) = text_of(table, row).filter(|_| !is_missing) {
-            let parsed = Written::parse(&text).with_context(|| table.place_in(row, column))?;
-            written.push((row, text, parsed));
+            rows.push(row);
+            texts.push((table.place_in(row, column), text));
         }
     }
-    let mut shown = written.iter().filter_map(|(.., parsed)| parsed.shown_order());
-    let common: Option<Order> = shown.next().filter(|first| shown.all(|order| order == *first));
-    let (order, zone) = (options.date_order.or(common), options.time_zone.as_ref());
+    Ok(rows.into_iter().zip(instants(&texts, options)?).collect())
+}
+
+/// Reads times that are written alike, each after its place. One date can show the order of all.
+fn instants(texts: &[(String, String)], options: &Tables) -> Result<Vec<Time>> {
+    let parse = |(place, text): &(String, String)| Written::parse(text).context(place.clone());
+    let written: Vec<Written> = texts.iter().map(parse).collect::<Result<_>>()?;
+    let fits_all = |order: &Order| written.iter().all(|one| one.allows(*order));
+    let common: Vec<Order> = ORDERS.into_iter().filter(fits_all).collect();
+    let orders = match options.date_order {
+        Some(order) => vec![order],
+        None if common.is_empty() => ORDERS.into(),
+        None => common,
+    };
+    let zone = options.time_zone.as_ref();
 
     let mut times = Vec::new();
-    for (row, text, parsed) in written {
-        let place = format!("{}: `{text}`", table.place_in(row, column));
+    for ((place, text), one) in texts.iter().zip(written) {
+        let place = format!("{place}: `{text}`");
         ensure!(
-            order.is_some() || !parsed.lacks_order(),
-            "{place} can be two dates; pass --date-order day-first or month-first"
+            !one.is_ambiguous(&orders),
+            "{place} can be two dates; pass --date-order day-first, month-first or year-first"
         );
         ensure!(
-            zone.is_some() || !parsed.lacks_zone(),
+            zone.is_some() || !one.lacks_zone(),
             "{place} has no zone; pass one, such as --time-zone America/New_York"
         );
-        times.push((row, parsed.time(order, zone).context(place)?));
+        times.push(one.time(&orders, zone).context(place)?);
     }
     Ok(times)
 }
@@ -92,64 +134,143 @@ fn text_of(table: &Table, row: &Row) -> Option<String> {
     }
 }
 
-/// Returns the positions of the entries that a row is about.
-fn submissions(
-    table: &Table,
-    row: &Row,
-    entries: &[Entry],
-    authors: &[Author],
-) -> Result<Vec<usize>> {
-    let those = |is_meant: &dyn Fn(&Entry) -> bool| -> Vec<usize> {
-        (0..entries.len()).filter(|n| is_meant(&entries[*n])).collect()
-    };
-    let (person, mut found) = if let Some(cell) = table.value(row, Column::Submission) {
-        let ways: [&dyn Fn(&Entry) -> bool; 3] = [
-            &|entry| entry.name == cell || harmless(&entry.name) == cell,
-            &|entry| is_path_of(entry, Path::new(cell)),
-            &|entry| text::key(&entry.name) == text::key(cell),
-        ];
-        let found = ways.into_iter().map(those).find(|found| !found.is_empty());
-        let (place, name) = (table.place_in(row, Column::Submission), cell.to_owned());
-        (
-            Person { place, alias: Some(name.clone()), name, ..Person::default() },
-            found.unwrap_or_default(),
-        )
-    } else {
-        let person = Person::of(table, row)?;
-        let has_id = |entry: &Entry| {
-            entry
-                .account
-                .as_ref()
-                .is_some_and(|account| person.ids.get(&account.platform) == Some(&account.id))
-        };
-        // A platform has one time for all files that a student has uploaded.
-        let by_id = those(&has_id);
-        if !by_id.is_empty() {
-            return Ok(by_id);
+/// Finds the entries that the rows of a table are about.
+struct Finder<'a> {
+    table: &'a Table,
+    entries: &'a [Entry],
+    authors: Authors<'a>,
+    /// The platform of the entries, if the table has its ids.
+    with_ids: Option<Platform>,
+    is_of_prairielearn: bool,
+    positions: BTreeMap<Key, Vec<usize>>,
+}
+
+/// What entries can be looked up by.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Key {
+    Name(String),
+    Likeness(String),
+    Student(String),
+    /// The whole path, or its last one or two parts.
+    Path(PathBuf),
+    /// The name of an entry that is a folder.
+    Folder(OsString),
+    /// The id of a submission on Gradescope or PrairieLearn.
+    Id(String),
+}
+
+impl<'a> Finder<'a> {
+    fn new(
+        table: &'a Table,
+        platform: Platform,
+        entries: &'a [Entry],
+        roster: &[Person],
+    ) -> Finder<'a> {
+        let mut positions: BTreeMap<Key, Vec<usize>> = BTreeMap::new();
+        for (n, Entry { name, student, path, account, attempt, .. }) in entries.iter().enumerate() {
+            let mut keys = vec![
+                Key::Name(name.clone()),
+                Key::Likeness(text::key(name)),
+                Key::Student(student.clone()),
+                Key::Path(path.clone()),
+                Key::Path(end_of(path, 1)),
+                Key::Path(end_of(path, 2)),
+            ];
+            keys.extend(
+                path.file_name().filter(|_| path.is_dir()).map(|name| Key::Folder(name.into())),
+            );
+            match (platform, account, attempt) {
+                (Platform::Gradescope, Some(Account { id, .. }), _)
+                | (.., Some(Attempt::Answer { id, .. })) => keys.push(Key::Id(id.clone())),
+                _ => {}
+            }
+            for key in keys {
+                positions.entry(key).or_default().push(n);
+            }
         }
-        (person, Vec::new())
-    };
-    if found.is_empty()
-        && let [Some(author)] = people::find(std::slice::from_ref(&person), authors)?[..]
-    {
-        found = those(&|entry| entry.student == author.student);
+        Finder {
+            table,
+            entries,
+            authors: Authors::new(platform, entries, roster),
+            with_ids: people::has_ids(table, platform, entries).then_some(platform),
+            is_of_prairielearn: platform == Platform::PrairieLearn
+                && table.has(Column::SubmissionId),
+            positions,
+        }
     }
-    let Person { place, name, .. } = person;
-    match found[..] {
-        [] => bail!(
-            "{place}: `{name}` matches no submission; --list without --times shows their names"
-        ),
-        [n] => Ok(those(&|entry| entry.path == entries[n].path)),
-        _ => bail!(
-            "{place}: `{name}` now has several submissions; --list without --times shows their names"
-        ),
+
+    /// Returns the positions of the entries that a row is about.
+    fn entries(&self, row: &Row) -> Result<Vec<usize>> {
+        let table = self.table;
+        let by_id =
+            table.id(row, Column::SubmissionId).map_or(&[][..], |id| self.those(&Key::Id(id)));
+        // PrairieLearn's table also has the answers to other questions, and attempts that the download may lack.
+        if !by_id.is_empty() || self.is_of_prairielearn {
+            return Ok(by_id.to_vec());
+        }
+        let (person, mut found) = match table.value(row, Column::Submission) {
+            Some(cell) => {
+                let (place, name) = (table.place_in(row, Column::Submission), cell.to_owned());
+                (
+                    Person { place, alias: Some(name.clone()), name, ..Person::default() },
+                    self.named(cell),
+                )
+            }
+            None => (Person::of(table, row, self.with_ids)?, Vec::new()),
+        };
+        let mut is_by_id = false;
+        if found.is_empty() {
+            for (student, matches) in self.authors.matches(std::slice::from_ref(&person))? {
+                is_by_id = matches!(matches[0].evidence, Evidence::Id | Evidence::Group);
+                found.extend(self.those(&Key::Student(student.to_owned())));
+            }
+        }
+        let paths: BTreeSet<&PathBuf> = found.iter().map(|n| &self.entries[*n].path).collect();
+        // A platform that keeps only the last attempt has one time for all files of a student.
+        let is_one_attempt = is_by_id
+            && found
+                .iter()
+                .all(|n| matches!(self.entries[*n].attempt, None | Some(Attempt::File(_))));
+        let Person { place, name, .. } = person;
+        match paths.len() {
+            0 => bail!(
+                "{place}: `{name}` matches no submission; --list without --times shows their names"
+            ),
+            2.. if !is_one_attempt => bail!(
+                "{place}: `{name}` now has several submissions; --list without --times shows their names"
+            ),
+            // The members of a group have entries with the same path.
+            _ => Ok(paths
+                .into_iter()
+                .flat_map(|path| self.those(&Key::Path(path.clone())))
+                .copied()
+                .collect()),
+        }
+    }
+
+    /// Returns the entries that have this name, or whose path ends like it, or in whose folder it is a file.
+    fn named(&self, cell: &str) -> Vec<usize> {
+        let path = Path::new(cell);
+        let folder = path.parent().and_then(Path::file_name).unwrap_or_default();
+        let keys = [
+            Key::Name(cell.to_owned()),
+            Key::Path(end_of(path, 2)),
+            Key::Folder(folder.into()),
+            Key::Likeness(text::key(cell)),
+        ];
+        keys.iter()
+            .map(|key| self.those(key))
+            .find(|found| !found.is_empty())
+            .unwrap_or_default()
+            .to_vec()
+    }
+
+    fn those(&self, key: &Key) -> &[usize] {
+        self.positions.get(key).map_or(&[], Vec::as_slice)
     }
 }
 
-/// Returns `true` if `path` ends like the path of an entry, or of a file in its folder.
-fn is_path_of(entry: &Entry, path: &Path) -> bool {
-    let count = path.iter().count();
-    let end: PathBuf = path.iter().skip(count.saturating_sub(2)).collect();
-    let folder = path.parent().and_then(Path::file_name);
-    entry.path.ends_with(end) || (folder == entry.path.file_name() && entry.path.is_dir())
+/// Returns the last `count` parts of a path.
+fn end_of(path: &Path, count: usize) -> PathBuf {
+    path.iter().skip(path.iter().count().saturating_sub(count)).collect()
 }

@@ -5,7 +5,7 @@ use csv::{Terminator, Writer, WriterBuilder};
 
 use super::rounded;
 use crate::class::gradebook::{Gradebook, Standing};
-use crate::class::sheet::{CANVAS, Sheet};
+use crate::class::sheet::Sheet;
 
 /// Formats `grades.csv`, which has a line for each submission.
 pub fn submissions(book: &Gradebook) -> Result<String> {
@@ -61,34 +61,16 @@ pub fn students(book: &Gradebook) -> Result<String> {
     text(writer)
 }
 
-/// Formats the file for Canvas or Moodle.
+/// Formats the file that goes back to a platform.
 pub fn sheet(book: &Gradebook, sheet: &Sheet) -> Result<String> {
-    let mut writer = writer();
-    writer.write_record(sheet.header.iter().map(|cell| harmless(cell)))?;
-    let most = book.max_score();
-    if sheet.file == CANVAS {
-        writer.write_record(["Points Possible", "", "", &number(sheet.maximum.or(Some(most)))])?;
-    }
-    let factor =
-        sheet.maximum.filter(|_| sheet.scale && most > 0.0).map_or(1.0, |maximum| maximum / most);
-    for standing in book.standings() {
-        if let Some((cells, score)) = sheet.line(&standing) {
-            let cells = cells.iter().map(|cell| harmless(cell));
-            writer.write_record(cells.chain([number(Some(score * factor))]))?;
-        }
-    }
-    for_excel(writer)
+    let standings = book.standings();
+    let scores = standings.iter().filter_map(|one| Some((one.student, sheet.line(one)?.1)));
+    sheet.text(book.max_score(), &scores.collect::<Vec<_>>())
 }
 
 /// Returns what was written, without a byte order mark.
 pub(crate) fn text(writer: Writer<Vec<u8>>) -> Result<String> {
     Ok(String::from_utf8(writer.into_inner()?)?)
-}
-
-/// Returns the text, after a byte order mark unless it is plain ASCII.
-pub(crate) fn for_excel(writer: Writer<Vec<u8>>) -> Result<String> {
-    let text = text(writer)?;
-    Ok(if text.is_ascii() { text } else { with_mark(&text) })
 }
 
 /// Prepends a byte order mark, without which Excel does not read a table as UTF-8.

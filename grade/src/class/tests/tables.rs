@@ -13,14 +13,28 @@ const TIMES: &str =
 const CLEAN: &str =
     "omar +2 ruizomar_12 2026-12-01T09:00:00Z; zoë +0 brandtzoë_11 2026-11-25T20:00:00Z";
 
-/// Finds the class with these files. An empty table is not passed.
-fn class(files: &[&str], roster: impl AsRef<[u8]>, times: &str, tables: Tables) -> Result<Class> {
+/// Finds the class with these files, whose contents may follow `=`. The part of a path before `|` is what `grade run` is
+/// given. An empty table is not passed.
+pub(super) fn class(
+    files: &[&str],
+    roster: impl AsRef<[u8]>,
+    times: &str,
+    tables: Tables,
+) -> Result<Class> {
     let folder = Scratch::new(&env::temp_dir())?;
     let write = |name: &str, bytes: &[u8]| {
-        fs::write(folder.0.join(name), bytes).unwrap();
-        folder.0.join(name)
+        let path = folder.0.join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, bytes).unwrap();
+        path
     };
-    let paths: Vec<PathBuf> = files.iter().map(|name| write(name, b"")).collect();
+    let create = |file: &&str| {
+        let (name, contents) = file.split_once('=').unwrap_or((file, ""));
+        write(&name.replace('|', "/"), contents.as_bytes());
+        folder.0.join(name.split('|').next().unwrap())
+    };
+    let mut paths: Vec<PathBuf> = files.iter().map(create).collect();
+    paths.dedup();
     let table = |name, bytes: &[u8]| (!bytes.is_empty()).then(|| write(name, bytes));
     let (roster, times) = (table("roster", roster.as_ref()), table("times", times.as_bytes()));
     let class =
@@ -29,13 +43,14 @@ fn class(files: &[&str], roster: impl AsRef<[u8]>, times: &str, tables: Tables) 
     class.map_err(|error| anyhow::Error::msg(format!("{error:#}").replace(&prefix, "")))
 }
 
-fn in_utc() -> Tables {
+pub(super) fn in_utc() -> Tables {
     Tables { time_zone: Some(Zone::Offset(0)), ..Tables::default() }
 }
 
 /// Describes each submission: its student, extension, name and time.
 fn read(files: &[&str], roster: impl AsRef<[u8]>, times: &str) -> String {
-    let class = match class(files, roster, times, in_utc()) {
+    let options = if times.is_empty() { Tables::default() } else { in_utc() };
+    let class = match class(files, roster, times, options) {
         Ok(class) => class,
         Err(error) => return error.to_string(),
     };
@@ -50,7 +65,7 @@ fn read(files: &[&str], roster: impl AsRef<[u8]>, times: &str) -> String {
 }
 
 /// Returns the file that goes back if every submission has 80 of 100 points.
-fn sheet(class: &Class) -> (String, String) {
+pub(super) fn sheet(class: &Class) -> (String, String) {
     let policy = Policy::parse("seeds = 5\ncurve.slope = {}").unwrap();
     let mut book =
         Gradebook::new(class, &policy.terms(&[about("raft_3A::a", 100)]).unwrap(), &policy);
@@ -94,6 +109,12 @@ fn a_roster_that_could_be_misread_is_refused() {
         ),
         ("extra_days", "Slip days", "row 1: the column `Slip days` is unknown"),
         ("extra_days", "Extension", "row 1: the column `Extension` is unknown"),
+        (
+            "alias",
+            "slip days",
+            "row 1: the column `slip days` is unknown, but resembles `extra_days`",
+        ),
+        ("omar,12", "omar,2.02601E+07", "row 3, column `alias`: `2.02601E+07` has lost digits"),
         ("alias", "alais", "row 1: the column `alais` is unknown, but resembles `alias`"),
         ("alias", "Extra Days", "row 1: the columns `Extra Days` and `extra_days` mean the same"),
         ("12,2", "12,1.5", "row 3, column `extra_days`: `1.5` is not a whole number"),
@@ -157,7 +178,7 @@ fn scores_go_back_to_canvas_and_a_namesake_gets_nothing() {
     let options =
         |scale| Tables { assignment: Some("lab 3".to_owned()), scale, ..Tables::default() };
     let (file, summary) = sheet(&class(&CANVAS, export, "", options(true)).unwrap());
-    let expected = "\u{feff}Student,ID,Section,Lab 3 (5)\nPoints Possible,,,50\n\"Brandt, Zoë\",11,A,40\n\
+    let expected = "Student,ID,Section,Lab 3 (5)\nPoints Possible,,,50\n\"Brandt, Zoë\",11,A,40\n\
         \"Ruiz, Omar (12)\",12,B,40\n";
     assert_eq!((&*file, summary.contains("--scale")), (expected, false));
     let (file, summary) = sheet(&class(&CANVAS, export, "", options(false)).unwrap());
@@ -181,12 +202,12 @@ fn moodles_worksheet_is_roster_and_times_and_goes_back() {
         \"Participant 73\",\"Al Wu\",a@example.edu,\"No submission\",,100.00,Yes,\"Monday, 2 November 2026, 1:00 PM\",-,\n";
     let expected = "Omar Ruiz +0 Omar Ruiz_72; Zoë Brandt +0 Zoë Brandt_71 2026-11-25T20:00:00Z";
     assert_eq!(read(&MOODLE, worksheet, worksheet), expected);
-    let expected = "\u{feff}Identifier,Full name,Last modified (grade),Grade\n\
+    let expected = "Identifier,Full name,Last modified (grade),Grade\n\
         Participant 72,Omar Ruiz,-,80\nParticipant 71,Zoë Brandt,-,80\n";
-    assert_eq!(sheet(&class(&MOODLE, worksheet, "", in_utc()).unwrap()).0, expected);
+    assert_eq!(sheet(&class(&MOODLE, worksheet, "", Tables::default()).unwrap()).0, expected);
 
     let gradebook = "First name,Last name,ID number,Email address\nOmar,Ruiz,71,o@example.edu\nAl,Wu,72,a@example.edu";
-    let (file, summary) = sheet(&class(&MOODLE, gradebook, "", in_utc()).unwrap());
+    let (file, summary) = sheet(&class(&MOODLE, gradebook, "", Tables::default()).unwrap());
     assert_eq!(file, "Email address,raftlab\no@example.edu,80\n");
     assert!(summary.contains("not in moodle.csv (2): Al Wu, Zoë Brandt_71"), "{summary}");
 }
@@ -211,4 +232,36 @@ fn columns_that_only_look_helpful_do_not_outweigh_a_name() {
 fn names_that_are_each_others_reverse_are_not_guessed() {
     let error = read(&["liwei_1_9_a.zip", "weili_2_8_a.zip"], "name\nWei Li\nLi Wei", "");
     assert!(error.contains("`Wei Li` matches several students"), "{error}");
+}
+
+#[test]
+fn a_year_of_two_digits_can_be_at_either_end() {
+    let times = "submission,time\nbrandtzoë_11,26/11/25 20:00";
+    let read = |date_order| class(&CANVAS, "", times, Tables { date_order, ..in_utc() });
+    let error = read(None).unwrap_err().to_string();
+    assert!(error.ends_with("pass --date-order day-first, month-first or year-first"), "{error}");
+    for (order, expected) in [(Order::YearFirst, "2026-11-25"), (Order::DayFirst, "2025-11-26")] {
+        let found = read(Some(order)).unwrap().entries[0].time;
+        assert_eq!(found, Some(time(&format!("{expected}T20:00:00Z"))));
+    }
+    let error = read(Some(Order::MonthFirst)).unwrap_err().to_string();
+    assert!(error.ends_with("it is no date in the order of --date-order"), "{error}");
+}
+
+#[test]
+fn a_huge_table_is_refused_in_a_few_words() {
+    let wide = format!("student{}\n", ",x".repeat(1_999));
+    for (roster, said) in [
+        ("a".repeat(crate::text::MAX_BYTES + 1), "is larger than 16 MiB"),
+        ("a".repeat(100_000), "no row is a header"),
+        (format!("student\n{}", "a".repeat(100_000)), "is longer than 500 bytes"),
+        (format!("student\nada,{}", "a".repeat(100_000)), "is in no column"),
+        (format!("student{}", ",x".repeat(2_000)), "at most 2000 columns"),
+        (wide + &"ada\n".repeat(1_001), "at most 100000 rows and 2000000 cells"),
+    ] {
+        let error = read(&CANVAS, roster, "");
+        assert!(error.contains(said) && error.len() < 300, "{error}");
+    }
+    let comment = format!("student,comment\nada,\"{}\"", "a,".repeat(100_000));
+    assert_eq!(read(&["ada.zip"], comment, ""), "ada +0 ada");
 }

@@ -1,0 +1,90 @@
+//! Splits the text of a table into rows and cells, within limits that are far above those of real tables.
+//!
+//! The crate `csv` does not take `a, "b, c"` for two cells, and lets an open quote swallow the rest of the file.
+
+use std::iter;
+
+use anyhow::{Result, ensure};
+
+use crate::outputs::csv::harmless;
+
+/// Largest number of rows that have data.
+pub(super) const MAX_ROWS: usize = 100_000;
+
+const MAX_COLUMNS: usize = 2_000;
+
+/// Largest product of rows and columns.
+pub(super) const MAX_CELLS: usize = 2_000_000;
+
+/// A longer cell is cut off after this number of bytes and one more character. Comments in exports can be longer.
+pub(super) const MAX_CELL: usize = 500;
+
+#[derive(Clone)]
+pub(super) struct Row {
+    /// As a spreadsheet shows it: from 1, and counting empty rows.
+    pub(super) number: usize,
+    pub(super) cells: Vec<String>,
+}
+
+/// Returns the rows that are not empty.
+pub(super) fn rows(text: &str, separator: char) -> impl Iterator<Item = Result<Row>> {
+    let (mut rest, mut number) = (text, 0);
+    iter::from_fn(move || {
+        while !rest.is_empty() {
+            // A spreadsheet may end with a million rows that have only separators.
+            let data = rest.trim_start_matches([separator, '\n']);
+            let skipped = &rest[..rest.len() - data.len()];
+            number += skipped.bytes().filter(|byte| *byte == b'\n').count() + 1;
+            rest = &rest[skipped.rfind('\n').map_or(0, |end| end + 1)..];
+            match row(&mut rest, separator, number) {
+                Ok(row) if row.cells.iter().all(String::is_empty) => {}
+                row => return Some(row),
+            }
+        }
+        None
+    })
+}
+
+/// Takes one row from the start of `rest`.
+fn row(rest: &mut &str, separator: char, number: usize) -> Result<Row> {
+    let (mut cells, mut cell) = (Vec::new(), String::new());
+    let mut is_quoted = false;
+    let mut chars = rest.chars();
+    loop {
+        let c = chars.next();
+        match c {
+            Some('"') if is_quoted && chars.as_str().starts_with('"') => {
+                cell.extend(chars.next().filter(|_| cell.len() <= MAX_CELL));
+            }
+            Some('"') if is_quoted || cell.is_empty() => is_quoted = !is_quoted,
+            Some(c) if is_quoted || (c != separator && c != '\n') => {
+                if cell.len() <= MAX_CELL && !(cell.is_empty() && c.is_whitespace()) {
+                    cell.push(c);
+                }
+            }
+            _ => {
+                ensure!(!is_quoted, "row {number}: a quote is not closed");
+                if cells.len() < MAX_COLUMNS {
+                    cells.push(unescaped(cell.trim_end()).to_owned());
+                } else {
+                    ensure!(
+                        cell.is_empty(),
+                        "row {number}: a table may have at most {MAX_COLUMNS} columns"
+                    );
+                }
+                cell.clear();
+                if c != Some(separator) {
+                    *rest = chars.as_str();
+                    return Ok(Row { number, cells });
+                }
+            }
+        }
+    }
+}
+
+/// Undoes what keeps a cell from being taken for a formula or a number: `'=1`, and `="007"`.
+fn unescaped(cell: &str) -> &str {
+    let quoted = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
+    let marked = cell.strip_prefix('\'').filter(|rest| harmless(rest) == cell);
+    quoted.or(marked).unwrap_or(cell)
+}

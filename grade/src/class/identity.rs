@@ -1,0 +1,75 @@
+//! What identifies a student in all gradings of a term.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::Entry;
+use super::columns::Column;
+use super::people::Person;
+use super::platforms::{Platform, canvas, is_number};
+use super::roster::Roster;
+use super::table::{Row, Table};
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Identity {
+    /// The name without any id. It is empty if there is none, as in a download of Gradescope without a roster.
+    pub(crate) name: String,
+    /// The ids that stay the same all term, in lower case, by their kind, such as `canvas` or `email`.
+    pub(crate) ids: BTreeMap<String, String>,
+}
+
+/// Returns the identity of each student who is on the roster or has an entry.
+pub(super) fn of_class(
+    platform: Platform,
+    roster: Option<&Roster>,
+    entries: &[Entry],
+) -> BTreeMap<String, Identity> {
+    let mut all = BTreeMap::new();
+    if let Some(roster) = roster {
+        for (person, row) in roster.rows() {
+            all.insert(person.name.clone(), Identity::in_row(person, &roster.table, row));
+        }
+    }
+    for Entry { student, account, .. } in entries {
+        let name = account.as_ref().map_or(student, |account| &account.name).clone();
+        let identity =
+            all.entry(student.clone()).or_insert(Identity { name, ids: BTreeMap::new() });
+        let Some(id) = account.as_ref().map(|account| &account.id).filter(|id| !id.is_empty())
+        else {
+            continue;
+        };
+        let kind = match platform {
+            Platform::Blackboard => "login",
+            Platform::Brightspace => "brightspace",
+            Platform::Canvas if is_number(id) => "canvas",
+            Platform::GithubClassroom => "github",
+            Platform::PrairieLearn => "uid",
+            // These ids change with the assignment.
+            Platform::Canvas | Platform::Moodle | Platform::Gradescope | Platform::Plain => {
+                continue;
+            }
+        };
+        identity.ids.entry(kind.to_owned()).or_insert_with(|| id.to_lowercase());
+    }
+    all
+}
+
+impl Identity {
+    fn in_row(person: &Person, table: &Table, row: &Row) -> Identity {
+        let mut kinds = vec![
+            ("email", Column::Email),
+            ("github", Column::Github),
+            ("login", Column::Login),
+            ("number", Column::Number),
+            ("uid", Column::Uid),
+        ];
+        if table.has(Column::CanvasId) && canvas::is_export(table) {
+            kinds.push(("canvas", Column::CanvasId));
+        }
+        let id = |(kind, column): (&str, _)| {
+            Some((kind.to_owned(), table.id(row, column)?.to_lowercase()))
+        };
+        Identity { name: person.given.clone(), ids: kinds.into_iter().filter_map(id).collect() }
+    }
+}

@@ -1,0 +1,328 @@
+//! Matches the people in a table with those who have handed something in.
+//!
+//! Groups are matched first, and then each kind of [`Evidence`] is tried for all rows before the next. Every step is a
+//! look-up in an index, so the time grows with the size of the class, and not with its square.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Result, bail, ensure};
+
+use super::Entry;
+use super::people::Person;
+use super::platforms::{Account, Platform};
+use crate::text::{key, normalized};
+
+/// The students and groups that have handed something in.
+pub(super) struct Authors<'a> {
+    platform: Platform,
+    /// In the order of their names.
+    all: Vec<Author<'a>>,
+    by_id: Index,
+    by_name: Index,
+    /// By [`key`].
+    by_likeness: Index,
+}
+
+pub(super) struct Author<'a> {
+    pub(super) student: &'a str,
+    pub(super) account: Option<&'a Account>,
+}
+
+/// Positions of authors.
+type Index = BTreeMap<String, BTreeSet<usize>>;
+
+/// Why a row is about an author.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Evidence {
+    /// The submission is named after the row's group.
+    Group,
+    Id,
+    Alias,
+    Name,
+    /// A name or an alias with the same letters and digits.
+    Likeness,
+}
+
+/// A row that is about an author.
+pub(super) struct Match<'a> {
+    pub(super) person: &'a Person,
+    pub(super) evidence: Evidence,
+}
+
+/// The matches of each author who has any, by the author's name.
+pub(super) type Matches<'a, 'p> = BTreeMap<&'a str, Vec<Match<'p>>>;
+
+impl<'a> Authors<'a> {
+    /// Indexes the students who have entries, also by the names that the `roster` has for them.
+    pub(super) fn new(platform: Platform, entries: &'a [Entry], roster: &[Person]) -> Authors<'a> {
+        let roster: BTreeMap<&String, &Person> =
+            roster.iter().map(|one| (&one.name, one)).collect();
+        let mut by_student: BTreeMap<&String, Vec<&Entry>> = BTreeMap::new();
+        for entry in entries {
+            by_student.entry(&entry.student).or_default().push(entry);
+        }
+        let [mut by_id, mut by_name, mut by_likeness] = [const { Index::new() }; 3];
+        let mut all = Vec::new();
+        for (n, (student, own)) in by_student.into_iter().enumerate() {
+            let add = |index: &mut Index, name: String| {
+                if !name.is_empty() {
+                    index.entry(name).or_default().insert(n);
+                }
+            };
+            let account = own.iter().find_map(|entry| entry.account.as_ref());
+            let enrolled = roster.get(student);
+            let mut names = vec![student];
+            names.extend(own.iter().map(|entry| &entry.name));
+            names.extend(account.map(|account| &account.name));
+            names.extend(enrolled.into_iter().flat_map(|person| person.names()));
+            for name in names {
+                add(&mut by_name, normalized(name));
+                add(&mut by_likeness, key(name));
+            }
+            for name in enrolled.into_iter().flat_map(|person| &person.likenesses) {
+                add(&mut by_likeness, key(name));
+            }
+            add(&mut by_id, account.map(|account| account.id.to_lowercase()).unwrap_or_default());
+            all.push(Author { student, account });
+        }
+        Authors { platform, all, by_id, by_name, by_likeness }
+    }
+
+    pub(super) fn all(&self) -> &[Author<'a>] {
+        &self.all
+    }
+
+    /// Returns the rows that are about each author. Only the members of a group can share one.
+    pub(super) fn matches<'p>(&self, people: &'p [Person]) -> Result<Matches<'a, 'p>> {
+        let mut matches = self.groups(people)?;
+        let mut groups = BTreeMap::new();
+        for (group, members) in &matches {
+            groups.extend(members.iter().map(|member| (&member.person.name, *group)));
+        }
+        let mut open: Vec<&Person> = people.iter().collect();
+        if self.platform == Platform::Moodle {
+            // The numbers in this download are those of groups.
+            open.retain(|person| !groups.contains_key(&person.name));
+        }
+        for evidence in [Evidence::Id, Evidence::Alias, Evidence::Name, Evidence::Likeness] {
+            let mut found = Vec::new();
+            for person in std::mem::take(&mut open) {
+                match (self.find(person, evidence, &matches)?, groups.get(&person.name)) {
+                    (None, _) => open.push(person),
+                    (Some(author), None) => found.push((author, person)),
+                    (Some(author), Some(group)) => ensure!(
+                        author.student == *group,
+                        "{}: `{}` has handed in `{}`, and the group `{group}`; if that is only a section, rename the column, and otherwise pass one of the two",
+                        person.place,
+                        person.name,
+                        author.student
+                    ),
+                }
+            }
+            for (author, person) in found {
+                self.add(
+                    matches.entry(author.student).or_default(),
+                    author,
+                    Match { person, evidence },
+                )?;
+            }
+        }
+        Ok(matches)
+    }
+
+    fn add<'p>(&self, matches: &mut Vec<Match<'p>>, author: &Author, new: Match<'p>) -> Result<()> {
+        if let Some(first) = matches.first() {
+            let may_share = match new.evidence {
+                Evidence::Id => self.platform == Platform::Gradescope,
+                _ => first.evidence == Evidence::Group && new.person.alias.is_some(),
+            };
+            ensure!(
+                may_share,
+                "{} and {} are both about `{}`; a column `alias` can tell which, or a column `group` can name both",
+                first.person.place,
+                new.person.place,
+                author.student
+            );
+        }
+        matches.push(new);
+        Ok(())
+    }
+
+    /// Matches the submissions that are named after a group. Other groups may be sections, and mean nothing.
+    fn groups<'p>(&self, people: &'p [Person]) -> Result<Matches<'a, 'p>> {
+        let (mut groups, mut by_id) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+        for person in people {
+            if let Some(group) = &person.group {
+                groups.entry(normalized(group).to_lowercase()).or_default().push(person);
+            }
+            by_id.extend(person.id.as_ref().or(person.alias.as_ref()).map(|id| (id, person)));
+        }
+        let mut matches = Matches::new();
+        for (group, members) in groups {
+            let is_named = |author: &&Author| key(author.name()) == key(&group);
+            let mut found: Vec<&Author> =
+                self.those(&self.by_likeness, &key(&group)).filter(is_named).collect();
+            if self.platform == Platform::Canvas {
+                // Groups whose names differ in punctuation have files of the same name, but with a member's id.
+                let is_member =
+                    |person: &&Person| members.iter().any(|one| std::ptr::eq(*one, *person));
+                found.retain(|author| {
+                    author.account.and_then(|one| by_id.get(&one.id)).is_none_or(is_member)
+                });
+            }
+            let is_exact = |author: &&Author| normalized(author.name()).to_lowercase() == group;
+            if found.iter().any(is_exact) {
+                found.retain(is_exact);
+            }
+            let first = members[0];
+            let Some(author) = only(first, &group, found)? else { continue };
+            let members =
+                members.into_iter().map(|person| Match { person, evidence: Evidence::Group });
+            if let Some(other) = matches.insert(author.student, members.collect()) {
+                bail!(
+                    "{} and {} have two groups that both match `{}`; spell them alike, or rename one",
+                    other[0].person.place,
+                    first.place,
+                    author.student
+                );
+            }
+        }
+        Ok(matches)
+    }
+
+    /// Returns the author that this evidence makes a person, if any. `better` has the matches by better evidence.
+    fn find(
+        &self,
+        person: &Person,
+        evidence: Evidence,
+        better: &Matches,
+    ) -> Result<Option<&Author<'a>>> {
+        let is_free = |author: &&Author| !better.contains_key(author.student);
+        // With another id, it is a namesake.
+        let has_other_id = |author: &Author| person.id.is_some() && author.id().is_some();
+        let mut found: Vec<&Author> = Vec::new();
+        match (evidence, &person.alias) {
+            (Evidence::Id, None) => {
+                let id = person.id.as_deref().unwrap_or_default();
+                let is_of_group = |author: &&Author| {
+                    better.get(author.student).is_some_and(|all| all[0].evidence == Evidence::Group)
+                };
+                found.extend(self.those(&self.by_id, id).filter(|author| !is_of_group(author)));
+                found.iter().try_for_each(|author| self.check_name(person, author))?;
+            }
+            (Evidence::Alias, Some(alias)) => {
+                found.extend(self.those(&self.by_name, &normalized(alias)));
+                found.extend(self.those(&self.by_id, &alias.to_lowercase()));
+            }
+            (Evidence::Likeness, Some(alias)) => {
+                found.extend(self.those(&self.by_likeness, &key(alias)));
+                let named = self.those(&self.by_name, &normalized(&person.name));
+                found.extend(named.filter(|author| author.student == person.name));
+            }
+            (Evidence::Name, None) => {
+                let named =
+                    person.names().flat_map(|name| self.those(&self.by_name, &normalized(name)));
+                found.extend(named.filter(|author| !has_other_id(author)));
+                found.retain(|author| is_free(author) || author.student == person.name);
+            }
+            (Evidence::Likeness, None) => {
+                let names = person.names().chain(&person.likenesses);
+                let similar = names.flat_map(|name| self.those(&self.by_likeness, &key(name)));
+                found.extend(similar.filter(|author| is_free(author) && !has_other_id(author)));
+            }
+            _ => {}
+        }
+        only(person, person.alias.as_ref().unwrap_or(&person.name), found)
+    }
+
+    /// Refuses a match of ids that the names contradict.
+    fn check_name(&self, person: &Person, author: &Author) -> Result<()> {
+        let Person { place, given, .. } = person;
+        if self.platform == Platform::Moodle {
+            // Moodle numbers groups, and the participants of each assignment, independently.
+            ensure!(
+                author.has_words_of(person),
+                "{place}: `{}` has the number of `{given}`, but another name; pass this assignment's worksheet, with \
+                 its column `Group` if there are groups, or add a column `alias`",
+                author.student
+            );
+        } else if self.platform == Platform::Canvas && !author.is_named_after(person) {
+            let names = person.full_names.iter().chain(&person.likenesses);
+            let mut named = names.flat_map(|name| self.those(&self.by_likeness, &key(name)));
+            if let Some(other) =
+                named.find(|other| other.student != author.student && other.id().is_some())
+            {
+                bail!(
+                    "{place}: `{given}` has the id of `{}`, but the name of `{}`; a column `alias` can tell which",
+                    author.student,
+                    other.student
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn those<'s>(
+        &'s self,
+        index: &'s Index,
+        name: &str,
+    ) -> impl Iterator<Item = &'s Author<'a>> + use<'s, 'a> {
+        index.get(name).into_iter().flatten().map(|n| &self.all[*n])
+    }
+}
+
+/// Returns the author among `found`, which may have one several times. Two different ones are an error.
+fn only<'s, 'a>(
+    person: &Person,
+    given: &str,
+    found: Vec<&'s Author<'a>>,
+) -> Result<Option<&'s Author<'a>>> {
+    let mut found = found.into_iter();
+    let Some(first) = found.next() else { return Ok(None) };
+    if let Some(second) = found.find(|other| other.student != first.student) {
+        bail!(
+            "{}: `{given}` matches several students, `{}` and `{}`; a column `alias` can tell which",
+            person.place,
+            first.student,
+            second.student
+        );
+    }
+    Ok(Some(first))
+}
+
+impl Author<'_> {
+    pub(super) fn name(&self) -> &str {
+        self.account.map_or(self.student, |account| &account.name)
+    }
+
+    fn id(&self) -> Option<&str> {
+        self.account.map(|account| &*account.id).filter(|id| !id.is_empty())
+    }
+
+    /// Returns `true` if the names have the same letters, in any order, or if the person's is unknown.
+    pub(super) fn is_named_after(&self, person: &Person) -> bool {
+        let letters = |name: &str| {
+            let mut letters: Vec<char> = key(name).chars().collect();
+            letters.sort_unstable();
+            letters
+        };
+        let own = letters(self.name());
+        person.full_names.is_empty() || person.full_names.iter().any(|name| letters(name) == own)
+    }
+
+    /// Returns `true` if one of the two names has all words of the other, or if the person's is unknown.
+    fn has_words_of(&self, person: &Person) -> bool {
+        let words = |name: &str| -> BTreeSet<String> {
+            normalized(name)
+                .split([' ', '-', ',', '_'])
+                .map(key)
+                .filter(|word| !word.is_empty())
+                .collect()
+        };
+        let own = words(self.name());
+        let mut names = person.full_names.iter().map(|name| words(name));
+        self.is_named_after(person)
+            || person.id.as_ref() == Some(&person.given)
+            || names.any(|name| name.is_subset(&own) || own.is_subset(&name))
+    }
+}

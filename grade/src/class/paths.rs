@@ -1,0 +1,151 @@
+//! Decides for each path that staff give whether its own name or that of its folder names the student.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::platforms::Platform;
+use crate::archive::stream::without_ending;
+use crate::text;
+use crate::workspace::resolved;
+
+/// What Gradescope, Brightspace, macOS and Windows put beside the submissions of a download.
+const NOBODYS: [&str; 6] =
+    ["submission_metadata.yml", "index.html", "__MACOSX", ".DS_Store", "Thumbs.db", "desktop.ini"];
+
+/// A file or a folder that was handed in.
+#[derive(Debug, Clone)]
+pub(super) struct Item {
+    pub(super) path: PathBuf,
+    /// The name that tells the student, without the ending of an archive.
+    pub(super) name: String,
+    /// `true` if `name` is that of the folder around it.
+    is_in_folder: bool,
+}
+
+impl Item {
+    pub(super) fn of(path: PathBuf) -> Item {
+        Item { name: stem(&path), path, is_in_folder: false }
+    }
+
+    /// Returns the path, for messages.
+    pub(super) fn show(&self) -> String {
+        self.path.display().to_string()
+    }
+
+    pub(super) fn may_be_work(&self) -> bool {
+        without_ending(&file_name(&self.path)).is_some() || self.path.is_dir()
+    }
+
+    fn folder(&self) -> &Path {
+        self.path.parent().unwrap_or(&self.path)
+    }
+
+    /// Returns the path that has the name.
+    fn named(&self) -> &Path {
+        if self.is_in_folder { self.folder() } else { &self.path }
+    }
+}
+
+/// Returns the items at these paths. A file whose name several folders have is named after its folder.
+pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
+    let mut items = Vec::new();
+    for path in paths {
+        let absolute = path.metadata().and_then(|_| resolved(path));
+        let absolute = absolute.with_context(|| path.display().to_string())?;
+        if NOBODYS.contains(&&*file_name(&absolute)) {
+            eprintln!("{}: skipped, since it is no student's", absolute.display());
+        } else {
+            items.push(Item::of(absolute));
+        }
+    }
+    let mut folders: BTreeMap<String, BTreeSet<PathBuf>> = BTreeMap::new();
+    for item in items.iter().filter(|item| item.path.is_file()) {
+        folders.entry(item.name.clone()).or_default().insert(item.folder().to_owned());
+    }
+    for item in &mut items {
+        let folder = stem(item.folder());
+        let is_of_one_student = matches!(
+            Platform::marked_in(&folder),
+            Some(Platform::Moodle | Platform::Brightspace | Platform::Gradescope)
+        );
+        let is_shared =
+            item.path.is_file() && (item.name == "submission" || folders[&item.name].len() > 1);
+        // The folders may be those of students, or of two downloads.
+        ensure!(
+            is_of_one_student || !is_shared || Platform::marked_in(&item.name).is_none(),
+            "{}: several folders have this file of a download; pass it once, or pass the students' folders",
+            item.show()
+        );
+        if is_of_one_student || is_shared {
+            (item.name, item.is_in_folder) = (folder, true);
+        }
+    }
+    Ok(items)
+}
+
+/// Checks that names which are not those of a platform make neither one student of two, nor one of a section.
+pub(super) fn check_plain(items: &[&Item]) -> Result<()> {
+    let works = || items.iter().filter(|item| item.may_be_work());
+    let mut by_name: BTreeMap<&str, &Item> = BTreeMap::new();
+    // The folders whose subfolders are taken for those of students.
+    let mut classes: BTreeMap<Option<&Path>, &Item> = BTreeMap::new();
+    for item in works().filter(|item| item.is_in_folder) {
+        classes.insert(item.folder().parent(), item);
+    }
+    for item in works() {
+        if let Some(other) = classes.get(&item.folder().parent()) {
+            let namesake = by_name.get(&*item.name).filter(|one| one.folder() == item.folder());
+            ensure!(
+                item.is_in_folder && namesake.is_none_or(|one| stem(&one.path) == stem(&item.path)),
+                "`{}` is named after its folder, which may not be right for `{}`; if each folder is a student's, pass \
+                 the folders, and otherwise give the files different names",
+                namesake.unwrap_or(other).show(),
+                item.show()
+            );
+        }
+        let first = by_name.entry(&item.name).or_insert(item);
+        ensure!(
+            spelling(first.named()) == spelling(item.named()),
+            "`{}` and `{}` would both be `{}`; rename one, or put them into a folder of that student",
+            first.show(),
+            item.show(),
+            item.name
+        );
+    }
+    Ok(())
+}
+
+/// Returns a path without the ending of an archive. Unlike decoded text, it differs for different bytes.
+fn spelling(path: &Path) -> String {
+    let path = path.as_os_str().as_encoded_bytes().escape_ascii().to_string();
+    without_ending(&path).unwrap_or(&path).to_owned()
+}
+
+/// Returns the files and folders in a folder, without those that tools make.
+pub(super) fn children(folder: &Path) -> Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for child in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
+        let child = child?;
+        let name = file_name(&child.path());
+        // This type is that of a link itself, which could lead to another student's work.
+        let kind = child.file_type()?;
+        let is_clutter = name.starts_with('.') || name == "target" || NOBODYS.contains(&&*name);
+        if (kind.is_file() || kind.is_dir()) && !is_clutter {
+            found.push(child.path());
+        }
+    }
+    found.sort();
+    Ok(found)
+}
+
+fn file_name(path: &Path) -> String {
+    text::decode(path.file_name().unwrap_or_default().as_encoded_bytes()).text
+}
+
+pub(super) fn stem(path: &Path) -> String {
+    let name = file_name(path);
+    without_ending(&name).unwrap_or(&name).to_owned()
+}

@@ -1,0 +1,132 @@
+//! Blackboard: `Lab 3_alovelace_attempt_2026-11-25-20-00-00_lab.zip`, and for each attempt a receipt that ends in `.txt`
+//! after the time.
+//!
+//! The title and the username can both have underscores. All names begin with the title, and a receipt begins with
+//! `Name: Ada Lovelace (alovelace)`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::Read as _;
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::{Account, Attempt, Hints, Upload};
+use crate::class::columns::Column;
+use crate::class::paths::Item;
+use crate::class::roster::Roster;
+use crate::class::sheet::{Assignment, BLACKBOARD, Sheet, UNNAMED};
+use crate::class::table::{self, Table};
+use crate::text;
+
+const MARK: &str = "_attempt_";
+
+/// The time in a name, with `0` for any digit.
+const STAMP: &str = "0000-00-00-00-00-00";
+
+pub(super) struct Name<'a> {
+    /// The title, `_`, and the username or the name of a group.
+    owner: &'a str,
+    stamp: &'a str,
+    is_receipt: bool,
+}
+
+/// The first line of a receipt. Students write some of the others.
+struct Receipt {
+    name: String,
+    username: String,
+}
+
+pub(super) fn split(name: &str) -> Option<Name<'_>> {
+    name.match_indices(MARK).find_map(|(start, _)| {
+        let (stamp, rest) = name[start + MARK.len()..].split_at_checked(STAMP.len())?;
+        let owner = &name[..start];
+        let is_stamp = stamp.replace(|c: char| c.is_ascii_digit(), "0") == STAMP;
+        (is_stamp && owner.contains('_')).then_some(Name {
+            owner,
+            stamp,
+            is_receipt: rest == ".txt",
+        })
+    })
+}
+
+pub(super) fn uploads(items: &[Item], hints: &Hints) -> Result<Vec<Upload>> {
+    let names: Vec<(&Item, Name)> =
+        items.iter().filter_map(|item| Some((item, split(&item.name)?))).collect();
+    let receipts: BTreeMap<&str, Receipt> =
+        names.iter().filter_map(|(item, name)| Some((name.owner, receipt(item, name)?))).collect();
+    let owners: BTreeSet<&str> = names.iter().map(|(_, name)| name.owner).collect();
+    let title = title(&owners, &receipts, hints)?;
+    let with_files: BTreeSet<&str> =
+        names.iter().filter(|(_, name)| !name.is_receipt).map(|(_, name)| name.owner).collect();
+
+    let mut uploads = Vec::new();
+    for (item, Name { owner, stamp, is_receipt }) in names {
+        // A student who has only typed a text keeps the receipt, so that staff look at it.
+        if is_receipt && with_files.contains(owner) {
+            continue;
+        }
+        let user = &owner[title.len()..];
+        let name = receipts.get(owner).map_or(user, |receipt| &receipt.name);
+        let (date, clock) = (&stamp[..10], stamp[11..].replace('-', ":"));
+        uploads.push(Upload {
+            item: item.clone(),
+            student: user.to_owned(),
+            account: Some(Account::new(name, user)),
+            attempt: Some(Attempt::At(format!("{date} {clock}"))),
+        });
+    }
+    Ok(uploads)
+}
+
+/// Reads the receipt beside a file, if there is one that has the username.
+fn receipt(item: &Item, Name { owner, stamp, .. }: &Name) -> Option<Receipt> {
+    let file = File::open(item.path.with_file_name(format!("{owner}{MARK}{stamp}.txt"))).ok()?;
+    let mut head = Vec::new();
+    file.take(4096).read_to_end(&mut head).ok()?;
+    let first = text::decode(head.split(|byte| *byte == b'\n').next()?).text;
+    let (name, username) = first.split_once(':')?.1.trim().strip_suffix(')')?.rsplit_once('(')?;
+    let receipt = Receipt { name: name.trim().to_owned(), username: username.to_owned() };
+    owner.ends_with(&format!("_{username}")).then_some(receipt)
+}
+
+/// Returns the title that all names begin with, including the underscore after it.
+fn title<'a>(
+    owners: &BTreeSet<&'a str>,
+    receipts: &BTreeMap<&str, Receipt>,
+    hints: &Hints,
+) -> Result<&'a str> {
+    let (Some(first), Some(last)) = (owners.first(), owners.last()) else { return Ok("") };
+    let two = || format!("`{first}` and `{last}` are of two assignments; grade each by itself");
+    let titles = first.match_indices('_').map(|(end, _)| &first[..=end]);
+    let agreeing = |title: &str| {
+        receipts.iter().filter(|(owner, one)| owner[title.len()..] == one.username).count()
+    };
+    let known =
+        |title: &str| owners.iter().filter(|owner| hints.knows(&owner[title.len()..])).count();
+    // The names are sorted, so the others begin with whatever these two have in common.
+    let common = titles.filter(|title| last.starts_with(title));
+    let title = common.max_by_key(|title| (agreeing(title), known(title))).with_context(two)?;
+    ensure!(agreeing(title) == receipts.len(), two());
+    Ok(title)
+}
+
+pub(in crate::class) fn is_gradebook(table: &Table) -> bool {
+    let mut headers = table.header.cells.iter();
+    let is_typical = |header: &String| header == "Last Access" || assignment(header).is_some();
+    table.has(Column::Login) && headers.any(is_typical)
+}
+
+/// Reads a header such as `Lab 3 [Total Pts: 35 Score] |77001`. A calculated column has `up to` before its points.
+pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
+    let (title, rest) = header.rsplit_once(" [Total Pts: ")?;
+    let points = rest.split([' ', ']']).next()?;
+    (points != "up").then(|| Assignment { title, points: table::number(points) })
+}
+
+/// Returns the file for the gradebook's upload, which finds students by their username, and the column by its id.
+pub(in crate::class) fn sheet(roster: &Roster, named: Option<&str>) -> Result<Sheet> {
+    let copied = ["Last Name", "First Name", "Username"];
+    let mut sheet = Sheet::copying(BLACKBOARD, roster, &copied, named.unwrap_or(UNNAMED));
+    sheet.choose_column(&roster.table, named, assignment)?;
+    Ok(sheet)
+}

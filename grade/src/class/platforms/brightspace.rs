@@ -1,0 +1,91 @@
+//! Brightspace: `1815-77001 - Ada Lovelace - Nov 25, 2026 800 PM`, as a folder or before ` - ` and a file's name.
+//!
+//! The numbers are those of the user or group, and of the assignment. The gradebook has neither, so names are matched.
+
+use anyhow::{Result, ensure};
+
+use super::{Account, Attempt, Hints, Upload, is_number};
+use crate::class::paths::Item;
+use crate::class::roster::Roster;
+use crate::class::sheet::{Assignment, BRIGHTSPACE, Sheet, UNNAMED};
+use crate::class::table::{self, Table};
+
+/// The header of the last column of a gradebook, and each of its cells.
+pub(in crate::class) const END_OF_LINE: [&str; 2] = ["End-of-Line Indicator", "#"];
+
+/// Follows the title in the header of an assignment.
+const POINTS: &str = " Points Grade";
+
+pub(super) struct Name<'a> {
+    id: &'a str,
+    assignment: &'a str,
+    /// The first of the parts before the date. A school may add others.
+    owner: &'a str,
+    date: &'a str,
+}
+
+pub(super) fn split(name: &str) -> Option<Name<'_>> {
+    let mut parts = name.split("- ").map(str::trim);
+    let (id, assignment) = parts.next()?.split_once('-')?;
+    let owner = parts.next()?;
+    let is_date = |part: &&str| {
+        let numbers: Vec<&str> =
+            part.split(|c: char| !c.is_ascii_digit()).filter(|run| !run.is_empty()).collect();
+        numbers.len() >= 3 && numbers.iter().any(|run| run.len() == 4 && run.starts_with("20"))
+    };
+    let date = parts.find(is_date)?;
+    (is_number(id) && is_number(assignment)).then_some(Name { id, assignment, owner, date })
+}
+
+pub(super) fn uploads(items: &[Item], hints: &Hints) -> Result<Vec<Upload>> {
+    let names: Vec<(&Item, Name)> =
+        items.iter().filter_map(|item| Some((item, split(&item.name)?))).collect();
+    for [(first, one), (second, other)] in names.array_windows() {
+        ensure!(
+            hints.is_certain || one.assignment == other.assignment,
+            "`{}` and `{}` are of two assignments; grade each by itself, or pass --platform brightspace",
+            first.show(),
+            second.show()
+        );
+    }
+    let upload = |(item, Name { id, owner, date, .. }): (&Item, Name)| Upload {
+        item: item.clone(),
+        student: format!("{owner}_{id}"),
+        account: Some(Account::new(owner, id)),
+        attempt: Some(Attempt::At(with_colon(date))),
+    };
+    Ok(names.into_iter().map(upload).collect())
+}
+
+/// Restores the colon in `8_00 PM` and `800 PM`.
+fn with_colon(date: &str) -> String {
+    let date = date.replace('_', ":");
+    let before_suffix = date.trim_end_matches(|c: char| !c.is_ascii_digit());
+    let before_clock = before_suffix.trim_end_matches(|c: char| c.is_ascii_digit());
+    if !(3..=4).contains(&(before_suffix.len() - before_clock.len())) || date.contains(':') {
+        return date;
+    }
+    let (hour, minutes) = date.split_at(before_suffix.len() - 2);
+    format!("{hour}:{minutes}")
+}
+
+pub(in crate::class) fn is_gradebook(table: &Table) -> bool {
+    table.position(END_OF_LINE[0]).is_some()
+}
+
+/// Reads a header such as `Lab 3 Points Grade <Numeric MaxPoints:35 Weight:10>`.
+pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
+    let (title, rest) = header.rsplit_once(POINTS)?;
+    let points = rest.split_once("MaxPoints:").and_then(|(_, rest)| rest.split([' ', '>']).next());
+    Some(Assignment { title, points: points.and_then(table::number) })
+}
+
+/// Returns the file for the import of grades, which finds students by either of two keys, and takes no names.
+pub(in crate::class) fn sheet(roster: &Roster, named: Option<&str>) -> Result<Sheet> {
+    let mut keys = vec!["OrgDefinedId", "Username"];
+    keys.retain(|header| roster.table.position(header).is_some());
+    let title = format!("{}{POINTS}", named.unwrap_or(UNNAMED));
+    let mut sheet = Sheet::copying(BRIGHTSPACE, roster, &keys, &title);
+    sheet.choose_column(&roster.table, named, assignment)?;
+    Ok(sheet)
+}

@@ -1,0 +1,214 @@
+//! Canvas: `lovelaceada_LATE_1815_90210_lab.zip`, with the ids of the user and of the file.
+//!
+//! A group's file has the group's name, which keeps its underscores, and the id of one member.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Result, bail};
+
+use super::{Account, Attempt, Hints, OTHERWISE, Upload, is_number};
+use crate::class::Entry;
+use crate::class::columns::Column;
+use crate::class::paths::Item;
+use crate::class::roster::Roster;
+use crate::class::sheet::{Assignment, CANVAS, Sheet, UNNAMED};
+use crate::class::table::{self, Row, Table};
+
+/// The name in a download with anonymous grading. The id after it is not one that Canvas imports.
+const ANONYMOUS: &str = "anon";
+
+/// One way to split a name.
+#[derive(Clone)]
+pub(super) struct Reading {
+    user: String,
+    user_id: String,
+    /// `None` for a text or a link.
+    file_id: Option<String>,
+    /// `true` if the name has a word that hardly anyone but Canvas would write.
+    is_typical: bool,
+}
+
+/// Returns the ways to split a name. There are two if three numbers follow each other: the first may end the name of a
+/// group, or the last may begin the name of the file. Canvas leaves no number between underscores in a group's name.
+pub(super) fn readings(name: &str) -> Vec<Reading> {
+    let parts: Vec<&str> = name.strip_prefix("LATE_").unwrap_or(name).split('_').collect();
+    let ends_name = |n: &usize| match parts[*n..] {
+        [late, id, ..] if late.eq_ignore_ascii_case("late") => is_number(id),
+        _ => is_number(parts[*n]) || parts[0] == ANONYMOUS,
+    };
+    let Some(end) = (1..parts.len()).find(ends_name) else { return Vec::new() };
+    let ends = if is_number(parts[end]) { end..=end + 1 } else { end..=end };
+    ends.filter_map(|end| Reading::of(&parts[..end], &parts[end..])).collect()
+}
+
+impl Reading {
+    fn of(user: &[&str], rest: &[&str]) -> Option<Reading> {
+        let is_late = rest.first()?.eq_ignore_ascii_case("late");
+        let (user_id, file_id) = match rest[usize::from(is_late)..] {
+            [user_id, "text.html" | "link.html", ..] => (user_id, None),
+            [user_id, file_id, _, ..] if is_number(file_id) => (user_id, Some(file_id)),
+            _ => return None,
+        };
+        let name = user.join("_");
+        if !is_number(user_id) && name != ANONYMOUS {
+            return None;
+        }
+        if user.len() > 1 {
+            // Canvas writes names in lower case and without spaces, and has more files than users.
+            let is_small = |id: &str| id.len() < user_id.len().min(5);
+            let is_odd = |c: char| c.is_uppercase() || c.is_whitespace();
+            if name.contains(is_odd) || file_id.is_some_and(is_small) {
+                return None;
+            }
+        }
+        Some(Reading {
+            user: name,
+            user_id: user_id.to_owned(),
+            file_id: file_id.map(str::to_owned),
+            is_typical: is_late || file_id.is_none(),
+        })
+    }
+}
+
+/// Returns the id of the file, if a name looks like one of Canvas.
+pub(in crate::class) fn file_id(name: &str) -> Option<String> {
+    readings(name).into_iter().next()?.file_id
+}
+
+pub(super) fn uploads(items: Vec<Item>, hints: &Hints) -> Result<Vec<Upload>> {
+    let readings = choose(&items, hints)?;
+    if !hints.is_certain
+        && let Some(doubt) = doubt(&items, &readings, hints)
+    {
+        bail!("{doubt}; pass --platform canvas if this is a download of Canvas, {OTHERWISE}");
+    }
+    let upload = |(item, Reading { user, user_id, file_id, .. })| Upload {
+        item,
+        student: format!("{user}_{user_id}"),
+        account: Some(Account { name: user, id: user_id }),
+        attempt: file_id.map(Attempt::File),
+    };
+    Ok(items.into_iter().zip(readings).map(upload).collect())
+}
+
+/// Returns one reading for each item. Of two, the roster chooses, or else the other names of the download.
+fn choose(items: &[Item], hints: &Hints) -> Result<Vec<Reading>> {
+    let mut all: Vec<Vec<Reading>> = items.iter().map(|item| readings(&item.name)).collect();
+    for readings in &mut all {
+        if readings.iter().any(|reading| hints.knows(&reading.user_id)) {
+            readings.retain(|reading| hints.knows(&reading.user_id));
+        }
+    }
+    let (mut user_digits, mut file_digits) = (BTreeSet::new(), BTreeSet::new());
+    let mut ids_by_name: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for readings in &all {
+        if let [only] = &readings[..] {
+            user_digits.insert(only.user_id.len());
+            file_digits.extend(only.file_id.as_ref().map(String::len));
+        } else if let Some(first) = readings.first() {
+            ids_by_name.entry(&first.user).or_default().insert(&first.user_id);
+        }
+    }
+    let likeness = |reading: &Reading| {
+        let is_like_a_file =
+            reading.file_id.as_ref().is_none_or(|id| file_digits.contains(&id.len()));
+        u8::from(user_digits.contains(&reading.user_id.len())) + u8::from(is_like_a_file)
+    };
+    // `team_1` and `team_2` are numbered groups. A class does not consist of namesakes.
+    let are_numbered = user_digits.is_empty() && ids_by_name.values().all(|ids| ids.len() > 1);
+
+    let mut chosen = Vec::new();
+    for (item, readings) in items.iter().zip(&all) {
+        chosen.push(match &readings[..] {
+            [only] => only.clone(),
+            [short, long] if likeness(short) > likeness(long) => short.clone(),
+            [short, long] if likeness(long) > likeness(short) || are_numbered => long.clone(),
+            both => {
+                let ids: Vec<&str> = both.iter().map(|reading| &*reading.user_id).collect();
+                bail!(
+                    "{}: on Canvas, the id of the user can be {}; pass the gradebook as --roster, {OTHERWISE}",
+                    item.show(),
+                    ids.join(" or ")
+                )
+            }
+        });
+    }
+    Ok(chosen)
+}
+
+/// Returns a reason to think that the numbers in these names are not ids of Canvas.
+fn doubt(items: &[Item], readings: &[Reading], hints: &Hints) -> Option<String> {
+    let (mut users, mut files) = (BTreeMap::new(), BTreeMap::new());
+    for (item, Reading { user, user_id, file_id, .. }) in items.iter().zip(readings) {
+        let (name, first) = *users.entry(user_id).or_insert((user, item));
+        if name != user {
+            return Some(format!(
+                "`{}` and `{}` have one id, but two names",
+                first.show(),
+                item.show()
+            ));
+        }
+        if let Some(first) = file_id.as_ref().and_then(|id| files.insert((user_id, id), item)) {
+            return Some(format!("`{}` and `{}` have the same ids", first.show(), item.show()));
+        }
+    }
+    // In `lab_3_20260101_ada.zip`, the student comes after the numbers.
+    let works = items.iter().filter(|item| item.may_be_work()).count();
+    let is_confirmed = readings.iter().any(|reading| reading.is_typical)
+        || users.keys().all(|user_id| hints.knows(user_id));
+    let (_, first) = users.values().next()?;
+    (works >= 2 * users.len() && !is_confirmed).then(|| {
+        let (students, first) = (users.len(), first.show());
+        format!(
+            "{works} submissions such as `{first}` would belong to only {students} of the students"
+        )
+    })
+}
+
+pub(super) fn id(table: &Table, row: &Row) -> Option<String> {
+    table.id(row, Column::CanvasId).filter(|id| is_number(id))
+}
+
+/// Returns `true` for the gradebook, and for the export of a group set.
+pub(in crate::class) fn is_export(table: &Table) -> bool {
+    let has = |header| table.position(header).is_some();
+    let is_gradebook = table.points_possible.is_some() || has("SIS Login ID");
+    (is_gradebook && table.has(Column::CanvasId)) || has("canvas_user_id")
+}
+
+/// Reads a header such as `Lab 3 (551)`.
+pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
+    let (title, id) = header.strip_suffix(')')?.rsplit_once(" (")?;
+    is_number(id).then_some(Assignment { title, points: None })
+}
+
+/// Returns the file for the gradebook's import. Canvas requires `Student`, `ID` and `Section` in this order, and finds
+/// students by `ID`. `entries` are those of a download of Canvas.
+pub(in crate::class) fn sheet(
+    export: Option<&Roster>,
+    entries: &[Entry],
+    named: Option<&str>,
+) -> Result<Sheet> {
+    let mut sheet =
+        Sheet::with_header(CANVAS, &["Student", "ID", "Section", named.unwrap_or(UNNAMED)]);
+    let mut add = |student: &str, id: &str, section: &str| {
+        sheet.rows.insert(student.to_owned(), [student, id, section].map(str::to_owned).into());
+    };
+    for Entry { student, account, .. } in entries {
+        if let Some(account) =
+            account.as_ref().filter(|one| one.name != ANONYMOUS && is_number(&one.id))
+        {
+            add(student, &account.id, "");
+        }
+    }
+    let Some(roster @ Roster { table, .. }) = export else { return Ok(sheet) };
+    for (person, row) in roster.rows() {
+        if let Some(id) = id(table, row) {
+            add(&person.name, &id, table.cell(row, "Section"));
+        }
+    }
+    if let Some(n) = sheet.choose_column(table, named, assignment)? {
+        sheet.maximum = table.points_possible.as_ref().and_then(|row| table::number(&row.cells[n]));
+    }
+    Ok(sheet)
+}

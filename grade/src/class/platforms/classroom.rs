@@ -1,0 +1,51 @@
+//! GitHub Classroom: a repository `ASSIGNMENT-USERNAME` or `ASSIGNMENT-GROUP` for each submission.
+//!
+//! Both parts can have hyphens, so the usernames of the roster show where the assignment's name ends.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Result, bail};
+
+use super::{Account, Hints, Upload};
+use crate::class::paths::Item;
+
+/// Returns `true` if more of the roster's usernames are at the end of a name than are a whole name.
+pub(super) fn is_download(items: &[Item], hints: &Hints) -> bool {
+    let plain = items.iter().filter(|item| hints.knows(&item.name)).count();
+    prefixes(items, hints).values().any(|count| *count > plain)
+}
+
+/// Returns the possible names of the assignment, with their hyphen, and the number of known students after each.
+fn prefixes<'a>(items: &'a [Item], hints: &Hints) -> BTreeMap<&'a str, usize> {
+    let mut counts = BTreeMap::new();
+    for Item { name, .. } in items {
+        for (hyphen, _) in name.match_indices('-') {
+            let (prefix, user) = name.split_at(hyphen + 1);
+            if hints.knows(user) {
+                *counts.entry(prefix).or_default() += 1;
+            }
+        }
+    }
+    counts
+}
+
+pub(super) fn uploads(items: Vec<Item>, hints: &Hints) -> Result<Vec<Upload>> {
+    let mut counts = prefixes(&items, hints);
+    let most = counts.values().copied().max();
+    counts.retain(|_, count| Some(*count) == most);
+    let prefix = match counts.into_keys().collect::<Vec<_>>()[..] {
+        [prefix] => prefix.to_owned(),
+        [] => bail!(
+            "no repository ends with a username of the roster; pass the classroom's roster as --roster"
+        ),
+        [first, second, ..] => bail!(
+            "the repositories can begin with `{first}` or with `{second}`; pass those of one assignment, or pass \
+             --platform none and put their names into a column `alias`"
+        ),
+    };
+    let upload = |item: Item| Upload {
+        account: item.name.strip_prefix(&prefix).map(|user| Account::new(user, user)),
+        ..Upload::plain(item)
+    };
+    Ok(items.into_iter().map(upload).collect())
+}

@@ -1,0 +1,64 @@
+//! Moodle: `Ada Lovelace_1815_assignsubmission_file`, as a folder or the start of a file's name.
+//!
+//! The number is that of the participant in this assignment. A group has its own name and id in the same places, so
+//! only the name tells which kind of number it is.
+
+use super::{Account, Upload, canvas, is_number};
+use crate::class::columns::Column;
+use crate::class::paths::Item;
+use crate::class::roster::Roster;
+use crate::class::sheet::{MOODLE, Sheet, UNNAMED};
+use crate::class::table::{self, Row, Table};
+
+/// Returns what comes before `_assignsubmission_file` or `_assignsubmission_onlinetext`.
+pub(super) fn split(name: &str) -> Option<&str> {
+    let (owner, _) = name.split_once("_assignsubmission_")?;
+    canvas::readings(owner).is_empty().then_some(owner)
+}
+
+/// Returns the name that a student has given a file that is not in a folder.
+pub(in crate::class) fn own_name(name: &str) -> Option<&str> {
+    Some(name.split_once("_assignsubmission_file_")?.1)
+}
+
+pub(super) fn uploads(items: Vec<Item>) -> Vec<Upload> {
+    let upload = |item: Item| {
+        let owner = split(&item.name).unwrap_or(&item.name);
+        // The default group has no id.
+        let (name, id) = owner.rsplit_once('_').unwrap_or((owner, ""));
+        let (student, account) = (owner.to_owned(), Some(Account::new(name, id)));
+        Upload { item, student, account, attempt: None }
+    };
+    items.into_iter().map(upload).collect()
+}
+
+/// Returns the number in `Participant 1815`, whose word is in the user's language.
+pub(super) fn participant(table: &Table, row: &Row) -> Option<String> {
+    let (_, number) = table.value(row, Column::Participant)?.rsplit_once(' ')?;
+    is_number(number).then(|| number.to_owned())
+}
+
+pub(in crate::class) fn is_worksheet(table: &Table) -> bool {
+    table.rows.iter().any(|row| participant(table, row).is_some())
+}
+
+/// Returns the grading worksheet. With `Last modified (grade)`, Moodle protects grades that were entered since the export.
+pub(in crate::class) fn worksheet(roster: &Roster) -> Sheet {
+    let copied = ["Identifier", "Full name", "Last modified (grade)"];
+    let mut sheet = Sheet::copying(MOODLE, roster, &copied, "Grade");
+    let table = &roster.table;
+    sheet.maximum =
+        table.rows.first().and_then(|row| table::number(table.cell(row, "Maximum grade")));
+    sheet
+}
+
+/// Returns the file for the import into the gradebook, which finds students by their address.
+pub(in crate::class) fn by_email(roster: &Roster, assignment: Option<&str>) -> Sheet {
+    let mut sheet = Sheet::with_header(MOODLE, &["Email address", assignment.unwrap_or(UNNAMED)]);
+    for (person, row) in roster.rows() {
+        if let Some(email) = roster.table.value(row, Column::Email) {
+            sheet.rows.insert(person.name.clone(), vec![email.to_owned()]);
+        }
+    }
+    sheet
+}

@@ -1,0 +1,167 @@
+//! PrairieLearn: `ada@example.edu_1_raft_1_2_90210_lab.zip`.
+//!
+//! After the user's address or the group's name come the instance of the assessment, the question, its variant, and the
+//! number and the id of the submission. The files for manual grading have the user's UIN, the question and the id.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, bail, ensure};
+
+use super::{Account, Attempt, OTHERWISE, Upload, is_number};
+use crate::class::Entry;
+use crate::class::cells::MAX_ROWS;
+use crate::class::paths::{self, Item};
+use crate::class::sheet::{PRAIRIELEARN, Sheet};
+use crate::outputs::csv::{text, writer};
+use crate::text::{MAX_BYTES, excerpt};
+
+/// The first position of a submission's id among the parts after the owner.
+const FIRST_ID: usize = 2;
+
+/// Returns the user or the group, and the parts after it. Neither a domain nor a group's name has an underscore.
+fn split(name: &str) -> Option<(&str, Vec<&str>)> {
+    let domain = name.find('@').filter(|_| !is_of_group(name)).unwrap_or(0);
+    let (owner, rest) = name.split_at(domain + name[domain..].find('_')?);
+    Some((owner, rest[1..].split('_').collect()))
+}
+
+pub(super) fn has_mark(name: &str) -> bool {
+    is_of_group(name)
+        || split(name).is_some_and(|(owner, parts)| {
+            let is_address = owner.split_once('@').is_some_and(|(_, domain)| domain.contains('.'));
+            is_address && (has_id(&parts) || (parts.len() > 1 && is_number(parts[0])))
+        })
+}
+
+/// A group has no address that would show the platform, so all of its numbers must be there.
+fn is_of_group(name: &str) -> bool {
+    let parts: Vec<&str> = name.split('_').collect();
+    let [group, "1", question, rest @ ..] = &parts[..] else { return false };
+    let are_numbers = |[variant, number, id, _]: &[&str; 4]| {
+        [variant, number, id].iter().all(|part| is_number(part)) && variant.len() == 1
+    };
+    group.chars().all(char::is_alphanumeric)
+        && !is_number(question)
+        && rest.array_windows().any(are_numbers)
+}
+
+fn has_id(parts: &[&str]) -> bool {
+    parts.get(FIRST_ID..parts.len() - 1).is_some_and(|parts| parts.iter().copied().any(is_number))
+}
+
+pub(super) fn uploads(items: Vec<Item>) -> Result<Vec<Upload>> {
+    let items = out_of_folders(items)?;
+    let names: Vec<(&str, Vec<&str>)> = items.iter().filter_map(|item| split(&item.name)).collect();
+    let Some(first) = items.first() else { return Ok(Vec::new()) };
+    let advice = "pass only the files of one question on PrairieLearn";
+    let id = position_of_id(&names).with_context(|| {
+        format!(
+            "the names such as `{}` have no id in the same place; {advice}, {OTHERWISE}",
+            first.show()
+        )
+    })?;
+    let is_numbered = |parts: &[&str]| [0, id - 2, id - 1].iter().all(|n| is_number(parts[*n]));
+    let has_variants = id > 3 && names.iter().all(|(_, parts)| is_numbered(parts));
+    let end = if has_variants { id - 2 } else { id };
+    let questions: BTreeSet<String> =
+        names.iter().map(|(_, parts)| parts[1..end].join("_")).collect();
+    if let [one, other, ..] = &Vec::from_iter(&questions)[..] {
+        bail!("there are files of the questions `{one}` and `{other}`; {advice}, {OTHERWISE}");
+    }
+    let upload = |(item, (owner, parts)): (&Item, &(&str, Vec<&str>))| Upload {
+        item: item.clone(),
+        student: (*owner).to_owned(),
+        account: Some(Account::new(owner.split_once('@').map_or(owner, |(login, _)| login), owner)),
+        attempt: Some(Attempt::Answer {
+            owner: (*owner).to_owned(),
+            question: parts[1..end].join("_"),
+            id: parts[id].to_owned(),
+        }),
+    };
+    Ok(items.iter().zip(&names).map(upload).collect())
+}
+
+/// A question such as `labs/raft` splits a name into a folder and a file. Returns the files, with their whole names.
+fn out_of_folders(mut items: Vec<Item>) -> Result<Vec<Item>> {
+    let mut whole = Vec::new();
+    while let Some(item) = items.pop() {
+        if !item.path.is_dir() || split(&item.name).is_some_and(|(_, parts)| has_id(&parts)) {
+            whole.push(item);
+            continue;
+        }
+        for child in paths::children(&item.path)? {
+            let mut child = Item::of(child);
+            child.name = format!("{}/{}", item.name, child.name);
+            items.push(child);
+        }
+    }
+    whole.reverse();
+    Ok(whole)
+}
+
+/// The question may end with a number, and a file's name may begin with one. But only the ids are numbers in all names
+/// that no two students share, and they are larger than the counts before them.
+fn position_of_id(names: &[(&str, Vec<&str>)]) -> Option<usize> {
+    let least_id = |position: usize| {
+        let mut owners: BTreeMap<u64, &str> = BTreeMap::new();
+        for (owner, parts) in names {
+            let earlier = owners.insert(parts[position].parse().ok()?, owner);
+            if earlier.is_some_and(|earlier| earlier != *owner) {
+                return None;
+            }
+        }
+        owners.into_keys().next()
+    };
+    let last = names.iter().map(|(_, parts)| parts.len() - 1).min()?;
+    let positions = (FIRST_ID..last).filter_map(|position| Some((least_id(position)?, position)));
+    positions.max().map(|(_, position)| position)
+}
+
+/// Returns the ids and times in a table of submissions, or `None` if the file is another table. Its other columns have
+/// the submitted files, which makes it too large to be read whole.
+pub(in crate::class) fn times(file: &Path) -> Result<Option<String>> {
+    let (name, most) = (file.display(), MAX_BYTES as u64);
+    if !file.is_file() {
+        return Ok(None);
+    }
+    let opened = File::open(file).with_context(|| name.to_string())?;
+    // A header is short.
+    let mut reader = csv::Reader::from_reader(opened.take(1 << 16));
+    let wanted = ["submission_id", "Submission date"];
+    let header = reader.byte_headers()?;
+    let positions = wanted.map(|name| header.iter().position(|cell| cell == name.as_bytes()));
+    let [Some(id), Some(date)] = positions else { return Ok(None) };
+
+    let (mut table, mut row) = (writer(), csv::ByteRecord::new());
+    table.write_record(wanted)?;
+    for number in 2..MAX_ROWS + 3 {
+        reader.get_mut().set_limit(most);
+        let read = reader.read_byte_record(&mut row);
+        ensure!(
+            reader.get_ref().limit() > 0,
+            "{name}: row {number} is larger than {} MiB",
+            most >> 20
+        );
+        if !read.with_context(|| name.to_string())? {
+            break;
+        }
+        table.write_record([id, date].map(|n| excerpt(&String::from_utf8_lossy(&row[n]))))?;
+    }
+    text(table).map(Some)
+}
+
+/// Returns the file for the upload of question scores, which are percentages. The line of a group is that of one member.
+pub(in crate::class) fn sheet(entries: &[Entry]) -> Sheet {
+    let mut lines = BTreeMap::new();
+    for Entry { student, attempt, .. } in entries {
+        if let Some(Attempt::Answer { owner, question, id }) = attempt {
+            lines.insert(owner, (student.clone(), [owner, question, id].map(String::clone).into()));
+        }
+    }
+    let key = if lines.keys().all(|owner| owner.contains('@')) { "uid" } else { "group_name" };
+    let sheet = Sheet::with_header(PRAIRIELEARN, &[key, "qid", "submission_id", "score_perc"]);
+    Sheet { rows: lines.into_values().collect(), maximum: Some(100.0), scale: true, ..sheet }
+}
