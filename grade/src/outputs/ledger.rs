@@ -11,12 +11,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 use parking_lot::Mutex;
-use walkdir::WalkDir;
+use walkdir::{DirEntry, WalkDir};
 
 use super::replace;
 
 /// The folder of the stamps.
 const STAMPS: &str = ".written-by-grade";
+
+/// The ending of a stamp, so that a search such as `**/junit.xml` does not find it.
+const ENDING: &str = "sum";
 
 /// An error names at most this number of files.
 const NAMED: usize = 10;
@@ -132,10 +135,13 @@ impl Ledger {
 
     /// Returns the files that were written below a folder, which may be `""`.
     pub fn written(&self, folder: &Path) -> Vec<PathBuf> {
-        let stamps = WalkDir::new(self.stamp_of(folder)).sort_by_file_name().into_iter().flatten();
-        let stamps = stamps.filter(|stamp| stamp.file_type().is_file());
         let root = self.folder.join(STAMPS);
-        stamps.filter_map(|stamp| Some(stamp.path().strip_prefix(&root).ok()?.to_owned())).collect()
+        let name = |stamp: DirEntry| {
+            let is_stamp = stamp.file_type().is_file() && stamp.path().extension()? == ENDING;
+            Some(stamp.path().strip_prefix(&root).ok()?.with_extension("")).filter(|_| is_stamp)
+        };
+        let stamps = WalkDir::new(root.join(folder)).sort_by_file_name();
+        stamps.into_iter().flatten().filter_map(name).collect()
     }
 
     /// Names the files that were kept. It fails if one of them lacks what should have been written.
@@ -179,7 +185,9 @@ impl Ledger {
     }
 
     fn stamp_of(&self, name: &Path) -> PathBuf {
-        self.folder.join(STAMPS).join(name)
+        let mut stamp = self.folder.join(STAMPS).join(name);
+        stamp.as_mut_os_string().push(format!(".{ENDING}"));
+        stamp
     }
 
     fn stamped(&self, name: &Path) -> Vec<String> {

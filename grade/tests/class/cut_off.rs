@@ -115,7 +115,7 @@ fn killed_while_unpacking_and_writing() {
         ("grading.json", 1),
         ("gradebook.json", 2),
         ("grades.csv", 2),
-        (".written-by-grade/grades.csv", 2),
+        (".written-by-grade/grades.csv.sum", 2),
         ("ada/results.json", 2),
         ("ada/feedback/report.txt", 3),
         ("ada/grade.json", 3),

@@ -41,4 +41,4 @@ mv "$page" "$pages/fails_on_purpose.html" || { cat "$pages/failed.txt"; exit 1; 
 cargo test --quiet --workspace --test outputs -- page::every_report
 rm -rf "$pages/grading"
 mv "${CARGO_TARGET_DIR:-target}/tmp/page/graded" "$pages/grading"
-find "$pages/grading" -path "$pages/grading/.*" -prune -o -path '*/feedback/*.html' -exec cp "$pages/deadlock.html" {} ';'
+find "$pages/grading" -path '*/feedback/*.html' -exec cp "$pages/deadlock.html" {} ';'
