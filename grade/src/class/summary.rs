@@ -96,7 +96,7 @@ impl Overview<'_> {
             count => format!("lowest pass rates of the {count} tests that some submission fails"),
         };
         if let hard @ 1.. = self.rates.iter().filter(|rate| rate.nearly_all_fail()).count() {
-            heading = format!("{heading} (nearly all fail {hard})");
+            heading = format!("{heading} (nearly all fail {hard} of them)");
         }
         let rates = self.rates.iter().take(most).map(|rate| self.rate(rate));
         [heading + ":"].into_iter().chain(rates).collect()

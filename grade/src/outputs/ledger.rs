@@ -1,4 +1,4 @@
-//! Writes files without ever replacing or deleting one that somebody else has written or edited.
+//! Writes files without ever replacing or deleting one that is foreign (not written by `grade`) or was edited.
 //!
 //! Each file has a stamp, at the same path below [`STAMPS`]. It lists the checksums that the file may have, the latest
 //! last. The stamp is replaced before the file, and names both its old and its new contents, so a process that is
@@ -28,7 +28,7 @@ const NAMED: usize = 10;
 #[doc(hidden)]
 pub struct Ledger {
     folder: PathBuf,
-    /// The files that were left as somebody else had saved them.
+    /// The files that were kept because they are foreign or were edited.
     kept: Mutex<BTreeMap<PathBuf, Kept>>,
 }
 
@@ -58,7 +58,7 @@ impl Ledger {
         &self.folder
     }
 
-    /// Returns `true` if a file exists without a stamp: it is somebody else's, or from a release that left no stamps.
+    /// Returns `true` if a file exists without a stamp: it is foreign, or from a release that left no stamps.
     pub fn is_unknown(&self, name: impl AsRef<Path>) -> bool {
         self.folder.join(&name).symlink_metadata().is_ok()
             && !self.stamp_of(name.as_ref()).is_file()
@@ -72,7 +72,7 @@ impl Ledger {
         self.stamp(name.as_ref(), contents.iter().map(|one| checksum(one.as_ref())))
     }
 
-    /// Returns `true` if a file is somebody else's, or was edited.
+    /// Returns `true` if a file is foreign or was edited.
     pub fn is_theirs(&self, name: impl AsRef<Path>) -> Result<bool> {
         Ok(matches!(self.find(name.as_ref())?, Found::Theirs(_)))
     }
@@ -91,7 +91,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Writes a file atomically, unless it is somebody else's or was edited. [`close`](Self::close) reports that.
+    /// Writes a file atomically, unless it is foreign or was edited. [`close`](Self::close) reports that.
     pub fn write(&self, name: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> Result<()> {
         let (name, contents) = (name.as_ref(), contents.as_ref());
         let new = checksum(contents);
@@ -111,7 +111,7 @@ impl Ledger {
         create(&self.folder.join(name), contents)
     }
 
-    /// Deletes a file, unless it is somebody else's or was edited.
+    /// Deletes a file, unless it is foreign or was edited.
     pub fn remove(&self, name: impl AsRef<Path>) -> Result<()> {
         let (name, file) = (name.as_ref(), self.folder.join(&name));
         if !self.stamp_of(name).is_file() {
@@ -201,7 +201,7 @@ impl Ledger {
     }
 }
 
-/// Writes a single file atomically. It fails if that would replace a file that is somebody else's, or was edited.
+/// Writes a single file atomically. It fails if that would replace a file that is foreign or was edited.
 #[doc(hidden)]
 pub fn save(file: &Path, contents: impl AsRef<[u8]>) -> Result<()> {
     let (ledger, name) = beside(file)?;

@@ -18,7 +18,7 @@ const PASSED_OVER: &str = "has other versions that were not graded";
 const TIMED_OUT: &str = "timed out";
 const UNFINISHED: &str = "unfinished";
 
-/// The concerns that may cost somebody a correct score, the most urgent first, and what to do about them.
+/// The concerns that may cost a student a correct score, the most urgent first, and what to do about them.
 const URGENT: [(&str, &str); 8] = [
     (UNREADABLE, "Repack the submission, and repeat the command."),
     (GRADER_FAILED, "Repeat the command. If it fails again, enter a score on your platform."),

@@ -51,7 +51,7 @@ struct State {
 }
 
 impl Results {
-    /// Fails if somebody else's file has the name of a file about the class.
+    /// Fails if a foreign file has the name of a file about the class.
     pub(crate) fn check(folder: &Path, sheet: Option<&Sheet>) -> Result<()> {
         let ledger = Ledger::new(folder);
         if ledger.is_unknown(GRADEBOOK)

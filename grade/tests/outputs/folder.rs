@@ -70,7 +70,7 @@ fn edits_survive_a_repeated_grading_and_a_regrade() {
 }
 
 #[test]
-fn a_grading_does_not_start_if_a_file_of_somebody_else_is_in_the_way() {
+fn a_grading_does_not_start_if_a_foreign_file_is_in_the_way() {
     let folder = course("folder-foreign");
     for name in ["grades.csv", "canvas.csv", "gradebook.json", "index.html"] {
         let file = folder.join("out").join(name);
