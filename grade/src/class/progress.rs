@@ -78,6 +78,9 @@ fn line(grade: &Grade) -> String {
         }
         None => text.extend(grade.parts().map(part)),
     }
+    for remark in grade.remarks() {
+        let _ = write!(text, "  ({})", remark.title);
+    }
     if !grade.findings.is_empty() {
         let _ = write!(text, "  (findings: {})", grade.findings.len());
     }

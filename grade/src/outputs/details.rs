@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::{FEEDBACK, stem};
-use crate::grade::{Grade, TestGrade};
+use crate::grade::{Grade, Remark, TestGrade};
 
 /// The details of each submission that has marks.
 pub(crate) type AllDetails = BTreeMap<String, Details>;
@@ -18,6 +18,7 @@ pub(crate) struct Details {
     pub(crate) passed_over: String,
     /// The tests that timed out.
     pub(crate) timed_out: String,
+    pub(crate) remarks: Vec<Remark>,
     /// The tests that have a failed run, by their position.
     pub(crate) failures: BTreeMap<usize, Failure>,
 }
@@ -43,6 +44,7 @@ impl Details {
             findings: lines(grade.findings.iter().map(ToString::to_string)),
             passed_over: grade.passed_over.join("\n"),
             timed_out: lines(timed_out.map(|test| test.terms.about.test.clone())),
+            remarks: grade.remarks(),
             failures: grade.tests.iter().enumerate().filter_map(failure).collect(),
         }
     }

@@ -212,5 +212,7 @@ fn reasons<'a>(marks: &'a Marks, details: Option<&'a Details>) -> Vec<(&'a str, 
         (!marks.complete).then_some((UNFINISHED, "")),
         marks.problem.as_deref().filter(|_| !marks.needs_staff).map(|title| (title, problem)),
     ];
-    reasons.into_iter().flatten().collect()
+    let remarks = details.into_iter().flat_map(|details| &details.remarks);
+    let remarks = remarks.map(|remark| (&*remark.title, &*remark.text));
+    reasons.into_iter().flatten().chain(remarks).collect()
 }

@@ -60,7 +60,8 @@ fn edits_survive_a_repeated_grading_and_a_regrade() {
     for name in &names[..3] {
         fs::remove_file(folder.join("out").join(name)).unwrap();
     }
-    graded(&folder, &run(&[]));
+    let printed = graded(&folder, &run(&[]));
+    assert!(printed.contains("4A: does not compile (1): zoë_11\n"), "{printed}");
     assert!(text(&read("students.csv")).contains("\nzoë_11,25,35,"));
 
     // Many ways to copy a folder leave out hidden files.

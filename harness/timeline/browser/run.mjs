@@ -447,7 +447,7 @@ const grading = {
     await tab.goBack();
   },
   async "a click shows why staff are needed, as text"(tab) {
-    const concern = tab.locator("#staff details", { hasText: "does not compile" });
+    const concern = tab.locator("#staff details", { hasText: "4A, 4B: does not compile" });
     assert.ok(await concern.locator("pre").first().isHidden());
     await concern.locator("summary").click();
     assert.match(await concern.locator("pre").first().innerText(), /"<\/pre><script>alert\(1\)<\/script>"/);
