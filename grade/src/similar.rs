@@ -104,8 +104,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         let mut works: Vec<Work> = submissions.iter().map(work).collect();
         works.retain(|work| !work.files.is_empty());
         let mut pairs = pairs(&works, options.common);
-        let title =
-            format!("{}: {} pairs of {} submissions", subject.title(), pairs.len(), works.len());
+        let (name, all, found) = (subject.title(), works.len(), pairs.len());
+        let title = format!("{name}, in {all} submissions; similar pairs: {found}");
         pairs.truncate(options.pairs);
         let lines: String = pairs.iter().map(|pair| pair.title() + "\n").collect();
         print(&format!("{title}\n{lines}\n"));

@@ -173,7 +173,7 @@ impl<'a> Page<'a> {
             self.html,
             "<p class=dim>Tests that some submission fails: {failed} of {all}. \
              A submission fails if one seed does; it is not counted if the test did not run. \
-             The most common failure follows the name.</p>"
+             <span class=usual>The most common failure is on the right.</span></p>"
         )?;
         let mut rates: Vec<&Rate> = rates.iter().collect();
         rates.sort_by_key(|rate| std::cmp::Reverse(rate.tested - rate.clean));
