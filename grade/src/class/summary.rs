@@ -43,8 +43,7 @@ impl Overview<'_> {
     pub(crate) fn in_brief(&self, page: &Path) -> String {
         let mut distribution = self.distribution();
         distribution.retain(|line| !line.is_empty());
-        let mut notes = self.sheet_notes(COLUMNS);
-        notes.extend(self.free_lateness());
+        let notes = self.sheet_notes(COLUMNS);
 
         // The page takes a line, and two are empty. The concerns leave the tests their heading and three lines.
         let room = LINES - distribution.len() - notes.len() - 3;

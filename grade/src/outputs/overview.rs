@@ -31,10 +31,11 @@ const URGENT: [(&str, &str); 8] = [
 ];
 
 /// The concerns that follow all others, such as a lab that does not compile.
-const MINOR: [(&str, &str); 4] = [
+const MINOR: [(&str, &str); 5] = [
     (TIMED_OUT, "If the machine was overloaded, delete these results and repeat the command."),
     (PASSED_OVER, "Check that the right version was graded."),
     ("time unknown", "Add the time to --times. A submission without one is not late."),
+    ("before late days, see the term's table", "`grade term` deducts them."),
     ("nothing handed in", "They have 0 points, and are not in the files that go back."),
 ];
 
@@ -132,13 +133,6 @@ impl<'a> Overview<'a> {
         Some(format!(
             "{file} has scores out of {most}, but the assignment has {maximum} points; --scale converts them"
         ))
-    }
-
-    /// Returns a note if students are late, but that costs nothing in this grading.
-    pub(crate) fn free_lateness(&self) -> Option<String> {
-        self.book.late.as_ref().filter(|late| late.percent_per_day == 0.0)?;
-        let late = self.standings.iter().filter(|standing| standing.days_late > 0).count();
-        (late > 0).then(|| format!("{late} late; this grading deducts nothing for that"))
     }
 }
 

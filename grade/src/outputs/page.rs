@@ -90,7 +90,7 @@ impl<'a> Page<'a> {
         let overview = self.overview;
         self.html.push_str("<section id=staff><h2>For staff to look at</h2>\n");
         let empty = self.html.len();
-        for note in overview.other_scale().into_iter().chain(overview.free_lateness()) {
+        if let Some(note) = overview.other_scale() {
             writeln!(self.html, "<p class=warn>{}</p>", escaped(&note))?;
         }
         for concern in &overview.concerns {
@@ -139,8 +139,9 @@ impl<'a> Page<'a> {
 
     fn distribution(&mut self) -> fmt::Result {
         self.html.push_str("<section id=points><h2>Points</h2>\n");
-        self.html
-            .push_str("<p class=dim>Students who have handed something in, after late days.</p>\n");
+        self.html.push_str(
+            "<p class=dim>Students who have handed something in, as in students.csv.</p>\n",
+        );
         let most = self.overview.book.max_score();
         let mut bins: [Vec<(&Standing, f64)>; 11] = Default::default();
         for (standing, score) in self.scored() {
