@@ -1,19 +1,20 @@
+mod files;
+
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Write as _;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use std::{env, fs, iter, thread};
+use std::{env, iter, thread};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use labrecord::{About, Record, Seed, Verdict};
 use parking_lot::Mutex;
-use serde_json::json;
 
+pub(crate) use self::files::write;
+use self::files::{check_free, open_log, write_line};
 use crate::cargo::{Build, OPTIMIZED};
 use crate::labs::Labs;
 use crate::print::{phase, print};
@@ -107,6 +108,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let shard = options.shard()?;
     let stop = stop_at_signals()?;
     ensure!(options.runs != Some(0), "--runs must be at least 1");
+    options.out.as_deref().map(check_free).transpose()?;
     let fresh = options.fresh_word(shard)?;
     let runs = options.runs.or(options.time.is_none().then_some(RUNS));
     let root = workspace::find(root)?;
@@ -115,11 +117,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     crate::switch::remind(&root, &labs);
     let (suite, binaries) = build(&Build { root }, &labs)?;
     let abouts = suite::select(&suite, &options.tests)?;
-    let open = |file: &PathBuf| {
-        let log = File::options().create(true).append(true).open(file);
-        log.with_context(|| file.display().to_string())
-    };
-    let log = options.log.as_ref().map(open).transpose()?;
+    let log = options.log.as_deref().map(open_log).transpose()?;
 
     let jobs = parallel::jobs(options.jobs);
     let runs_here = |runs| (0..runs).filter(|n| shard.has(*n)).count() * abouts.len();
@@ -251,23 +249,6 @@ fn chunks<'a>(
         let seeds = move |test: &str| runs.iter().map(|n| plan.seed(test, *n)).collect();
         abouts.iter().map(move |about| (about, seeds(&about.test)))
     })
-}
-
-/// Adds a run to the log, with a single write, so that lines of several processes do not mix.
-fn write_line(mut log: &File, record: &Record) -> Result<()> {
-    let mut line = json!({ "test": record.test, "seed": record.seed, "verdict": record.verdict });
-    if let Some(environment) = &record.environment {
-        line["environment"] = json!(environment);
-    }
-    if !record.coverage.is_empty() {
-        line["coverage"] = json!(record.coverage);
-    }
-    log.write_all(format!("{line}\n").as_bytes()).context("the log cannot be written")
-}
-
-pub(crate) fn write(sweep: &Sweep, out: &PathBuf) -> Result<()> {
-    let text = serde_json::to_string_pretty(sweep)? + "\n";
-    fs::write(out, text).with_context(|| out.display().to_string())
 }
 
 /// Formats the totals below the table.

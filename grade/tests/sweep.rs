@@ -10,7 +10,7 @@ use std::process::Stdio;
 use std::thread;
 use std::time::Duration;
 
-use common::{command, graded, text, toy};
+use common::{command, graded, refused, text, toy};
 use grade::outputs;
 use grade::tally::{Sweep, Times};
 use labrecord::Seed;
@@ -135,4 +135,22 @@ fn fresh_seeds_can_be_repeated() {
     assert!(printed.starts_with(&format!("fresh seeds; --fresh={word} repeats them\n")));
     assert_eq!(fresh(&format!("--fresh={word}")).1, word);
     assert_ne!(fresh("--fresh").1, word);
+}
+
+#[test]
+fn a_sweep_writes_into_no_file_that_has_something_else() {
+    let toy = toy("sweep-files");
+    fs::write(toy.join("notes"), "mine").unwrap();
+    for (option, said) in [("--out", "not the result of a sweep"), ("--log", "not the log")] {
+        assert!(refused(&toy, &["sweep", "elects", option, "notes"]).contains(said));
+        assert_eq!(fs::read_to_string(toy.join("notes")).unwrap(), "mine");
+    }
+
+    let again = ["elects", "--runs=2", "--out=out", "--log=log"];
+    sweep(&toy, &again);
+    sweep(&toy, &again);
+    assert_eq!(fs::read_to_string(toy.join("log")).unwrap().lines().count(), 4);
+    let edited = fs::read_to_string(toy.join("out")).unwrap().replace("a toy", "my title");
+    fs::write(toy.join("out"), edited).unwrap();
+    assert!(refused(&toy, &[&["sweep"], &again[..]].concat()).contains("was edited"));
 }
