@@ -85,7 +85,7 @@ pub(crate) struct Tables {
     /// How to read a date such as 01/02/03 [default: as the other dates show].
     #[arg(long)]
     date_order: Option<Order>,
-    /// The title of the assignment, for the file that goes back to the platform.
+    /// The assignment of the policy to grade. If the policy has none, the title in the file that goes back to the platform.
     #[arg(long)]
     pub(crate) assignment: Option<String>,
     /// Convert the scores in the file that goes back to the points that the assignment has in the roster.

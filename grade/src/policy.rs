@@ -17,12 +17,12 @@ use serde::{Deserialize, Serialize};
 pub use self::choice::Choice;
 use crate::class::late::{Counts, Late};
 use crate::confine::Sandbox;
-use crate::labs::Labs;
+use crate::labs::{Lab, Labs};
 use crate::scan::{Finding, Kind};
 use crate::{real, suite, text};
 
 /// The parts of the stress tests and the real tests, which are graded only if a policy gives them points.
-const UNGRADED_PARTS: [&str; 2] = ["torture", real::PART];
+pub(crate) const UNGRADED_PARTS: [&str; 2] = ["torture", real::PART];
 
 /// How submissions are graded. Missing fields have the values of [`Policy::default`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -124,7 +124,7 @@ pub struct Limits {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Action {
-    /// Do not build the submission, and give it no points.
+    /// Do not build the labs that use its crate, and give them no points.
     Reject,
     /// List it for staff.
     Flag,
@@ -298,28 +298,21 @@ impl Policy {
 
     /// Returns the terms of the tests of the chosen labs. Settings for other labs are ignored, with a warning.
     pub fn terms_for(&self, suite: &[About], labs: &Labs) -> Result<Vec<Terms>> {
-        let is_left_out = |part: &str| {
-            let Some(lab) = labs.of_part(part) else { return false };
-            // An instructor's own tests may have the part of a lab that came later.
-            if labs.is_chosen(lab) || suite.iter().any(|about| about.part == part) {
-                return false;
-            }
-            eprintln!("part {part} is not graded: Lab {} is not chosen", lab.name);
-            true
-        };
-        let mut policy = self.without_parts(is_left_out);
-        // Only some labs have stress tests or real tests.
-        if labs.chosen().len() < labs.all().len() {
-            let is_missing = |part: &str| {
-                UNGRADED_PARTS.contains(&part) && suite.iter().all(|about| about.part != part)
+        let others: Vec<&Lab> = labs.all().iter().filter(|lab| !labs.is_chosen(lab)).collect();
+        let mut policy = self.without_parts(|part| {
+            let reason = match labs.of_part(part) {
+                // An instructor's own tests may have the part of a lab that came later.
+                _ if suite.iter().any(|about| about.part == part) => return false,
+                Some(lab) if others.contains(&lab) => format!("Lab {} is not chosen", lab.name),
+                None if UNGRADED_PARTS.contains(&part) && !others.is_empty() => {
+                    "the chosen labs have no such tests".to_owned()
+                }
+                _ => return false,
             };
-            policy = policy.without_parts(is_missing);
-        }
-        let is_of_another_lab = |test: &String| {
-            let mut others = labs.all().iter().filter(|lab| !labs.is_chosen(lab));
-            others.any(|lab| lab.stress.contains(test))
-        };
-        policy.tests.retain(|test, _| !is_of_another_lab(test));
+            eprintln!("part {part} is not graded: {reason}");
+            true
+        });
+        policy.tests.retain(|test, _| !others.iter().any(|lab| lab.stress.contains(test)));
         policy.share_points(suite, labs)
     }
 

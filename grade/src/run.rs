@@ -1,3 +1,6 @@
+pub(crate) mod record;
+mod scope;
+
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -9,9 +12,11 @@ use std::{env, fs, thread};
 use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::About;
 
+use self::record::Record;
+use self::scope::Scope;
 use crate::builder::{Builder, LOCK};
 use crate::class::gradebook::{Gradebook, Marks};
-use crate::class::late::{Counts, Time};
+use crate::class::late::{Counts, Late, Time};
 use crate::class::metadata::Metadata;
 use crate::class::progress::Progress;
 use crate::class::{Class, Entry, Layout, Tables};
@@ -20,10 +25,10 @@ use crate::grader::{Grader, Grading};
 use crate::labs::Labs;
 use crate::outputs::results::Results;
 use crate::outputs::{self, Formats, classroom50, csv};
-use crate::policy::{Choice, Policy, Terms};
+use crate::policy::{Policy, Terms};
 use crate::print::{phase, print};
 use crate::shard::Shard;
-use crate::workspace::{self, resolved};
+use crate::workspace::{self, Files, resolved};
 use crate::{cargo, confine, hash, parallel, scratch, suite, sweep};
 
 /// PrairieLearn discards the results of a grader that takes more than 600 s.
@@ -32,7 +37,8 @@ const PRAIRIELEARN_TIME: Duration = Duration::from_secs(570);
 /// Grade submissions: build each in a pristine workspace, run the tests on secret seeds in a sandbox, and
 /// write the grades.
 ///
-/// An interrupted grading resumes where it stopped.
+/// An interrupted grading resumes where it stopped. If the policy has assignments, --assignment chooses one, and `grade
+/// term` deducts its late days.
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct Options {
@@ -70,6 +76,9 @@ pub struct Options {
     /// Read the secret from this file, because other users can see the arguments of a process.
     #[arg(long, conflicts_with = "secret")]
     secret_file: Option<PathBuf>,
+    /// Grade again what is in this folder of an earlier grading, on the same seeds and with the same crates of the staff.
+    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["secret", "secret_file"])]
+    regrade: Option<PathBuf>,
     /// The folder to build in. It can be reused to make later gradings faster [default: OUT/build].
     #[arg(long)]
     build: Option<PathBuf>,
@@ -98,30 +107,24 @@ pub struct Options {
 
 /// Grades submissions. One that cannot be graded is not an error: its grade contains the reason.
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
-    let is_single = options.formats.names_a_file() || options.metadata.is_some();
-    let layout = if is_single { Layout::Single } else { Layout::Class };
     // A list needs no workspace.
     let root = workspace::find(root);
-    let choice = options.choice(root.as_deref().unwrap_or(Path::new(".")))?;
-    let labs = root.as_deref().map_or_else(|_| Ok(Labs::default()), Labs::read)?;
-    let labs = labs.with(&choice)?.and_named_by(&options.tests);
-    let mut class = Class::find(&options.submissions, &options.tables, layout, &labs)?;
+    let all = root.as_deref().map_or_else(|_| Ok(Labs::default()), Labs::read)?;
+    let scope = Scope::new(options, root.as_deref().unwrap_or(Path::new(".")), all)?;
+    let mut class = options.class(&scope)?;
     let Some(out) = options.out.as_ref().filter(|_| !options.list) else {
         let list = class.list()?;
         print(&if options.bom { csv::with_mark(&list) } else { list });
         return Ok(ExitCode::SUCCESS);
     };
     ensure!(
-        class.entries.len() == 1 || !is_single,
+        class.entries.len() == 1 || !options.is_single(),
         "--gradescope, --junit and similar options need exactly one submission"
     );
     let (shard, stop) = (options.shard()?, options.stop()?);
     let root = root?;
     let formats = options.formats(&root)?;
     let mut policy = Policy::find(options.policy.as_deref(), &root)?;
-    if policy.late.is_some() {
-        class.require_times()?;
-    }
     let metadata: Option<Metadata> = options.metadata.as_deref().map(outputs::read).transpose()?;
     if let Some(metadata) = &metadata {
         class.entries[0].earlier = metadata.earlier();
@@ -129,6 +132,16 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     }
     if options.is_final || metadata.is_some_and(|one| one.is_final(Time(SystemTime::now()))) {
         policy = policy.after_deadline();
+    }
+    // Slip days need the whole term, so `grade term` makes the deductions, and the file for the platform.
+    let mut sheet = None;
+    if let Some(assignment) = &scope.assignment {
+        policy = scope.narrowed(&policy)?;
+        policy.late = assignment.due.map(Late::deferred);
+        sheet = class.sheet.take();
+    }
+    if policy.late.is_some() {
+        class.require_times()?;
     }
     let out = resolved(out)?;
     let build =
@@ -141,12 +154,14 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut pristine = workspace::read(&root)?;
     // The policy is compared by itself, because some of it may change when a grading resumes.
     pristine.remove("grade.toml");
-    let sources = hash::of_files(&pristine);
-    let grading = options.grading(&out.join("grading.json"), sources, &policy, choice)?;
+    let mut record = options.record(&out, &scope, &policy, &pristine)?;
+    (record.sheet, record.identities) = (sheet, class.identities.clone());
+    record.write(&out)?;
+    let grading = record.grading;
     let building = (!options.quiet).then(|| phase(cargo::BUILDING, None));
-    let builder = Builder::open(&build, pristine, &policy, labs)?;
+    let builder = Builder::open(&build, pristine, &grading.policy, scope.labs(&grading.choice)?)?;
     drop(building);
-    let terms = selected_for(&policy, &builder.suite, &options.tests, &builder.labs)?;
+    let terms = selected_for(&grading.policy, &builder.suite, &grading.tests, &builder.labs)?;
     let confinement = confine::probe()?;
     for what in confinement.missing() {
         eprintln!("not available on this machine: {what}");
@@ -172,6 +187,9 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     grader.grade_all(&entries, parallel::jobs(options.jobs))?;
     print("\n");
     let gradebook = grader.results.close()?;
+    if !options.is_single() {
+        print(scope.next_step());
+    }
     let good = gradebook.rows.iter().filter_map(|row| row.marks.as_ref()).all(Marks::is_final);
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -233,12 +251,18 @@ fn check_places(root: &Path, out: &Path, build: &Path, submissions: &[PathBuf]) 
 }
 
 impl Options {
-    fn choice(&self, root: &Path) -> Result<Choice> {
-        let mut choice = Choice::find(self.policy.as_deref(), root)?;
-        if !self.labs.is_empty() {
-            choice.labs.clone_from(&self.labs);
+    /// Returns `true` if a platform grades one submission.
+    fn is_single(&self) -> bool {
+        self.formats.names_a_file() || self.metadata.is_some()
+    }
+
+    fn class(&self, scope: &Scope) -> Result<Class> {
+        let layout = if self.is_single() { Layout::Single } else { Layout::Class };
+        let mut tables = self.tables.clone();
+        if let Some(assignment) = &scope.assignment {
+            tables.assignment = Some(assignment.title.clone());
         }
-        Ok(choice)
+        Class::find(&self.submissions, &tables, layout, &scope.labs(&scope.choice)?)
     }
 
     fn shard(&self) -> Result<Shard> {
@@ -247,8 +271,10 @@ impl Options {
             None => Shard::from_environment(|name| env::var(name).ok())?
                 .map_or(Shard::WHOLE, |(shard, _)| shard),
         };
+        let has_secret =
+            self.secret.is_some() || self.secret_file.is_some() || self.regrade.is_some();
         ensure!(
-            shard == Shard::WHOLE || self.secret.is_some() || self.secret_file.is_some(),
+            shard == Shard::WHOLE || has_secret,
             "shard {shard} needs the same seeds as the others: use --secret-file"
         );
         Ok(shard)
@@ -288,36 +314,40 @@ impl Options {
         Ok(formats)
     }
 
-    /// Returns what all submissions have in common, and writes it to `file`. If `file` exists, this run resumes that
-    /// grading.
-    fn grading(
-        &self,
-        file: &Path,
-        sources: String,
-        policy: &Policy,
-        choice: Choice,
-    ) -> Result<Grading> {
-        let before: Option<Grading> = file.exists().then(|| outputs::read(file)).transpose()?;
-        let secret = match (&self.secret_file, &self.secret, &before) {
+    /// Returns what all submissions have in common. If `out` has a grading, this run resumes it.
+    fn record(&self, out: &Path, scope: &Scope, policy: &Policy, files: &Files) -> Result<Record> {
+        let before = Record::find(out)?;
+        let regraded = self.regrade.as_deref().map(Record::read).transpose()?;
+        let secret = match (&self.secret_file, &self.secret, regraded.as_ref().or(before.as_ref()))
+        {
             (Some(file), ..) => {
                 let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
                 text.trim().to_owned()
             }
             (None, Some(secret), _) => secret.clone(),
-            (None, None, Some(before)) => before.secret.clone(),
+            (None, None, Some(earlier)) => earlier.grading.secret.clone(),
             (None, None, None) => hash::secret()?,
         };
         ensure!(!secret.is_empty(), "the secret is empty");
-        // These two apply to finished grades, so they can change without a test being run again.
-        let policy = Policy { late: None, counts: Counts::default(), ..policy.clone() };
-        let grading = Grading { secret, sources, policy, choice, tests: self.tests.clone() };
-        ensure!(
-            before.is_none_or(|before| before == grading),
-            "{} belongs to another grading, with other sources, tests, policy or secret",
-            file.display()
-        );
-        outputs::write(file, &(serde_json::to_string_pretty(&grading)? + "\n"))?;
-        Ok(grading)
+        if let Some(seeds) = regraded.as_ref().map(|it| it.grading.policy.seeds)
+            && seeds != policy.seeds
+        {
+            eprintln!("the first grading had {seeds} seeds, and this one has {}", policy.seeds);
+        }
+        let first = regraded.as_ref().or(scope.assignment.as_ref().and(before.as_ref()));
+        let grading = Grading {
+            secret,
+            sources: hash::of_files(files),
+            // These two apply to finished grades, so they can change without a test being run again.
+            policy: Policy { late: None, counts: Counts::default(), ..policy.clone() },
+            choice: first.map_or_else(|| Ok(scope.choice.clone()), |it| it.choice_for(scope))?,
+            tests: scope.tests.clone(),
+        };
+        let mut record = Record::new(grading, scope, files)?;
+        if let Some(before) = before {
+            record.resume(before, scope, out)?;
+        }
+        Ok(record)
     }
 }
 

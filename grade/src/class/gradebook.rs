@@ -217,16 +217,19 @@ impl Gradebook {
         let score = row
             .map_or(Some(0.0), worth)
             .filter(|_| !is_mixed && !is_unordered && !may_be_unmatched);
+        let days_late = row.map_or(0, days);
+        let is_deferred = days_late > 0 && self.late.as_ref().is_some_and(Late::is_deferred);
         let notes = [
             (own.is_empty(), "nothing handed in"),
             (score.is_none(), NO_SCORE),
             (extra_days.is_none() && !self.roster.is_empty(), "not on the roster"),
             (may_be_unmatched, "may be one of those not on the roster"),
             (lacks_time, "time unknown"),
+            (is_deferred, "before late days, see the term's table"),
             (!rivals.is_empty(), "the last by name is not the best"),
         ];
         let notes =
             notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect();
-        Standing { student, row, days_late: row.map_or(0, days), score, notes }
+        Standing { student, row, days_late, score, notes }
     }
 }

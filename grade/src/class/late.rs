@@ -19,6 +19,15 @@ pub struct Late {
 }
 
 impl Late {
+    /// Returns a rule that counts late days, and leaves their cost to `grade term`.
+    pub(crate) fn deferred(due: Time) -> Late {
+        Late { due, free_days: u64::MAX, percent_per_day: 0.0 }
+    }
+
+    pub(crate) fn is_deferred(&self) -> bool {
+        *self == Late::deferred(self.due)
+    }
+
     /// Returns the number of days that have begun since the deadline, which is extended by `extra_days`.
     pub fn days(&self, time: Time, extra_days: u64) -> u64 {
         let after = time.0.duration_since(self.due.0).unwrap_or_default();
