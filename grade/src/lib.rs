@@ -65,6 +65,8 @@ pub mod suite;
 pub mod sweep;
 pub mod switch;
 pub mod tally;
+#[doc(hidden)]
+pub mod term;
 mod text;
 pub mod trial;
 mod user;

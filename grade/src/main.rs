@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use grade::{
     confine, diff, doctor, handout, learn, luck, merge, points, run, scan, similar, submit, sweep,
-    switch,
+    switch, term,
 };
 
 /// Sweep many seeds, compute scores, and grade submissions that may cheat.
@@ -30,6 +30,7 @@ enum Command {
     Sweep(sweep::Options),
     Merge(merge::Options),
     Run(Box<run::Options>),
+    Term(term::Options),
     Diff(diff::Options),
     Similar(similar::Options),
     Luck(luck::Options),
@@ -52,6 +53,7 @@ fn main() -> ExitCode {
         Command::Sweep(options) => sweep::run(&options, &root),
         Command::Merge(options) => merge::run(&options),
         Command::Run(options) => run::run(&options, &root),
+        Command::Term(options) => term::run(&options, &root),
         Command::Diff(options) => diff::run(&options),
         Command::Similar(options) => similar::run(&options, &root),
         Command::Luck(options) => luck::run(&options, &root),

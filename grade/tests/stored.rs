@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use common::{command, read_grade, root, scratch, text};
+use common::{command, graded, read_grade, root, scratch, text, toy};
 use grade::labs::Labs;
 use grade::policy::Policy;
 use grade::{scan, workspace};
@@ -17,17 +17,14 @@ use serde_json::Value;
 
 fn unpack(release: &str, name: &str) -> PathBuf {
     let folder = scratch(&format!("stored-{release}-{name}"));
-    let archive = root().join(format!("staff/stored/{release}/{name}.tar.gz"));
-    assert!(
-        Command::new("tar")
-            .arg("-xzf")
-            .arg(archive)
-            .current_dir(&folder)
-            .status()
-            .unwrap()
-            .success()
-    );
+    unpack_into(release, name, &folder);
     folder
+}
+
+fn unpack_into(release: &str, name: &str, folder: &Path) {
+    let archive = root().join(format!("staff/stored/{release}/{name}.tar.gz"));
+    let tar = Command::new("tar").arg("-xzf").arg(archive).current_dir(folder).status();
+    assert!(tar.unwrap().success());
 }
 
 /// Returns the rows of a `grades.csv`, each by the names of the columns.
@@ -82,6 +79,49 @@ fn resume(release: &str) {
             assert_eq!(got.get(column), Some(value), "{column} in {got:?}");
         }
     }
+}
+
+#[test]
+fn gradings_of_the_releases_are_part_of_a_term() {
+    let [first, second] = ["fc4ec35", "9ef42a1c"].map(|release| {
+        let copy = scratch(&format!("stored-term-{release}"));
+        unpack_into(release, "grading", &copy);
+        copy
+    });
+    let policy = "labs = [3, 4, 5]\n\
+                  assignments.first.parts = ['3A', '3B', '4A']\n\
+                  assignments.second.parts = ['3A', '3B', '4A', '5A']";
+    fs::write(second.join("toy/grade.toml"), policy).unwrap();
+    let mut term = command(&second, &["term", "--root=toy", "--out=term", "out"]);
+    let output = term.arg(first.join("out")).output().unwrap();
+    // Both were interrupted.
+    assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
+
+    let table = rows(&second.join("term/term.csv"));
+    for (column, grading) in [("first_score", &first), ("second_score", &second)] {
+        let scores = |rows: &[BTreeMap<String, String>], column: &str| -> Vec<String> {
+            rows.iter().map(|row| format!("{} {}", row["student"], row[column])).collect()
+        };
+        let stored = rows(&grading.join("out/students.csv"));
+        assert_eq!(scores(&table, column), scores(&stored, "score"));
+    }
+}
+
+/// `grading-1` has the files of a grading that `grade term` reads, with version 1 of `grading.json`.
+#[test]
+fn the_grading_of_an_assignment_is_part_of_a_term() {
+    let workspace = toy("stored-assignment");
+    let policy =
+        "[assignments.service]\nlabs = [4]\ndue = 2026-12-01T12:00:00Z\npercent_per_day = 10";
+    fs::write(workspace.join("grade.toml"), policy).unwrap();
+    let stored = root().join("grade/tests/grading-1");
+    graded(&workspace, &["term", "--out=../term", stored.to_str().unwrap()]);
+
+    let column = |file: &str, name: &str| -> Vec<String> {
+        rows(&workspace.join("../term").join(file)).iter().map(|row| row[name].clone()).collect()
+    };
+    assert_eq!(column("term.csv", "id"), ["foduya", "mteller", "zvarga"]);
+    assert_eq!(column("service-canvas.csv", "Service (3)"), ["50", "45", "30"]);
 }
 
 #[test]

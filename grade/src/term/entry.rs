@@ -1,0 +1,113 @@
+//! A student's result in one assignment, and why it may be open.
+
+use std::collections::BTreeSet;
+
+/// Whatever is `None` is not known, or does not apply.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Entry {
+    /// The student's name in the grading, if the score may go back to the platform. A zero for missing work does not.
+    pub(super) member: Option<String>,
+    /// The submission that counts.
+    pub(super) submission: Option<String>,
+    pub(super) raw_score: Option<f64>,
+    pub(super) score: Option<f64>,
+    pub(super) days_late: Option<u64>,
+    pub(super) slip_days: Option<u64>,
+    pub(super) notes: BTreeSet<Note>,
+}
+
+/// Those that leave a score open come first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Note {
+    NoScore,
+    TimeUnknown,
+    OrderUnknown,
+    Absent,
+    MayBeUnmatched,
+    BalanceUnknown,
+    NotOnRoster,
+    NotInSheet,
+    Differs,
+    NotAccepted,
+    NothingHandedIn,
+    ByHand,
+    Excused,
+}
+
+/// An entry for one balance, and the numbers of slip days that it may have spent.
+pub(super) struct Outcome {
+    pub(super) entry: Entry,
+    pub(super) spent: BTreeSet<u64>,
+}
+
+/// Returns what the outcomes for all possible balances have in common.
+pub(super) fn agreed(outcomes: &[Outcome]) -> Entry {
+    let entries = || outcomes.iter().map(|outcome| &outcome.entry);
+    let mut entry = Entry {
+        member: common(entries().map(|entry| entry.member.clone())),
+        submission: common(entries().map(|entry| entry.submission.clone())),
+        raw_score: common(entries().map(|entry| entry.raw_score)),
+        score: common(entries().map(|entry| entry.score)),
+        days_late: common(entries().map(|entry| entry.days_late)),
+        slip_days: common(outcomes.iter().flat_map(|one| &one.spent).map(|spent| Some(*spent))),
+        notes: entries().flat_map(|entry| entry.notes.clone()).collect(),
+    };
+    if entry.score.is_none() && entries().any(|entry| entry.score.is_some()) {
+        entry.notes.insert(Note::BalanceUnknown);
+    }
+    entry
+}
+
+/// Returns the value that all items have, if they are equal.
+pub(super) fn common<T: PartialEq>(mut values: impl Iterator<Item = Option<T>>) -> Option<T> {
+    let first = values.next()?;
+    if values.all(|value| value == first) { first } else { None }
+}
+
+impl Entry {
+    pub(super) fn noted(note: Note) -> Entry {
+        Entry { notes: [note].into(), ..Entry::default() }
+    }
+}
+
+impl Outcome {
+    pub(super) fn spending_nothing(entry: Entry) -> Outcome {
+        Outcome { entry, spent: [0].into() }
+    }
+
+    pub(super) fn unknown(entry: Entry, available: u64) -> Outcome {
+        Outcome { entry, spent: (0..=available).collect() }
+    }
+}
+
+impl Note {
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Note::NoScore => "needs staff, or is not graded yet",
+            Note::TimeUnknown => "time unknown",
+            Note::OrderUnknown => "unknown which submission is the last",
+            Note::Absent => "not in the grading",
+            Note::MayBeUnmatched => "may be one of those not on the roster",
+            Note::BalanceUnknown => "depends on the slip days of an earlier assignment",
+            Note::NotOnRoster => "not on the roster",
+            Note::NotInSheet => "has no id for the platform's file",
+            Note::Differs => "has another score in the grading's own files",
+            Note::NotAccepted => "a submission came too late",
+            Note::NothingHandedIn => "nothing handed in",
+            Note::ByHand => "score by hand",
+            Note::Excused => "excused",
+        }
+    }
+
+    /// Returns what staff can do, if the note leaves a score open.
+    pub(super) fn remedy(self) -> Option<&'static str> {
+        match self {
+            Note::NoScore => Some("finish the grading, or set `score` in --exceptions"),
+            Note::TimeUnknown => Some("repeat the grading with --times, or remove `due`"),
+            Note::OrderUnknown => Some("repeat the grading with --times"),
+            Note::Absent => Some("set `excused`, `dropped`, `score` or `name` in --exceptions"),
+            Note::MayBeUnmatched => Some("correct the roster, or set `name` in --exceptions"),
+            _ => None,
+        }
+    }
+}

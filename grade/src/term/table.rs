@@ -1,0 +1,81 @@
+//! `term.csv`, and the files that go back to the platform. What is not known is empty, and not 0.
+
+use anyhow::Result;
+
+use super::Term;
+use super::account::Account;
+use super::entry::Entry;
+use crate::outputs::csv::{self, harmless, number};
+
+const COLUMNS: [&str; 7] =
+    ["student", "id", "total", "max_total", "percent", "slip_days_used", "slip_days_left"];
+
+/// The columns of each assignment, which follow its name.
+const OF_ASSIGNMENT: [&str; 5] = ["score", "raw_score", "days_late", "slip_days", "submission"];
+
+impl Term {
+    pub(super) fn table(&self) -> Result<String> {
+        let mut header = COLUMNS.map(str::to_owned).to_vec();
+        for assignment in &self.course.assignments {
+            header.extend(OF_ASSIGNMENT.map(|column| format!("{}_{column}", assignment.name)));
+        }
+        header.push("notes".to_owned());
+
+        let mut writer = csv::writer();
+        writer.write_record(header)?;
+        for account in &self.accounts {
+            let mut cells = vec![
+                harmless(&account.student),
+                harmless(&account.id),
+                number(account.total),
+                number(Some(account.max_total)),
+                number(account.percent()),
+                days(account.slip_days_left.map(|left| account.slip_days - left)),
+                days(account.slip_days_left),
+            ];
+            for Entry { score, raw_score, days_late, slip_days, submission, .. } in &account.entries
+            {
+                cells.extend([number(*score), number(*raw_score), days(*days_late)]);
+                cells.extend([days(*slip_days), harmless(submission.as_deref().unwrap_or(""))]);
+            }
+            cells.push(harmless(&self.notes(account)));
+            writer.write_record(cells)?;
+        }
+        csv::text(writer)
+    }
+
+    fn notes(&self, account: &Account) -> String {
+        let mut notes: Vec<String> =
+            account.other_names.iter().map(|name| format!("also named {name}")).collect();
+        for (assignment, entry) in self.course.assignments.iter().zip(&account.entries) {
+            notes
+                .extend(entry.notes.iter().map(|it| format!("{}: {}", assignment.name, it.text())));
+        }
+        notes.join("; ")
+    }
+
+    /// Returns the name and the text of a file for each assignment that came from a platform.
+    pub(super) fn sheets(&self) -> Result<Vec<(String, String)>> {
+        let mut files = Vec::new();
+        for (n, grading) in self.gradings.iter().enumerate() {
+            let Some(grading) = grading else { continue };
+            let Some(sheet) = &grading.sheet else { continue };
+            let entries = self.accounts.iter().map(|account| &account.entries[n]);
+            let scores: Vec<(&str, f64)> =
+                entries.filter_map(|entry| entry.member.as_deref().zip(entry.score)).collect();
+            let name = format!("{}-{}", self.course.assignments[n].name, sheet.file);
+            files.push((name, sheet.text(grading.book.max_score(), &scores)?));
+        }
+        Ok(files)
+    }
+}
+
+impl Account {
+    pub(super) fn percent(&self) -> Option<f64> {
+        self.total.filter(|_| self.max_total > 0.0).map(|total| 100.0 * total / self.max_total)
+    }
+}
+
+fn days(days: Option<u64>) -> String {
+    days.map(|days| days.to_string()).unwrap_or_default()
+}
