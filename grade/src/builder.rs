@@ -4,8 +4,10 @@
 //! cargo builds only the student's crates and those that depend on them. The copy is deleted afterwards, so no build can
 //! see or change anything of another.
 
+mod folder;
+
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::sync::atomic::AtomicBool;
@@ -71,16 +73,8 @@ impl Builder {
     ) -> Result<Builder> {
         labs.check(&pristine)?;
         let (limits, with_raftd) = (&policy.limits, real::is_wanted(policy)?);
-        let tmp = root.join("target/tmp");
-        fs::create_dir_all(&tmp).with_context(|| root.display().to_string())?;
-        let lock = File::create(root.join(LOCK))?;
-        lock.lock()?;
-        let work = root.join("target/work");
-        for folder in [&work, &tmp] {
-            // What a killed grading has left.
-            let _ = fs::remove_dir_all(folder);
-            scratch::create_folder(folder, 0o700)?;
-        }
+        let lock = folder::open(root)?;
+        let work = root.join(folder::WORK);
         let pristine = hardened(pristine, &labs)?;
         let skeleton = labs.skeleton(&pristine)?;
         for name in labs.reference() {
@@ -91,7 +85,7 @@ impl Builder {
                 "the policy asks for the reference of {name}, but this is a hand-out"
             );
         }
-        workspace::write(&pristine, root)?;
+        folder::write(&pristine, root)?;
 
         let build = Build { root: root.to_owned() };
         let command = |arguments: &[String]| {
