@@ -18,7 +18,7 @@ use labrecord::{Record, Verdict};
 use self::rehearsal::{Outcome, Rehearsal};
 use crate::labs::Labs;
 use crate::print::print;
-use crate::submission::{Submission, UNUSED};
+use crate::submission::{Submission, UNUSED, has_extension};
 use crate::suite::crate_and_part;
 use crate::{archive, scan, workspace};
 
@@ -43,6 +43,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         .with_context(|| format!("{PRISTINE} is missing; every tree that was handed out has it"))?;
     let pristine = archive::unpack(&pristine).context(PRISTINE)?;
     let labs = Labs::of(&pristine)?.as_announced();
+    ensure_replaceable(&options.out)?;
     let mut submission = Submission::of_workspace_for(&root, &labs)?;
     submission.files = workspace::sources(&submission.files, &labs.written());
     ensure!(
@@ -86,6 +87,22 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         print(&format!("  {:>8} {path}\n", contents.len()));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Fails if `out` is a file with anything but an earlier submission in it.
+fn ensure_replaceable(out: &Path) -> Result<()> {
+    if !fs::metadata(out).is_ok_and(|file| file.is_file() && file.len() > 0) {
+        return Ok(());
+    }
+    let files = archive::unpack(&fs::read(out).with_context(|| out.display().to_string())?);
+    let is_source =
+        |path: &String| path.split('/').nth(1) == Some("src") && has_extension(path, "rs");
+    ensure!(
+        files.is_ok_and(|files| !files.is_empty() && files.keys().all(is_source)),
+        "{} exists, and is not an earlier submission: move it away, or choose another --out",
+        out.display()
+    );
+    Ok(())
 }
 
 /// Says which labs are graded on the staff's version of a crate.

@@ -26,6 +26,10 @@ fn work_is_checked_and_packed() {
     );
     assert!(packed().is_ok() && !tree.join("target/submit").exists());
 
+    assert!(
+        refused(&tree, &["submit", "--out=raft/src/lib.rs"]).contains("not an earlier submission")
+    );
+
     // Changes elsewhere are ignored: the tests run as they were handed out.
     write("tests/lab/main.rs", "fn main() { panic!() }\n");
     write("raft/build.rs", "fn main() { panic!() }\n");
