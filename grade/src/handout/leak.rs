@@ -69,7 +69,10 @@ pub(super) fn not_supplied(
         let is_supplied = supplied.get(path).is_some_and(|own| own.ends_with(contents));
         !is_supplied && !labs.all().iter().any(|lab| path.starts_with(&lab.mutants))
     });
-    secrets(&others, labs, reader)
+    let mut secrets = secrets(&others, labs, reader);
+    // The crates' documentation has similar examples, which only call them.
+    secrets.retain(|line, _| !line.starts_with("//!"));
+    secrets
 }
 
 /// Describes the leaks in a tree: where each is, where it is from, and its first line.
@@ -95,8 +98,7 @@ pub(super) fn leaks(secrets: &BTreeMap<String, String>, tree: &Files) -> Vec<Str
 fn lines_that_count(contents: &[u8]) -> Vec<(usize, String)> {
     let text = String::from_utf8_lossy(contents);
     let lines = text.lines().map(|line| line.strip_prefix(['+', '-']).unwrap_or(line).trim());
-    let is_import = |line: &str| line.trim_start_matches(['/', '!', ' ']).starts_with("use ");
-    let counts = |line: &str| line.len() >= MIN_LENGTH && !is_import(line);
+    let counts = |line: &str| line.len() >= MIN_LENGTH && !line.starts_with("use ");
     let numbered = (1..).zip(lines).filter(|(_, line)| counts(line));
     numbered.map(|(number, line)| (number, line.to_owned())).collect()
 }

@@ -156,19 +156,13 @@ fn a_student_can_switch_to_the_supplied_crate_and_back() {
 
 #[test]
 fn a_supplied_raft_gives_away_no_other_lab() {
-    let policy = "labs = [5]\nsupplied = ['raft', 'rsm']\nreference = ['kvsrv']\nseeds = 987654";
+    let policy =
+        "labs = [5]\nsupplied = ['raft', 'rsm', 'kvrsm']\nreference = ['kvsrv']\nseeds = 987654";
     let tree = real_tree(&scratch("supplied"), policy, |_| {}).unwrap();
-    assert!(
-        !containing(&tree, &["todo!("])
-            .iter()
-            .any(|it| it.starts_with("raft/") || it.starts_with("rsm/src/"))
-    );
-    for name in ["kvsrv", "kvrsm", "shardkv"] {
-        assert!(
-            containing(&tree, &["todo!("]).iter().any(|it| workspace::is_source_of(name, it)),
-            "{name}"
-        );
-    }
+    let unwritten = containing(&tree, &["todo!("]);
+    let mut crates = vec!["kvsrv", "raft", "rsm", "kvrsm", "shardkv"];
+    crates.retain(|name| unwritten.iter().any(|path| workspace::is_source_of(name, path)));
+    assert_eq!(crates, ["kvsrv", "shardkv"]);
     assert!(
         !tree.keys().any(|path| path.starts_with("raft/src/extensions/") || path.contains("_6A"))
     );
