@@ -4,6 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::{Reader, course, leak, manifests, remnants, supplied, tree};
 use crate::labs::{Lab, Labs};
+use crate::policy::Policy;
 use crate::policy::course::Course;
 use crate::print::print;
 use crate::workspace::{self, Files};
@@ -65,5 +66,8 @@ pub(super) fn of(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
 /// Reads the assignments of the staff's `grade.toml`.
 pub(super) fn course_of(staff: &Files) -> Result<Course> {
     let Some(policy) = staff.get("grade.toml") else { return Ok(Course::default()) };
-    Course::parse(&text::decode(policy).text, &super::labs(staff)?).context("grade.toml")
+    let policy = text::decode(policy).text;
+    // A `supplied` that is misspelt, or below a table, would otherwise go unnoticed until the first grading.
+    Policy::parse(&policy).context("grade.toml")?;
+    Course::parse(&policy, &super::labs(staff)?).context("grade.toml")
 }
