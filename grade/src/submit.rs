@@ -105,7 +105,7 @@ fn ensure_replaceable(out: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Says which labs are graded on the staff's version of a crate.
+/// Lists the labs that are graded on the staff's version of a crate.
 fn replacements(labs: &Labs) -> String {
     let supplied = labs.supplied();
     let version = |name: &&str| {

@@ -73,7 +73,7 @@ pub fn in_use<'a>(root: &Path, labs: &'a Labs) -> Vec<&'a str> {
     crates
 }
 
-/// Says which supplied crates are in use, for commands that hide cargo's warnings.
+/// Prints the supplied crates that are in use, for commands that hide cargo's warnings.
 pub(crate) fn remind(root: &Path, labs: &Labs) {
     for name in in_use(root, labs) {
         eprintln!("{}", notice(name));

@@ -41,7 +41,7 @@ pub(super) fn open(root: &Path) -> Result<File> {
     Ok(lock)
 }
 
-/// Makes the folder contain exactly these sources. It fails if that would destroy a file that somebody added or edited.
+/// Makes the folder contain exactly these sources. It fails if that would destroy a file that was added or edited.
 pub(super) fn write(sources: &Files, root: &Path) -> Result<()> {
     let mut written: BTreeSet<String> = sources.iter().map(line).collect();
     // A folder without this list is new, or from a release that kept none.

@@ -75,7 +75,7 @@ impl<'a> Recipe<'a> {
     }
 
     /// Returns what to try if this recipe does not compile, because the student may have added to a crate that is
-    /// replaced: the student's version of one such crate, and then of all. `has_own` says which ones there are.
+    /// replaced: the student's version of one such crate, and then of all. `has_own` selects those that were handed in.
     pub(crate) fn alternatives(&self, has_own: impl Fn(&str) -> bool) -> Vec<Recipe<'a>> {
         let own: Vec<&str> = self.staffs.iter().copied().filter(|name| has_own(name)).collect();
         let mut recipes: Vec<_> = own.iter().rev().map(|name| self.with_own(&[name])).collect();

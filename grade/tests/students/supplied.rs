@@ -184,12 +184,12 @@ fn a_supplied_raft_gives_away_no_other_lab() {
 
 /// Lab 5 passes on the supplied crates, and Lab 6 starts from the supplied Raft.
 #[test]
-#[ignore = "builds two hand-outs: some minutes"]
+#[ignore = "builds a hand-out: some minutes"]
 fn the_supplied_crates_work() {
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("supplied-build");
     let solution = workspace::sources(&handout::staff(root()).unwrap(), &["shardkv"]);
+    let folder = scratch("supplied-for-real");
     for chosen in ["[5]", "[5, 6]"] {
-        let folder = scratch("supplied-for-real");
         let policy = format!("labs = {chosen}\nsupplied = ['raft', 'rsm', 'kvrsm', 'kvsrv']");
         let tree = real_tree(&folder, &policy, |_| {}).unwrap();
         workspace::write(&workspace::overlay(&tree, &solution), &folder).unwrap();
