@@ -19,7 +19,7 @@ use crate::submission::{NoWorkspace, Submission};
 /// Files and folders that are beside the folders of the submissions' results.
 const RESERVED: [&[&str]; 3] = [&["build", "grading.json"], &results::FILES, &sheet::FILES];
 
-/// Returns the uploads at these paths, and their platform. One folder may have the whole download.
+/// Returns the uploads at these paths, and their platform.
 pub(super) fn uploads(
     paths: &[PathBuf],
     chosen: Option<Platform>,
@@ -27,21 +27,29 @@ pub(super) fn uploads(
     layout: Layout,
 ) -> Result<(Platform, Vec<Upload>)> {
     let mut items = paths::items(paths)?;
-    if layout == Layout::Class
-        && chosen != Some(Platform::Plain)
-        && let [only] = &items[..]
-        && only.path.is_dir()
-        && platforms::recognize(&items, roster).is_none()
-    {
-        let inner: Vec<Item> = paths::children(&only.path)?.into_iter().map(Item::of).collect();
-        if inner.len() > 1 && platforms::recognize(&inner, roster).is_some() {
-            items = inner;
-        }
+    if layout == Layout::Class && chosen != Some(Platform::Plain) {
+        items = in_downloads(&items, roster)?.unwrap_or(items);
     }
     let (platform, uploads) = platforms::read(items, chosen, roster)?;
     let plain = uploads.iter().filter(|upload| upload.account.is_none());
     paths::check_plain(&plain.map(|upload| &upload.item).collect::<Vec<_>>())?;
     Ok((platform, uploads))
+}
+
+/// Returns what is in these folders if each of them is a whole download, and not a student's.
+fn in_downloads(folders: &[Item], roster: Option<&Table>) -> Result<Option<Vec<Item>>> {
+    let mut all = Vec::new();
+    for folder in folders {
+        if !folder.path.is_dir() || Platform::marked_in(&folder.name).is_some() {
+            return Ok(None);
+        }
+        let items: Vec<Item> = paths::children(&folder.path)?.into_iter().map(Item::of).collect();
+        if !platforms::is_download(&folder.path, &items, roster) {
+            return Ok(None);
+        }
+        all.extend(items);
+    }
+    Ok(Some(all))
 }
 
 /// Returns the submissions among the uploads. One is named after its student; if a student has several, `@` and a label

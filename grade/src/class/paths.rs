@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::platforms::Platform;
+use super::platforms::{Platform, gradescope};
 use crate::archive::stream::without_ending;
 use crate::text;
 use crate::workspace::resolved;
 
 /// What Gradescope, Brightspace, macOS and Windows put beside the submissions of a download.
 const NOBODYS: [&str; 6] =
-    ["submission_metadata.yml", "index.html", "__MACOSX", ".DS_Store", "Thumbs.db", "desktop.ini"];
+    [gradescope::INDEX, "index.html", "__MACOSX", ".DS_Store", "Thumbs.db", "desktop.ini"];
 
 /// A file or a folder that was handed in.
 #[derive(Debug, Clone)]
@@ -67,10 +67,8 @@ pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
     }
     for item in &mut items {
         let folder = stem(item.folder());
-        let is_of_one_student = matches!(
-            Platform::marked_in(&folder),
-            Some(Platform::Moodle | Platform::Brightspace | Platform::Gradescope)
-        );
+        let is_of_one_student =
+            matches!(Platform::marked_in(&folder), Some(Platform::Moodle | Platform::Brightspace));
         let is_shared =
             item.path.is_file() && (item.name == "submission" || folders[&item.name].len() > 1);
         // The folders may be those of students, or of two downloads.

@@ -7,12 +7,13 @@ pub(super) mod blackboard;
 pub(super) mod brightspace;
 pub(super) mod canvas;
 mod classroom;
-mod gradescope;
+pub(super) mod gradescope;
 pub(super) mod moodle;
 pub(super) mod prairielearn;
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::path::Path;
 
 use anyhow::{Result, bail};
 use clap::ValueEnum as _;
@@ -88,8 +89,8 @@ pub(super) fn read(
     let hints = Hints::new(platform, chosen.is_some(), roster);
     let (own, others): (Vec<Item>, Vec<Item>) =
         items.into_iter().partition(|item| platform.may_have(&item.name));
-    if let Some(first) = own.first().filter(|_| chosen.is_none()) {
-        check_mixture(platform, first, own.len(), &others)?;
+    if chosen.is_none() {
+        check_mixture(platform, &own, &others)?;
     }
     let mut uploads = match platform {
         Platform::Blackboard => blackboard::uploads(&own, &hints)?,
@@ -108,8 +109,21 @@ pub(super) fn read(
     Ok((platform, uploads))
 }
 
+/// Returns `true` if the items in a folder are the work of a class.
+pub(super) fn is_download(folder: &Path, items: &[Item], roster: Option<&Table>) -> bool {
+    match recognize(items, roster) {
+        None => false,
+        // Students number their own attempts like this.
+        Some(Platform::Gradescope) => folder.join(gradescope::INDEX).exists(),
+        Some(platform) => {
+            let own = items.iter().filter(|item| platform.may_have(&item.name)).count();
+            own > 1 && 2 * own > items.len()
+        }
+    }
+}
+
 /// Returns the platform that most of the names could be from.
-pub(super) fn recognize(items: &[Item], roster: Option<&Table>) -> Option<Platform> {
+fn recognize(items: &[Item], roster: Option<&Table>) -> Option<Platform> {
     let count =
         |platform: &Platform| items.iter().filter(|item| platform.has_mark(&item.name)).count();
     let best = Platform::value_variants().iter().copied().rev().max_by_key(count);
@@ -121,8 +135,15 @@ pub(super) fn recognize(items: &[Item], roster: Option<&Table>) -> Option<Platfo
 }
 
 /// Staff may add work that came by mail to a download. Anything more than that is a question for them.
-fn check_mixture(platform: Platform, first: &Item, count: usize, others: &[Item]) -> Result<()> {
-    for other in others {
+fn check_mixture(platform: Platform, own: &[Item], others: &[Item]) -> Result<()> {
+    // `Lab_3_20260101_attempt_` begins like a name of Canvas, but its mark is not in the part that a student chooses.
+    let is_foreign = |item: &&Item| {
+        platform == Platform::Canvas
+            && blackboard::split(&item.name)
+                .is_some_and(|name| canvas::readings(name.owner).is_empty())
+    };
+    let Some(first) = own.iter().find(|item| !is_foreign(item)) else { return Ok(()) };
+    for other in own.iter().filter(is_foreign).chain(others) {
         if let Some(second) = Platform::marked_in(&other.name) {
             bail!(
                 "`{}` is named as on {platform}, but `{}` as on {second}; grade each download by itself, or pass \
@@ -133,7 +154,7 @@ fn check_mixture(platform: Platform, first: &Item, count: usize, others: &[Item]
         }
     }
     // Two numbers in a name are all that shows Canvas.
-    if platform == Platform::Canvas && others.len() > count {
+    if platform == Platform::Canvas && others.len() > own.len() {
         bail!(
             "`{}` is named as on {platform}, but most others are not; pass --platform {platform}, {OTHERWISE}",
             first.show()
@@ -217,10 +238,13 @@ impl Hints {
     fn new(platform: Platform, is_certain: bool, roster: Option<&Table>) -> Hints {
         let mut known = BTreeSet::new();
         if let Some(table) = roster {
+            // The number of a row or of a section must not confirm the `1` in Canvas's `team_1`.
+            let trusts_short_ids = platform != Platform::Canvas || canvas::is_export(table);
             for row in &table.rows {
-                let others = [Column::Alias, Column::Group].map(|column| table.id(row, column));
-                let all = others.into_iter().chain([platform.id(table, row)]);
-                known.extend(all.flatten().map(|name| text::key(&name)));
+                let id = platform.id(table, row).filter(|id| id.len() > 2 || trusts_short_ids);
+                let group = table.id(row, Column::Group).filter(|_| platform != Platform::Canvas);
+                let names = [id, group, table.id(row, Column::Alias)];
+                known.extend(names.iter().flatten().map(|name| text::key(name)));
             }
         }
         Hints { is_certain, known }

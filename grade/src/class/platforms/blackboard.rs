@@ -25,7 +25,7 @@ const STAMP: &str = "0000-00-00-00-00-00";
 
 pub(super) struct Name<'a> {
     /// The title, `_`, and the username or the name of a group.
-    owner: &'a str,
+    pub(super) owner: &'a str,
     stamp: &'a str,
     is_receipt: bool,
 }

@@ -3,6 +3,8 @@
 use super::{Account, Upload, is_number};
 use crate::class::paths::Item;
 
+pub(in crate::class) const INDEX: &str = "submission_metadata.yml";
+
 pub(super) fn number(name: &str) -> Option<&str> {
     name.strip_prefix("submission_").filter(|id| is_number(id))
 }

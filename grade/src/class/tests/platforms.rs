@@ -281,6 +281,10 @@ fn names_that_may_make_two_students_one_are_refused() {
             &["ada_18_900_a.zip", "Bo Li_18_assignsubmission_file|a.zip"],
             "grade each download by itself",
         ),
+        (
+            &["ada_18_900_a.zip", "Lab_3_1001_attempt_2026-11-25-20-00-00_a.zip"],
+            "grade each download by itself",
+        ),
         (&["a/wli.zip", "a/ada.zip", "b/wli.zip"], "is named after its folder"),
         (&["ada/lab.zip", "bob/lab.zip", "eve/carl.zip"], "is named after its folder"),
         (
@@ -301,6 +305,18 @@ fn names_that_may_make_two_students_one_are_refused() {
 }
 
 #[test]
+fn a_folder_is_a_students_unless_it_has_a_download() {
+    let sections =
+        ["a|ada_18_900_a.zip", "a|bob_19_901_a.zip", "b|cy_20_902_a.zip", "b|di_21_903_a.zip"];
+    assert_eq!(students(&sections, ""), "ada_18=ada_18; bob_19=bob_19; cy_20=cy_20; di_21=di_21");
+    assert_eq!(
+        students(&["ada|submission_1.zip", "ada|submission_2.zip"], ""),
+        "ada=ada@submission_1; ada=ada@submission_2"
+    );
+    assert_eq!(students(&["submission_1/ada.zip", "submission_1/bob.zip"], ""), "ada=ada; bob=bob");
+}
+
+#[test]
 fn ids_of_another_kind_do_not_outweigh_names() {
     let files = ["vargaines_2_900_a.zip", "oduyapavel_17_901_a.zip", "tellerruna_18_902_a.zip"];
     let expected = "Ines Varga=vargaines_2; Pavel Oduya=oduyapavel_17; Runa Teller=tellerruna_18";
@@ -310,6 +326,7 @@ fn ids_of_another_kind_do_not_outweigh_names() {
         "id,name\n17,Ines Varga\n2,Pavel Oduya",
         "has the id of `oduyapavel_17`, but the name of",
     );
+    expect_refusal(&CANVAS_GROUPS, "id,name\n1,Ines Varga\n2,Pavel Oduya", "no row matches");
     expect_refusal(
         &["sam.zip", "skroll.zip"],
         "name,login\nsam,skroll\nSamira,sam",
