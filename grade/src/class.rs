@@ -180,6 +180,9 @@ impl Class {
 
     /// Lists the submissions in the format of `times.csv`.
     pub(crate) fn list(&self) -> Result<String> {
+        if let Err(error) = self.require_times() {
+            eprintln!("{error}");
+        }
         let mut writer = csv::Writer::from_writer(Vec::new());
         writer.write_record(["submission", "student", "time"])?;
         for entry in &self.entries {

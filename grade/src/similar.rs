@@ -85,10 +85,15 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     ensure!(!skeleton.is_empty(), "this workspace has no skeleton: use --skeleton");
     let given = hashes(&skeleton);
     let mut submissions = Vec::new();
-    for entry in
-        Class::find(&options.submissions, &Tables::of(options.platform), Layout::Class, &labs)?
-            .entries
-    {
+    let find =
+        |platform| Class::find(&options.submissions, &Tables::of(platform), Layout::Class, &labs);
+    // The work of several years may come from several platforms, and no score depends on whose it is.
+    let class = find(options.platform).or_else(|error| {
+        let class = find(Some(Platform::Plain))?;
+        eprintln!("{error:#}\ncontinuing with --platform none");
+        anyhow::Ok(class)
+    })?;
+    for entry in class.entries {
         match Submission::read_for(&entry.path, &labs) {
             Ok(read) => submissions.push((entry, read.files)),
             Err(error) => eprintln!("skipped {}: {error:#}", entry.name),

@@ -4,11 +4,11 @@
 
 use std::iter;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 
 use crate::outputs::csv::harmless;
 
-/// Largest number of rows that have data.
+/// Largest number of rows that have more than separators.
 pub(super) const MAX_ROWS: usize = 100_000;
 
 const MAX_COLUMNS: usize = 2_000;
@@ -28,7 +28,7 @@ pub(super) struct Row {
 
 /// Returns the rows that are not empty.
 pub(super) fn rows(text: &str, separator: char) -> impl Iterator<Item = Result<Row>> {
-    let (mut rest, mut number) = (text, 0);
+    let (mut rest, mut number, mut count) = (text, 0, 0);
     iter::from_fn(move || {
         while !rest.is_empty() {
             // A spreadsheet may end with a million rows that have only separators.
@@ -36,6 +36,12 @@ pub(super) fn rows(text: &str, separator: char) -> impl Iterator<Item = Result<R
             let skipped = &rest[..rest.len() - data.len()];
             number += skipped.bytes().filter(|byte| *byte == b'\n').count() + 1;
             rest = &rest[skipped.rfind('\n').map_or(0, |end| end + 1)..];
+            count += 1;
+            if count > MAX_ROWS && !data.is_empty() {
+                return Some(Err(anyhow!(
+                    "row {number}: a table may have at most {MAX_ROWS} rows"
+                )));
+            }
             match row(&mut rest, separator, number) {
                 Ok(row) if row.cells.iter().all(String::is_empty) => {}
                 row => return Some(row),

@@ -242,8 +242,8 @@ impl<'a> Authors<'a> {
             // Moodle numbers groups, and the participants of each assignment, independently.
             ensure!(
                 author.has_words_of(person),
-                "{place}: `{}` has the number of `{given}`, but another name; pass this assignment's worksheet, with \
-                 its column `Group` if there are groups, or add a column `alias`",
+                "{place}: `{}` has the number of `{given}`, but not that name; pass this assignment's worksheet, \
+                 with its columns `Full name` and `Group`, or add a column `alias`",
                 author.student
             );
         } else if self.platform == Platform::Canvas && !author.is_named_after(person) {

@@ -112,7 +112,7 @@ pub(super) fn read(
 /// Returns `true` if the items in a folder are the work of a class.
 pub(super) fn is_download(folder: &Path, items: &[Item], roster: Option<&Table>) -> bool {
     match recognize(items, roster) {
-        None => false,
+        None => classroom::is_clone(folder, items),
         // Students number their own attempts like this.
         Some(Platform::Gradescope) => folder.join(gradescope::INDEX).exists(),
         Some(platform) => {
@@ -153,8 +153,9 @@ fn check_mixture(platform: Platform, own: &[Item], others: &[Item]) -> Result<()
             );
         }
     }
-    // Two numbers in a name are all that shows Canvas.
-    if platform == Platform::Canvas && others.len() > own.len() {
+    // Reading these two names cannot give one student's work to another.
+    let is_harmless = matches!(platform, Platform::Moodle | Platform::Gradescope);
+    if !is_harmless && others.len() > own.len() {
         bail!(
             "`{}` is named as on {platform}, but most others are not; pass --platform {platform}, {OTHERWISE}",
             first.show()

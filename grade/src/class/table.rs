@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result, bail, ensure};
 
 pub(super) use super::cells::Row;
-use super::cells::{self, MAX_CELL, MAX_CELLS, MAX_ROWS};
+use super::cells::{self, MAX_CELL, MAX_CELLS};
 use super::columns::{Column, suggests_extension};
 use crate::text::{self, excerpt};
 
@@ -95,8 +95,8 @@ impl Table {
             );
         }
         ensure!(
-            self.rows.len() < MAX_ROWS && (self.rows.len() + 1) * width <= MAX_CELLS,
-            "{}: a table may have at most {MAX_ROWS} rows and {MAX_CELLS} cells",
+            (self.rows.len() + 1) * width <= MAX_CELLS,
+            "{}: a table may have at most {MAX_CELLS} cells",
             self.place(&row)
         );
         row.cells.resize(width, String::new());
@@ -283,6 +283,7 @@ fn is_total(row: &Row) -> bool {
 
 /// Restores an id that a spreadsheet has taken for a number, such as `4101.0` or `4.101E+3`.
 pub(super) fn id(cell: &str) -> String {
+    let cell = &*text::normalized(cell);
     let is_respelt = cell.contains(['.', ',']) || cell.to_uppercase().contains("E+");
     let whole = number(cell).filter(|number| is_respelt && number.fract() == 0.0);
     whole.map_or_else(|| cell.to_owned(), |number| number.to_string())

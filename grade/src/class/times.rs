@@ -26,7 +26,8 @@ pub(super) fn from_table(
     let table = read(file)?;
     let finder = Finder::new(&table, platform, entries, roster);
     let mut given: BTreeMap<usize, (&Row, Time)> = BTreeMap::new();
-    for (row, time) in times(&table, options)? {
+    let times = times(&table, options)?;
+    for &(row, time) in &times {
         for n in finder.entries(row)? {
             // Each member of a group may have a row.
             if let Some((earlier, its_time)) = given.insert(n, (row, time)) {
@@ -40,6 +41,7 @@ pub(super) fn from_table(
             }
         }
     }
+    ensure!(times.is_empty() || !given.is_empty(), "{}: no row matches a submission", table.name);
     for (n, (_, time)) in given {
         entries[n].time = Some(time);
     }

@@ -70,9 +70,9 @@ impl Reading {
     }
 }
 
-/// Returns the id of the file, if a name looks like one of Canvas.
+/// Returns the id of the file, if a name looks like that of a student's file on Canvas.
 pub(in crate::class) fn file_id(name: &str) -> Option<String> {
-    readings(name).into_iter().next()?.file_id
+    readings(name).into_iter().find(|reading| !reading.user.contains('_'))?.file_id
 }
 
 pub(super) fn uploads(items: Vec<Item>, hints: &Hints) -> Result<Vec<Upload>> {

@@ -3,16 +3,25 @@
 //! Both parts can have hyphens, so the usernames of the roster show where the assignment's name ends.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use anyhow::{Result, bail};
 
 use super::{Account, Hints, Upload};
-use crate::class::paths::Item;
+use crate::class::paths::{self, Item};
 
 /// Returns `true` if more of the roster's usernames are at the end of a name than are a whole name.
 pub(super) fn is_download(items: &[Item], hints: &Hints) -> bool {
     let plain = items.iter().filter(|item| hints.knows(&item.name)).count();
     prefixes(items, hints).values().any(|count| *count > plain)
+}
+
+/// Returns `true` for the folder `ASSIGNMENT-submissions` that `gh classroom clone student-repos` makes.
+pub(super) fn is_clone(folder: &Path, items: &[Item]) -> bool {
+    let name = paths::stem(folder);
+    name.strip_suffix("submissions").is_some_and(|prefix| {
+        prefix.ends_with('-') && items.iter().any(|item| item.name.starts_with(prefix))
+    })
 }
 
 /// Returns the possible names of the assignment, with their hyphen, and the number of known students after each.

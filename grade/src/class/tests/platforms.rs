@@ -56,7 +56,7 @@ fn a_group_on_moodle_is_not_the_participant_with_its_number() {
     expect_refusal(
         &MOODLE_GROUPS,
         &without_groups,
-        "has the number of `Pavel Oduya`, but another name",
+        "has the number of `Pavel Oduya`, but not that name",
     );
 }
 
@@ -234,6 +234,8 @@ fn prairielearn_has_all_attempts_and_a_table_with_their_times() {
         "Ines=i_varga@example.edu@901 2026-11-21T20:00:00Z; Ines=i_varga@example.edu@903 2026-11-23T20:00:00Z; \
          Pavel=pavel@example.edu 2026-11-22T20:00:00Z"
     );
+    let said = list(&files, roster, &times.replace(",90", ",80"), Tables::default());
+    assert_eq!(said, "times: no row matches a submission");
     let header = "uid,qid,submission_id,score_perc\n";
     let expected = "i_varga@example.edu,lab_3,903,80\npavel@example.edu,lab_3,902,80\n";
     assert_eq!(back(&files, roster), format!("{header}{expected}"));
@@ -306,6 +308,9 @@ fn names_that_may_make_two_students_one_are_refused() {
 
 #[test]
 fn a_folder_is_a_students_unless_it_has_a_download() {
+    let clones =
+        ["lab-submissions|lab-ada/raft/src/lib.rs", "lab-submissions|lab-bob/raft/src/lib.rs"];
+    assert_eq!(students(&clones, ""), "lab-ada=lab-ada; lab-bob=lab-bob");
     let sections =
         ["a|ada_18_900_a.zip", "a|bob_19_901_a.zip", "b|cy_20_902_a.zip", "b|di_21_903_a.zip"];
     assert_eq!(students(&sections, ""), "ada_18=ada_18; bob_19=bob_19; cy_20=cy_20; di_21=di_21");

@@ -257,7 +257,8 @@ fn a_huge_table_is_refused_in_a_few_words() {
         (format!("student\n{}", "a".repeat(100_000)), "is longer than 500 bytes"),
         (format!("student\nada,{}", "a".repeat(100_000)), "is in no column"),
         (format!("student{}", ",x".repeat(2_000)), "at most 2000 columns"),
-        (wide + &"ada\n".repeat(1_001), "at most 100000 rows and 2000000 cells"),
+        (wide + &"ada\n".repeat(1_001), "at most 2000000 cells"),
+        (format!("student{}", "\n-".repeat(100_000)), "at most 100000 rows"),
     ] {
         let error = read(&CANVAS, roster, "");
         assert!(error.contains(said) && error.len() < 300, "{error}");
