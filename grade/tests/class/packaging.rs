@@ -120,9 +120,7 @@ fn thirty_students_get_the_same_grades_in_any_packaging() {
     );
     assert!(clean.iter().any(|row| row[..2] == ["王, B", "31.5"]), "{clean:?}");
     assert_eq!(table("mixed/canvas.csv", &[0, 3])[1..], table("clean/students.csv", &[0, 1]));
-    assert!(
-        course.read("mixed/canvas.csv").starts_with("\u{feff}Student,ID,Section,Lab 3 (7)\r\n")
-    );
+    assert!(course.read("mixed/canvas.csv").starts_with("Student,ID,Section,Lab 3 (7)\r\n"));
     assert!(summary.contains("has other versions that were not graded (6)"), "{summary}");
 }
 
