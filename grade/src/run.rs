@@ -23,7 +23,7 @@ use crate::class::{Class, Entry, Layout, Tables};
 use crate::examiner::Examiner;
 use crate::grader::{Grader, Grading};
 use crate::labs::Labs;
-use crate::outputs::results::Results;
+use crate::outputs::results::{GRADEBOOK, Results};
 use crate::outputs::{self, Formats, classroom50, csv};
 use crate::policy::{Policy, Terms};
 use crate::print::{phase, print};
@@ -316,7 +316,8 @@ impl Options {
 
     /// Returns what all submissions have in common. If `out` has a grading, this run resumes it.
     fn record(&self, out: &Path, scope: &Scope, policy: &Policy, files: &Files) -> Result<Record> {
-        let before = Record::find(out)?;
+        // A command that failed before it graded anything, as for a mistake in the policy, has decided nothing.
+        let before = Record::find(out)?.filter(|_| out.join(GRADEBOOK).exists());
         let regraded = self.regrade.as_deref().map(Record::read).transpose()?;
         let secret = match (&self.secret_file, &self.secret, regraded.as_ref().or(before.as_ref()))
         {

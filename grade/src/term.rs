@@ -44,7 +44,7 @@ const TABLE: &str = "term.csv";
 /// The exit code is 1 if a student lacks a score in an assignment that was graded.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The folders that `grade run` or `grade merge` wrote. NAME=FOLDER says which one counts for an assignment.
+    /// The folders that `grade run` or `grade merge` wrote. NAME=FOLDER chooses the one that counts for an assignment.
     #[arg(required = true)]
     gradings: Vec<PathBuf>,
     /// The folder for term.csv, and for the files that go back to the platform [default: only print the summary].

@@ -155,8 +155,10 @@ fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
     );
     course.run("service", "--roster=roster.csv --out=graded/service", 0);
 
-    // The test of 3A was wrong, and now needs another seed.
-    course.write("toy/grade.toml", &format!("{policy}[parts.3A]\nseeds = 3"));
+    // The staff's Raft is for later labs. The tests of 3A need another seed.
+    course.write("toy/grade.toml", &format!("reference = ['raft']{policy}[parts.3A]\nseeds = 3"));
+    let said = course.run("service", "--roster=roster.csv --out=graded/service", 0);
+    assert!(said.contains("whose setting stays") && !said.contains("zvarga: building"), "{said}");
     assert!(course.run("elections", elections, 2).contains("pass this folder as --regrade"));
     course.run("elections", "--roster=roster.csv --regrade=graded/elections --out=graded/again", 0);
     let seed =
@@ -187,6 +189,8 @@ fn a_grading_by_flags_resumes_after_the_course_has_grown() {
     let course = Course(toy("term-flags").parent().unwrap().to_owned());
     course.hand_in("elections", &[("ada", true, "2026-10-02 09:00")]);
     let run = "run --out=graded/first --build=build --times=elections.csv";
+    course.write("toy/grade.toml", "parts.3Z.points = 1");
+    assert!(course.grade(&format!("{run} --tests=3A"), "elections", 2).contains("part 3Z"));
     course.write("toy/grade.toml", "labs = [3]\nseeds = 2");
     course.grade(&format!("{run} --tests=3A"), "elections", 0);
     let finished = workspace::read(&course.0.join("graded/first/ada")).unwrap();

@@ -107,6 +107,7 @@ impl Note {
             Note::OrderUnknown => Some("repeat the grading with --times"),
             Note::Absent => Some("set `excused`, `dropped`, `score` or `name` in --exceptions"),
             Note::MayBeUnmatched => Some("correct the roster, or set `name` in --exceptions"),
+            Note::BalanceUnknown => Some("grade or settle that assignment first"),
             _ => None,
         }
     }

@@ -187,7 +187,12 @@ fn infer(student: &str, book: &Gradebook) -> Identity {
     }
     let is_number = |text: &str| text.parse::<u64>().is_ok();
     // A roster's namesakes have an id in brackets.
+    let has_namesake = |(name, _): &(&str, &str)| {
+        let start = format!("{} (", name.to_lowercase());
+        book.roster.keys().filter(|other| other.to_lowercase().starts_with(&start)).count() > 1
+    };
     let namesake = student.strip_suffix(')').and_then(|rest| rest.rsplit_once(" ("));
+    let namesake = namesake.filter(has_namesake);
     let numbered = student.rsplit_once('_').filter(|(_, id)| is_number(id));
     let name = match (namesake, numbered) {
         (Some((name, id)), _) => {
@@ -205,4 +210,34 @@ fn infer(student: &str, book: &Gradebook) -> Identity {
         _ => student,
     };
     Identity { name: name.to_owned(), ids }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_grading_of_an_earlier_release_shows_only_lasting_ids() {
+        let roster = ["Wei (Participant 7)", "Wei (w2)", "Robert (Bob)", "Ada Byron_2"];
+        let canvas = ["lovelaceada_1815", "1815", ""].map(str::to_owned);
+        let rows = [(canvas[0].clone(), canvas.to_vec())].into();
+        let book = Gradebook {
+            roster: roster.map(|name| (name.to_owned(), 0)).into(),
+            sheet: Some(Sheet { file: sheet::CANVAS.to_owned(), rows, ..Sheet::default() }),
+            ..Gradebook::default()
+        };
+        for (student, name, id) in [
+            ("lovelaceada_1815", "lovelaceada", Some("1815")),
+            ("Ada Lovelace_7001", "Ada Lovelace", None),
+            ("Wei (Participant 7)", "Wei", None),
+            ("Wei (w2)", "Wei", Some("w2")),
+            ("Robert (Bob)", "Robert (Bob)", None),
+            ("Ada Byron_2", "Ada Byron_2", None),
+            ("team_1", "team_1", None),
+            ("submission_90210", "", None),
+        ] {
+            let found = infer(student, &book);
+            assert_eq!((&*found.name, found.ids.values().next().map(|id| &**id)), (name, id));
+        }
+    }
 }

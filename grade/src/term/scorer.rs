@@ -23,7 +23,7 @@ pub(super) struct Scorer<'a> {
     book: Gradebook,
     /// The scores in the grading's own `students.csv`, if they look final.
     own_scores: BTreeMap<&'a str, f64>,
-    /// `true` if there is work from somebody who is not on the roster.
+    /// `true` if there is work from a student who is not on the roster.
     has_strays: bool,
     /// For each student with work in this grading, the gradings that have this student.
     presences: BTreeSet<Vec<usize>>,

@@ -59,7 +59,7 @@ impl Term {
         }
         if self.course.slip_days > 0 {
             let spent = self.accounts.iter().filter(|one| one.slip_days_left == Some(0)).count();
-            write!(text, "; {spent} have spent all slip days")?;
+            write!(text, "; out of slip days: {spent}")?;
         }
         writeln!(text)
     }
