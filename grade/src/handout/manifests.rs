@@ -96,7 +96,12 @@ pub(super) fn record_staffs(tree: &mut Files, labs: &Labs) -> Result<()> {
         else {
             continue;
         };
-        edit(tree, &format!("{}/{MANIFEST}", first.folder), |manifest| {
+        let path = format!("{}/{MANIFEST}", first.folder);
+        // A workspace without manifests can still be graded on the reference.
+        if place == Place::Grader && !tree.contains_key(&path) {
+            continue;
+        }
+        edit(tree, &path, |manifest| {
             manifest["staffs"].or_insert(toml_edit::table())[name] = value(place.name());
             // A supplied crate also depends on the libraries of the later labs.
             for (library, items) in later.iter().flat_map(|lab| &lab.allowed) {
