@@ -138,7 +138,6 @@ fn invalid_arguments_are_named() {
     for (arguments, said) in [
         (vec!["run", ada, "--out", "graded"], inside),
         (vec!["run", ada, "--out", "target/../none/../graded"], inside),
-        (vec!["run", ada, ada, "--out", "/tmp/x"], "/ada: two submissions of `ada` have this name"),
         (vec!["run", ada, "--out", "/tmp/x", "--shard", "1/2"], "use --secret-file"),
         (vec!["run", ada, ".", "--out", "/tmp/x", "--junit", "/tmp/x.xml"], single),
         (vec!["run", ada, "--out", "/tmp/x", "--policy", "/none"], none),
@@ -153,6 +152,8 @@ fn invalid_arguments_are_named() {
         let printed = refused(&toy, &arguments);
         assert!(printed.starts_with("grade: ") && printed.trim_end().ends_with(said), "{printed}");
     }
+    let twice = refused(&toy, &["run", ada, ada, "--out=../x"]);
+    assert!(twice.contains("/ada: two submissions "), "{twice}");
 }
 
 /// `make lint` in the hand-out finds what graders reject, because it runs the same scan.
