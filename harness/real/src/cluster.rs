@@ -16,8 +16,8 @@ use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
 use parking_lot::Mutex;
 
-use crate::proxy;
 use crate::state::{Server, Shared, State};
+use crate::{folder, proxy};
 
 /// Longer lines of a server are read in pieces, and so are ignored.
 const LONGEST_LINE: u64 = 1 << 20;
@@ -70,6 +70,7 @@ impl Cluster {
                 "{folder} has the data of a cluster of {size}: use `-n {size}`, or another folder"
             );
         }
+        folder::ensure_unedited(&options.folder, options.servers)?;
         Cluster::prepare(options, 0).and_then(|cluster| cluster.heal().map(|()| cluster))
     }
 
@@ -95,8 +96,9 @@ impl Cluster {
     fn prepare(options: Options, spares: usize) -> Result<Cluster> {
         net::raise_file_limit();
         let folder = &options.folder;
+        folder::ensure_usable(folder, options.servers)?;
         fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
-        let lock = File::create(folder.join("lock"))?;
+        let lock = File::options().create(true).append(true).open(folder.join("lock"))?;
         lock.try_lock().map_err(|_| anyhow!("another cluster is using {}", folder.display()))?;
         if !folder.join("name").exists() {
             fs::write(folder.join("name"), format!("local-{:016x}", crate::random()))?;
@@ -109,7 +111,7 @@ impl Cluster {
         let founders = options.servers - spares;
         let cluster = Cluster { options, state, founders, processes, lock };
         for me in cluster.servers() {
-            fs::write(cluster.path(me, ".toml"), cluster.config(name.trim(), me)?)?;
+            folder::write_settings(&cluster.options.folder, me, &cluster.config(name.trim(), me)?)?;
         }
         Ok(cluster)
     }

@@ -14,6 +14,7 @@
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
 
 mod cluster;
+mod folder;
 pub mod page;
 mod patience;
 mod proxy;

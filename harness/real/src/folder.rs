@@ -1,0 +1,64 @@
+//! Keeps a cluster from overwriting files in its folder that somebody else has written.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, bail};
+
+/// Refuses a folder that is not a cluster's, but has a file that a cluster would write.
+pub(crate) fn ensure_usable(folder: &Path, servers: usize) -> Result<()> {
+    // A cluster writes this first.
+    if folder.join("name").exists() {
+        return Ok(());
+    }
+    let of_server = |server| ["", ".log", ".toml"].map(|ending| format!("S{server}{ending}"));
+    let files = (0..servers).flat_map(of_server).chain(["size".to_owned()]);
+    match files.map(|file| folder.join(file)).find(|file| file.exists()) {
+        Some(file) => bail!("{} is not from `raftd cluster`: use another folder", file.display()),
+        None => Ok(()),
+    }
+}
+
+/// Refuses settings that have changed since [`write_settings`].
+pub(crate) fn ensure_unedited(folder: &Path, servers: usize) -> Result<()> {
+    for [file, copy] in (0..servers).map(|server| settings(folder, server)) {
+        if let (Ok(present), Ok(written)) = (fs::read(&file), fs::read(copy))
+            && present != written
+        {
+            bail!(
+                "{} was edited, and would be overwritten: move it away, or run it with `raftd serve`",
+                file.display()
+            );
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn write_settings(folder: &Path, server: usize, text: &str) -> Result<()> {
+    Ok(settings(folder, server).iter().try_for_each(|file| fs::write(file, text))?)
+}
+
+/// Returns the file with a server's settings, and its copy as it was written.
+fn settings(folder: &Path, server: usize) -> [PathBuf; 2] {
+    ["", "."].map(|prefix| folder.join(format!("{prefix}S{server}.toml")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_of_others_are_not_overwritten() {
+        let folder = std::env::temp_dir().join(format!("labreal-folder-{}", std::process::id()));
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join("S1.toml"), "mine").unwrap();
+        assert!(ensure_usable(&folder, 1).is_ok() && ensure_usable(&folder, 2).is_err());
+
+        fs::write(folder.join("name"), "local-1").unwrap();
+        write_settings(&folder, 1, "ours").unwrap();
+        assert!(ensure_usable(&folder, 2).is_ok() && ensure_unedited(&folder, 2).is_ok());
+        fs::write(folder.join("S1.toml"), "edited").unwrap();
+        assert!(ensure_unedited(&folder, 2).is_err());
+        fs::remove_dir_all(folder).unwrap();
+    }
+}
