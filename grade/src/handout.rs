@@ -103,16 +103,24 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Also chooses those of the `earlier` labs in whose crates there is work, which would not compile without them.
+/// Also chooses those of the `earlier` labs whose crates must stay the students' own: work in them would not compile
+/// without its lab, and a supplied crate would take its place.
 fn and_begun(labs: &Labs, earlier: &[String], with_work: &BTreeSet<String>) -> Result<Labs> {
+    let (included, supplied) = (labs.and_needed_unless_supplied(), labs.supplied());
     let mut names: Vec<String> = labs.chosen().iter().map(|lab| lab.name.clone()).collect();
-    for lab in labs.all().iter().filter(|lab| !labs.used().contains(lab)) {
-        if earlier.contains(&lab.name)
-            && let Some(name) = lab.crates.iter().find(|name| with_work.contains(*name))
-        {
-            print(&format!("Lab {} stays, because {name}/src has work in it\n", lab.name));
-            names.push(lab.name.clone());
+    for lab in labs.all() {
+        if included.is_chosen(lab) || !earlier.contains(&lab.name) {
+            continue;
         }
+        let reason = if let Some(name) = lab.crates.iter().find(|it| with_work.contains(*it)) {
+            format!("{name}/src has work in it")
+        } else if let Some(name) = supplied.iter().find(|it| labs.writing(it)[0] == lab) {
+            format!("students may have written {name}/src; a new folder would not have it")
+        } else {
+            continue;
+        };
+        print(&format!("Lab {} stays, because {reason}\n", lab.name));
+        names.push(lab.name.clone());
     }
     labs.clone().choose(&names)
 }

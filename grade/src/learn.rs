@@ -7,12 +7,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 
 use self::git::Git;
 use crate::handout::update::{Changes, Deleted, Handout};
 use crate::handout::{self, Reader};
-use crate::labs::Labs;
+use crate::labs::{Labs, Place};
 use crate::print::print;
 use crate::submit::PRISTINE;
 use crate::workspace::{self, Files};
@@ -26,6 +26,9 @@ pub struct Options {
     /// The labs to add, such as 3,4, with those that they need [default for a new folder: 3,4].
     #[arg(long, value_delimiter = ',')]
     labs: Vec<String>,
+    /// Crates to get in working order, such as raft, so that you can go on to the labs that use them.
+    #[arg(long, value_delimiter = ',')]
+    supplied: Vec<String>,
     #[command(flatten)]
     deleted: Deleted,
 }
@@ -43,7 +46,12 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let (is_new, earlier) = (handout.is_new(), handout.labs()?);
     let labs = Labs::of(&staff)?.choose(&earlier);
     let labs = labs.context("the folder has a lab that this copy of raftlab lacks")?;
-    let labs = labs.choose(&[&earlier[..], &options.labs].concat())?.and_needed();
+    let labs = labs.choose(&[&earlier[..], &options.labs].concat())?;
+    let labs = labs.supply(&Labs::of(handout.latest())?.supplied())?.supply(&options.supplied)?;
+    if let Some(name) = labs.needlessly_supplied().first() {
+        bail!("none of your labs builds on {name}: to have it supplied, add one that does");
+    }
+    let labs = labs.and_needed_unless_supplied();
     let tree = handout::complete(&staff, Reader::Student, &labs)?;
 
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
@@ -56,6 +64,12 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut added = labs.chosen();
     added.retain(|lab| !earlier.contains(&lab.name));
     print(&format!("{}: {}\n", folder.display(), handout::titled(&labs.chosen())));
+    if !labs.supplied().is_empty() {
+        let beside = labs.placed(Place::Beside);
+        let switch =
+            if beside.is_empty() { "" } else { "; `make use-supplied` switches from yours" };
+        print(&format!("  supplied  {}{switch}\n", labs.supplied().join(", ")));
+    }
     if !is_new {
         print(&changes.to_string());
     }

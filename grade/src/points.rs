@@ -15,7 +15,7 @@ use crate::labs::{Lab, Labs};
 use crate::print::print;
 use crate::suite::TestBinary;
 use crate::trial::run_all;
-use crate::workspace;
+use crate::{process, switch, workspace};
 
 /// The number of seeds that a test must pass: those of `cargo test`.
 const SEEDS: u64 = 10;
@@ -37,10 +37,16 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     let build = Build { root: workspace::find(root)? };
     let labs = Labs::of_course(&build.root)?;
     let mut standings = Vec::new();
+    // A supplied crate earns no points.
+    let supplied = switch::in_use(&build.root, &labs);
+    switch::remind(&build.root, &labs);
     for lab in labs.chosen() {
+        if lab.crates.iter().any(|name| supplied.contains(&&**name)) {
+            continue;
+        }
         let built = match build.tests_of(lab) {
-            Err(error) if error.is::<CompileError>() => {
-                stand_ins::tests_of(lab, &labs, &build).unwrap_or(Err(error))
+            Err(error) if stand_ins::may_help(&error, lab, &labs, &build.root) => {
+                stand_ins::tests_of(lab, &labs, &build.root)
             }
             built => built,
         };
@@ -58,7 +64,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
 
 /// Runs the graded tests of a lab. A test that fails on its first seed gets no others.
 fn try_out(binary: &TestBinary, lab: &Lab) -> Result<Vec<Test>> {
-    let mut abouts = crate::process::describe(binary.command(), &binary.graded()?)?;
+    let mut abouts = process::describe(binary.command(), &binary.graded()?)?;
     abouts.retain(|about| lab.parts.contains(&about.part));
     let mut tests: Vec<Test> =
         abouts.into_iter().map(|about| Test { about, failure: None }).collect();

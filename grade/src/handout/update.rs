@@ -93,12 +93,12 @@ impl Handout {
         self.unfinished.as_ref().unwrap_or(&self.base)
     }
 
-    /// Returns the names of the labs that were handed out last.
+    /// Returns the names of the labs that were handed out last, without those that only come with a supplied crate.
     pub(crate) fn labs(&self) -> Result<Vec<String>> {
         if self.is_new() {
             return Ok(Vec::new());
         }
-        Ok(Labs::of(self.latest())?.all().iter().map(|lab| lab.name.clone()).collect())
+        Ok(Labs::of(self.latest())?.chosen().iter().map(|lab| lab.name.clone()).collect())
     }
 
     /// Returns the crates of labs in which somebody has written code.

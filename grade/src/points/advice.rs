@@ -79,7 +79,7 @@ pub(super) fn more_labs(labs: &Labs, root: &Path) -> Option<String> {
     let offered: Vec<&str> = offered.all().iter().map(|lab| &*lab.name).collect();
     let is_here = |name: &&str| labs.all().iter().any(|lab| lab.name == *name);
     let missing: Vec<&str> = offered.iter().copied().filter(|name| !is_here(name)).collect();
-    let later = offered.get(offered.iter().rposition(is_here)? + 1);
+    let later = offered.iter().skip_while(|name| !is_here(name)).find(|name| !is_here(name));
     let next = later.or(missing.first())?;
     Some(format!(
         "more labs ({}): make -C {} learn DIR={} LABS={next}\n",

@@ -1,41 +1,58 @@
 //! Builds the tests of a lab although another lab in the same binary does not compile.
 //!
-//! Cargo is told to take the other lab's crates from the pristine copy. Unlike a copy of the workspace, this keeps
-//! the build of the harness.
+//! They are built in a copy of the workspace, in which the other lab's crates are as they were handed out. The copy
+//! shares the build of the harness with the workspace, and has its own builds of the labs' crates.
 
-use std::fs;
+use std::fs::{self, File};
+use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Context as _, Error, Result};
 
 use crate::archive;
-use crate::cargo::Build;
+use crate::cargo::{self, Build, CompileError};
 use crate::labs::{Lab, Labs, crates_of};
 use crate::submit::PRISTINE;
 use crate::suite::TestBinary;
-use crate::workspace::{self, Files};
+use crate::workspace;
 
-/// The folder of the stand-ins. They inherit from the workspace's manifest, so it must be below that.
-const FOLDER: &str = "target/stand-ins";
-
-/// Returns `None` if the lab uses all crates of its binary, or the workspace has no pristine copy.
-pub(super) fn tests_of(lab: &Lab, labs: &Labs, build: &Build) -> Option<Result<TestBinary>> {
-    let used = crates_of(labs.used_by([lab]));
-    let mut others = crates_of(labs.all().iter().filter(|other| other.shares_binary_with(lab)));
-    others.retain(|name| !used.contains(name));
-    let pristine = fs::read(build.root.join(PRISTINE)).ok().filter(|_| !others.is_empty())?;
-    Some(archive::unpack(&pristine).and_then(|tree| build_with(&others, &tree, lab, build)))
+/// Returns `true` if a build may have failed because of crates that the lab does not use.
+pub(super) fn may_help(error: &Error, lab: &Lab, labs: &Labs, root: &Path) -> bool {
+    let Some(CompileError(errors)) = error.downcast_ref() else { return false };
+    let is_broken = |name: &&str| errors.contains(&format!("--> {name}/"));
+    !crates_of(labs.used_by([lab])).iter().any(is_broken)
+        && !unused(lab, labs).is_empty()
+        && root.join(PRISTINE).is_file()
 }
 
-fn build_with(crates: &[&str], pristine: &Files, lab: &Lab, build: &Build) -> Result<TestBinary> {
-    let mut folders = Vec::new();
-    for name in crates {
-        let files = workspace::below(pristine, name);
-        let files = files.map(|(path, text)| (path.to_owned(), text.to_vec())).collect();
-        let folder = format!("{FOLDER}/{name}");
-        workspace::write(&files, &build.root.join(&folder))?;
-        folders.push(folder);
+/// Returns the crates in the binary of a lab that the lab does not use.
+fn unused<'a>(lab: &Lab, labs: &'a Labs) -> Vec<&'a str> {
+    let used = crates_of(labs.used_by([lab]));
+    let mut crates = crates_of(labs.all().iter().filter(|other| other.shares_binary_with(lab)));
+    crates.retain(|name| !used.contains(name));
+    crates
+}
+
+pub(super) fn tests_of(lab: &Lab, labs: &Labs, root: &Path) -> Result<TestBinary> {
+    let pristine = archive::unpack(&fs::read(root.join(PRISTINE))?).context(PRISTINE)?;
+    let stand_ins = workspace::sources(&pristine, &unused(lab, labs));
+    let files = workspace::overlay(&workspace::read(root)?, &stand_ins);
+    let copy = Build { root: root.join("target/stand-ins") };
+    workspace::write(&files, &copy.root)?;
+
+    // Cargo tells by their times that the sources of the harness have not changed.
+    let crates = crates_of(labs.all());
+    let is_harness =
+        |path: &&String| !crates.iter().any(|name| workspace::is_source_of(name, path));
+    for path in files.keys().filter(is_harness) {
+        let time = fs::metadata(root.join(path))?.modified()?;
+        File::options().write(true).open(copy.root.join(path))?.set_modified(time)?;
     }
-    let mut cargo = build.command_for(lab);
-    cargo.arg(format!("--config=paths={folders:?}"));
-    build.run_with_progress(cargo)
+
+    let mut command = copy.command_for(lab);
+    command.env("CARGO_TARGET_DIR", std::path::absolute(cargo::target(root))?);
+    // Cargo keeps builds with different settings apart. The default is 256.
+    for name in crates_of(labs.all().iter().filter(|other| other.shares_binary_with(lab))) {
+        command.arg(format!("--config=profile.dev.package.{name}.codegen-units=255"));
+    }
+    copy.run_with_progress(command)
 }

@@ -28,7 +28,7 @@ impl Learner {
             )
         };
         let with_6 = format!("// lab 6: from here\nmod more;\n// lab 6: to here\n{FAILS}");
-        let of_6 = "needs = ['3']\nskeleton.raft = 'more/skeleton'";
+        let of_6 = "needs = ['3']\nskeleton.raft = 'more/skeleton'\nwithout.raft = 'more/without'";
         let added = [
             (".gitignore", "target/\n".to_owned()),
             ("grade.toml", "labs = [4, 6]\n".to_owned()),
@@ -41,6 +41,7 @@ impl Learner {
             ("raft/skeleton/lib.rs", with_6),
             ("kvraft/skeleton/lib.rs", FAILS.to_owned()),
             ("more/skeleton/more.rs", "// Lab 6\n".to_owned()),
+            ("more/without/more.rs", String::new()),
             (PAGE, "One.\n".to_owned()),
         ];
         files.extend(added.map(|(path, text)| (path.to_owned(), text.into())));
@@ -154,6 +155,32 @@ fn work_in_a_hand_out_is_kept_and_can_move_out_of_target() {
         learner.git(&["ls-files", "--others"]),
         ".github/ci.yml\nSYLLABUS.md\nraft/src/lib.rs\n"
     );
+}
+
+#[test]
+fn a_supplied_crate_stays_beside_the_learners_and_earns_no_points() {
+    let learner = Learner::new("supplied");
+    learner.learn(&[]);
+    let mine = format!("// Mine.\n{FAILS}");
+    write(&learner.folder, "raft/src/lib.rs", &mine);
+    learner.learn(&["--supplied=raft"]);
+    graded(&learner.folder, &["use", "supplied"]);
+    assert!(learner.learn(&[]).ends_with("up to date\n"));
+    assert_eq!(learner.read("raft/src/lib.rs"), mine);
+    assert!(learner.read("raft/supplied/lib.rs").ends_with(WORKS));
+    let said = graded(&learner.folder, &["points"]);
+    assert!(said.starts_with("Lab 4     0 of  10    4A  0/10\ntotal     0 of  10"), "{said}");
+}
+
+#[test]
+fn a_crate_that_was_handed_out_to_be_written_is_supplied_beside_it() {
+    let Learner { raftlab, .. } = &Learner::new("published");
+    graded(raftlab, &["handout", "--no-build", "--labs=4"]);
+    write(raftlab, "grade.toml", "labs = [4]\nsupplied = ['raft']\n");
+    assert!(graded(raftlab, &["handout", "--no-build"]).contains("Lab 3 stays"));
+    let tree = workspace::read(&raftlab.join("target/handout")).unwrap();
+    assert_eq!(text(&tree["raft/src/lib.rs"]), FAILS);
+    assert!(text(&tree["raft/supplied/lib.rs"]).ends_with(WORKS));
 }
 
 #[test]
