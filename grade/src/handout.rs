@@ -83,9 +83,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     }
     supplied::announce(&labs, &contents::course_of(&staff)?);
     for name in &with_work {
-        print(&format!(
-            "note: {name}/src has somebody's work in it, which is kept: do not publish it\n"
-        ));
+        print(&format!("note: {name}/src has work in it, which is kept: do not publish it\n"));
     }
     if !with_work.is_empty() && workspace::is_in_target(&folder, &root) {
         print(&format!("note: {MOVE_IT}\n"));

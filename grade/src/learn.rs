@@ -1,4 +1,4 @@
-//! `grade learn`: gives somebody who learns alone a git repository with the labs of their choice, and keeps it current.
+//! `grade learn`: gives a learner without a course a git repository with the labs of their choice, and keeps it current.
 
 pub(crate) mod git;
 
@@ -12,10 +12,10 @@ use anyhow::{Context as _, Result, bail, ensure};
 use self::git::Git;
 use crate::handout::update::{Changes, Deleted, Handout};
 use crate::handout::{self, Reader};
-use crate::labs::{Labs, Place};
+use crate::labs::{Labs, MANIFEST, Place};
 use crate::print::print;
 use crate::submit::PRISTINE;
-use crate::workspace::{self, Files};
+use crate::workspace;
 
 /// Create a git repository in which to do the labs on your own. Repeat it to add labs, or to update the harness.
 #[derive(Debug, clap::Args)]
@@ -61,34 +61,21 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let clean = git.clean()?;
     let changes = handout.update(tree, options.deleted)?;
 
-    let mut added = labs.chosen();
-    added.retain(|lab| !earlier.contains(&lab.name));
     print(&format!("{}: {}\n", folder.display(), handout::titled(&labs.chosen())));
     if !labs.supplied().is_empty() {
-        let beside = labs.placed(Place::Beside);
-        let switch =
-            if beside.is_empty() { "" } else { "; `make use-supplied` switches from yours" };
+        let has_both = !labs.placed(Place::Beside).is_empty();
+        let switch = if has_both { "; `make use-supplied` switches from yours" } else { "" };
         print(&format!("  supplied  {}{switch}\n", labs.supplied().join(", ")));
     }
     if !is_new {
         print(&changes.to_string());
     }
-    let message = if added.is_empty() {
-        "Update the harness".to_owned()
-    } else {
-        format!("Add {}", handout::titled(&added))
-    };
-    let committed = ours(&handout, &git.committed_hand_out(), &changes, &clean)
-        .and_then(|paths| git.commit(&paths, &message))
+    commit(&git, &handout, &changes, &clean)
         .context("the folder is complete, but the hand-out was not committed")?;
-    if committed {
-        let rest = if git.is_dirty()? { "; your own changes are not part of it" } else { "" };
-        print(&format!("  commit    \"{message}\"{rest}\n"));
-    }
     if is_new {
         warn_of_earlier_work(&root);
     }
-    if let Some(lab) = added.first() {
+    if let Some(lab) = labs.chosen().iter().find(|lab| !earlier.contains(&lab.name)) {
         print(&format!("In that folder, read book/en/src/{}, and run `make points`.\n", lab.page));
     }
     Ok(ExitCode::SUCCESS)
@@ -107,15 +94,10 @@ fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns the files that can be committed without committing any of the learner's work. `committed` is the hand-out
-/// of the last commit, and `clean` has the files that had no uncommitted changes before the update.
-fn ours(
-    handout: &Handout,
-    committed: &Files,
-    changes: &Changes,
-    clean: &BTreeSet<String>,
-) -> Result<BTreeSet<String>> {
-    let tree = handout.latest();
+/// Commits what has changed in the hand-out since its last commit, except in files with uncommitted work. `clean` has
+/// the files that had none before the update.
+fn commit(git: &Git, handout: &Handout, changes: &Changes, clean: &BTreeSet<String>) -> Result<()> {
+    let (committed, tree) = (git.committed_hand_out(), handout.latest());
     let mut paths = BTreeSet::from([PRISTINE.to_owned()]);
     for path in committed.keys().chain(tree.keys()) {
         if committed.get(path) != tree.get(path) && handout.is_pristine(path)? {
@@ -123,7 +105,20 @@ fn ours(
         }
     }
     paths.extend(changes.merged().filter(|path| clean.contains(*path)).map(str::to_owned));
-    Ok(paths)
+
+    let labs = Labs::of(tree)?;
+    let mut added = labs.chosen();
+    added.retain(|lab| !committed.contains_key(&format!("{}/{MANIFEST}", lab.folder)));
+    let message = if added.is_empty() {
+        "Update the harness".to_owned()
+    } else {
+        format!("Add {}", handout::titled(&added))
+    };
+    if git.commit(&paths, &message)? {
+        let rest = if git.is_dirty()? { "; your own changes are not part of it" } else { "" };
+        print(&format!("  commit    \"{message}\"{rest}\n"));
+    }
+    Ok(())
 }
 
 /// Points to work in the default folder of `grade handout`, which the new folder lacks.

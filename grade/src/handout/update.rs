@@ -40,7 +40,7 @@ const UNFINISHED: &str = ".handout-unfinished";
 /// What a folder may have and still count as empty.
 const NOT_WORK: [&str; 3] = [".DS_Store", ".git", folder::DRAFT];
 
-/// What to do with files of the hand-out that somebody has deleted.
+/// What to do with files of the hand-out that the user has deleted.
 #[derive(Debug, Clone, Copy, Default, clap::Args)]
 pub(crate) struct Deleted {
     /// Write the files again that were deleted from the folder.
@@ -101,7 +101,7 @@ impl Handout {
         Ok(Labs::of(self.latest())?.chosen().iter().map(|lab| lab.name.clone()).collect())
     }
 
-    /// Returns the crates of labs in which somebody has written code.
+    /// Returns the crates of labs in which the user has written code.
     pub(crate) fn crates_with_work(&self) -> Result<BTreeSet<String>> {
         self.work_beside(self.latest())
     }

@@ -1,4 +1,4 @@
-//! Somebody who learns alone gets a folder, adds labs, updates the harness, and looks at the points.
+//! A learner without a course gets a folder, adds labs, updates the harness, and looks at the points.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

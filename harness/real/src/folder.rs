@@ -1,4 +1,4 @@
-//! Keeps a cluster from overwriting files in its folder that somebody else has written.
+//! Keeps a cluster from overwriting files in its folder that the user has written or edited.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -15,9 +15,9 @@ pub(super) enum Change {
     Updated,
     Merged,
     Removed,
-    /// The hand-out has lost this file, but it is somebody's work.
+    /// The hand-out has lost this file, but it is the user's work.
     Kept,
-    /// Somebody has deleted this file.
+    /// The user has deleted this file.
     LeftOut,
     /// The file is in conflict, and our version is at this path.
     Beside(String),

@@ -12,7 +12,7 @@ use crate::workspace::{self, Files};
 /// The name of a file until it is complete.
 pub(super) const DRAFT: &str = ".handout-draft";
 
-/// The endings of our version of a file in conflict. The later ones are used if somebody has edited the earlier ones.
+/// The endings of our version of a file in conflict. The later ones are used if the user has edited the earlier ones.
 const ENDINGS: [&str; 4] = [".upstream", ".upstream2", ".upstream3", ".upstream4"];
 
 pub(super) struct Folder(pub(super) PathBuf);
@@ -55,7 +55,7 @@ impl Folder {
         }
     }
 
-    /// Returns the places for our version of a file, with what is there. They are beside an obstacle, if there is one.
+    /// Returns the places for our version of a file, with their contents. They are beside an obstacle, if there is one.
     pub(super) fn beside(&self, path: &str) -> Result<Vec<(String, Found)>> {
         let (taken, rest) = path.split_at(self.obstacle(path).unwrap_or(path.len()));
         let places = ENDINGS.iter().map(|ending| format!("{taken}{ending}{rest}"));
@@ -108,7 +108,7 @@ impl Folder {
         draft.write_all(contents)?;
         if let Ok(replaced) = fs::metadata(replaced) {
             draft.set_permissions(replaced.permissions())?;
-            // It may have the only copy of somebody's lines.
+            // It may have the only copy of the user's lines.
             draft.sync_all()?;
         }
         Ok(())
