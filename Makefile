@@ -11,6 +11,7 @@ CONTENTS = $(addprefix --labs=,$(LABS)) $(if $(filter yes,$(RESTORE)),--restore)
 # Not from the environment, where these names may mean something else.
 DIR :=
 SECRET :=
+ASSIGNMENT :=
 
 list = grep -hE '^[0-9A-Za-z-]+: $(1) ' Makefile | sed 's/: $(1) /\t/' | expand -t 19
 COMMON := \#\#
@@ -139,10 +140,10 @@ dead-faults: #: check that tests notice when one of the tester's faults does not
 handout: ## write or update the tree for students, and check it: make handout DIR=target/handout LABS=2,3
 	$(GRADE) handout $(if $(DIR),--out="$(DIR)") $(CONTENTS)
 
-PACK = cargo run -p gradescope -- --for $@ $(addprefix --tests=,$(ONLY)) $(addprefix --time-limit=,$(TIME_LIMIT)) \
-    $(addprefix --secret=,$(SECRET))
+PACK = cargo run -p gradescope -- --for $@ $(addprefix --assignment=,$(ASSIGNMENT)) $(addprefix --tests=,$(ONLY)) \
+    $(addprefix --time-limit=,$(TIME_LIMIT)) $(addprefix --secret=,$(SECRET))
 
-gradescope: ## pack the autograder for Gradescope: make gradescope ONLY=raft_3 TIME_LIMIT=20m
+gradescope: ## pack the autograder for Gradescope: make gradescope ASSIGNMENT=lab3 (or ONLY=raft_3) TIME_LIMIT=20m
 	$(PACK)
 
 prairielearn: ## pack an image and a question for PrairieLearn: make prairielearn IMAGE=yourname/raftlab

@@ -15,7 +15,8 @@ use grade::archive;
 use grade::handout::Reader;
 use serde_json::json;
 
-use crate::package::{Package, TimeLimit, write_folder};
+use crate::output::write_folder;
+use crate::package::{Package, TimeLimit};
 
 /// The limit is that of the whole job, which also installs the toolchain and publishes the results.
 const TIME_LIMIT: TimeLimit = TimeLimit {
@@ -27,19 +28,14 @@ const TIME_LIMIT: TimeLimit = TimeLimit {
 /// Classroom 50 fetches at most 10 MiB, of which the other files need a little.
 const LARGEST_WORKSPACE: usize = 10_000_000;
 
-const WORKSPACE: &str = "workspace.tar.gz";
-
 pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
     let seconds = package.seconds(&TIME_LIMIT)?;
-    for (part, points) in package.parts(Reader::Student)? {
+    let selection = package.select(Reader::Student)?;
+    for (part, points) in &selection.parts {
         let is_whole = (points - points.round()).abs() < 1e-6;
         ensure!(is_whole, "Classroom 50 needs whole numbers, but part {part} has {points} points");
     }
-    let mut workspace = package.workspace(Reader::Student)?;
-    if let Some(policy) = package.staff.get("grade.toml") {
-        workspace.insert("grade.toml".to_owned(), policy.clone());
-    }
-    let workspace = archive::pack(&workspace)?;
+    let workspace = archive::pack(&package.workspace(Reader::Student, &selection)?.files)?;
     ensure!(workspace.len() <= LARGEST_WORKSPACE, "the hand-out is too large for Classroom 50");
 
     let options =
@@ -48,6 +44,6 @@ pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
     let mut files = package.templates("classroom50");
     files.insert("options.json".to_owned(), format!("{options:#}\n").into());
     files.insert("runtime.json".to_owned(), format!("{runtime:#}\n").into());
-    files.insert(WORKSPACE.to_owned(), workspace);
-    write_folder(&files, out, WORKSPACE)
+    files.insert("workspace.tar.gz".to_owned(), workspace);
+    write_folder(&files, out)
 }

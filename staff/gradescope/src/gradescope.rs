@@ -10,13 +10,13 @@
 //!  vendor/           every crate, for builds without a network
 //! ```
 
-use std::fs;
 use std::io::{Cursor, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use grade::handout::Reader;
+use grade::outputs;
 use grade::print::print;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
@@ -31,8 +31,8 @@ const TIME_LIMIT: TimeLimit = TimeLimit {
 
 pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
     let seconds = package.seconds(&TIME_LIMIT)?;
-    package.parts(Reader::Grader)?;
-    let mut files = package.source(Reader::Grader, package.workspace(Reader::Grader)?)?;
+    let selection = package.select(Reader::Grader)?;
+    let mut files = package.source(package.workspace(Reader::Grader, &selection)?, None)?;
     files.extend(package.settings(&seconds));
 
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
@@ -46,9 +46,7 @@ pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
         zip.write_all(contents)?;
     }
     let zip = zip.finish()?.into_inner();
-    fs::create_dir_all(out.parent().unwrap_or(out))
-        .and_then(|()| fs::write(out, &zip))
-        .with_context(|| out.display().to_string())?;
+    outputs::save(out, &zip)?;
     let size = zip.len().div_ceil(1_000_000);
     print(&format!("{}: {} files, {size} MB\n", out.display(), files.len()));
     Ok(())

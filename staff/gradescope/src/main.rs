@@ -1,11 +1,13 @@
 //! Packs the autograder for Gradescope, PrairieLearn or Classroom 50. `grade/PLATFORMS.md` has the recipes.
 //!
-//! No package contains a solution, unless the policy's `reference` asks for it.
+//! No package contains a solution, unless the policy's `reference` or `supplied` asks for it.
 
 mod classroom50;
 mod gradescope;
+mod output;
 mod package;
 mod prairielearn;
+mod selection;
 mod vendor;
 
 use std::path::PathBuf;
@@ -27,12 +29,16 @@ struct Options {
     /// The workspace, or a folder in it.
     #[arg(long, default_value = ".")]
     root: PathBuf,
-    /// What to write [default: target/gradescope.zip, or the folder target/PLATFORM].
+    /// What to write [default: target/gradescope.zip, or the folder target/PLATFORM; with --assignment, `-NAME` follows
+    /// the platform].
     #[arg(long)]
     out: Option<PathBuf>,
     /// The secret of an earlier package, to keep its seeds [default: a new one].
     #[arg(long)]
     secret: Option<String>,
+    /// The assignment of grade.toml to grade.
+    #[arg(long, conflicts_with = "tests")]
+    assignment: Option<String>,
     /// The labs, parts or tests to grade, such as `raft_3` or 3A,3B [default: the labs of grade.toml].
     #[arg(long, value_delimiter = ',')]
     tests: Vec<String>,
@@ -53,20 +59,26 @@ enum Platform {
 }
 
 fn main() -> Result<()> {
-    let Options { platform, root, out, secret, tests, time_limit, image } = Options::parse();
+    let Options { platform, root, out, secret, assignment, tests, time_limit, image } =
+        Options::parse();
     // All submissions have the same seeds, so that handing in unchanged work again is not a second chance.
     let secret = secret.map_or_else(hash::secret, Ok)?;
-    let package = Package::new(workspace::find(&root)?, secret, tests, time_limit)?;
-    let out = |usual: &str| out.unwrap_or_else(|| usual.into());
+    let root = workspace::find(&root)?;
+    let package = Package::new(root, secret, assignment.as_deref(), tests, time_limit)?;
+    let suffix =
+        package.assignment.as_ref().map(|one| format!("-{}", one.name)).unwrap_or_default();
+    let out = |platform: &str, ending: &str| {
+        out.unwrap_or_else(|| format!("target/{platform}{suffix}{ending}").into())
+    };
     match platform {
-        Platform::Gradescope => gradescope::pack(&package, &out("target/gradescope.zip"))?,
+        Platform::Gradescope => gradescope::pack(&package, &out("gradescope", ".zip"))?,
         Platform::Prairielearn => {
             let image = image.context("--image is missing")?;
-            prairielearn::pack(&package, &image, &out("target/prairielearn"))?;
+            prairielearn::pack(&package, &image, &out("prairielearn", ""))?;
         }
-        Platform::Classroom50 => classroom50::pack(&package, &out("target/classroom50"))?,
+        Platform::Classroom50 => classroom50::pack(&package, &out("classroom50", ""))?,
     }
-    let secret = package.secret;
+    let secret = &package.secret;
     print(&format!(
         "--secret {secret} makes another package with the same seeds; do not show it to students\n"
     ));

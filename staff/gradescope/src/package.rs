@@ -1,31 +1,43 @@
 //! What the packages of all platforms are made of.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use grade::cargo::{self, Build};
 use grade::handout::{self, Reader};
 use grade::labs::Labs;
-use grade::policy::{Policy, Terms};
+use grade::policy::course::{Assignment, Course};
 use grade::print::print;
 use grade::submit::PRISTINE;
-use grade::workspace::{self, Files};
-use grade::{run, suite};
+use grade::workspace::Files;
+use grade::{cargo, hash};
 use humantime::format_duration;
 
+use crate::selection::Selection;
 use crate::vendor::vendor;
 
 pub(crate) struct Package {
     root: PathBuf,
     /// The files of the staff's workspace.
-    pub(crate) staff: Files,
+    staff: Files,
+    /// The labs of the course, and those that the filters name. Every workspace has them all, as the hand-out does.
+    course: Labs,
+    /// The labs that are graded.
     labs: Labs,
+    pub(crate) assignment: Option<Assignment>,
     pub(crate) secret: String,
     /// The filters for `grade run --tests`.
     pub(crate) tests: Vec<String>,
     time_limit: Option<Duration>,
+    /// A new folder for the workspaces and crates, so that nothing of an earlier package is in them.
+    scratch: PathBuf,
+}
+
+/// The files of a workspace, which are also in a folder, so that cargo can read them.
+pub(crate) struct Tree {
+    pub(crate) files: Files,
+    folder: PathBuf,
 }
 
 /// The time limit of a platform.
@@ -48,13 +60,30 @@ impl Package {
     pub(crate) fn new(
         root: PathBuf,
         secret: String,
-        tests: Vec<String>,
+        assignment: Option<&str>,
+        mut tests: Vec<String>,
         time_limit: Option<Duration>,
     ) -> Result<Package> {
         ensure!(!secret.trim().is_empty(), "the secret is empty");
         let staff = handout::staff(&root)?;
-        let labs = handout::labs(&staff)?.and_named_by(&tests);
-        Ok(Package { root, staff, labs, secret, tests, time_limit })
+        let of_file = Labs::of_course(&root)?;
+        let term = Course::find(None, &root, &of_file)?;
+        let assignment = assignment.map(|name| term.assignment(name)).transpose()?.cloned();
+        let course = of_file.and_named_by(&tests);
+        let mut labs = course.clone();
+        if let Some(assignment) = &assignment {
+            labs = labs.choose(&assignment.labs)?;
+            tests.clone_from(&assignment.tests);
+        } else if tests.is_empty() && !term.assignments.is_empty() {
+            let names: Vec<&str> = term.assignments.iter().map(|one| &*one.name).collect();
+            print(&format!(
+                "all labs are packed; --assignment packs one of {}\n",
+                names.join(", ")
+            ));
+        }
+        let target = std::path::absolute(cargo::target(&root))?;
+        let scratch = target.join(format!("packing-{}", hash::secret()?));
+        Ok(Package { root, staff, course, labs, assignment, secret, tests, time_limit, scratch })
     }
 
     /// Checks and prints the time limit.
@@ -76,60 +105,40 @@ impl Package {
         Ok(Seconds { limit: limit.as_secs(), grading: grading.as_secs() })
     }
 
-    /// Checks the policy and the filters against the tests that `reader` gets, and prints what is graded. Returns the
-    /// points of each part.
-    pub(crate) fn parts(&self, reader: Reader) -> Result<Vec<(String, f64)>> {
-        ensure!(
-            reader == Reader::Grader || self.labs.reference().is_empty(),
-            "the policy's `reference` needs the solution in the package, and students can read this one"
-        );
-        let mut tests = Vec::new();
-        for lab in self.labs.binaries() {
-            let binary = Build { root: self.root.clone() }.tests_of(lab)?;
-            tests.extend(binary.describe(&binary.gradable()?, lab, &self.labs)?);
-        }
-        suite::sort(&mut tests);
-        let all = tests.len();
-        tests.retain(|about| reader == Reader::Grader || !suite::is_hidden(&about.test));
-        if tests.len() < all {
-            print("hidden tests are left out, because students can read this package\n");
-        }
-        let policy = self.staff.get("grade.toml").map(|_| self.root.join("grade.toml"));
-        let policy = policy.map_or_else(|| Ok(Policy::default()), |file| Policy::read(&file))?;
-        let terms = run::selected_for(&policy, &tests, &self.tests, &self.labs)?;
-        ensure!(!terms.is_empty(), "the policy leaves no test to grade");
-
-        let points = |terms: &[Terms]| terms.iter().map(|terms| terms.points).sum::<f64>();
-        let parts = terms.chunk_by(|a, b| a.about.part == b.about.part);
-        let parts: Vec<_> = parts.map(|part| (part[0].about.part.clone(), points(part))).collect();
-        let shown = |points: f64| (points * 100.0).round() / 100.0;
-        let list: Vec<_> =
-            parts.iter().map(|(part, it)| format!("{part} {}", shown(*it))).collect();
-        let (count, total) = (terms.len(), shown(points(&terms)));
-        print(&format!("{count} tests, {total} points: {}\n", list.join(", ")));
-        Ok(parts)
+    /// Checks and prints what is graded, if `reader` can read the package.
+    pub(crate) fn select(&self, reader: Reader) -> Result<Selection> {
+        Selection::new(&self.root, &self.labs, &self.tests, reader)
     }
 
-    /// Returns the workspace that `reader` gets.
-    pub(crate) fn workspace(&self, reader: Reader) -> Result<Files> {
-        let mut files = handout::write_for(
-            &self.staff,
-            reader,
-            &self.labs,
-            &self.scratch(reader)?.join("workspace"),
-        )?;
+    /// Returns the workspace that grades the selection.
+    pub(crate) fn workspace(&self, reader: Reader, selection: &Selection) -> Result<Tree> {
+        let mut tree = self.tree("workspace", reader)?;
+        selection.add_to(&mut tree.files)?;
+        Ok(tree)
+    }
+
+    /// Returns what students get.
+    pub(crate) fn handout(&self) -> Result<Tree> {
+        self.tree("handout", Reader::Student)
+    }
+
+    fn tree(&self, name: &str, reader: Reader) -> Result<Tree> {
+        let folder = self.scratch.join(name);
+        let mut files = handout::write_for(&self.staff, reader, &self.course, &folder)?;
         files.remove(PRISTINE);
-        Ok(files)
+        Ok(Tree { files, folder })
     }
 
-    /// Returns what `setup.sh` turns into a grader that needs no network: the scripts, the `workspace` of `reader`, and
-    /// every crate.
-    pub(crate) fn source(&self, reader: Reader, workspace: Files) -> Result<Files> {
-        let scratch = self.scratch(reader)?;
-        let crates = vendor(&scratch.join("workspace"), &scratch.join("vendor"))?;
+    /// Returns what `setup.sh` turns into a grader that needs no network: the scripts, the `workspace`, and every crate
+    /// that it needs, or a workspace that will take its place `later`.
+    pub(crate) fn source(&self, workspace: Tree, later: Option<&Tree>) -> Result<Files> {
+        let others = later.map(|tree| tree.folder.as_path());
+        let crates = vendor(&workspace.folder, others, &self.scratch.join("vendor"))?;
+        let labs = handout::labs(&workspace.files)?;
+        let first = labs.chosen().first().context("no lab is chosen")?.parts[0].clone();
         let mut source = self.templates("scripts");
-        source.insert("first-part".to_owned(), self.labs.chosen()[0].parts[0].clone().into());
-        source.extend(below("workspace", workspace).chain(below("vendor", crates)));
+        source.insert("first-part".to_owned(), first.into());
+        source.extend(below("workspace", workspace.files).chain(below("vendor", crates)));
         Ok(source)
     }
 
@@ -149,28 +158,15 @@ impl Package {
             ("options".to_owned(), format!("tests={tests}\nseconds={seconds}\n").into()),
         ])
     }
+}
 
-    fn scratch(&self, reader: Reader) -> Result<PathBuf> {
-        let name = if reader == Reader::Grader { "gradescope" } else { "gradescope-public" };
-        Ok(std::path::absolute(cargo::target(&self.root))?.join(name))
+impl Drop for Package {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.scratch);
     }
 }
 
 /// Moves files into a folder.
 pub(crate) fn below(folder: &str, files: Files) -> impl Iterator<Item = (String, Vec<u8>)> {
     files.into_iter().map(move |(path, contents)| (format!("{folder}/{path}"), contents))
-}
-
-/// Makes `folder` contain exactly these files. It must be empty, or an earlier package: one with the file `mark`.
-pub(crate) fn write_folder(files: &Files, folder: &Path, mark: &str) -> Result<()> {
-    let name = folder.display();
-    let is_used = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
-    ensure!(
-        !is_used || folder.join(mark).is_file(),
-        "{name} is in use: it is not an earlier package"
-    );
-    workspace::write(files, folder).with_context(|| name.to_string())?;
-    let size = files.values().map(Vec::len).sum::<usize>().div_ceil(1_000_000);
-    print(&format!("{name}: {} files, {size} MB\n", files.len()));
-    Ok(())
 }

@@ -2,10 +2,10 @@
 //!
 //! ```text
 //!  image/Dockerfile
-//!  image/source/               as in the zip for Gradescope, but only with what students get
+//!  image/source/               as in the zip for Gradescope, but only with what students get; the same for all assignments
 //!  question/info.json
 //!  question/question.html
-//!  question/tests/             /grade/tests in the container: run.sh, options, secret
+//!  question/tests/             /grade/tests in the container: run.sh, options, secret, and the list `files`
 //!  question/tests/workspace/   laid over that of the image: the hidden tests, and grade.toml
 //! ```
 
@@ -17,7 +17,8 @@ use grade::handout::Reader;
 use grade::hash;
 use serde_json::json;
 
-use crate::package::{Package, TimeLimit, below, write_folder};
+use crate::output::write_folder;
+use crate::package::{Package, TimeLimit, below};
 
 const TIME_LIMIT: TimeLimit = TimeLimit {
     usual: Duration::from_mins(10),
@@ -27,15 +28,21 @@ const TIME_LIMIT: TimeLimit = TimeLimit {
 
 pub(crate) fn pack(package: &Package, image: &str, out: &Path) -> Result<()> {
     let seconds = package.seconds(&TIME_LIMIT)?;
-    let parts: Vec<String> =
-        package.parts(Reader::Grader)?.into_iter().map(|(part, _)| part).collect();
-    let public = package.workspace(Reader::Student)?;
-    let mut private = package.workspace(Reader::Grader)?;
-    private.retain(|path, contents| public.get(path) != Some(contents));
+    let selection = package.select(Reader::Grader)?;
+    let parts: Vec<&str> = selection.parts.iter().map(|(part, _)| &**part).collect();
+    let title = match &package.assignment {
+        Some(assignment) => assignment.title.clone(),
+        None => format!("Raft lab: {}", parts.join(", ")),
+    };
+    let public = package.handout()?;
+    let graded = package.workspace(Reader::Grader, &selection)?;
+    let mut private = graded.files.clone();
+    private.retain(|path, contents| public.files.get(path) != Some(contents));
+    let list: String = graded.files.keys().flat_map(|path| [path, "\n"]).collect();
 
     let info = json!({
         "uuid": uuid(package),
-        "title": format!("Raft lab: {}", parts.join(", ")),
+        "title": title,
         "topic": "Distributed systems",
         "type": "v3",
         "singleVariant": true,
@@ -49,15 +56,19 @@ pub(crate) fn pack(package: &Package, image: &str, out: &Path) -> Result<()> {
     });
     let mut files = package.templates("prairielearn");
     files.insert("question/info.json".to_owned(), format!("{info:#}\n").into());
+    files.insert("question/tests/files".to_owned(), list.into());
     files.extend(below("question/tests", package.settings(&seconds)));
     files.extend(below("question/tests/workspace", private));
-    files.extend(below("image/source", package.source(Reader::Student, public)?));
-    write_folder(&files, out, "image/source/setup.sh")
+    files.extend(below("image/source", package.source(public, Some(&graded))?));
+    write_folder(&files, out)
 }
 
-/// Returns the id of the question, in the form of a random UUID. The same secret and tests give the same one.
+/// Returns the id of the question, in the form of a random UUID. The same secret and assignment, or tests, give the same one.
 fn uuid(package: &Package) -> String {
-    let name = format!("question {}", package.tests.join(","));
+    let name = match &package.assignment {
+        Some(assignment) => format!("assignment {}", assignment.name),
+        None => format!("question {}", package.tests.join(",")),
+    };
     let [a, b] = [0, 1].map(|n| format!("{:016x}", hash::seed(&package.secret, &name, n).0));
     format!("{}-{}-4{}-8{}-{}", &a[..8], &a[8..12], &a[13..], &b[1..4], &b[4..])
 }

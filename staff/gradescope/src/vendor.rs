@@ -11,18 +11,16 @@ use serde_json::{Value, json};
 /// The platform of the machines that grade.
 const PLATFORM: &str = "x86_64-unknown-linux-gnu";
 
-/// Returns the sources of every crate that the tree needs. Crates for other platforms, some of them huge, are
-/// left empty, because cargo only needs them to exist.
-pub(crate) fn vendor(tree: &Path, folder: &Path) -> Result<Files> {
+/// Returns the sources of every crate that the tree needs, or the `other` one. Crates for other platforms, some of them
+/// huge, are left empty, because cargo only needs them to exist.
+pub(crate) fn vendor(tree: &Path, other: Option<&Path>, folder: &Path) -> Result<Files> {
     let name = folder.to_str().context("the folder's name is not UTF-8")?;
-    cargo::run(tree, &["vendor", "--locked", "--quiet", "--versioned-dirs", name], &[])?;
-    let metadata = ["metadata", "--locked", "--format-version", "1", "--filter-platform", PLATFORM];
-    let metadata: Value = serde_json::from_slice(&cargo::run(tree, &metadata, &[])?)?;
-    // The id of a package that is built on the platform ends in its name and version: `#libc@0.2.180`.
-    let built =
-        metadata["resolve"]["nodes"].as_array().context("cargo metadata has no packages")?;
-    let built = built.iter().filter_map(|node| node["id"].as_str()?.rsplit_once('#'));
-    let needed: BTreeSet<String> = built.map(|(_, package)| package.replace('@', "-")).collect();
+    let sync = other.map(|other| format!("--sync={}", other.join("Cargo.toml").display()));
+    let mut arguments = vec!["vendor", "--locked", "--quiet", "--versioned-dirs", name];
+    arguments.extend(sync.as_deref());
+    cargo::run(tree, &arguments, &[])?;
+    let mut needed = built_in(tree)?;
+    needed.extend(other.map(built_in).transpose()?.unwrap_or_default());
 
     let mut kept = Files::new();
     for (path, contents) in workspace::read(folder)? {
@@ -37,4 +35,18 @@ pub(crate) fn vendor(tree: &Path, folder: &Path) -> Result<Files> {
         }
     }
     Ok(kept)
+}
+
+/// Returns the names and versions of the crates that may be built on the platform, such as `libc-0.2.180`.
+fn built_in(tree: &Path) -> Result<BTreeSet<String>> {
+    let platform = format!("--filter-platform={PLATFORM}");
+    // `setup.sh` builds `grade` with a feature that is off in the students' tree.
+    let arguments = ["metadata", "--locked", "--format-version=1", "--all-features", &platform];
+    let metadata = cargo::run(tree, &arguments, &[])?;
+    let metadata: Value = serde_json::from_slice(&metadata)?;
+    let built =
+        metadata["resolve"]["nodes"].as_array().context("cargo metadata has no packages")?;
+    // An id ends in the name and the version: `#libc@0.2.180`.
+    let built = built.iter().filter_map(|node| node["id"].as_str()?.rsplit_once('#'));
+    Ok(built.map(|(_, package)| package.replace('@', "-")).collect())
 }

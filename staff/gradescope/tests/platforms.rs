@@ -17,6 +17,14 @@ const SECRET: &str = "s3cret";
 /// What no student may find.
 const HIDDEN: &str = "classified";
 
+const POLICY: &str = "seeds = 20\nparts.3B.points = 7\nscan.foreign = 'allow'\n";
+
+const LATE: &str = "[late]\ndue = '2026-11-25 23:59 America/New_York'\npercent_per_day = 10\n";
+
+const ASSIGNMENTS: &str = "parts.4A.points = 8\n\
+    [assignments.first]\nlabs = [3]\ndue = '2026-10-09 23:59 America/New_York'\npercent_per_day = 10\n\
+    [assignments.second]\nparts = ['4A']\ntitle = 'The service'\n";
+
 /// In a submission, this makes the tests of 3B take longer than any platform allows.
 const HANGS: &str = r#"pub fn verdict(test: &str, _: u64) -> &'static str {
     if test.contains("3B") { std::thread::sleep(std::time::Duration::MAX) } "pass" }"#;
@@ -41,18 +49,29 @@ impl Course {
         let real = real.to_str().unwrap();
         let main = format!(
             "use std::os::unix::process::CommandExt as _;
-            fn main() {{ panic!(\"{{}}\", std::process::Command::new({real:?}).args(std::env::args().skip(1)).exec()) }}"
+            fn main() {{ panic!(\"{{}}\", std::process::Command::new({real:?}).args(std::env::args().skip(1)).exec()) }}
+            #[cfg(not(feature = \"formats\"))]
+            compile_error!(\"it would refuse most kinds of archives\");
+            use adler2 as _;"
         );
+        // As in the real one, the feature is off for students, and needs a crate of its own.
+        let manifest = "[package]\nname = 'grade'\nedition = '2024'\n\
+            [features]\nformats = ['dep:adler2']\n[dependencies]\nadler2 = { version = '2', optional = true }\n";
         let hidden =
             "\n// hidden: from here\n#[path = \"../hidden/x.rs\"]\nmod x;\n// hidden: to here\n";
         for (path, more) in [
-            ("grade/Cargo.toml", "[package]\nname = 'grade'\nedition = '2024'\n"),
+            ("grade/Cargo.toml", manifest),
             ("grade/src/main.rs", &main),
-            ("grade.toml", "seeds = 20\nparts.3B.points = 7\nscan.foreign = 'allow'\n"),
+            ("raft/lab.toml", include_str!("../../../grade/src/labs/3.toml")),
+            ("kvraft/lab.toml", include_str!("../../../grade/src/labs/4.toml")),
+            ("grade.toml", POLICY),
             ("staff/handout/raft/src/lib.rs", "pub const WORKS: bool = false;\n"),
             ("staff/handout/kvraft/src/lib.rs", "pub const WORKS: bool = false;\n"),
             // A crate that the package must bring along.
-            ("tests/Cargo.toml", "cfg-if = '1'\n"),
+            (
+                "tests/Cargo.toml",
+                "cfg-if = '1'\n# hidden: from here\nstrsim = '0.11'\n# hidden: to here\n",
+            ),
             ("tests/hidden/x.rs", &format!("// {HIDDEN}\n")),
             ("tests/lab/main.rs", hidden),
         ] {
@@ -76,6 +95,11 @@ impl Course {
         files.retain(|path, _| is_source_of("raft", path) || is_source_of("kvraft", path));
         files.get_mut("raft/src/lib.rs").unwrap().extend(more.bytes());
         files
+    }
+
+    /// Writes the toy's `grade.toml`, with more settings.
+    fn set_policy(&self, more: &str) {
+        fs::write(self.0.join("toy/grade.toml"), format!("{POLICY}{more}")).unwrap();
     }
 
     fn put(&self, folder: &str, files: &Files) {
@@ -129,7 +153,9 @@ fn gradescope() {
     let course = Course::new("gradescope");
     assert!(course.pack("--tests=3Z", 1).contains("matches `3Z`"));
     assert!(course.pack("--time-limit=1h", 1).contains("at most 40m"));
-    let printed = course.pack("--tests=raft_3 --out=new/autograder.zip", 0);
+    course.set_policy(ASSIGNMENTS);
+    assert!(course.pack("--assignment=third", 1).contains("first"));
+    let printed = course.pack("--assignment=first", 0);
     assert!(printed.contains("3 tests, 12 points: 3A 5, 3B 7"), "{printed}");
     let metadata = json!({ "created_at": "2026-11-25T12:00:00.000000-08:00", "assignment": {} });
     course.put(
@@ -137,7 +163,7 @@ fn gradescope() {
         &[("submission_metadata.json".into(), metadata.to_string().into())].into(),
     );
     course.expect(
-        "cd autograder; unzip -q ../new/autograder.zip -d source; cp source/run_autograder .; bash source/setup.sh",
+        "cd autograder; unzip -q ../target/gradescope-first.zip -d source; cp source/run_autograder .; bash source/setup.sh",
         0,
     );
     let grade = |submission: &Files| {
@@ -154,8 +180,8 @@ fn gradescope() {
     assert_eq!(sums(&results, fields), "12 of 12");
     assert!(results["output"].as_str().unwrap().contains("submission.tar.gz"), "{results:#}");
 
-    course.pack("--tests=raft_3 --time-limit=45s --out=short.zip", 0);
-    course.expect("unzip -qo short.zip options -d autograder/source", 0);
+    course.pack("--tests=raft_3 --time-limit=45s --out=new/short.zip", 0);
+    course.expect("unzip -qo new/short.zip options -d autograder/source", 0);
     let results = grade(&packed(&course.submission(HANGS)));
     assert_eq!(results["output"], "The grading ended before all tests were run.");
     // A machine that is very busy may not even get to 3A.
@@ -172,7 +198,7 @@ fn prairielearn() {
         |more: &str| course.pack(&format!("--for=prairielearn --image=ours --out=pl {more}"), 0);
     pack("");
     let image = workspace::read(&course.0.join("pl/image")).unwrap();
-    assert!([SECRET, HIDDEN, "parts.3B"].iter().all(|text| !contains(&image, text)));
+    assert!([SECRET, HIDDEN, "parts.3B", "\"3B\" = {"].iter().all(|text| !contains(&image, text)));
     // The steps of the Dockerfile, in a folder that stands for the root.
     let steps = "s|^COPY|cp -R|p; s|^RUN ||p";
     course.expect(
@@ -197,6 +223,13 @@ fn prairielearn() {
     assert_eq!(results["gradable"], false);
     assert!(results["message"].as_str().unwrap().contains("tell the staff"));
 
+    // The same image serves each assignment.
+    course.set_policy(&format!("reference = ['raft']\n{ASSIGNMENTS}"));
+    pack("--assignment=second");
+    assert_eq!(course.json("pl/question/info.json")["title"], "The service");
+    assert_eq!(sums(&grade(&course.submission("")), ["points", "max_points"]), "8 of 8");
+
+    course.set_policy(LATE);
     pack("--time-limit=45s");
     assert_eq!(course.json("pl/question/info.json")["externalGradingOptions"]["timeout"], 45);
     let results = grade(&course.submission(HANGS));
@@ -211,6 +244,7 @@ fn prairielearn() {
 fn classroom50() {
     let course = Course::new("classroom50");
     assert!(course.pack("--for=classroom50 --out=toy", 1).contains("is in use"));
+    course.set_policy(&format!("supplied = ['raft']\n# {HIDDEN}\n{LATE}"));
     course.pack("--for=classroom50 --tests=3A,3B --out=bundle", 0);
     let bundled = fs::read(course.0.join("bundle/workspace.tar.gz")).unwrap();
     let bundled = archive::unpack(&bundled).unwrap();
@@ -258,4 +292,30 @@ fn classroom50() {
     course.pack("--for=classroom50 --tests=3A,3B --time-limit=195s --out=bundle", 0);
     grade(course.submission(HANGS), 0);
     assert!(["5 of 12", "0 of 12"].contains(&&*score()));
+}
+
+#[test]
+fn a_package_replaces_only_an_unedited_one_and_keeps_nothing_of_it() {
+    let course = Course::new("repacking");
+    let pack = |code| course.pack("--for=prairielearn --image=ours --out=pl", code);
+    course.expect("cd toy/tests/hidden; mkdir old; echo old > old/a.rs; touch old/b.rs", 0);
+    pack(0);
+    let stale = "pl/question/tests/workspace/tests/hidden/old";
+    course.expect(
+        &format!("rm -r toy/tests/hidden/old; echo notes > pl/notes.txt; test -d {stale}"),
+        0,
+    );
+
+    for edited in ["pl/question/question.html", &format!("{stale}/a.rs")] {
+        course.expect(&format!("cp {edited} saved; echo edited >> {edited}"), 0);
+        let before = workspace::read(&course.0.join("pl")).unwrap();
+        assert!(pack(1).contains(edited));
+        assert!(before == workspace::read(&course.0.join("pl")).unwrap(), "{edited}");
+        course.expect(&format!("mv saved {edited}"), 0);
+    }
+    pack(0);
+    course.expect(&format!("test -f pl/notes.txt; test ! -e {stale}"), 0);
+
+    assert!(course.pack("--out=pl/notes.txt", 1).contains("is in the way"));
+    course.expect("grep -q notes pl/notes.txt", 0);
 }

@@ -8,6 +8,17 @@ job=$(dirname "$settings")
 
 # Tests run as other users, who must not read the secret even where the kernel has no Landlock.
 chmod -R o= "$settings"
-if [ -d "$settings/workspace" ]; then cp -R "$settings/workspace/." "$root/source/workspace"; fi
+
+# The image has the hand-out of the course. Make it the workspace of this question.
+cd "$root/source/workspace"
+cp -R "$settings/workspace/." .
+present() { find . -type f -printf '%P\n' | LC_ALL=C sort; }
+present | LC_ALL=C comm -23 - "$settings/files" | xargs -r -d '\n' rm --
+find . -type d -empty -delete
+if ! present | cmp -s - "$settings/files"; then
+    echo 'the image lacks files that this question needs: build and push it again' >&2
+    exit 1
+fi
+cd "$job"
 
 grade "$settings" "$job/student" --prairielearn "$job/results/results.json"

@@ -1,0 +1,66 @@
+//! Writes a package in the place of an earlier one. A file that somebody else has written or edited is never lost.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use grade::outputs::Ledger;
+use grade::print::print;
+use grade::workspace::Files;
+
+/// An error names at most this number of files.
+const NAMED: usize = 10;
+
+/// Writes the files, and deletes the others of an earlier package. If any of either is in the way, nothing is changed,
+/// since a mixture of two packages would not work.
+pub(crate) fn write_folder(files: &Files, folder: &Path) -> Result<()> {
+    let name = folder.display();
+    let ledger = Ledger::new(folder);
+    let earlier = ledger.written(Path::new(""));
+    let is_used = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
+    ensure!(
+        !is_used || !earlier.is_empty(),
+        "{name} is in use, and has no record of a package: move it away, or use another --out"
+    );
+
+    let new: BTreeSet<PathBuf> = files.keys().map(PathBuf::from).collect();
+    let stale: Vec<&PathBuf> = earlier.iter().filter(|path| !new.contains(*path)).collect();
+    let mut in_the_way = Vec::new();
+    for path in new.iter().chain(stale.iter().copied()) {
+        if in_the_way.len() < NAMED && ledger.is_theirs(path)? {
+            in_the_way.push(folder.join(path).display().to_string());
+        }
+    }
+    ensure!(
+        in_the_way.is_empty(),
+        "these files were edited, or are not of a package: move them away, or use another --out\n  {}",
+        in_the_way.join("\n  ")
+    );
+
+    for path in stale {
+        remove(&ledger, path)?;
+    }
+    for (path, contents) in files {
+        ledger.write(path, contents)?;
+    }
+    ledger.close()?;
+    let size = files.values().map(Vec::len).sum::<usize>().div_ceil(1_000_000);
+    print(&format!("{name}: {} files, {size} MB\n", files.len()));
+    Ok(())
+}
+
+/// Deletes a file of an earlier package, and the folders that this leaves empty.
+fn remove(ledger: &Ledger, path: &Path) -> Result<()> {
+    ledger.remove(path)?;
+    let file = ledger.folder().join(path);
+    // To the ledger, an empty file is none.
+    if file.metadata().is_ok_and(|file| file.len() == 0) {
+        fs::remove_file(&file).with_context(|| file.display().to_string())?;
+    }
+    for parent in file.ancestors().skip(1).take_while(|parent| *parent != ledger.folder()) {
+        // This fails unless the folder is empty.
+        let _ = fs::remove_dir(parent);
+    }
+    Ok(())
+}

@@ -1,0 +1,109 @@
+//! What a package grades, and the `grade.toml` that says so.
+//!
+//! The staff's file may name labs and tests that a package lacks, and its grader would refuse them. So a package gets a
+//! file of its own, with only the settings that apply, and without comments or the deadlines of the term.
+
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+use grade::cargo::Build;
+use grade::handout::Reader;
+use grade::labs::Labs;
+use grade::policy::{Choice, Policy, Terms};
+use grade::print::print;
+use grade::workspace::Files;
+use grade::{run, suite};
+use serde_json::{Value, json};
+
+/// The part of the tests with real processes.
+const REAL: &str = "real";
+
+pub(crate) struct Selection {
+    policy: Policy,
+    choice: Choice,
+    /// The parts that are graded, with their points.
+    pub(crate) parts: Vec<(String, f64)>,
+}
+
+impl Selection {
+    /// Checks the policy and the filters against the tests that `reader` gets, and prints what is graded.
+    pub(crate) fn new(
+        root: &Path,
+        labs: &Labs,
+        filters: &[String],
+        reader: Reader,
+    ) -> Result<Selection> {
+        ensure!(
+            reader == Reader::Grader || labs.secret_reference().is_empty(),
+            "the policy's `reference` needs the solution in the package, and students can read this one"
+        );
+        let mut tests = Vec::new();
+        for lab in labs.binaries() {
+            let binary = Build { root: root.to_owned() }.tests_of(lab)?;
+            tests.extend(binary.describe(&binary.gradable()?, lab, labs)?);
+        }
+        suite::sort(&mut tests);
+        let mut policy = Policy::find(None, root)?;
+        let mut terms = run::selected_for(&policy, &tests, filters, labs)?;
+        ensure!(
+            terms.iter().all(|terms| terms.about.part != REAL),
+            "the tests of part `{REAL}` need root, namespaces and programs that a package does not set up: choose \
+             the other parts with --tests, and grade these with `grade run`"
+        );
+
+        let is_secret = |test: &str| reader == Reader::Student && suite::is_hidden(test);
+        let has_secrets = tests.iter().any(|about| is_secret(&about.test));
+        tests.retain(|about| about.part != REAL && !is_secret(&about.test));
+        policy.parts.retain(|part, _| tests.iter().any(|about| about.part == *part));
+        policy.tests.retain(|test, _| tests.iter().any(|about| about.test == *test));
+        if has_secrets {
+            print("hidden tests are left out, because students can read this package\n");
+            terms = run::selected_for(&policy, &tests, filters, labs)?;
+        }
+        ensure!(!terms.is_empty(), "the policy leaves no test to grade");
+
+        let mut choice = Choice::find(None, root)?;
+        choice.labs = labs.chosen().iter().map(|lab| lab.name.clone()).collect();
+        Ok(Selection { policy, choice, parts: print_parts(&terms) })
+    }
+
+    /// Adds `grade.toml` to a workspace, and checks that a grader reads it there as it is meant.
+    pub(crate) fn add_to(&self, workspace: &mut Files) -> Result<()> {
+        let labs = Labs::of(workspace)?;
+        let is_there = |name: &String| labs.all().iter().any(|lab| lab.crates.contains(name));
+        let mut choice = self.choice.clone();
+        choice.reference.retain(is_there);
+        choice.supplied.retain(is_there);
+        let tables = [json!(choice), json!(self.policy)];
+        let text: String = tables.iter().flat_map(settings).map(|line| line + "\n").collect();
+        let check = || {
+            ensure!(Policy::parse(&text)? == self.policy, "it differs from the staff's");
+            labs.with(&Choice::parse(&text)?)
+        };
+        check().context("the package's grade.toml")?;
+        workspace.insert("grade.toml".to_owned(), text.into());
+        Ok(())
+    }
+}
+
+/// Returns the entries of an object as TOML, which has the strings and numbers of JSON, but no null.
+fn settings(object: &Value) -> Vec<String> {
+    let setting = |(key, value): (&String, &Value)| match value {
+        Value::Null => None,
+        Value::Object(_) => Some(format!("{} = {{ {} }}", json!(key), settings(value).join(", "))),
+        _ => Some(format!("{} = {value}", json!(key))),
+    };
+    object.as_object().into_iter().flatten().filter_map(setting).collect()
+}
+
+/// Prints and returns the points of each part.
+fn print_parts(terms: &[Terms]) -> Vec<(String, f64)> {
+    let points = |terms: &[Terms]| terms.iter().map(|terms| terms.points).sum::<f64>();
+    let parts = terms.chunk_by(|a, b| a.about.part == b.about.part);
+    let parts: Vec<_> = parts.map(|part| (part[0].about.part.clone(), points(part))).collect();
+    let shown = |points: f64| (points * 100.0).round() / 100.0;
+    let list: Vec<_> = parts.iter().map(|(part, it)| format!("{part} {}", shown(*it))).collect();
+    let (count, total) = (terms.len(), shown(points(terms)));
+    print(&format!("{count} tests, {total} points: {}\n", list.join(", ")));
+    parts
+}
