@@ -88,7 +88,11 @@ fn is_testers(task: Option<&TaskInfo>, place: Option<&str>, solution: &[&str]) -
 }
 
 fn is_in(solution: &[&str], place: &str) -> bool {
-    solution.iter().any(|folder| Path::new(place).starts_with(Path::new(folder).join("src")))
+    // A hand-out may have a working version of a crate beside the student's.
+    let has_place = |folder: &Path| {
+        ["src", "supplied"].iter().any(|sources| Path::new(place).starts_with(folder.join(sources)))
+    };
+    solution.iter().map(Path::new).any(has_place)
 }
 
 fn panicked(
@@ -176,7 +180,9 @@ mod tests {
         };
         let std = "/rustc/0123/library/alloc/src/collections/btree/map.rs:1:1";
         let server = (Verdict::Panic, "a server panicked".to_owned());
-        for place in ["raft/src/raft.rs:1:1", "kvraft/src/server.rs:1:1", std] {
+        for place in
+            ["raft/src/raft.rs:1:1", "raft/supplied/raft.rs:1:1", "kvraft/src/server.rs:1:1", std]
+        {
             assert_eq!(report("S1", place), server);
         }
         let clerk = (Verdict::Panic, "a clerk panicked".to_owned());
