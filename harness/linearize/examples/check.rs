@@ -26,7 +26,8 @@ fn main() -> ExitCode {
 fn check_file(file: &Path) -> Result<(), String> {
     let name = file.display();
     let text = labrecord::read_text(file).map_err(|error| format!("{name}: {error}"))?;
-    let history = format::parse(&text).map_err(|error| format!("{name}: {error}"))?;
+    let history = format::parse(&text)
+        .map_err(|error| format!("{name}: {}", labrecord::excerpt(&error.to_string())))?;
     if history.is_empty() {
         return Err(format!("{name} has no operations"));
     }

@@ -199,11 +199,19 @@ impl Word {
     }
 }
 
+/// The most words and commas in a line. A spreadsheet may add an empty field for each of its 16,384 columns.
+const MAX_WORDS: usize = 20_000;
+
 /// Splits a line into fields, and these into words.
 fn fields(line: &str) -> Result<Vec<Vec<Word>>, String> {
     let mut fields = vec![Vec::new()];
     let mut rest = line.trim_start();
+    let mut count = 0;
     while let Some(first) = rest.chars().next() {
+        count += 1;
+        if count > MAX_WORDS {
+            return Err(format!("it has more than {MAX_WORDS} words and commas"));
+        }
         let words = fields.last_mut().expect("never empty");
         if first == ',' {
             fields.push(Vec::new());

@@ -12,12 +12,13 @@
 
 mod page;
 pub mod risk;
+mod sanity;
 mod steps;
 mod stored;
 
 pub use page::{STYLE, page, page_with};
 pub use steps::{Step, steps_of_contradiction};
-pub use stored::{json_of_file, run_of_file};
+pub use stored::{Stored, json_of_file, run_of_file};
 
 /// The title of the failure of a test that reached its limit of virtual time.
 pub const TOO_LONG: &str = "the test took too long";

@@ -1,60 +1,167 @@
-//! Reads recorded runs back, from a page or from JSON.
+//! Reads recorded runs back, from a page or from JSON. A student may have written the file, so nothing in it is trusted.
+
+use std::borrow::Cow;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use labrecord::model::Run;
-use miniz_oxide::inflate::{decompress_to_vec, decompress_to_vec_zlib};
+use labrecord::{MAX_FILE_MIB, ensure_memory, excerpt};
+use miniz_oxide::inflate::stream::{InflateState, inflate};
+use miniz_oxide::{DataFormat, MZFlush, MZStatus};
 use serde::Deserialize;
-use serde::de::Error as _;
-use serde_json::Value;
+use serde::de::{DeserializeOwned, Error as _};
+use serde_json::{Error, Result, Value};
+
+use crate::sanity;
+
+/// The most values in the JSON of a run. The longest runs have about a fifth of it.
+const MAX_VALUES: usize = 40_000_000;
+
+/// About how many bytes of memory a value takes, in a [`Run`] and in what is derived from it.
+const MEMORY_PER_VALUE: usize = 80;
 
 /// Returns the run in a file, which is a page or the JSON of a run.
 ///
 /// # Errors
 ///
-/// If it is neither, or has a version that this program does not know.
+/// If it is neither, has a version that this program does not know, exceeds a limit, or contradicts itself.
 #[inline] // so that only its callers compile the deserializer, and tests of labs do not
-pub fn run_of_file(text: &str) -> serde_json::Result<Run> {
-    Run::deserialize(&json_of_file(text)?)
+pub fn run_of_file(text: &str) -> Result<Run> {
+    Stored::open(text)?.run()
 }
 
-/// Returns the run in a file as it was stored, for a reader that migrates it.
+/// Returns the run in a file as it was stored, for a reader that migrates it. This takes several times the memory of
+/// [`run_of_file`].
 ///
 /// # Errors
 ///
-/// As [`run_of_file`].
-pub fn json_of_file(text: &str) -> serde_json::Result<Value> {
-    let json = if text.trim_start().starts_with('<') {
-        let mut data: Value = serde_json::from_slice(&data_of_page(text)?)?;
-        data.get_mut("run").map(Value::take).unwrap_or_default()
-    } else {
-        serde_json::from_str(text)?
-    };
-    let version = &json["version"];
-    if version.is_null() {
-        return Err(serde_json::Error::custom("it has no version"));
+/// If the file is neither a page nor JSON, has a version that this program does not know, or is too large.
+#[inline] // as above
+pub fn json_of_file(text: &str) -> Result<Value> {
+    let stored = Stored::open(text)?;
+    stored.check_version()?;
+    ensure_memory(stored.memory.saturating_mul(5)).map_err(Error::custom)?;
+    stored.parse()
+}
+
+/// The JSON in a file. It is within the limits, and not yet parsed.
+#[doc(hidden)]
+pub struct Stored<'a> {
+    json: Cow<'a, [u8]>,
+    /// In a page, the run is one field of the JSON.
+    is_page: bool,
+    /// About how many bytes the run takes.
+    memory: usize,
+}
+
+#[derive(Deserialize)]
+struct Page<T> {
+    run: T,
+}
+
+#[derive(Deserialize)]
+struct Version {
+    version: Option<u64>,
+}
+
+#[expect(clippy::missing_errors_doc, reason = "they are those of `run_of_file`")]
+impl Stored<'_> {
+    pub fn open(text: &str) -> Result<Stored<'_>> {
+        let is_page = text.trim_start().starts_with('<');
+        let json = if is_page { data_of_page(text)?.into() } else { Cow::from(text.as_bytes()) };
+        let memory = (count_values(&json)? * MEMORY_PER_VALUE).saturating_add(2 * json.len());
+        ensure_memory(memory).map_err(Error::custom)?;
+        Ok(Stored { json, is_page, memory })
     }
-    if !(1..=Run::VERSION).any(|known| *version == known) {
-        return Err(serde_json::Error::custom(format!(
-            "it has version {version}, but this program reads 1 to {}",
-            Run::VERSION
-        )));
+
+    #[inline] // as above
+    pub fn run(&self) -> Result<Run> {
+        let run = self.parse::<Run>();
+        if !run.as_ref().is_ok_and(|run| (1..=Run::VERSION).contains(&run.version)) {
+            self.check_version()?;
+        }
+        let run = run?;
+        sanity::check(&run).map_err(Error::custom)?;
+        Ok(run)
     }
-    Ok(json)
+
+    /// Parses the run as any type.
+    pub fn parse<T: DeserializeOwned>(&self) -> Result<T> {
+        let parsed = if self.is_page {
+            serde_json::from_slice(&self.json).map(|page: Page<T>| page.run)
+        } else {
+            serde_json::from_slice(&self.json)
+        };
+        // Such an error quotes the value that it is about.
+        let shorten = |error: Error| Error::custom(excerpt(&error.to_string()));
+        parsed.map_err(|error| if error.is_data() { shorten(error) } else { error })
+    }
+
+    #[inline] // as above
+    fn check_version(&self) -> Result<()> {
+        match self.parse::<Version>()?.version {
+            None => Err(Error::custom("it has no version")),
+            Some(version) if (1..=Run::VERSION.into()).contains(&version) => Ok(()),
+            Some(version) => Err(Error::custom(format!(
+                "it has version {version}, but this program reads 1 to {}",
+                Run::VERSION
+            ))),
+        }
+    }
+}
+
+/// Estimates the number of values in JSON, without parsing it.
+fn count_values(json: &[u8]) -> Result<usize> {
+    let mut count = 0;
+    for byte in json {
+        if matches!(byte, b',' | b'{') {
+            count += 1;
+            if count > MAX_VALUES {
+                return Err(Error::custom(format!("it has more than {MAX_VALUES} values")));
+            }
+        }
+    }
+    Ok(count)
 }
 
 /// The header of gzip without a name or a time has this length. The first release packed its pages like that.
 const GZIP_HEADER: usize = 10;
 
 /// Returns the JSON in a page.
-fn data_of_page(page: &str) -> serde_json::Result<Vec<u8>> {
-    let (_, data) = page
-        .split_once("id=\"data\">")
-        .ok_or_else(|| serde_json::Error::custom("the page contains no run"))?;
+fn data_of_page(page: &str) -> Result<Vec<u8>> {
+    let (_, data) =
+        page.split_once("id=\"data\">").ok_or_else(|| Error::custom("the page contains no run"))?;
     let data = data.split('<').next().unwrap_or(data).trim();
-    let packed = BASE64_STANDARD.decode(data).map_err(serde_json::Error::custom)?;
-    let json = match packed.split_at_checked(GZIP_HEADER) {
-        Some(([0x1f, 0x8b, ..], deflated)) => decompress_to_vec(deflated),
-        _ => decompress_to_vec_zlib(&packed),
+    let packed = BASE64_STANDARD.decode(data).map_err(Error::custom)?;
+    let (format, deflated) = match packed.split_at_checked(GZIP_HEADER) {
+        Some(([0x1f, 0x8b, ..], deflated)) => (DataFormat::Raw, deflated),
+        _ => (DataFormat::Zlib, &packed[..]),
     };
-    json.map_err(serde_json::Error::custom)
+    // The first pass keeps nothing, so that a page that is too large is refused without the memory for it.
+    let size = inflate_in_pieces(deflated, format, &mut |_| {})?;
+    ensure_memory(size).map_err(Error::custom)?;
+    let mut json = Vec::with_capacity(size);
+    inflate_in_pieces(deflated, format, &mut |piece| json.extend_from_slice(piece))?;
+    Ok(json)
+}
+
+/// Passes the inflated data to `keep`, and returns its size.
+fn inflate_in_pieces(
+    mut deflated: &[u8],
+    format: DataFormat,
+    keep: &mut dyn FnMut(&[u8]),
+) -> Result<usize> {
+    let mut state = InflateState::new_boxed(format);
+    let mut piece = vec![0; 64 << 10];
+    let mut size = 0;
+    while size <= MAX_FILE_MIB << 20 {
+        let step = inflate(&mut state, deflated, &mut piece, MZFlush::None);
+        let status = step.status.map_err(|_| Error::custom("the page's data is damaged"))?;
+        deflated = &deflated[step.bytes_consumed..];
+        size += step.bytes_written;
+        keep(&piece[..step.bytes_written]);
+        if status == MZStatus::StreamEnd {
+            return Ok(size);
+        }
+    }
+    Err(Error::custom(format!("its data inflates to more than the limit of {MAX_FILE_MIB} MiB")))
 }

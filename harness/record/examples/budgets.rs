@@ -9,15 +9,15 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 
-use labrecord::Record;
+use labrecord::{Record, excerpt, read_text};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut found: BTreeMap<(String, String), Vec<(u64, u64)>> = BTreeMap::new();
     for path in std::env::args().skip(1) {
-        for line in
-            labrecord::read_text(path.as_ref())?.lines().filter(|line| !line.trim().is_empty())
-        {
-            let record: Record = serde_json::from_str(line)?;
+        let text = read_text(path.as_ref()).map_err(|error| format!("{path}: {error}"))?;
+        for line in text.lines().filter(|line| !line.trim().is_empty()) {
+            let record: Record = serde_json::from_str(line)
+                .map_err(|error| format!("{path}: {}", excerpt(&error.to_string())))?;
             for (what, spent) in record.budgets {
                 found.entry((record.test.clone(), what)).or_default().push(spent);
             }

@@ -13,7 +13,7 @@
 //! - [`Order`] and [`Message`] are the protocol between a supervisor and a test process.
 //! - [`model`] is the format of a recorded run: every event and message, for the timeline.
 //! - [`Quorum`] decides what a majority is, for the tests of all labs and for their analysis.
-//! - [`read_text`] reads a file about a run that somebody may have edited.
+//! - [`read_text`] reads a file about a run that somebody may have edited, and [`excerpt`] quotes from it.
 //! - Out of scope: how a verdict is reached (labtester), and what it is worth (grade).
 //!
 //! No lab crate is used here, so that grading does not depend on whether a student's Raft compiles.
@@ -37,4 +37,4 @@ pub use quorum::Quorum;
 pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, Seed, effort_line, fail_line};
 pub use report::{ENDLESS_OPERATION, Report, SLOW_OPERATION, Verdict};
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
-pub use text::read_text;
+pub use text::{MAX_FILE_MIB, ensure_memory, excerpt, read_text, read_text_within};

@@ -372,7 +372,9 @@ impl EventKind {
                     Role::Follower => "follows".to_owned(),
                 });
                 let log = change.log.as_ref().map(|(kept, terms)| match terms.last() {
-                    Some(term) => format!("holds T{term}:i{}", kept + terms.len() as u64),
+                    Some(term) => {
+                        format!("holds T{term}:i{}", kept.saturating_add(terms.len() as u64))
+                    }
                     None => format!("cuts its log after i{kept}"),
                 });
                 let vote = change.vote.filter(|vote| *vote >= 0);

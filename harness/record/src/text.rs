@@ -1,7 +1,19 @@
 //! Reads text files that people may have edited, in whichever encoding their editor or shell has saved them.
 
+use std::borrow::Cow;
+use std::fs::File;
+use std::hint::black_box;
+use std::io::{self, Read as _};
 use std::path::Path;
-use std::{fs, io};
+
+/// The size of the largest file that is read, in MiB. The JSON of the longest runs has about a fifth of it.
+pub const MAX_FILE_MIB: usize = 512;
+
+/// About how many bytes of memory a line of any of these files takes once it is parsed.
+const MEMORY_PER_LINE: usize = 512;
+
+/// An excerpt has this number of bytes from the start of a text, and half as many from its end.
+const EXCERPT: usize = 160;
 
 /// Reads a file as text, without a byte order mark and with `\n` at the end of each line.
 ///
@@ -9,10 +21,69 @@ use std::{fs, io};
 ///
 /// # Errors
 ///
-/// If the file cannot be read, or is invalid UTF-16.
+/// If the file cannot be read, is invalid UTF-16, has more than [`MAX_FILE_MIB`], or does not fit into memory.
 pub fn read_text(path: &Path) -> io::Result<String> {
-    let text = decode(fs::read(path)?)?;
-    Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
+    read_text_within(path, MAX_FILE_MIB)
+}
+
+/// Like [`read_text`], for a kind of file that has at most `mib` MiB.
+///
+/// # Errors
+///
+/// As [`read_text`].
+pub fn read_text_within(path: &Path, mib: usize) -> io::Result<String> {
+    let most = (mib as u64).saturating_mul(1 << 20);
+    let file = File::open(path)?;
+    let size = file.metadata()?.len();
+    let mut bytes = Vec::new();
+    // A pipe or a device has no size, and may have no end.
+    if size <= most {
+        file.take(most.saturating_add(1)).read_to_end(&mut bytes)?;
+    }
+    if size.max(bytes.len() as u64) > most {
+        let message = format!("it is larger than the limit of {mib} MiB");
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
+    }
+    bytes.shrink_to_fit();
+    // Text in another encoding, or with other line ends, is copied and may grow.
+    ensure_memory(bytes.len().saturating_mul(4))?;
+    let mut text = decode(bytes)?;
+    text.drain(..text.len() - text.trim_start_matches('\u{feff}').len());
+    if text.contains('\r') {
+        text = text.replace("\r\n", "\n");
+        text = text.replace('\r', "\n");
+    }
+    ensure_memory(text.lines().count().saturating_mul(MEMORY_PER_LINE))?;
+    Ok(text)
+}
+
+/// Checks that this process can get `bytes` more of memory. An allocation that fails later would abort it.
+///
+/// # Errors
+///
+/// If it cannot, as under `ulimit -v`.
+#[doc(hidden)]
+pub fn ensure_memory(bytes: usize) -> io::Result<()> {
+    let mut probe = Vec::<u8>::new();
+    let reserved = probe.try_reserve_exact(bytes);
+    black_box(&probe);
+    reserved.map_err(|_| {
+        let mib = bytes.div_ceil(1 << 20);
+        let message = format!("it needs about {mib} MiB of memory, which this process cannot get");
+        io::Error::new(io::ErrorKind::OutOfMemory, message)
+    })
+}
+
+/// Shortens a text from a file, or an error that quotes one, to its start and its end, without control characters.
+pub fn excerpt(text: &str) -> String {
+    let shown = if text.chars().nth(2 * EXCERPT).is_some() {
+        let start = &text[..text.floor_char_boundary(EXCERPT)];
+        let end = &text[text.ceil_char_boundary(text.len() - EXCERPT / 2)..];
+        Cow::Owned(format!("{start} ... {end}"))
+    } else {
+        Cow::Borrowed(text)
+    };
+    shown.replace(|c: char| c.is_control() && c != '\t', "?")
 }
 
 fn decode(bytes: Vec<u8>) -> io::Result<String> {
@@ -45,5 +116,18 @@ mod tests {
         }
         assert_eq!(decode(b"seed \xe9".to_vec()).unwrap(), "seed é");
         assert!(decode(b"\xff\xfes\0e".to_vec()).is_err(), "half a character");
+    }
+
+    #[test]
+    fn a_file_without_an_end_is_refused() {
+        let error = read_text_within(Path::new("/dev/zero"), 1).unwrap_err();
+        assert_eq!(error.to_string(), "it is larger than the limit of 1 MiB");
+    }
+
+    #[test]
+    fn an_excerpt_keeps_both_ends() {
+        assert_eq!(excerpt("a\x1b b"), "a? b");
+        let short = excerpt(&format!("line 7: {} at column 9", "é".repeat(9000)));
+        assert!(short.len() < 250 && short.starts_with("line 7: é") && short.ends_with("column 9"));
     }
 }

@@ -15,7 +15,8 @@
 
 use std::fmt::Write as _;
 use std::fs::File;
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _, Read as _, Write as _};
+use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -63,8 +64,7 @@ pub fn begin(log: &LogSettings, heading: &str, servers: usize) -> io::Result<Tur
     static TURN: Mutex<()> = Mutex::new(());
     let guard = TURN.lock();
     if LOG.get().is_none() {
-        let file =
-            log.file.as_ref().map(|path| File::create(artefacts::place(path))).transpose()?;
+        let file = log.file.as_ref().map(|path| create(&artefacts::place(path))).transpose()?;
         let colours =
             file.is_none() && io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none();
         let _ = LOG.set(Log { topics: log.topics.clone(), file: file.map(Mutex::new), colours });
@@ -72,8 +72,23 @@ pub fn begin(log: &LogSettings, heading: &str, servers: usize) -> io::Result<Tur
         let _ = tracing::subscriber::set_global_default(Lines(Printer));
     }
     SERVERS.store(servers, Ordering::Relaxed);
-    put(&format!("---- {heading}\n"));
+    put(&format!("{HEADING}{heading}\n"));
     Ok(Turn { _guard: guard })
+}
+
+/// The start of the line before each run, and so of every log.
+const HEADING: &str = "---- ";
+
+/// Creates the file of the log. It may replace an earlier log, but no other file.
+fn create(path: &Path) -> io::Result<File> {
+    let mut start = Vec::new();
+    if path.is_file() {
+        File::open(path)?.take(HEADING.len() as u64).read_to_end(&mut start)?;
+    }
+    if !HEADING.as_bytes().starts_with(&start) && !path.starts_with("/dev") {
+        return Err(io::Error::other("it exists, and is not a log: move it, or name another file"));
+    }
+    File::create(path)
 }
 
 /// Gives the servers of a world their columns, and prints its messages, if the log is on and includes them.

@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Write as _};
 use std::str::FromStr;
 
-use labrecord::Seed;
+use labrecord::{Seed, excerpt};
 use labrpc::{MessageId, MessageKind};
 use labrt::time::Duration;
 use labworld::choices::{Events, Happened, Step, Subset};
@@ -31,6 +31,9 @@ use labworld::forced::{Forced, ForcedChoice, Point};
 use labworld::text::at;
 
 const VERSION: &str = "1";
+
+/// The most bytes in a line, without its comment. Warnings quote such lines.
+const MAX_LINE: usize = 1000;
 
 /// A run that can be repeated.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,13 +63,21 @@ impl FromStr for Replay {
         let mut replay = Replay { test, seed: Seed(0), fails, kept: nothing };
         let mut values = BTreeMap::new();
         for Line { number, text, key, value, .. } in lines(text) {
+            if text.len() > MAX_LINE {
+                return Err(format!(
+                    "line {number} has more than {MAX_LINE} bytes: {}",
+                    excerpt(text)
+                ));
+            }
             replay.set(&key, &value).ok_or_else(|| {
+                let text = excerpt(text);
                 format!("line {number} is not understood: {text}: {}", what_is_accepted(&key))
             })?;
             if let Some(first) = values.insert(key.clone(), value.clone())
                 && first != value
                 && ["test", "seed"].contains(&key.as_str())
             {
+                let first = excerpt(&first);
                 return Err(format!(
                     "line {number} has a second {key}, after {first}: a file describes one run"
                 ));
@@ -97,7 +108,7 @@ fn lines(text: &str) -> impl Iterator<Item = Line<'_>> {
         let (text, comment) = line.split_once('#').unwrap_or((line, ""));
         let mut words = text.split_whitespace();
         let key = words.next()?.to_lowercase();
-        let mut value = words.collect::<Vec<_>>().join(" ");
+        let mut value = words.take(MAX_LINE).collect::<Vec<_>>().join(" ");
         // Only names of tests and of nodes, and titles, have capital letters.
         if ["fault", "command", "choice"].contains(&key.as_str())
             || value.eq_ignore_ascii_case("all")
@@ -165,6 +176,9 @@ fn message(text: &str) -> Option<MessageId> {
 }
 
 impl Replay {
+    /// The size of the largest file that is read, in MiB. Most have a few KiB.
+    pub(crate) const MAX_MIB: usize = 16;
+
     /// Reads the value of one line. Returns `None` if it is not understood.
     fn set(&mut self, key: &str, value: &str) -> Option<()> {
         let Replay { test, seed, fails, kept } = self;
@@ -264,5 +278,18 @@ fn list<T: Display>(
     match selection {
         None => writeln!(f, "{key:<7} all"),
         Some(these) => these.iter().try_for_each(|one| writeln!(f, "{key:<7} {one}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_quotes_little_of_a_long_line() {
+        for (length, why) in [(900, "is not understood"), (100_000, "has more than 1000 bytes")] {
+            let error = format!("seed {}", "x".repeat(length)).parse::<Replay>().unwrap_err();
+            assert!(error.contains(why) && error.len() < 400, "{error}");
+        }
     }
 }

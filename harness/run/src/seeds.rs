@@ -190,12 +190,12 @@ impl Case {
 
     fn replay(&self, file: &Path, settings: &Settings) {
         let which = format!("LAB_REPLAY={}", file.display());
-        let text = labrecord::read_text(&artefacts::place(file))
+        let text = labrecord::read_text_within(&artefacts::place(file), Replay::MAX_MIB)
             .unwrap_or_else(|error| give_up(&format!("{which}: {error}")));
         let replay: Replay =
             text.parse().unwrap_or_else(|error| give_up(&format!("{which}: {error}")));
         if replay.test != self.name {
-            let test = &replay.test;
+            let test = labrecord::excerpt(&replay.test);
             give_up(&format!("{which} is a run of {test}: cargo test {test} -- --exact"));
         }
         let how = How { kept: replay.kept.clone(), ..How::usual(settings) };

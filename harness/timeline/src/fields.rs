@@ -17,6 +17,11 @@ pub(crate) fn entry_id((index, term): Entry) -> EntryId {
     EntryId { term: Term(term), index: LogIndex(index) }
 }
 
+/// Returns the indexes after one. A buggy server may use the largest number.
+pub(crate) fn indexes_after(index: u64) -> impl Iterator<Item = u64> {
+    (index..=u64::MAX).skip(1)
+}
+
 /// The upper bound of an index about which nothing is known.
 pub(crate) const UNBOUNDED: LogIndex = LogIndex(u64::MAX);
 
@@ -174,7 +179,9 @@ impl Fields {
     /// Returns the entries that it carries, as far as they are known.
     pub(crate) fn new_entries(&self) -> impl Iterator<Item = EntryId> {
         let known = self.prev.into_iter().zip(&self.entries);
-        known.flat_map(|((prev, _), terms)| (prev + 1..).zip(terms.iter().copied())).map(entry_id)
+        known
+            .flat_map(|((prev, _), terms)| indexes_after(prev).zip(terms.iter().copied()))
+            .map(entry_id)
     }
 
     /// Returns the entries that its sender must have: the last one in its snapshot or log, or the previous and the new
@@ -192,7 +199,7 @@ impl Fields {
 
     /// Returns the index of the last entry that it carries, or of the previous entry if it carries none.
     pub fn end(&self) -> Option<u64> {
-        Some(self.prev?.0 + self.entries.as_ref()?.len() as u64)
+        Some(self.prev?.0.saturating_add(self.entries.as_ref()?.len() as u64))
     }
 }
 

@@ -18,6 +18,8 @@ and the steps that led to the failure, as JSON; `--cause` writes what a report s
 `compare` draws RUN, usually one that fails, beside OTHER, usually one that passes, and marks the
 first event that differs.";
 
+const PASSED: &str = "the run has passed\n";
+
 fn main() -> ExitCode {
     match work(env::args().skip(1)) {
         Ok(()) => ExitCode::SUCCESS,
@@ -55,14 +57,34 @@ fn work(mut arguments: impl Iterator<Item = String>) -> Result<(), String> {
             _ => return Err(USAGE.to_owned()),
         };
         let text = text.map_err(|error| error.to_string())?;
+        if is_in_the_way(Path::new(&path), &format) {
+            return Err(format!(
+                "{path} exists, and --{format} has not written it: move it, or name another file"
+            ));
+        }
         fs::write(&path, text).map_err(|error| format!("{path}: {error}"))?;
     }
     Ok(())
 }
 
+/// Returns `true` if a file has something else than an earlier output in this format.
+fn is_in_the_way(path: &Path, format: &str) -> bool {
+    if !path.is_file() || path.starts_with("/dev") {
+        return false;
+    }
+    let Ok(text) = labrecord::read_text(path) else { return true };
+    let is_earlier = match format {
+        "html" => text.contains("id=\"data\">"),
+        "json" => text.starts_with("{\"version\":"),
+        "story" => text.starts_with("{\n  \"findings\":"),
+        _ => text == PASSED || text.lines().nth(1).is_some_and(|it| it.starts_with("  observed ")),
+    };
+    !is_earlier && !text.is_empty()
+}
+
 /// Explains the failure of a run with the rules of this version.
 fn cause(run: &Run) -> String {
-    let Some(verdict) = &run.verdict else { return "the run has passed\n".to_owned() };
+    let Some(verdict) = &run.verdict else { return PASSED.to_owned() };
     let explanation = if run.is_raft() {
         Explanation::of(run, &Story::of(run).findings)
     } else {

@@ -61,7 +61,7 @@ impl State {
 
     /// Returns index and term of the last entry.
     pub fn last(&self) -> (u64, u64) {
-        let index = self.base.0 + self.log.len() as u64;
+        let index = self.base.0.saturating_add(self.log.len() as u64);
         (index, self.log.last().copied().unwrap_or(self.base.1))
     }
 
@@ -128,7 +128,7 @@ impl State {
 
     /// Returns the entries in the log that were committed since the state `old`.
     pub(crate) fn committed_since(&self, old: &State) -> impl Iterator<Item = EntryId> {
-        let indexes = old.commit.max(self.base.0) + 1..=self.commit;
+        let indexes = (old.commit.max(self.base.0)..=self.commit).skip(1);
         indexes.map_while(|index| self.entry(LogIndex(index)))
     }
 }

@@ -3,8 +3,9 @@
 //! That release also wrote version 1, with other names for three lines of the report (see [`FailureReport`]), and
 //! with some facts only in its texts. They are recovered here, so that the rules find what they find in a new run.
 
+use labpage::Stored;
 use serde::Deserialize;
-use serde_json::Value;
+use serde::de::IgnoredAny;
 
 use crate::derive::add_derived_states;
 use crate::model::{Event, EventKind, FailureReport, Operation, Run};
@@ -13,42 +14,54 @@ use crate::model::{Event, EventKind, FailureReport, Operation, Run};
 ///
 /// # Errors
 ///
-/// If it is neither, or has a version that this program does not know.
+/// If it is neither, has a version that this program does not know, exceeds a limit, or contradicts itself.
 #[inline] // so that only its callers compile the deserializer, and tests of labs do not
 pub fn run_of_file(text: &str) -> serde_json::Result<Run> {
-    run_of_json(&labpage::json_of_file(text)?)
+    let stored = Stored::open(text)?;
+    let mut run = stored.run()?;
+    if run.version == 1 {
+        let Wording { verdict } = stored.parse()?;
+        migrate(&mut run, verdict.is_some_and(|verdict| verdict.observed.is_some()));
+    }
+    Ok(run)
 }
 
 /// Returns the run that a page shows.
 ///
 /// # Errors
 ///
-/// If this is not a page of a run, or has a version that this program does not know.
+/// As [`run_of_file`].
 #[inline] // as above
 pub fn run_of_page(page: &str) -> serde_json::Result<Run> {
     run_of_file(page)
 }
 
-#[inline] // as above
-fn run_of_json(json: &Value) -> serde_json::Result<Run> {
-    let mut run = Run::deserialize(json)?;
-    if run.version > 1 {
-        return Ok(run);
-    }
+/// Tells the first release's name for a line of the report from the later one.
+#[derive(Deserialize)]
+struct Wording {
+    verdict: Option<Lines>,
+}
+
+#[derive(Deserialize)]
+struct Lines {
+    observed: Option<IgnoredAny>,
+}
+
+/// Completes a run of version 1.
+fn migrate(run: &mut Run, has_later_wording: bool) {
     run.operations.iter_mut().for_each(recover_effect);
 
     // Only a failed run shows that a later release wrote it. The steps below find nothing to add to its other runs.
-    if json["verdict"].get("observed").is_some() {
-        return Ok(run);
+    if has_later_wording {
+        return;
     }
     if let Some(report) = &mut run.verdict {
         recover_subject(report, run.servers);
     }
-    recover_pauses(&mut run);
+    recover_pauses(run);
     if run.derived.is_empty() {
-        add_derived_states(&mut run);
+        add_derived_states(run);
     }
-    Ok(run)
 }
 
 /// Finds what a failure is about in its text: words such as `S3`, `T4` and `i7`.

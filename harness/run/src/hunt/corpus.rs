@@ -99,13 +99,15 @@ impl Corpus {
 
     /// Reads a file with one run on each line. A file that does not exist is an empty corpus.
     pub(super) fn read(file: &Path) -> Result<Corpus, String> {
-        let text = match fs::read_to_string(file) {
+        let text = match labrecord::read_text(file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
             text => text.map_err(|error| format!("{}: {error}", file.display()))?,
         };
         let parse = |(n, line): (usize, &str)| {
-            line.parse()
-                .map_err(|()| format!("{}: line {n} is not understood: {line}", file.display()))
+            line.parse().map_err(|()| {
+                let line = labrecord::excerpt(line);
+                format!("{}: line {n} is not understood: {line}", file.display())
+            })
         };
         let inherited = (1..).zip(text.lines()).map(parse).collect::<Result<_, _>>()?;
         Ok(Corpus { inherited, ..Corpus::default() })

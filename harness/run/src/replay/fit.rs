@@ -99,6 +99,7 @@ impl Listed {
         // The rest of a comment is worded differently in each release.
         let then = self.then.as_ref()?;
         let is_same = time(then) == time(now) && servers(then).eq(servers(now));
+        let then = labrecord::excerpt(then);
         (!is_same).then(|| format!("`{name}` was \"{then}\", and is now \"{now}\""))
     }
 }

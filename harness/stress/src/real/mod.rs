@@ -13,7 +13,7 @@ mod story;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
-use std::{env, fs, panic};
+use std::{env, panic};
 
 use labrunner::log::print;
 use labrunner::{Lab, Seed, Settings};
@@ -82,12 +82,12 @@ impl RealTest {
             return None;
         }
         let (name, file) = (self.name, self.folder().join("schedule"));
-        let Ok(text) = fs::read_to_string(&file) else {
+        if !file.exists() {
             print(&format!("from_real::{name}: skipped, since real::{name} has not failed\n"));
             return None;
-        };
-        let schedule: Schedule =
-            text.parse().unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+        }
+        let schedule =
+            read_schedule(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
         Some((self.simulated(lab, &schedule).default_runs(100), schedule))
     }
 
@@ -132,4 +132,17 @@ fn raftd() -> Command {
     }
     cargo.args(["run", "--quiet", "--package", "raftd", "--"]).current_dir("..");
     cargo
+}
+
+/// Reads the schedule of a test, which has a few KiB and lasts for 15 s unless the machine was very busy.
+fn read_schedule(file: &Path) -> Result<Schedule, String> {
+    const MAX_MIB: usize = 16;
+    const HOUR_MILLIS: u64 = 3_600_000;
+
+    let text = labrecord::read_text_within(file, MAX_MIB).map_err(|error| error.to_string())?;
+    let schedule: Schedule = text.parse().map_err(|error: String| labrecord::excerpt(&error))?;
+    if schedule.0.iter().any(|(at, _)| *at > HOUR_MILLIS) {
+        return Err("it lasts longer than the limit of an hour".to_owned());
+    }
+    Ok(schedule)
 }

@@ -66,7 +66,10 @@ impl Commits {
     pub(super) fn on_apply(&mut self, context: &mut Context, entry: EntryId, command: &str) {
         let server = context.server;
         let EntryId { term, index } = entry;
-        if let Some(last) = self.last_applied.insert(server, index).filter(|it| it.next() != index)
+        if let Some(last) = self
+            .last_applied
+            .insert(server, index)
+            .filter(|it| it.0.checked_add(1) != Some(index.0))
         {
             let text = format!("{server} applies {index} after {last}");
             let follows_snapshot = self.last_installed.get(&server) == Some(&last);

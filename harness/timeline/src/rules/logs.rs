@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftapi::{EntryId, LogIndex, ServerId, Term};
 
 use super::{Act, Context, Rule};
-use crate::fields::{Method, UNBOUNDED, entry_id};
+use crate::fields::{Method, UNBOUNDED, entry_id, indexes_after};
 use crate::hints;
 use crate::messages::{Message, Way};
 use crate::model::{Change, EventKind, Role};
@@ -61,7 +61,7 @@ impl Logs {
         }
 
         let act = if installs { Act::Install } else { Act::Append };
-        for entry in (kept.0 + 1..).zip(terms.iter().copied()).map(entry_id) {
+        for entry in indexes_after(kept.0).zip(terms.iter().copied()).map(entry_id) {
             if let Some(prev) = new.entry(entry.index.prev()) {
                 self.check_log_matching(context, prev, entry, act);
             }

@@ -151,7 +151,7 @@ fn check_new_indexes(
 ) {
     let server = context.server;
     let new = context.memory();
-    let peer = &context.past.replay.servers[id.0];
+    let Some(peer) = context.past.replay.servers.get(id.0) else { return };
     // In a later term, it may have followed another leader.
     let is_comparable = context.run.shows(id.0) && peer.memory.term == new.term;
     let lacked = new.entry(matched).filter(|entry| is_comparable && !stores(peer, *entry));

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod dialects;
+mod limits;
 mod pages;
 mod reports;
 mod violations;

@@ -1,0 +1,54 @@
+//! Checks the numbers in a stored run that decide how much memory its analysis takes, or which item of a list it reads.
+
+use labrecord::model::{Leg, Micros, Run};
+
+/// The most servers in all groups of a run.
+const MAX_SERVERS: usize = 1000;
+
+/// The latest time, 285 years. The page's script cannot hold larger numbers.
+const MAX_TIME: Micros = 1 << 53;
+
+/// Returns what is wrong with a run, if anything is.
+pub(crate) fn check(run: &Run) -> Result<(), String> {
+    let mut all_servers: usize = 0;
+    let mut left = vec![run];
+    while let Some(run) = left.pop() {
+        all_servers = all_servers.saturating_add(run.servers);
+        if all_servers > MAX_SERVERS {
+            return Err(format!("it has more than {MAX_SERVERS} servers"));
+        }
+        if let Some(server) = servers(run).find(|server| *server >= run.servers) {
+            return Err(format!("it names S{server}, but has {} servers", run.servers));
+        }
+        let mut ends = run.calls.iter().flat_map(|call| [call.from, call.to]);
+        if let Some(peer) = ends.find(|peer| *peer >= run.peers.len()) {
+            return Err(format!("a call names peer {peer}, but it has {}", run.peers.len()));
+        }
+        if let Some(time) = times(run).find(|time| *time > MAX_TIME) {
+            return Err(format!(
+                "it has the time {time}, but the limit is {MAX_TIME} microseconds"
+            ));
+        }
+        left.extend(run.groups.iter().map(|group| &group.run));
+    }
+    Ok(())
+}
+
+fn servers(run: &Run) -> impl Iterator<Item = usize> {
+    (run.events.iter().filter_map(|event| event.server))
+        .chain(run.elected.iter().map(|elected| elected.server))
+        .chain(run.restarts.iter().map(|restart| restart.server))
+        .chain(run.derived.iter().copied())
+}
+
+fn times(run: &Run) -> impl Iterator<Item = Micros> {
+    let legs = run.calls.iter().flat_map(|call| call.reply.iter().chain([&call.request]));
+    let operations = run.operations.iter().flat_map(|it| [Some(it.from), it.to, it.point]);
+    (run.events.iter().map(|event| event.at))
+        .chain(legs.flat_map(|Leg { sent, arrived, .. }| arrived.iter().chain([sent])).copied())
+        .chain(operations.flatten())
+        .chain(run.elected.iter().map(|elected| elected.at))
+        .chain(run.restarts.iter().map(|restart| restart.at))
+        .chain(run.verdict.iter().map(|verdict| verdict.at))
+        .chain([run.end])
+}
