@@ -1,6 +1,6 @@
 //! Turns the names of files into text, so that different names stay different.
 //!
-//! An archive rarely says which encoding its names have, and a few bytes are too little for a guess. So every byte that
+//! An archive rarely records the encoding of its names, and a few bytes are too little for a guess. So every byte that
 //! is not UTF-8 is written as in `\xD0`. Control characters are too, since names are printed.
 
 use std::fmt::Write as _;

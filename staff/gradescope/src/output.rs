@@ -1,4 +1,4 @@
-//! Writes a package in the place of an earlier one. A file that somebody else has written or edited is never lost.
+//! Writes a package in the place of an earlier one. A foreign or edited file is never lost.
 
 use std::collections::BTreeSet;
 use std::fs;

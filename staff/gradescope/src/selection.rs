@@ -1,4 +1,4 @@
-//! What a package grades, and the `grade.toml` that says so.
+//! What a package grades, and its `grade.toml`.
 //!
 //! The staff's file may name labs and tests that a package lacks, and its grader would refuse them. So a package gets a
 //! file of its own, with only the settings that apply, and without comments or the deadlines of the term.
