@@ -32,6 +32,7 @@ const FEWEST: u64 = 25;
 /// operation.
 #[derive(Debug, Clone, Copy)]
 #[must_use = "a campaign does nothing before `run`"]
+#[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 pub struct Campaign {
     pub(super) clients: u64,
     rounds: u64,
