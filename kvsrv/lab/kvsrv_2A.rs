@@ -123,11 +123,13 @@ fn memory_after(world: &World, service: &Service, clerks: u64) -> u64 {
     }
 
     let server = ServerId(0);
-    let change = allocation_counter::measure(|| service.server.crash(server));
+    let before = labrt::budget::heap::held();
+    service.server.crash(server);
+    let freed = before - labrt::budget::heap::held();
     service.server.restart(server);
     service.server.connect(server);
     world.settle();
-    u64::try_from(-change.bytes_current).unwrap_or(0)
+    u64::try_from(freed).unwrap_or(0)
 }
 
 /// A put takes effect once although messages are lost, and returns `Maybe` if a reply was.

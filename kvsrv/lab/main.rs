@@ -14,3 +14,5 @@ mod kvsrv_2B;
 mod locks;
 mod premises;
 mod service;
+
+use labheap as _;

@@ -76,6 +76,8 @@
 mod backend;
 #[doc(hidden)]
 pub mod blame;
+#[doc(hidden)]
+pub mod budget;
 pub mod channel;
 pub mod collections;
 mod config;

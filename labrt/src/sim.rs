@@ -9,6 +9,7 @@ use crossbeam_channel::RecvTimeoutError;
 use parking_lot::Mutex;
 
 use crate::backend::Job;
+use crate::budget::heap;
 pub use crate::channel::tap::{tap, tap_real};
 pub use crate::config::{Backend, Config, Engine, Fork, Preempt, Schedule};
 use crate::foreign::Registered;
@@ -55,8 +56,10 @@ pub fn run_aside<T: Send + 'static>(
     let outer = kernel::try_with(|kernel| Arc::clone(&kernel.progress));
     let _waiting = outer.as_deref().map(Progress::wait_for_another_run);
     // A thread can be in one run at a time.
-    let outcome = thread::scope(|scope| scope.spawn(|| run(config, main)).join());
-    outcome.unwrap_or_else(|panic| panic::resume_unwind(panic))
+    let ended = thread::scope(|scope| scope.spawn(|| (run(config, main), heap::held())).join());
+    let (outcome, held) = ended.unwrap_or_else(|panic| panic::resume_unwind(panic));
+    heap::inherit(held);
+    outcome
 }
 
 #[track_caller]
@@ -98,7 +101,7 @@ fn run_job(
         let result = end.failure.take().map_or(Ok(()), Err);
         let trace = end.trace.take().unwrap_or_default();
         let cpu = cpu_time().filter(|_| on_one_thread);
-        (Outcome { result, report: end.into_report(), cpu }, trace)
+        (Outcome { result, report: end.into_report(), cpu }, trace, heap::held())
     };
     let thread = thread::Builder::new()
         .name(registered.name.clone())
@@ -113,7 +116,9 @@ fn run_job(
         }
     }
     // Only a bug in the scheduler itself makes the thread panic.
-    let (mut outcome, trace) = thread.join().unwrap_or_else(|panic| panic::resume_unwind(panic));
+    let (mut outcome, trace, held) =
+        thread.join().unwrap_or_else(|panic| panic::resume_unwind(panic));
+    heap::inherit(held);
     if let Some(failure) = registered.failure(outcome.report.virtual_time, outcome.result.is_err())
     {
         outcome.result = Err(failure);

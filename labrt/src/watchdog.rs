@@ -37,6 +37,8 @@ pub(crate) struct Progress {
     at: AtomicCell<Option<&'static Location<'static>>>,
     /// Set when the run is aborted. It must then end at the next step.
     pub(crate) abandoned: AtomicBool,
+    /// The bytes of memory beyond which the running task was stopped; 0 if it was not.
+    pub(crate) exceeded_ceiling: AtomicU64,
     /// A message about the labrt call of a thread that the simulation cannot see; see `foreign.rs`.
     pub(crate) foreign_call: Mutex<Option<String>>,
     /// Start of the current step, in nanoseconds of virtual time.
@@ -244,7 +246,12 @@ impl Watchdog {
             || "since it began".to_owned(),
             |place| format!("since its labrt call at {}", file_line(place)),
         );
-        let message = if let Some(used) = too_long {
+        let ceiling = self.progress.exceeded_ceiling.load(Relaxed) >> 20;
+        let message = if ceiling > 0 {
+            format!(
+                "has taken the run beyond {ceiling} MiB of memory {since}: is it an endless loop?"
+            )
+        } else if let Some(used) = too_long {
             format!(
                 "has computed for {:.1} s {since}: is it an endless loop, or one that polls an atomic?",
                 used.as_secs_f64()

@@ -18,3 +18,5 @@ mod rsm_4C;
 mod scenes;
 mod servers;
 mod service;
+
+use labheap as _;

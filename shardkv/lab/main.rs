@@ -11,6 +11,7 @@ mod solution;
 
 use std::time::Duration;
 
+use labheap as _;
 use labrpc::Conditions;
 use labrun::Test;
 use labworld::World;

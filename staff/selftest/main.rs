@@ -13,3 +13,5 @@ mod tester;
 mod tester_filters;
 mod tester_kv;
 mod tester_search;
+
+use labheap as _;

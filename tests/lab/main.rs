@@ -35,3 +35,5 @@ mod real;
 /// Systematic exploration of combinations of up to three faults.
 mod search;
 // staff: to here
+
+use labheap as _;

@@ -4,6 +4,7 @@
 //! switches tasks (`scheduler` does) or calls lab code. [`with`] borrows it for a moment. No borrow is ever
 //! held while lab code runs, destructors included.
 
+mod audit;
 mod clock;
 mod diagnose;
 mod locks;
@@ -22,6 +23,7 @@ use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::budget::heap;
 use crate::foreign;
 use crate::gap;
 use crate::hook::Panic;
@@ -38,6 +40,7 @@ pub(crate) use timers::EventFn;
 pub(crate) use trace::{Trace, TraceStep, TraceWhat};
 pub(crate) use waits::{Key, Kind};
 
+use audit::Audits;
 use locks::Held;
 use nodes::NodeState;
 use schedule::Scheduling;
@@ -91,13 +94,18 @@ pub(crate) fn wake_all(key: Key) {
 pub(crate) fn install(kernel: Box<Kernel>) {
     set_mode(Mode::Simulated);
     BRANCH.set(kernel.branch);
+    heap::HELD.set(kernel.audits.held);
+    heap::CEILING.set(kernel.audits.ceiling);
     KERNEL.set(Some(ManuallyDrop::new(kernel)));
 }
 
 /// Removes this thread's kernel. The thread is then outside any simulation.
 pub(crate) fn uninstall() -> Option<Box<Kernel>> {
     set_mode(Mode::Outside);
-    KERNEL.take().map(ManuallyDrop::into_inner)
+    let mut kernel = ManuallyDrop::into_inner(KERNEL.take()?);
+    kernel.audits.held = heap::held();
+    kernel.audits.ceiling = heap::CEILING.replace(i64::MAX);
+    Some(kernel)
 }
 
 pub(crate) enum Runnable {
@@ -153,7 +161,8 @@ pub(crate) struct Kernel {
     hash: u64,
     /// Every step, if the run is recorded.
     pub(crate) trace: Option<Trace>,
-    switches: u64,
+    pub(crate) switches: u64,
+    audits: Audits,
     spawned: u64,
     live: usize,
     /// Number of live condition variables and channels; see `live.rs`.
@@ -196,6 +205,7 @@ impl Kernel {
             events: 0,
             trace,
             switches: 0,
+            audits: Audits::new(),
             spawned: 0,
             live: 0,
             waitables: 0,
@@ -280,6 +290,9 @@ impl Kernel {
     /// Ends a step. Returns `true` if there are [`kill_requests`](Self::kill_requests).
     #[inline]
     pub(crate) fn end_step(&mut self) -> bool {
+        if self.switches >= self.audits.next {
+            self.audit();
+        }
         (self.current, self.node) = (None, MAIN_NODE);
         if self.last_panic.is_some() {
             std::hint::cold_path();

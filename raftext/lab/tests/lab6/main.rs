@@ -16,3 +16,5 @@ mod raftext_6B;
 mod raftext_6C;
 #[expect(non_snake_case, reason = "as above")]
 mod raftext_6D;
+
+use labheap as _;

@@ -1,0 +1,61 @@
+//! Lets the harness end a run that takes too many steps or too much memory. Not an interface for other crates.
+
+pub mod heap;
+
+use std::any::Any;
+use std::panic::Location;
+use std::time::Duration;
+
+use crate::kernel;
+
+/// What a run has used so far.
+#[derive(Debug, Clone, Copy)]
+pub struct Usage {
+    /// Virtual time.
+    pub elapsed: Duration,
+    /// How often a task or an event has run.
+    pub steps: u64,
+    /// Tasks that are alive.
+    pub tasks: usize,
+    /// Bytes that were allocated and not freed; 0 unless the program counts them.
+    pub memory: u64,
+}
+
+/// What the tasks that one line has spawned have used, since [`Ruling::Tally`].
+#[derive(Debug, Clone, Copy)]
+pub struct Share {
+    /// That line.
+    pub spawned_at: &'static Location<'static>,
+    /// Where one of them has last waited.
+    pub waited_at: Option<&'static Location<'static>>,
+    /// How many of them are alive.
+    pub alive: usize,
+    /// Their steps.
+    pub steps: u64,
+    /// Bytes that they have allocated, less those that they have freed.
+    pub memory: i64,
+}
+
+/// What happens to a run after an audit.
+pub enum Ruling {
+    /// It goes on.
+    Continue,
+    /// It goes on, more slowly, and each step is added to a [`Share`]. Shares are kept until the next `Continue`.
+    Tally,
+    /// It fails as if it had panicked with this payload.
+    Fail(Box<dyn Any + Send>),
+}
+
+/// Judges what a run has used. It must not call labrt.
+pub type Auditor = Box<dyn FnMut(Usage, &[Share]) -> Ruling + Send>;
+
+/// Has the current simulation audited every few steps, which does not affect them. A task that raises the memory of the
+/// run above `ceiling` before an audit can notice is stopped permanently, and counts as stuck.
+pub fn audit(ceiling: u64, auditor: Auditor) {
+    kernel::try_with(|kernel| kernel.begin_audits(ceiling, auditor));
+}
+
+/// Returns the number of steps of the current simulation so far, if there is one.
+pub fn steps() -> Option<u64> {
+    kernel::try_with(|kernel| kernel.switches)
+}

@@ -1,0 +1,100 @@
+//! Shows an auditor what the run has used, and which tasks have used it. See [`crate::budget`].
+
+use std::time::Duration;
+
+use super::{Kernel, State};
+use crate::budget::{Auditor, Ruling, Share, Usage, heap};
+
+/// The number of steps from one audit to the next.
+const INTERVAL: u64 = 256;
+
+pub(super) struct Audits {
+    auditor: Option<Auditor>,
+    /// The step after which [`Kernel::audit`] must be called.
+    pub(super) next: u64,
+    /// The memory of the run after the previous step, while steps are tallied.
+    tallied: Option<i64>,
+    shares: Vec<Share>,
+    /// The state of [`heap`], while the kernel moves to another thread.
+    pub(super) held: i64,
+    pub(super) ceiling: i64,
+}
+
+impl Audits {
+    pub(super) fn new() -> Audits {
+        Audits {
+            auditor: None,
+            next: u64::MAX,
+            tallied: None,
+            shares: Vec::new(),
+            held: heap::held(),
+            ceiling: i64::MAX,
+        }
+    }
+}
+
+impl Kernel {
+    pub(crate) fn begin_audits(&mut self, ceiling: u64, auditor: Auditor) {
+        heap::CEILING.set(i64::try_from(ceiling).unwrap_or(i64::MAX));
+        self.audits.auditor = Some(auditor);
+        self.audits.next = self.switches.next_multiple_of(INTERVAL);
+    }
+
+    /// Accounts for the step that is ending.
+    #[cold]
+    pub(super) fn audit(&mut self) {
+        self.tally();
+        if self.switches.is_multiple_of(INTERVAL) && self.failure.is_none() {
+            self.ask_auditor();
+        }
+        let interval = if self.audits.tallied.is_some() { 1 } else { INTERVAL };
+        self.audits.next = (self.switches + 1).next_multiple_of(interval);
+    }
+
+    fn tally(&mut self) {
+        let Some(before) = self.audits.tallied else { return };
+        self.audits.tallied = Some(heap::held());
+        let Some(slot) = self.current else { return };
+
+        let task = &self.tasks[slot as usize];
+        let spawned_at = task.spawned_at;
+        let shares = &mut self.audits.shares;
+        let known = shares.iter().position(|share| share.spawned_at == spawned_at);
+        let place = known.unwrap_or_else(|| {
+            shares.push(Share { spawned_at, waited_at: None, alive: 0, steps: 0, memory: 0 });
+            shares.len() - 1
+        });
+        let share = &mut shares[place];
+        share.steps += 1;
+        share.memory += heap::held() - before;
+        share.waited_at = task.wait.location.or(share.waited_at);
+    }
+
+    fn ask_auditor(&mut self) {
+        let Audits { auditor: Some(auditor), shares, tallied, .. } = &mut self.audits else {
+            return;
+        };
+        for share in shares.iter_mut() {
+            let alive = self.tasks.iter().filter(|task| task.state != State::Free);
+            share.alive = alive.filter(|task| task.spawned_at == share.spawned_at).count();
+        }
+        let usage = Usage {
+            elapsed: Duration::from_nanos(self.now),
+            steps: self.switches,
+            tasks: self.live,
+            memory: u64::try_from(heap::held()).unwrap_or(0),
+        };
+        match auditor(usage, shares) {
+            Ruling::Continue => {
+                *tallied = None;
+                shares.clear();
+            }
+            Ruling::Tally => *tallied = Some(heap::held()),
+            Ruling::Fail(payload) => {
+                // No single task is to blame, and the one that has run may have ended.
+                self.current = None;
+                self.fail_with_panic(Some(payload));
+            }
+        }
+    }
+}
