@@ -1,6 +1,5 @@
 //! Runs one test of one submission in the sandbox: for its points, or again for a replay and a timeline.
 
-use std::fmt::Write as _;
 use std::fs::{File, Permissions};
 use std::io::Read as _;
 use std::os::unix::fs::PermissionsExt as _;
@@ -131,23 +130,16 @@ impl Examiner<'_> {
         command.stdout(Stdio::null()).stderr(Stdio::null());
         process::run(command, &self.supervision(ANALYSIS_SEEDS))?;
 
-        let Ok(Record { report: Some(report), earlier, shrunk, .. }) =
-            serde_json::from_str(&contents(record?.1)?)
-        else {
+        let Ok(again) = serde_json::from_str::<Record>(&contents(record?.1)?) else {
             return Ok(None);
         };
-        // A diagnosis replaces all but the first line.
-        let graded = failed.report.as_ref().and_then(|graded| graded.observed.lines().next());
-        if report.observed.lines().next() != graded {
+        // An analysis may add lines.
+        let observed =
+            |record: &Record| Some(record.report.as_ref()?.observed.lines().next()?.to_owned());
+        if again.report.is_none() || observed(&again) != observed(failed) {
             return Ok(None);
         }
-        let mut text = report.to_string();
-        if let Some(earlier) = earlier {
-            write!(text, "\n{}", labrecord::labelled_line("earlier", &earlier.to_string()))?;
-        }
-        if let Some(shrunk) = shrunk {
-            write!(text, "\n  shrunk     {shrunk}")?;
-        }
+        let text = [again.check_lines(), again.explanation_lines()].concat().join("\n");
         let mut written = Files::new();
         for file in files {
             let (ending, file) = file?;

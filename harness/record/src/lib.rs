@@ -18,6 +18,7 @@
 //!
 //! No lab crate is used here, so that grading does not depend on whether a student's Raft compiles.
 
+mod explained;
 mod layout;
 pub mod model;
 mod order;
@@ -30,6 +31,8 @@ mod shrunk;
 mod text;
 mod track;
 
+#[doc(hidden)]
+pub use explained::{DOES_NOT_REPEAT, HAPPENED};
 pub use layout::{WIDTH, command_line, labelled_line, wrap};
 pub use order::{About, Message, Order};
 pub use passes::Passes;

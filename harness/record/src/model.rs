@@ -18,9 +18,9 @@ pub fn micros(at: Duration) -> Micros {
     u64::try_from(at.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Formats a time as `3.210 s`.
+/// Formats a time as `3.210 s`. Like the log, it cuts off further digits.
 pub fn seconds(time: Micros) -> String {
-    format!("{:.3} s", Duration::from_micros(time).as_secs_f64())
+    format!("{}.{:03} s", time / 1_000_000, time / 1000 % 1000)
 }
 
 /// One run of one test.

@@ -136,7 +136,7 @@ pub struct Record {
     /// When the run was lost, in words, if that was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<String>,
-    /// The result of shrinking the run, if that was requested.
+    /// The result of shrinking, if a smaller run was found. `earlier`, `spec`, `lost` and the timeline are then about that run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shrunk: Option<Shrunk>,
 }
@@ -197,6 +197,7 @@ impl Record {
 }
 
 /// Returns the line printed when a test has failed and its run is about to be analysed, which takes a moment.
+#[doc(hidden)]
 #[must_use]
 pub fn fail_line(part: &str, title: &str, failure: &str, seed: Seed, limit: Duration) -> String {
     let limit = limit.as_secs();

@@ -1,8 +1,11 @@
 //! The analysis of a failed run: an earlier violation, and the result of shrinking it.
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+
+use crate::model::{micros, seconds};
 
 /// The first violation of the protocol in a run that failed later.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -33,7 +36,8 @@ impl From<StoredViolation> for EarlierViolation {
 /// Formats a violation as `at 1.937 s: S2 replies to S0 before it has saved its vote for S0 in T9`.
 impl fmt::Display for EarlierViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "at {:.3} s: {}", self.virtual_seconds, self.text)
+        let at = Duration::try_from_secs_f64(self.virtual_seconds).unwrap_or_default();
+        write!(f, "at {}: {}", seconds(micros(at)), self.text)
     }
 }
 
@@ -78,12 +82,12 @@ impl fmt::Display for Shrunk {
             (self.commands, "command"),
             (self.messages, "lost or late message"),
         ];
-        let kinds = kinds.into_iter().filter(|(number, _)| number.from > 0);
+        let kinds = kinds.into_iter().filter(|(number, _)| number.to < number.from);
         let kinds = kinds.map(|(Reduction { from, to }, what)| {
             format!("{from} {what}{} to {to}", if from == 1 { "" } else { "s" })
         });
         let kinds: Vec<String> = kinds.collect();
-        let reduced = if kinds.is_empty() { "no faults".to_owned() } else { kinds.join(", ") };
+        let reduced = if kinds.is_empty() { "not at all".to_owned() } else { kinds.join(", ") };
         let unfinished = if self.minimal { "" } else { ", stopped at the time limit" };
         write!(f, "{reduced} ({} runs, {:.1} s{unfinished})", self.runs, self.seconds)
     }

@@ -126,30 +126,6 @@ fn panicked(
         .always()
 }
 
-/// Returns a failure if tasks switched far too often. The simulation charges a microsecond for every
-/// switch, so the cause is a loop that polls without waiting.
-pub(crate) fn too_busy(report: &sim::Summary, operations: u64) -> Option<Failure> {
-    let seconds = report.virtual_time.as_secs() + 1;
-    let most = SWITCHES_PER_SECOND * seconds + SWITCHES_PER_OPERATION * operations;
-    (report.switches > most).then(|| {
-        Failure::budget("servers poll instead of waiting")
-            .expected(format!(
-                "fewer than {SWITCHES_PER_SECOND} task switches per second, plus {SWITCHES_PER_OPERATION} per client operation: an idle task waits instead of polling"
-            ))
-            .observed(format!(
-                "{} switches in {seconds} s with {operations} operations",
-                report.switches
-            ))
-            .hint("that no loop polls")
-    })
-}
-
-/// Maximum number of task switches in a second. The busiest test of a correct server needs a fifth of this.
-const SWITCHES_PER_SECOND: u64 = 100_000;
-
-/// Additional task switches for each operation of a client. A cluster of seven correct servers needs a fifth of this.
-const SWITCHES_PER_OPERATION: u64 = 500;
-
 pub(crate) const NONDETERMINISTIC: &str = "one seed gave two different runs";
 
 pub(crate) fn nondeterministic(message: &str) -> Failure {

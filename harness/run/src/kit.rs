@@ -17,7 +17,8 @@ pub trait Kit: Debug + Sync {
         Box::new(recording)
     }
 
-    /// Returns the rule that the beginning of a failed run already shows to be its cause, if any.
+    /// Is never called: failures are folded by their titles alone.
+    #[doc(hidden)]
     fn early_cause(&self, beginning: &Run) -> Option<&'static str> {
         None
     }
@@ -37,7 +38,7 @@ impl Kit for () {}
 
 /// A recorded run, and what it shows.
 pub trait Analysis {
-    /// Adds what the run shows to its record, and returns what is to blame.
+    /// Adds what the run shows to its record, and returns what is to blame. It must keep what the check has said.
     fn explain(&mut self, _record: &mut Record) -> Blame {
         Blame::default()
     }
@@ -57,7 +58,7 @@ impl Analysis for Run {
 /// What an analysis points at.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Blame {
-    /// The rule that was broken. Failures for the same rule get one report.
+    /// The rule that was broken. It has no effect on reports.
     pub rule: Option<&'static str>,
     /// `true` if the report already names the lock that has blocked a task.
     pub names_lock: bool,

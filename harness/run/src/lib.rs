@@ -3,9 +3,9 @@
 //! ```text
 //!  Test + story ──▶ a run for each seed ──▶ Record ──▶ terminal, LAB_RECORDS, grade
 //!                      │ if it fails          ▲
-//!                      ├─▶ again, recorded ───┤ the cause; if it is new, the timeline, and:
-//!                      ├─▶ other endings ─────┤ when it was lost
-//!                      └─▶ with fewer faults ─┘ a file for LAB_REPLAY
+//!                      ├─▶ with fewer faults ─┤ a file for LAB_REPLAY; and of that smaller run:
+//!                      ├─▶ again, recorded ───┤ what happened, the analysis of a kit, the timeline
+//!                      └─▶ other endings ─────┘ when it was lost
 //! ```
 //!
 //! ```ignore
@@ -27,9 +27,11 @@
 
 mod artefacts;
 mod batch;
-mod causes;
+mod budget;
 mod describe;
+mod explain;
 mod failures;
+mod happened;
 pub mod hunt;
 pub mod kit;
 pub mod log;
@@ -46,6 +48,7 @@ mod seeds;
 mod settings;
 mod shrink;
 mod spec;
+mod summary;
 mod supervisor;
 mod test;
 pub mod unwritten;

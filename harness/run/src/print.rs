@@ -2,59 +2,56 @@
 
 use std::env;
 
-use labrecord::{Record, Verdict, command_line, effort_line, labelled_line, wrap};
+use labrecord::{Record, Shrunk, Verdict, command_line, effort_line, labelled_line, wrap};
 
-use crate::describe::Description;
 use crate::kit::Refusal;
 use crate::run::Case;
 use crate::variables::Values;
-use crate::{artefacts, failures, log};
+use crate::{artefacts, failures};
+
+/// Returns what is known of a failure before it is explained.
+pub(crate) fn first_lines(record: &Record) -> String {
+    let Record { part, title, .. } = record;
+    format!("Test ({part}): {title} ... Failed\n{}\n", record.check_lines().join("\n"))
+}
+
+/// Returns the line of a test whose failure has the title of an earlier one.
+pub(crate) fn failed_like(Record { part, title, seed, .. }: &Record, like: &str) -> String {
+    wrap(&format!("Test ({part}): {title} ... Failed like {like}, on seed {seed}"), 2) + "\n"
+}
 
 impl Case {
-    /// Prints everything that is known about a failed run; or one line, if another test has failed in the same way.
-    pub(crate) fn print(&self, Description { record, like }: &Description) {
-        if let Some(like) = like {
-            // Not captured: libtest would add three lines of its own.
-            let line = format!("Test ({}): {} ... Failed like {like}", record.part, record.title);
-            return log::print(&format!("{}\n", wrap(&line, 2)));
-        }
+    /// Returns everything that is known about a failed run; of one that has passed, only its files.
+    pub(crate) fn full_report(&self, record: &Record) -> String {
+        // Whatever follows the line `shrunk` is about the smaller run, so all else comes first.
+        let files = record.artefacts.iter();
+        let (pages, files): (Vec<_>, Vec<_>) = files.partition(|(what, _)| *what == "timeline");
+        let file_line = |(what, path): (&String, &String)| labelled_line(what, path);
 
-        let line = |label: &str, text: &str| eprintln!("{}", labelled_line(label, text));
+        let mut lines = record.check_lines();
+        lines.extend(files.into_iter().map(file_line));
         if let Some(report) = &record.report {
-            eprintln!("{report}");
+            // The CPU time of a run that ended like this says nothing about the servers.
+            let ended_early =
+                matches!(record.verdict, Verdict::Panic | Verdict::Deadlock | Verdict::Stuck);
+            let effort = effort_line(record.cpu).filter(|_| !ended_early);
+            let warnings = record.plain_warnings().chain(effort.as_deref());
+            lines.extend(warnings.map(|warning| labelled_line("warning", warning)));
+            lines.extend(record.environment.iter().map(|setup| labelled_line("setup", setup)));
+            // In this form, editors turn it into a link.
+            let (file, number) = (self.test.place.file(), self.test.place.line());
+            lines.push(labelled_line("test", &format!("{file}:{number}: {}", report.title)));
         }
-        if let Some(violation) = &record.earlier {
-            line("earlier", &violation.to_string());
-        }
-        if let Some(refusal) = &record.spec {
-            line("spec", refusal);
-        }
-        if let Some(lost) = &record.lost {
-            line("lost", lost);
-        }
-        for (what, path) in &record.artefacts {
-            line(what, path);
-        }
-        let Some(report) = &record.report else { return };
-        // The CPU time of a run that ended like this says nothing about the servers.
-        let ended_early =
-            matches!(record.verdict, Verdict::Panic | Verdict::Deadlock | Verdict::Stuck);
-        let effort = effort_line(record.cpu).filter(|_| !ended_early);
-        for warning in record.warnings.iter().chain(&effort) {
-            line("warning", warning);
-        }
-        if let Some(environment) = &record.environment {
-            line("setup", environment);
-        }
+        lines.extend(record.explanation_lines());
+        lines.extend(pages.into_iter().map(file_line));
         if let Some(shrunk) = &record.shrunk {
-            line("shrunk", &shrunk.to_string());
-            let replay =
-                self.rerun(&format!("LAB_REPLAY={}", shrunk.replay), record, &Values::from_env());
-            eprintln!("{}", command_line("replay", &replay));
+            lines.push(command_line("replay", &self.replay_command(shrunk, record)));
         }
-        // In this form, editors turn it into a link.
-        let (file, number) = (self.test.place.file(), self.test.place.line());
-        line("test", &format!("{file}:{number}: {}", report.title));
+        lines.into_iter().map(|line| line + "\n").collect()
+    }
+
+    pub(crate) fn replay_command(&self, shrunk: &Shrunk, record: &Record) -> String {
+        self.rerun(&format!("LAB_REPLAY={}", shrunk.replay), record, &Values::from_env())
     }
 
     /// Returns the command that repeats a run, with `which` and every other variable that affects the run or its verdict.

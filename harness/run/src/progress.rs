@@ -4,16 +4,18 @@ use std::collections::BTreeMap;
 use std::env;
 use std::io::{self, IsTerminal as _};
 use std::process::Command;
+use std::thread;
 use std::time::{Duration, Instant};
 
+use labrecord::wrap;
 use parking_lot::Mutex;
 
 use crate::log;
 use crate::repeat::now;
+use crate::run::Case;
 use crate::settings::{Seeds, Settings};
-use crate::test::Test;
 
-/// The time between two lines of progress on a terminal.
+/// The time between two lines of progress.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// The progress of all tests of this process; `None` under a supervisor, which reports its own.
@@ -24,13 +26,17 @@ struct Suite {
     finished: u64,
     runs: u64,
     began: Instant,
-    printed: Instant,
+    /// The tests that are running, with when each began and how many of its seeds have passed.
+    running: BTreeMap<String, (Instant, u64)>,
+    /// The number of seeds of a test.
+    seeds: u64,
     /// For each part, the points earned and the points possible.
     points: BTreeMap<&'static str, (u32, u32)>,
 }
 
 /// The progress of one test, which ends when this is dropped.
 pub(crate) struct Progress {
+    name: String,
     part: &'static str,
     earned: u32,
     possible: u32,
@@ -38,29 +44,83 @@ pub(crate) struct Progress {
     runs: u64,
 }
 
-impl Progress {
-    pub(crate) fn of(test: &Test, settings: &Settings) -> Progress {
-        if !settings.supervised {
-            SUITE.lock().get_or_insert_with(|| {
-                let (tests, began, points) = (selected_tests(), now(), BTreeMap::new());
-                Suite { tests, finished: 0, runs: 0, began, printed: began, points }
-            });
+/// Returns `true` if this process runs more than one test.
+pub(crate) fn has_several_tests() -> bool {
+    SUITE.lock().as_ref().is_some_and(|suite| suite.tests > 1)
+}
+
+impl Suite {
+    fn begin(seeds: u64) -> Suite {
+        // A thread of its own, because a single run can be long. The tests can do without it.
+        #[expect(clippy::disallowed_methods, reason = "a thread outside the runs")]
+        let _ = thread::Builder::new().name("progress".to_owned()).spawn(|| {
+            loop {
+                thread::sleep(INTERVAL);
+                let lines = SUITE.lock().as_ref().map(Suite::lines);
+                log::print(&lines.unwrap_or_default());
+            }
+        });
+        let (running, points) = Default::default();
+        Suite {
+            tests: selected_tests(),
+            finished: 0,
+            runs: 0,
+            began: now(),
+            running,
+            seeds,
+            points,
         }
-        let seeds = if let Seeds::Derived(seeds) = settings.seeds { seeds } else { 1 };
-        Progress { part: test.part, earned: 0, possible: test.points, seeds, runs: 0 }
     }
 
-    /// Counts a run. On a terminal, it occasionally prints how many are left.
+    /// Names the tests that take long. On a terminal, it also says how many runs are left.
+    fn lines(&self) -> String {
+        let mut lines = Vec::new();
+        for (name, (began, passed)) in &self.running {
+            // Each line doubles the time, so that a sweep of an hour prints few.
+            let seconds = began.elapsed().as_secs();
+            if (seconds / INTERVAL.as_secs()).is_power_of_two() {
+                lines.push(format!(
+                    "  {name} is still running after {seconds} s; seeds so far: {passed}"
+                ));
+            }
+        }
+        let (done, all) = (self.runs, self.tests * self.seeds);
+        if (1..all).contains(&done) && !self.running.is_empty() && io::stderr().is_terminal() {
+            let left = self.began.elapsed().as_secs() * (all - done) / done + 1;
+            lines.push(format!("  {done} of {all} runs; {left} s left at this rate"));
+        }
+        lines.iter().map(|line| wrap(line, 4) + "\n").collect()
+    }
+}
+
+impl Progress {
+    pub(crate) fn of(Case { name, test, .. }: &Case, settings: &Settings) -> Progress {
+        let seeds = if let Seeds::Derived(seeds) = settings.seeds { seeds } else { 1 };
+        if !settings.supervised {
+            let mut suite = SUITE.lock();
+            suite
+                .get_or_insert_with(|| Suite::begin(seeds))
+                .running
+                .insert(name.clone(), (now(), 0));
+        }
+        Progress {
+            name: name.clone(),
+            part: test.part,
+            earned: 0,
+            possible: test.points,
+            seeds,
+            runs: 0,
+        }
+    }
+
+    /// Counts a seed.
     pub(crate) fn ran(&mut self) {
         self.runs += 1;
         let mut suite = SUITE.lock();
         let Some(suite) = suite.as_mut() else { return };
         suite.runs += 1;
-        let (done, all) = (suite.runs, suite.tests * self.seeds);
-        if done < all && suite.printed.elapsed() >= INTERVAL && io::stderr().is_terminal() {
-            suite.printed = now();
-            let left = suite.began.elapsed().as_secs() * (all - done) / done + 1;
-            log::print(&format!("  {done} of {all} runs; {left} s left at this rate\n"));
+        if let Some((_, passed)) = suite.running.get_mut(&self.name) {
+            *passed = self.runs;
         }
     }
 
@@ -79,6 +139,7 @@ impl Drop for Progress {
         let Some(suite) = suite.as_mut() else { return };
         suite.runs += self.seeds - self.runs;
         suite.finished += 1;
+        suite.running.remove(&self.name);
         if self.possible > 0 {
             let (earned, possible) = suite.points.entry(self.part).or_default();
             *earned += self.earned;

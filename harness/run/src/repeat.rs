@@ -10,6 +10,9 @@ use parking_lot::Mutex;
 /// How long a repetition may run beyond the virtual time of the original run.
 pub(crate) const GRACE: Duration = Duration::from_secs(5);
 
+/// How many steps it may take beyond one and a half times those of the original run.
+pub(crate) const GRACE_STEPS: u64 = 20_000;
+
 /// All tests of a process together may spend this many times the limit of one test.
 const PROCESS: u32 = 3;
 

@@ -2,12 +2,12 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use labrecord::Seed;
-use labrt::sim::{self, Config, Fork, Outcome};
+use labrt::sim::{self, Config, FailureKind, Fork, Outcome};
 use labrt::time::Duration;
 use labworld::choices::{Choices, Happened, Subset};
 use labworld::forced::Forced;
@@ -15,14 +15,19 @@ use labworld::recording::Recording;
 use labworld::report::{Failure, Verdict};
 use labworld::{Measures, World};
 
-use crate::repeat::GRACE;
+use crate::budget::{self, Budget};
+use crate::repeat::{GRACE, GRACE_STEPS};
 use crate::settings::Settings;
 use crate::test::Test;
 use crate::{failures, log, unwritten};
 
+/// The first test that has left a stuck task behind. Nothing can take back its core or its memory.
+pub(crate) static STUCK: OnceLock<String> = OnceLock::new();
+
 type Story = Arc<dyn Fn(&World, Seed) + Send + Sync>;
 
 /// A test with its name and its story.
+#[derive(Clone)]
 pub(crate) struct Case {
     /// Its path, such as `raft_3A::re_election`.
     pub(crate) name: String,
@@ -41,6 +46,10 @@ pub(crate) struct How {
     pub(crate) quiet: bool,
     /// A limit on virtual time that is lower than the test's own, if any.
     pub(crate) time_limit: Option<Duration>,
+    /// A limit on steps that is lower than the usual budget, if any.
+    pub(crate) step_limit: Option<u64>,
+    /// The number of first steps of which a recording keeps only the faults.
+    pub(crate) unrecorded_steps: u64,
     pub(crate) fork: Option<Fork>,
 }
 
@@ -53,6 +62,8 @@ impl How {
             record: false,
             quiet: false,
             time_limit: None,
+            step_limit: None,
+            unrecorded_steps: 0,
             fork: None,
         }
     }
@@ -69,6 +80,7 @@ impl How {
             settings,
             quiet: true,
             time_limit: Some(run.report.virtual_time + GRACE),
+            step_limit: Some(run.report.switches * 3 / 2 + GRACE_STEPS),
             ..self.clone()
         }
     }
@@ -102,7 +114,9 @@ impl Run {
     /// about the run, or leave a stuck thread behind each time.
     pub(crate) fn is_worth_analysing(&self) -> bool {
         self.failure.as_ref().filter(|_| !self.is_vacuous).is_some_and(|failure| {
-            failure.repeats() && failure.verdict != Verdict::Tester && !unwritten::is(failure)
+            budget::repeats(failure)
+                && failure.verdict != Verdict::Tester
+                && !unwritten::is(failure)
         })
     }
 }
@@ -113,7 +127,7 @@ impl Case {
         let measures = Arc::new(Measures::default());
         let choices = Arc::new(Choices::new(how.kept.clone(), how.record));
         let config = self.config(seed, how);
-        let body = self.body(seed, &measures, &choices);
+        let body = self.body(seed, how, &measures, &choices);
         let body = move || body(None);
         #[expect(clippy::disallowed_methods, reason = "wall time, outside the run")]
         let began = Instant::now();
@@ -125,6 +139,11 @@ impl Case {
         let wall = began.elapsed();
 
         let cpu = outcome.as_ref().ok().and_then(|outcome| outcome.cpu);
+        if let Ok(Outcome { result: Err(end), .. }) = &outcome
+            && end.kind == FailureKind::Stuck
+        {
+            STUCK.get_or_init(|| self.name.clone());
+        }
         let ended = match &outcome {
             Ok(Outcome { result: Err(end), .. }) => Some(end.at),
             _ => None,
@@ -136,7 +155,7 @@ impl Case {
                 (failure, signature, report)
             }
             Ok(Outcome { result: Err(end), report, .. }) => {
-                let (failure, signature) = self.explain(end);
+                let (failure, signature) = self.failure_of(end);
                 (Some(failure), Some(signature), report)
             }
             Err(difference) => {
@@ -183,14 +202,18 @@ impl Case {
     pub(crate) fn body(
         &self,
         seed: Seed,
+        how: &How,
         measures: &Arc<Measures>,
         choices: &Arc<Choices>,
-    ) -> impl Fn(Option<Arc<Recording>>) + Clone + Send + Sync + 'static {
+    ) -> impl Fn(Option<Arc<Recording>>) + Clone + Send + Sync + use<> {
         let measures = Arc::clone(measures);
         let choices = Arc::clone(choices);
         let story = Arc::clone(&self.story);
         let kit = self.test.kit;
+        let (steps, is_traced) = (how.step_limit, how.settings.check_determinism);
         move |recording| {
+            Budget { steps, is_observed: is_traced || recording.is_some() }
+                .enforce(Arc::clone(&measures));
             measures.reset();
             choices.reset();
             let world = World::new(Arc::clone(&measures), Arc::clone(&choices), recording);
@@ -203,12 +226,12 @@ impl Case {
 
     /// Returns the failure of a run that reached its end, if there is one.
     fn in_retrospect(&self, report: &sim::Summary, measures: &Measures) -> Option<Failure> {
-        failures::too_busy(report, measures.operations.load(Ordering::Relaxed))
+        budget::too_busy(report, measures.operations.load(Ordering::Relaxed))
             .or_else(|| self.test.no_locked_calls.then(|| failures::locked_call(report)).flatten())
     }
 
     /// Returns the failure that ended the run early, and its signature.
-    fn explain(&self, mut end: sim::Failure) -> (Failure, String) {
+    fn failure_of(&self, mut end: sim::Failure) -> (Failure, String) {
         let failure = match end.payload.take().map(<Box<dyn Any + Send>>::downcast::<Failure>) {
             Some(Ok(failure)) => *failure,
             _ => failures::unforeseen(&end, &self.test),

@@ -13,17 +13,16 @@ use labworld::report::Verdict;
 use labworld::{World, view};
 use parking_lot::Mutex;
 
-use crate::describe::Description;
 use crate::method::Method;
 use crate::progress::Progress;
 use crate::replay::Replay;
-use crate::run::{Case, How, Run};
+use crate::run::{Case, How, Run, STUCK};
 use crate::search::{self, Found};
 use crate::settings::{Seeds, Settings};
 use crate::supervisor::Supervisor;
 use crate::test::Test;
 use crate::variables::Values;
-use crate::{Record, artefacts, causes, failures, hunt, log, notes, spec};
+use crate::{Record, artefacts, failures, hunt, log, notes, spec, summary};
 
 impl Test {
     /// Runs the story on every seed that the environment asks for, each time in a new world. Prints one line if all
@@ -76,7 +75,7 @@ impl Case {
         view::IS_STRICT.store(values.get("LAB_VIEW") == Some("strict"), Ordering::Relaxed);
         // For the command that repeats a run in which only a view has shown a violation.
         values.set("LAB_VIEW", "strict");
-        let mut progress = Progress::of(&self.test, &settings);
+        let mut progress = Progress::of(self, &settings);
         if self.test.virtual_time_only && settings.engine == Engine::Real {
             progress.skipped();
             return log::print(&format!("{}: skipped, since it needs virtual time\n", self.name));
@@ -101,9 +100,14 @@ impl Case {
 
         let (mut passes, mut failed) = (Passes::default(), false);
         for seed in seeds {
-            let description = self.run_on(seed, &settings);
-            self.print(&description);
-            let mut record = description.record;
+            // A file of records needs one of each test.
+            if let Some(stuck) =
+                STUCK.get().filter(|_| settings.records.is_none() && !settings.supervised)
+            {
+                log::print(&format!("{}: not run, since a task of {stuck} is stuck\n", self.name));
+                fail()
+            }
+            let mut record = self.run_on(seed, &settings);
             if self.test.method == Method::Seeds {
                 record.seed = seed; // the report has the seed of the run that failed
             }
@@ -136,7 +140,7 @@ impl Case {
         }
     }
 
-    fn run_on(&self, seed: Seed, settings: &Settings) -> Description {
+    fn run_on(&self, seed: Seed, settings: &Settings) -> Record {
         match self.test.method {
             Method::Search(limits) => {
                 return self.conclude(search::search(self, seed, settings, limits), settings);
@@ -148,12 +152,13 @@ impl Case {
             }
             Method::Seeds => {}
         }
-        // A panic is printed later, if its cause is new.
-        let quiet =
-            causes::exist() && settings.engine == Engine::Simulated && settings.log.is_none();
+        // A panic is printed later, if it is the first at its place.
+        let quiet = summary::has_failures()
+            && settings.engine == Engine::Simulated
+            && settings.log.is_none();
         let how = How { quiet, ..How::usual(settings) };
         let (seed, run) = self.run_batch(seed, &how);
-        self.describe(seed, &how, &run, &format!("LAB_SEED={seed}"))
+        self.describe(seed, &how, run, &format!("LAB_SEED={seed}"))
     }
 
     /// Describes an exploration or a hunt by the run that failed, or by one without forced choices.
@@ -161,7 +166,7 @@ impl Case {
         &self,
         Found { seed, forced, signature, spec, summary }: Found,
         settings: &Settings,
-    ) -> Description {
+    ) -> Record {
         let how = How::forcing(forced, &Settings { spec, ..settings.clone() });
         let mut run = self.run_alone(seed, &how);
         if let Some(signature) = signature.filter(|_| run.failure.is_none()) {
@@ -185,7 +190,7 @@ impl Case {
             format!("LAB_SEED={seed}")
         };
         run.measures.notes.lock().push(summary);
-        self.describe(seed, &how, &run, &which)
+        self.describe(seed, &how, run, &which)
     }
 
     fn replay(&self, file: &Path, settings: &Settings) {
@@ -202,11 +207,9 @@ impl Case {
         let mut run = self.run_alone(replay.seed, &How { record: true, ..how.clone() });
         let remarks = replay.review(&text, &mut run);
         run.measures.notes.lock().extend(remarks.clone());
-        let description = self.describe(replay.seed, &how, &run, &which);
-        self.print(&description);
-        let record = description.record;
+        let record = self.describe(replay.seed, &how, run, &which);
         keep(&record, settings);
-        if run.failure.is_some() {
+        if record.verdict != Verdict::Pass {
             fail()
         }
         let mut passes = Passes::default();

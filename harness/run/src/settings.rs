@@ -11,6 +11,7 @@ use labrt::time::Duration;
 use labworld::view::ViewUse;
 
 use crate::method::Guide;
+use crate::repeat::workers;
 use crate::variables::{Values, not_understood};
 
 /// How tests are run, as requested by the environment.
@@ -203,15 +204,18 @@ impl Settings {
         })
     }
 
-    /// Lowers the time limits of analyses that the environment has not set, for a test on many seeds. Other tests are
-    /// waiting, and the command after `rerun` has the full time.
+    /// Shortens the analyses that the environment has not set, for a test on many seeds, so that failing costs little
+    /// more than passing. The command after `rerun` has the full time.
     pub(crate) fn shorten_analyses(&mut self, values: &Values) {
-        const SHORT: Duration = Duration::from_secs(2);
-        for (name, limit) in [("LAB_SHRINK", &mut self.shrink), ("LAB_WHEN", &mut self.when)] {
-            if matches!(self.seeds, Seeds::Derived(_)) && values.get(name).is_none() {
-                *limit = limit.map(|_| SHORT);
-            }
+        /// The time for shrinking, on all cores together.
+        const SHORT: Duration = Duration::from_millis(1200);
+        if matches!(self.seeds, Seeds::One(_)) {
+            return;
         }
+        if values.get("LAB_SHRINK").is_none() {
+            self.shrink = self.shrink.map(|_| SHORT / u32::try_from(workers()).unwrap_or(1));
+        }
+        self.when.take_if(|_| values.get("LAB_WHEN").is_none());
     }
 
     /// Returns the time limit for all analyses of a failing run, or `None` if they are off.

@@ -20,13 +20,27 @@ use crate::repeat::{Spent, in_parallel, now, workers};
 use crate::replay::Replay;
 use crate::run::{Case, How, Run};
 
+/// The result of shrinking.
+pub(crate) struct Smaller {
+    /// How to repeat the run.
+    pub(crate) how: How,
+    pub(crate) run: Run,
+    pub(crate) shrunk: Shrunk,
+}
+
+/// The runs that even a search which finds nothing makes.
+const FEWEST_RUNS: u32 = 4;
+
 /// Shrinks a run that failed, within the time that the settings allow. Returns `None` if shrinking is off
-/// or useless for this kind of failure, if the process has used up its time, or if the run cannot be repeated.
-pub(crate) fn shrink(case: &Case, seed: Seed, how: &How, run: &Run) -> Option<Shrunk> {
+/// or useless for this kind of failure, if there is no time for it, or if no smaller run was found.
+pub(crate) fn shrink(case: &Case, seed: Seed, how: &How, run: &Run) -> Option<Smaller> {
     static SPENT: Spent = Spent::nothing();
     let failure = run.failure.as_ref().filter(|_| run.is_worth_analysing())?;
     SPENT.at_most(how.settings.shrink?, |deadline| {
         let (began, how) = (now(), how.repeating(run));
+        if began + run.cpu.unwrap_or(run.wall) * FEWEST_RUNS > deadline {
+            return None;
+        }
         // Repeats the run to record its faults.
         let original = &case.run(seed, &How { record: true, time_limit: None, ..how.clone() });
         if original.failure != run.failure {
@@ -49,7 +63,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    fn run(&self) -> Option<Shrunk> {
+    fn run(&self) -> Option<Smaller> {
         let all = &self.original.happened;
         let mut kept = Subset::EVERYTHING;
         let mut left = all.clone();
@@ -72,7 +86,14 @@ impl Search<'_> {
         }
         let minimal = !self.is_late();
         let reduced = self.repeat(&kept, true)?;
-        let observed = reduced.failure.map(|failure| failure.observed).unwrap_or_default();
+        // Without some faults, clients may have time for more commands.
+        let faults = |happened: &Happened| happened.faults.len() + happened.messages.len();
+        let left = &reduced.happened;
+        if (faults(left), left.commands.len()) >= (faults(all), all.commands.len()) {
+            return None;
+        }
+        let observed = reduced.failure.as_ref()?.observed.clone();
+        let how = How { kept: kept.clone(), ..self.how.clone() };
         let replay = Replay {
             test: self.case.name.clone(),
             seed: self.seed,
@@ -81,7 +102,7 @@ impl Search<'_> {
         };
         let replay = replay.annotated(&observed, all, &reduced.happened);
         let number = |from: usize, to: usize| Reduction { from, to };
-        Some(Shrunk {
+        let shrunk = Shrunk {
             faults: number(all.faults.len(), left.faults.len()),
             commands: number(all.commands.len(), left.commands.len()),
             messages: number(all.messages.len(), left.messages.len()),
@@ -91,7 +112,8 @@ impl Search<'_> {
             minimal,
             observed,
             replay: artefacts::replay(&self.case.name, self.seed, &replay),
-        })
+        };
+        Some(Smaller { how, run: reduced, shrunk })
     }
 
     /// Removes events of one kind that the failure does not need. `selection` returns their part of a subset,
@@ -103,6 +125,9 @@ impl Search<'_> {
         selection: fn(&mut Subset) -> &mut Option<BTreeSet<T>>,
         kind: fn(&mut Happened) -> &mut Events<T>,
     ) {
+        if self.is_late() {
+            return;
+        }
         let left = kind(left);
         let base = kept.clone();
         let with = |events: &[(T, Duration, String)]| {
@@ -196,7 +221,10 @@ impl Search<'_> {
         self.runs.fetch_add(1, Ordering::Relaxed);
         let how = How { kept: kept.clone(), record, ..self.how.clone() };
         let run = self.case.run(self.seed, &how);
-        (run.signature == self.original.signature).then_some(run)
+        // The limits of a repetition are lower, so to reach them proves nothing.
+        let is_cut_short = Some(run.report.switches) > how.step_limit
+            || Some(run.report.virtual_time) >= how.time_limit;
+        (run.signature == self.original.signature && !is_cut_short).then_some(run)
     }
 }
 

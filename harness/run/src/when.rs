@@ -16,6 +16,13 @@ const RUNS: u32 = 30;
 /// Measuring is not worth beginning unless there is time for this many runs on each core.
 const FEWEST: u32 = 2 * RUNS;
 
+/// Returns `true` if the samples show a moment at which the run was lost.
+pub(crate) fn has_moment(samples: &[Sample]) -> bool {
+    let jumps =
+        samples.array_windows().filter_map(|&[from, to]| Some((from.jump_to(to)?, to.at, from.at)));
+    jumps.max().is_some_and(|(_, to, from)| risk::is_narrow(&(from..to + 1)))
+}
+
 /// Returns as many samples as the time limit allows; none if the run passed, or if `LAB_WHEN` is off.
 pub(crate) fn samples(case: &Case, seed: Seed, how: &How, run: &Run) -> Vec<Sample> {
     static SPENT: Spent = Spent::nothing();

@@ -288,7 +288,16 @@ impl World {
     /// Returns the tape for a new group, if this run is recorded.
     pub fn tape(&self, group: &str, servers: usize) -> Option<Tape> {
         let recording = self.shared.recording.as_ref()?;
-        self.network().show_contents();
+        if recording.main().has_begun() {
+            self.network().show_contents();
+        } else {
+            let (tape, world) = (recording.main().clone(), Arc::downgrade(&self.shared));
+            self.network().observe(move |_| {
+                if let Some(world) = tape.has_begun().then(|| world.upgrade()).flatten() {
+                    world.network.show_contents();
+                }
+            });
+        }
         Some(recording.add_group(group, servers))
     }
 

@@ -25,6 +25,9 @@ impl Listener for Scribe {
         }
         let metadata = event.metadata();
         let topic = metadata.target();
+        if !self.0.main().has_begun() && ![FAULT, TEST].contains(&topic) {
+            return;
+        }
         let node = Node::current().name();
         let (group, name) = names::split(&node);
         let server = names::server(name);

@@ -19,6 +19,8 @@ use self::lines::Scribe;
 use crate::run::{Case, How};
 
 const DIFFERENT: &str = "This is not the run that failed: its repetition took different steps.";
+const PARTIAL: &str = "This run is long, so only its faults and its end were recorded, and no rules were checked. \
+    LAB_TRACE=always records all of it.";
 
 impl Case {
     /// Repeats the run that had this trace and this verdict, and returns its recording.
@@ -32,8 +34,8 @@ impl Case {
         // The first run has printed any panic. This one uses one thread, so that its log lines are known to be its own.
         let config = Config { quiet: true, backend: Backend::Coroutines, ..self.config(seed, how) };
         let choices = Arc::new(Choices::new(how.kept.clone(), false));
-        let body = self.body(seed, &Arc::default(), &choices);
-        let recording = Arc::new(Recording::default());
+        let body = self.body(seed, how, &Arc::default(), &choices);
+        let recording = Arc::new(Recording::after(how.unrecorded_steps));
         let recorded = Arc::clone(&recording);
         let outcome = sim::run(config, move || {
             let lines = tracing::subscriber::set_default(Lines(Scribe(Arc::clone(&recorded))));
@@ -66,6 +68,9 @@ impl Case {
                     .filter(counts)
                     .filter_map(|task| waiting(group, task))
                     .collect();
+            }
+            if how.unrecorded_steps > 0 {
+                run.gaps.push(PARTIAL.to_owned());
             }
             if report.trace_hash != trace {
                 run.gaps.push(DIFFERENT.to_owned());

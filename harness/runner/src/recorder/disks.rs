@@ -47,6 +47,9 @@ const MOST_IF_PASSED: usize = 4 << 20;
 
 impl Tape {
     pub(super) fn saved(&self, server: ServerId, persister: &Persister) {
+        if !self.group.has_begun() {
+            return;
+        }
         let (state, stored) = (persister.read_raft_state(), persister.read_snapshot());
         let mut saves = self.saves.lock();
         let last = saves.snapshots.entry(server).or_default();

@@ -174,6 +174,9 @@ impl Tape {
     }
 
     fn look(&self, server: ServerId) {
+        if !self.group.has_begun() {
+            return;
+        }
         // The lock must not be held during the observation: a student's `view` may log.
         let Some(raft) = self.views.lock().rafts[server.0].clone() else { return };
         let Some(view) = sim::observe(|| labtester::views::of(&*raft)) else {

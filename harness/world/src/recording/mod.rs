@@ -26,16 +26,22 @@ pub struct Recording {
 
 impl Default for Recording {
     fn default() -> Recording {
+        Recording::after(0)
+    }
+}
+
+impl Recording {
+    /// Creates a recording that leaves out the messages and the work of servers during these first steps.
+    #[doc(hidden)]
+    pub fn after(steps: u64) -> Recording {
         Recording {
-            main: Tape::new(""),
+            main: Tape::new("", steps),
             groups: Mutex::default(),
             blamed: Mutex::default(),
             additions: Mutex::default(),
         }
     }
-}
 
-impl Recording {
     /// Returns the tape of the story.
     pub fn main(&self) -> &Tape {
         &self.main
@@ -55,7 +61,11 @@ impl Recording {
     }
 
     pub(crate) fn add_group(&self, name: &str, servers: usize) -> Tape {
-        let tape = if name.is_empty() { self.main.clone() } else { Tape::new(name) };
+        let tape = if name.is_empty() {
+            self.main.clone()
+        } else {
+            Tape::new(name, self.main.first_step())
+        };
         tape.set_servers(servers);
         if !name.is_empty() {
             self.groups.lock().push(tape.clone());

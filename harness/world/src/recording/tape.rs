@@ -20,6 +20,8 @@ pub struct Tape(Arc<Shared>);
 
 struct Shared {
     group: String,
+    /// The step from which everything is recorded.
+    first_step: u64,
     run: Mutex<Run>,
     calls: Mutex<Calls>,
     /// The latest life of each server.
@@ -29,15 +31,26 @@ struct Shared {
 }
 
 impl Tape {
-    pub(super) fn new(group: &str) -> Tape {
+    pub(super) fn new(group: &str, first_step: u64) -> Tape {
         Tape(Arc::new(Shared {
             group: group.to_owned(),
+            first_step,
             run: Mutex::new(Run { version: Run::VERSION, ..Run::default() }),
             calls: Mutex::default(),
             nodes: Mutex::default(),
             last_looks: Mutex::default(),
             additions: Mutex::default(),
         }))
+    }
+
+    pub(super) fn first_step(&self) -> u64 {
+        self.0.first_step
+    }
+
+    /// Returns `false` while only what the test does is recorded.
+    #[doc(hidden)]
+    pub fn has_begun(&self) -> bool {
+        self.0.first_step == 0 || labrt::budget::steps() >= Some(self.0.first_step)
     }
 
     pub(super) fn set_servers(&self, servers: usize) {
@@ -64,13 +77,25 @@ impl Tape {
 
     /// Records an event, with its server and the name of its task if they are known.
     pub fn add_of_task(&self, server: Option<ServerId>, task: Option<String>, what: EventKind) {
+        let is_frequent = matches!(
+            what,
+            EventKind::Log { .. }
+                | EventKind::Saved { .. }
+                | EventKind::Applied { .. }
+                | EventKind::Command { .. }
+        );
+        if is_frequent && !self.has_begun() {
+            return;
+        }
         let server = server.map(|server| server.0);
         self.run().events.push(Event { at: micros(sim::elapsed()), server, task, what });
     }
 
     /// Records an event of a message.
     pub fn add_message(&self, event: &NetEvent<'_>) {
-        self.0.calls.lock().enter(event, &mut self.run());
+        if self.has_begun() {
+            self.0.calls.lock().enter(event, &mut self.run());
+        }
     }
 
     /// Records that a server runs on this node.

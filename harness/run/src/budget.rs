@@ -1,0 +1,161 @@
+//! The budget of a run: steps, bytes of messages, and memory. None depends on the speed of the machine.
+//!
+//! These limits do not grade a design. They end a run in which something piles up, and name it. labrt limits the tasks.
+
+use std::cmp::Reverse;
+use std::fmt::Write as _;
+use std::panic::Location;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use labrt::budget::{self, Ruling, Share, Usage};
+use labrt::sim;
+use labrt::time::Duration;
+use labworld::text::at;
+use labworld::{Failure, Measures};
+
+/// Steps for each second of virtual time. The busiest test of the reference needs a fifth of this.
+const STEPS_PER_SECOND: u64 = 100_000;
+
+/// Further steps for each operation of a client. A cluster of seven correct servers needs a fifth of this.
+const STEPS_PER_OPERATION: u64 = 500;
+
+/// How far a run may get ahead of these rates before its end.
+const STEPS_IN_ADVANCE: u64 = 1_000_000;
+
+/// Bytes of all messages.
+const TRAFFIC: u64 = 2 << 30;
+
+/// Bytes on the heap, those of the tester included.
+const MEMORY: u64 = 256 << 20;
+
+/// The memory at which a task is stopped in the middle of a step.
+const CEILING: u64 = MEMORY / 2 * 3;
+
+/// The number of last steps by which the busiest tasks are found.
+const TALLIED: u64 = 20_000;
+
+const TOO_MUCH_MEMORY: &str = "too much memory";
+
+/// The budget of one run.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Budget {
+    /// A lower limit on steps, for the variation of a run whose length is known.
+    pub(crate) steps: Option<u64>,
+    /// `true` if the harness keeps every step or event, which takes memory that the servers must not be charged for.
+    pub(crate) is_observed: bool,
+}
+
+impl Budget {
+    /// Ends the current run when it exceeds this budget.
+    pub(crate) fn enforce(self, measures: Arc<Measures>) {
+        let room = if self.is_observed { 4 } else { 1 };
+        let memory = MEMORY * room;
+        let auditor = move |usage: Usage, shares: &[Share]| {
+            let earned = steps_for(usage.elapsed, measures.operations.load(Relaxed));
+            let steps = (earned + STEPS_IN_ADVANCE).min(self.steps.unwrap_or(u64::MAX));
+            let traffic = measures.bytes.load(Relaxed);
+            let failure = if usage.memory > memory {
+                too_much_memory(usage, shares)
+            } else if usage.steps > steps {
+                too_many_steps(usage, shares, &measures)
+            } else if traffic > TRAFFIC {
+                too_much_traffic(usage, shares, &measures)
+            } else {
+                let is_near = usage.steps + TALLIED > earned + STEPS_IN_ADVANCE
+                    || traffic > TRAFFIC / 8 * 7
+                    || usage.memory > MEMORY / 4;
+                return if is_near { Ruling::Tally } else { Ruling::Continue };
+            };
+            Ruling::Fail(Box::new(failure))
+        };
+        budget::audit(CEILING * room, Box::new(auditor));
+    }
+}
+
+/// Returns `true` if a repetition ends with this failure at the same step. A recording takes memory of its own.
+pub(crate) fn repeats(failure: &Failure) -> bool {
+    failure.repeats() && failure.title != TOO_MUCH_MEMORY
+}
+
+fn steps_for(elapsed: Duration, operations: u64) -> u64 {
+    STEPS_PER_SECOND * (elapsed.as_secs() + 1) + STEPS_PER_OPERATION * operations
+}
+
+/// Returns a failure if tasks switched far too often in a run that has reached its end. The simulation charges a
+/// microsecond for every switch, so the cause is a loop that polls without waiting.
+pub(crate) fn too_busy(report: &sim::Summary, operations: u64) -> Option<Failure> {
+    let seconds = report.virtual_time.as_secs() + 1;
+    let switches = report.switches;
+    (switches > steps_for(report.virtual_time, operations)).then(|| {
+        Failure::budget("servers poll instead of waiting")
+            .expected(format!(
+                "fewer than {STEPS_PER_SECOND} task switches per second, plus {STEPS_PER_OPERATION} per client \
+                 operation: an idle task waits instead of polling"
+            ))
+            .observed(format!("{switches} switches in {seconds} s with {operations} operations"))
+            .hint("that no loop polls")
+    })
+}
+
+fn too_many_steps(usage: Usage, shares: &[Share], measures: &Measures) -> Failure {
+    let Usage { elapsed, steps, tasks, .. } = usage;
+    let requests = measures.rpcs.load(Relaxed);
+    Failure::budget("too many steps")
+        .expected(format!(
+            "at most {STEPS_IN_ADVANCE} task switches, plus {STEPS_PER_SECOND} per second and \
+             {STEPS_PER_OPERATION} per client operation"
+        ))
+        .observed(format!(
+            "{}: {steps} switches and {requests} requests so far, and {tasks} tasks are alive{}",
+            at(elapsed),
+            busiest(shares)
+        ))
+        .hint(
+            "the loops of these tasks: one that polls or retries must pause, must end when it is out of date, and \
+             must not be started again while it runs",
+        )
+}
+
+fn too_much_traffic(usage: Usage, shares: &[Share], measures: &Measures) -> Failure {
+    let requests = measures.rpcs.load(Relaxed);
+    Failure::budget("too much traffic")
+        .expected(format!("the messages of a run have at most {} MiB", TRAFFIC >> 20))
+        .observed(format!(
+            "{}, {requests} calls have exceeded that{}",
+            at(usage.elapsed),
+            busiest(shares)
+        ))
+        .hint("what these tasks send again and again, and why it is never accepted")
+}
+
+fn too_much_memory(usage: Usage, shares: &[Share]) -> Failure {
+    let mebibytes = |share: &Share| u64::try_from(share.memory >> 20).unwrap_or(0);
+    let largest = list("the memory that was added last, by task", shares, mebibytes, "MiB");
+    Failure::budget(TOO_MUCH_MEMORY)
+        .expected(format!("all servers and clients together hold at most {} MiB", MEMORY >> 20))
+        .observed(format!("{}, they hold more{largest}", at(usage.elapsed)))
+        .hint("what keeps growing: a collection, a channel that is not read, or tasks that each hold a copy")
+}
+
+fn busiest(shares: &[Share]) -> String {
+    let all: u64 = shares.iter().map(|share| share.steps).sum();
+    list("the last switches, by task", shares, |share| 100 * share.steps / all, "%")
+}
+
+/// Lists the three largest shares, each on a line of its own.
+fn list(heading: &str, shares: &[Share], amount: impl Fn(&Share) -> u64, unit: &str) -> String {
+    let mut shares: Vec<&Share> = shares.iter().filter(|share| amount(share) > 0).collect();
+    shares.sort_by_key(|share| Reverse(amount(share)));
+
+    let place = |at: &Location<'_>| format!("{}:{}", at.file(), at.line());
+    let mut text = if shares.is_empty() { String::new() } else { format!("; {heading}:") };
+    for share in shares.into_iter().take(3) {
+        let (amount, spawned) = (amount(share), place(share.spawned_at));
+        let _ = write!(text, "\n  {amount} {unit}: spawned at {spawned} ({} alive)", share.alive);
+        if let Some(waited_at) = share.waited_at {
+            let _ = write!(text, ", last waited at {}", place(waited_at));
+        }
+    }
+    text
+}

@@ -1,0 +1,65 @@
+//! Shortens the JSON of a message. It may have been cut off, and its fields keep their order, so it is not parsed.
+
+/// The most characters that are shown of a message.
+const LONGEST: usize = 170;
+
+/// The items of a list are left out once it has this many characters.
+const LONGEST_LIST: usize = 24;
+
+/// Returns a message without the quotes around the names of its fields, and with `...` for the rest of a long list.
+pub(super) fn short(json: &str) -> String {
+    let mut text = String::new();
+    // For each open bracket, where it is in the text if it begins a list.
+    let mut open: Vec<Option<usize>> = Vec::new();
+    // The depth of the list whose rest is being left out.
+    let mut skipped = None;
+    let mut rest = json;
+    while let Some(token) = first_token(rest) {
+        rest = &rest[token.len()..];
+        match token {
+            "[" => open.push(Some(text.len())),
+            "{" => open.push(None),
+            "]" | "}" => {
+                skipped.take_if(|depth| *depth == open.len());
+                open.pop();
+            }
+            _ => {}
+        }
+        let list = open.last().copied().flatten();
+        match token {
+            _ if skipped.is_some() => {}
+            "," if list.is_some_and(|start| text.len() - start >= LONGEST_LIST) => {
+                text.push_str(" ...");
+                skipped = Some(open.len());
+            }
+            "," => text.push(' '),
+            name if rest.starts_with(':') => text.push_str(name.trim_matches('"')),
+            other => text.push_str(other),
+        }
+    }
+    clip(&text, LONGEST)
+}
+
+/// Returns the string with which a text begins, or else its first character.
+fn first_token(json: &str) -> Option<&str> {
+    let mut characters = json.char_indices();
+    let (_, first) = characters.next()?;
+    if first != '"' {
+        return Some(&json[..first.len_utf8()]);
+    }
+    while let Some((place, character)) = characters.next() {
+        match character {
+            '"' => return Some(&json[..=place]),
+            '\\' => drop(characters.next()),
+            _ => {}
+        }
+    }
+    Some(json)
+}
+
+pub(super) fn clip(text: &str, longest: usize) -> String {
+    match text.char_indices().nth(longest) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_owned(),
+    }
+}

@@ -1,0 +1,193 @@
+//! Quotes faults, operations of clients, tracks, and what servers did.
+
+use std::collections::BTreeMap;
+
+use labrecord::model::{Change, Event, EventKind, Micros, Operation, Role, seconds};
+
+use super::content::clip;
+use super::focus::{Focus, Group, mentions};
+use super::{Line, last};
+
+pub(super) fn of(focus: &Focus<'_>) -> Vec<Line> {
+    let mut lines = faults(focus);
+    lines.extend(operations(focus));
+    lines.extend(tracks(focus));
+    for group in focus.groups.iter().filter(|group| !group.servers.is_empty()) {
+        lines.extend(snapshots(focus, group));
+        // Other groups have worked as far as the check knows.
+        if group.run.verdict.is_some() {
+            lines.extend(leaders(focus, group));
+            lines.extend(steps(focus, group));
+        }
+    }
+    lines
+}
+
+/// Returns the last faults, and the last crash and start of a server if they are not among those.
+fn faults(focus: &Focus<'_>) -> Vec<Line> {
+    let all = focus.events(focus.run).filter_map(|event| match &event.what {
+        // A run begins by starting and connecting its servers.
+        EventKind::Fault(text) if event.at >= 1000 && focus.is_concerned_by(text) => {
+            Some(Line { at: event.at, text: text.clone() })
+        }
+        _ => None,
+    });
+    let all: Vec<Line> = all.collect();
+    let together = all.chunk_by(|a, b| a.at / 1000 == b.at / 1000).map(|faults| {
+        let texts: Vec<&str> = faults.iter().map(|fault| &*fault.text).collect();
+        Line { at: faults[0].at, text: format!("test: {}", clip(&texts.join(", "), 180)) }
+    });
+    let mut lines = last(4, together);
+
+    let since = lines.first().map_or(Micros::MAX, |line| line.at);
+    let crashes = focus.groups.iter().filter_map(|group| {
+        let crash = own(focus, group).rfind(|event| event.what == EventKind::Crashed)?;
+        Some((crash, group))
+    });
+    if let Some((crash, group)) = crashes.max_by_key(|(crash, _)| crash.at) {
+        let start = own(focus, group).find(|event| {
+            event.what == EventKind::Started && event.server == crash.server && event.at >= crash.at
+        });
+        let earlier = [Some(crash), start].into_iter().flatten().filter(|event| event.at < since);
+        lines.extend(earlier.filter_map(|event| quote(group, event)));
+    }
+    lines
+}
+
+/// Returns the operations in the focus, the last writes to the key of the first, and what its client did before.
+fn operations(focus: &Focus<'_>) -> Vec<Line> {
+    let Some(first) = focus.operations.first() else { return Vec::new() };
+    let all = || focus.run.operations.iter();
+    let end = first.to.unwrap_or(focus.verdict.at);
+    let mut shown = focus.operations.clone();
+    shown.extend(all().rfind(|op| op.client == first.client && op.from < first.from));
+    shown.extend(last(2, all().filter(|op| op.key == first.key && !op.reads && op.from <= end)));
+
+    let line = |Operation { client, call, answer, from, to, .. }: &Operation| {
+        let outcome = match (answer, to) {
+            (Some(answer), Some(to)) => format!("returns {answer} at {}", seconds(*to)),
+            (None, Some(to)) => format!("returns at {}", seconds(*to)),
+            (_, None) => "has no result".to_owned(),
+        };
+        Line { at: *from, text: format!("{client} begins {call}, which {outcome}") }
+    };
+    shown.into_iter().map(line).collect()
+}
+
+/// Returns the last markers and spans of the tracks that the check has named.
+fn tracks(focus: &Focus<'_>) -> Vec<Line> {
+    let mut lines = Vec::new();
+    let tracks = focus.run.tracks.iter();
+    for track in tracks.filter(|track| mentions(&focus.verdict.observed, &track.name)) {
+        let server = track.server.map(|server| format!(" of S{server}")).unwrap_or_default();
+        let line = |at, text| Line { at, text: format!("{}{server}: {text}", track.name) };
+        lines.extend(track.markers.iter().map(|marker| line(marker.at, &marker.text)));
+        lines.extend(track.spans.iter().map(|span| line(span.from, &span.label)));
+    }
+    lines.sort_by_key(|line| line.at);
+    last(8, lines.into_iter().filter(|line| line.at <= focus.verdict.at))
+}
+
+/// Returns the last servers that were seen to lead, by their views or by `get_state`.
+fn leaders(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
+    let leads =
+        |at, server, term| Line { at, text: format!("{} leads T{term}", group.peer(server)) };
+    let elected = group.run.elected.iter().filter(|elected| elected.at <= focus.verdict.at);
+    let mut lines: Vec<Line> = elected.map(|it| leads(it.at, it.server, it.term)).collect();
+
+    let mut terms = BTreeMap::new();
+    for event in focus.events(group.run) {
+        let Some((server, change)) = seen_change(group, event) else { continue };
+        terms.extend(change.term.map(|term| (server, term)));
+        if change.role == Some(Role::Leader) {
+            lines.extend(terms.get(&server).map(|term| leads(event.at, server, *term)));
+        }
+    }
+    last(if focus.verdict.subject.index.is_some() { 4 } else { 2 }, lines.into_iter())
+}
+
+/// Returns the last snapshot that a service has taken, and the last that one has received.
+fn snapshots(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
+    let events = || own(focus, group);
+    let taken = events().rfind(|event| matches!(event.what, EventKind::Snapshot { .. }));
+    let received = events().rfind(|event| matches!(event.what, EventKind::Installed { .. }));
+    taken.into_iter().chain(received).filter_map(|event| quote(group, event)).collect()
+}
+
+/// Returns what happened to the index or in the term of the failure, and the last steps of its servers.
+fn steps(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
+    let subject = &focus.verdict.subject;
+    let mut events = match (subject.index, subject.term) {
+        (Some(index), _) => at_index(focus, group, index),
+        (None, Some(term)) => votes(focus, group, term),
+        (None, None) => Vec::new(),
+    };
+    let own = || own(focus, group);
+    if !focus.is_about_clients() {
+        events.extend(own().rfind(|event| matches!(event.what, EventKind::Applied { .. })));
+        if subject.index.is_none() {
+            events.extend(own().rfind(|event| matches!(event.what, EventKind::Command { .. })));
+        }
+        events.extend(last(2, own().filter(|event| matches!(event.what, EventKind::Log { .. }))));
+    }
+    events.into_iter().filter_map(|event| quote(group, event)).collect()
+}
+
+/// Returns, for each of the last entries at an index, when it was accepted and when it was first applied; and when a
+/// view first showed the index as committed.
+fn at_index<'a>(focus: &Focus<'a>, group: &Group<'a>, wanted: u64) -> Vec<&'a Event> {
+    let mut found: Vec<&Event> = Vec::new();
+    for event in focus.events(group.run) {
+        if let EventKind::Command { index, .. } | EventKind::Applied { index, .. } = event.what
+            && index == wanted
+            && !found.iter().any(|known| known.what == event.what)
+        {
+            found.push(event);
+        }
+    }
+    let commit = focus.events(group.run).find(|event| {
+        seen_change(group, event).is_some_and(|(_, change)| change.commit >= Some(wanted))
+    });
+    commit.into_iter().chain(last(4, found.into_iter())).collect()
+}
+
+/// Returns the last votes that views have shown in a term.
+fn votes<'a>(focus: &Focus<'a>, group: &Group<'a>, wanted: u64) -> Vec<&'a Event> {
+    let mut terms = BTreeMap::new();
+    let mut votes = Vec::new();
+    for event in focus.events(group.run) {
+        let Some((server, change)) = seen_change(group, event) else { continue };
+        terms.extend(change.term.map(|term| (server, term)));
+        if change.vote >= Some(0) && terms.get(&server) == Some(&wanted) {
+            votes.push(event);
+        }
+    }
+    last(5, votes.into_iter())
+}
+
+/// Returns the events of the servers that are concerned.
+fn own<'a>(focus: &Focus<'a>, group: &Group<'a>) -> impl DoubleEndedIterator<Item = &'a Event> {
+    let is_own =
+        |event: &&Event| event.server.is_some_and(|server| group.servers.contains(&server));
+    focus.events(group.run).filter(is_own)
+}
+
+/// Returns a change of state, unless it may have been inferred from messages.
+fn seen_change<'a>(group: &Group<'_>, event: &'a Event) -> Option<(usize, &'a Change)> {
+    let EventKind::State(change) = &event.what else { return None };
+    Some((event.server.filter(|server| group.run.shows(*server))?, change))
+}
+
+fn quote(group: &Group<'_>, event: &Event) -> Option<Line> {
+    let server = event.server?;
+    let name = group.peer(server);
+    let text = match &event.what {
+        EventKind::Snapshot { index } => format!("{name} is given a snapshot up to i{index}"),
+        EventKind::Installed { index, term } => {
+            format!("{name} applies a snapshot up to T{term}:i{index}")
+        }
+        EventKind::Log { text, .. } => format!("{name} logs: {}", clip(text, 90)),
+        other => group.prefix() + other.describe(server)?.trim_end(),
+    };
+    Some(Line { at: event.at, text })
+}

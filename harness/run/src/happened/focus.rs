@@ -1,0 +1,133 @@
+//! What a failure is about: its subject, the marked operations, and whatever its check has named.
+
+use labrecord::model::{Event, FailureReport, Mark, Operation, Run};
+use labworld::names;
+
+use super::last;
+
+pub(super) struct Focus<'a> {
+    pub(super) run: &'a Run,
+    pub(super) verdict: &'a FailureReport,
+    pub(super) groups: Vec<Group<'a>>,
+    /// The operations whose calls matter, the most important first.
+    pub(super) operations: Vec<&'a Operation>,
+    /// Clients that are named, but have no recorded operations.
+    pub(super) callers: Vec<&'a str>,
+}
+
+/// The recording of one group of servers.
+pub(super) struct Group<'a> {
+    name: &'a str,
+    pub(super) run: &'a Run,
+    /// Its servers that are concerned.
+    pub(super) servers: Vec<usize>,
+}
+
+impl<'a> Focus<'a> {
+    pub(super) fn of(run: &'a Run) -> Option<Focus<'a>> {
+        let verdict = run.verdict.as_ref()?;
+        let marked = || run.operations.iter().filter(|op| op.mark.is_some());
+        let mut operations = last(1, marked().filter(|op| op.mark == Some(Mark::Culprit)));
+        operations
+            .extend(marked().rfind(|op| matches!(op.mark, Some(Mark::Twice | Mark::Missing))));
+        operations.extend(marked().rfind(|op| op.mark == Some(Mark::Against)));
+
+        let mut callers = Vec::new();
+        for client in words(&verdict.observed).filter(|word| names::is_client(word)) {
+            let is_known = marked().any(|op| op.client == client)
+                || operations.iter().any(|op| op.client == client)
+                || callers.contains(&client);
+            if is_known {
+                continue;
+            }
+            match run.operations.iter().rfind(|op| op.client == client) {
+                Some(operation) => operations.push(operation),
+                None => callers.push(client),
+            }
+        }
+        operations.truncate(3);
+        callers.truncate(2);
+
+        let mut groups: Vec<Group<'_>> =
+            run.groups.iter().map(|group| Group::of(&group.name, &group.run, verdict)).collect();
+        groups.push(Group::of("", run, verdict));
+        Some(Focus { run, verdict, groups, operations, callers })
+    }
+
+    pub(super) fn is_about_clients(&self) -> bool {
+        !self.operations.is_empty() || !self.callers.is_empty()
+    }
+
+    /// Returns `true` if a text names a server, group or client that is concerned, or none at all.
+    pub(super) fn is_concerned_by(&self, text: &str) -> bool {
+        let mut nodes = words(text).filter_map(|word| self.has_node(word)).peekable();
+        nodes.peek().is_none() || nodes.any(|is_concerned| is_concerned)
+    }
+
+    /// Returns whether this server, group or client is concerned; `None` for any other word.
+    fn has_node(&self, word: &str) -> Option<bool> {
+        if names::is_client(word) {
+            // A client without operations may work for all others.
+            let has_operations = self.run.operations.iter().any(|op| op.client == word);
+            return Some(!has_operations || self.operations.iter().any(|op| op.client == word));
+        }
+        let group_called = |name| self.groups.iter().find(|group| group.name == name);
+        if let Some(group) = group_called(word) {
+            return Some(!group.servers.is_empty());
+        }
+        let (group, server) = names::split(word);
+        Some(group_called(group)?.servers.contains(&names::server(server)?.0))
+    }
+
+    /// Returns the events of a run up to the failure.
+    pub(super) fn events(
+        &self,
+        run: &'a Run,
+    ) -> impl DoubleEndedIterator<Item = &'a Event> + Clone {
+        let end = self.verdict.at;
+        run.events.iter().filter(move |event| event.at <= end)
+    }
+}
+
+impl<'a> Group<'a> {
+    fn of(name: &'a str, run: &'a Run, verdict: &FailureReport) -> Group<'a> {
+        let mut group = Group { name, run, servers: Vec::new() };
+        // Of several groups, only one that has broken a rule has the verdict.
+        let is_blamed = run.verdict.is_some();
+        if is_blamed {
+            group.servers.clone_from(&verdict.subject.servers);
+        }
+        let named: Vec<usize> =
+            (0..run.servers).filter(|n| mentions(&verdict.observed, &group.peer(*n))).collect();
+        group.servers.extend(named);
+        if group.servers.is_empty() && (is_blamed || mentions(&verdict.observed, name)) {
+            group.servers.extend(0..run.servers);
+        }
+        group
+    }
+
+    /// Returns the full name of a server or client, such as `G2.S1`.
+    pub(super) fn peer(&self, peer: usize) -> String {
+        let prefix = if peer < self.run.servers { self.prefix() } else { String::new() };
+        prefix + &self.run.peers[peer]
+    }
+
+    /// Returns what the names of its servers begin with.
+    pub(super) fn prefix(&self) -> String {
+        if self.name.is_empty() { String::new() } else { format!("{}.", self.name) }
+    }
+}
+
+/// Returns the words of a text. `G2.S1` is one word.
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|c: char| !c.is_alphanumeric() && c != '.');
+    words.map(|word| word.trim_matches('.')).filter(|word| !word.is_empty())
+}
+
+/// Returns `true` if a text has this name, and not only a longer one.
+pub(super) fn mentions(text: &str, name: &str) -> bool {
+    text.match_indices(name).any(|(start, _)| {
+        !text[..start].ends_with(char::is_alphanumeric)
+            && !text[start + name.len()..].starts_with(char::is_alphanumeric)
+    })
+}
