@@ -14,6 +14,8 @@ use labrt::time::Duration;
 use labworld::text::at;
 use labworld::{Failure, Measures};
 
+use crate::run::Run;
+
 /// Steps for each second of virtual time. The busiest test of the reference needs a fifth of this.
 const STEPS_PER_SECOND: u64 = 100_000;
 
@@ -35,6 +37,9 @@ const CEILING: u64 = MEMORY / 2 * 3;
 /// The number of last steps by which the busiest tasks are found.
 const TALLIED: u64 = 20_000;
 
+const TOO_MANY_STEPS: &str = "too many steps";
+pub(crate) const TOO_MANY_TASKS: &str = "too many tasks";
+const TOO_MUCH_TRAFFIC: &str = "too much traffic";
 const TOO_MUCH_MEMORY: &str = "too much memory";
 
 /// The budget of one run.
@@ -78,6 +83,12 @@ pub(crate) fn repeats(failure: &Failure) -> bool {
     failure.repeats() && failure.title != TOO_MUCH_MEMORY
 }
 
+/// Returns `true` if a run has failed by exceeding its budget.
+pub(crate) fn is_used_up(run: &Run) -> bool {
+    let titles = [TOO_MANY_STEPS, TOO_MANY_TASKS, TOO_MUCH_TRAFFIC, TOO_MUCH_MEMORY];
+    run.signature.as_deref().is_some_and(|title| titles.contains(&title))
+}
+
 fn steps_for(elapsed: Duration, operations: u64) -> u64 {
     STEPS_PER_SECOND * (elapsed.as_secs() + 1) + STEPS_PER_OPERATION * operations
 }
@@ -101,7 +112,7 @@ pub(crate) fn too_busy(report: &sim::Summary, operations: u64) -> Option<Failure
 fn too_many_steps(usage: Usage, shares: &[Share], measures: &Measures) -> Failure {
     let Usage { elapsed, steps, tasks, .. } = usage;
     let requests = measures.rpcs.load(Relaxed);
-    Failure::budget("too many steps")
+    Failure::budget(TOO_MANY_STEPS)
         .expected(format!(
             "at most {STEPS_IN_ADVANCE} task switches, plus {STEPS_PER_SECOND} per second and \
              {STEPS_PER_OPERATION} per client operation"
@@ -119,7 +130,7 @@ fn too_many_steps(usage: Usage, shares: &[Share], measures: &Measures) -> Failur
 
 fn too_much_traffic(usage: Usage, shares: &[Share], measures: &Measures) -> Failure {
     let requests = measures.rpcs.load(Relaxed);
-    Failure::budget("too much traffic")
+    Failure::budget(TOO_MUCH_TRAFFIC)
         .expected(format!("the messages of a run have at most {} MiB", TRAFFIC >> 20))
         .observed(format!(
             "{}, {requests} calls have exceeded that{}",
@@ -133,14 +144,14 @@ fn too_much_memory(usage: Usage, shares: &[Share]) -> Failure {
     let mebibytes = |share: &Share| u64::try_from(share.memory >> 20).unwrap_or(0);
     let largest = list("the memory that was added last, by task", shares, mebibytes, "MiB");
     Failure::budget(TOO_MUCH_MEMORY)
-        .expected(format!("all servers and clients together hold at most {} MiB", MEMORY >> 20))
+        .expected(format!("servers, clients and the tester together hold at most {} MiB", MEMORY >> 20))
         .observed(format!("{}, they hold more{largest}", at(usage.elapsed)))
         .hint("what keeps growing: a collection, a channel that is not read, or tasks that each hold a copy")
 }
 
 fn busiest(shares: &[Share]) -> String {
     let all: u64 = shares.iter().map(|share| share.steps).sum();
-    list("the last switches, by task", shares, |share| 100 * share.steps / all, "%")
+    list("the last turns of tasks", shares, |share| 100 * share.steps / all, "%")
 }
 
 /// Lists the three largest shares, each on a line of its own.

@@ -15,7 +15,7 @@ use crate::run::{Case, How, Run};
 use crate::settings::Timelines;
 use crate::summary::{self, Failed, Standing};
 use crate::variables::Values;
-use crate::{log, print, progress, search};
+use crate::{halt, log, print, progress, search};
 
 impl Case {
     /// Returns the record of a run, and reports its failure. `which` is the variable that repeats it.
@@ -27,6 +27,7 @@ impl Case {
         // A supervisor folds failures itself.
         let failed = Failed::of(&record, &run).filter(|_| !how.settings.supervised);
         if let Some(standing) = failed.map(summary::add) {
+            halt::note(&self.name, &run);
             if standing.is_simplest {
                 self.check_repetition(seed, how, &run, &mut record);
             }

@@ -11,7 +11,7 @@ use labworld::report::{Failure, Verdict};
 use labworld::text::{at, span};
 
 use crate::test::Test;
-use crate::unwritten;
+use crate::{budget, unwritten};
 
 /// Returns the failure for a run that ended in this way.
 pub(crate) fn unforeseen(end: &sim::Failure, test: &Test) -> Failure {
@@ -48,7 +48,7 @@ pub(crate) fn unforeseen(end: &sim::Failure, test: &Test) -> Failure {
                 .observed(message)
                 .hint("for std::thread::spawn, and use labrt::thread::spawn instead")
         }
-        FailureKind::TooManyTasks => Failure::budget("too many tasks")
+        FailureKind::TooManyTasks => Failure::budget(budget::TOO_MANY_TASKS)
             .expected("tasks end when their work is done, even while the network is down")
             .observed(format!("{}: {message}", at(when)))
             .hint("what spawns tasks in a loop, and what ends them"),

@@ -31,6 +31,7 @@ mod budget;
 mod describe;
 mod explain;
 mod failures;
+mod halt;
 mod happened;
 pub mod hunt;
 pub mod kit;

@@ -2,11 +2,12 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use labrecord::Seed;
+use labrt::budget::heap;
 use labrt::sim::{self, Config, FailureKind, Fork, Outcome};
 use labrt::time::Duration;
 use labworld::choices::{Choices, Happened, Subset};
@@ -20,9 +21,6 @@ use crate::repeat::{GRACE, GRACE_STEPS};
 use crate::settings::Settings;
 use crate::test::Test;
 use crate::{failures, log, unwritten};
-
-/// The first test that has left a stuck task behind. Nothing can take back its core or its memory.
-pub(crate) static STUCK: OnceLock<String> = OnceLock::new();
 
 type Story = Arc<dyn Fn(&World, Seed) + Send + Sync>;
 
@@ -99,6 +97,10 @@ pub(crate) struct Run {
     pub(crate) happened: Happened,
     pub(crate) wall: std::time::Duration,
     pub(crate) cpu: Option<Duration>,
+    /// The bytes that it has left allocated.
+    pub(crate) leaked: i64,
+    /// `true` if its thread could not be ended.
+    pub(crate) is_abandoned: bool,
     /// `true` if it has failed only because a premise never happened. No step of such a run is to blame.
     pub(crate) is_vacuous: bool,
 }
@@ -131,6 +133,7 @@ impl Case {
         let body = move || body(None);
         #[expect(clippy::disallowed_methods, reason = "wall time, outside the run")]
         let began = Instant::now();
+        let held = heap::held();
         let outcome = if how.settings.check_determinism {
             sim::check_determinism(&config, body)
         } else {
@@ -139,11 +142,8 @@ impl Case {
         let wall = began.elapsed();
 
         let cpu = outcome.as_ref().ok().and_then(|outcome| outcome.cpu);
-        if let Ok(Outcome { result: Err(end), .. }) = &outcome
-            && end.kind == FailureKind::Stuck
-        {
-            STUCK.get_or_init(|| self.name.clone());
-        }
+        let leaked = heap::held() - held;
+        let is_abandoned = matches!(&outcome, Ok(Outcome { result: Err(end), .. }) if end.kind == FailureKind::Stuck);
         let ended = match &outcome {
             Ok(Outcome { result: Err(end), .. }) => Some(end.at),
             _ => None,
@@ -176,6 +176,8 @@ impl Case {
             happened,
             wall,
             cpu,
+            leaked,
+            is_abandoned,
             is_vacuous: false,
         }
     }

@@ -16,13 +16,13 @@ use parking_lot::Mutex;
 use crate::method::Method;
 use crate::progress::Progress;
 use crate::replay::Replay;
-use crate::run::{Case, How, Run, STUCK};
+use crate::run::{Case, How, Run};
 use crate::search::{self, Found};
 use crate::settings::{Seeds, Settings};
 use crate::supervisor::Supervisor;
 use crate::test::Test;
 use crate::variables::Values;
-use crate::{Record, artefacts, failures, hunt, log, notes, spec, summary};
+use crate::{Record, artefacts, failures, halt, hunt, log, notes, spec, summary};
 
 impl Test {
     /// Runs the story on every seed that the environment asks for, each time in a new world. Prints one line if all
@@ -101,10 +101,7 @@ impl Case {
         let (mut passes, mut failed) = (Passes::default(), false);
         for seed in seeds {
             // A file of records needs one of each test.
-            if let Some(stuck) =
-                STUCK.get().filter(|_| settings.records.is_none() && !settings.supervised)
-            {
-                log::print(&format!("{}: not run, since a task of {stuck} is stuck\n", self.name));
+            if settings.records.is_none() && halt::ends_this_test() {
                 fail()
             }
             let mut record = self.run_on(seed, &settings);

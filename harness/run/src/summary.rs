@@ -10,8 +10,8 @@ use std::{mem, thread};
 use labrecord::{Record, Report, Verdict, command_line, labelled_line, wrap};
 use parking_lot::Mutex;
 
-use crate::log;
 use crate::run::Run;
+use crate::{halt, log};
 
 /// How many kinds of failures are explained at the end. Further ones mostly follow from these.
 const EXPLAINED: usize = 5;
@@ -135,7 +135,7 @@ fn conclude() {
         let report = explain();
         let _ = writeln!(io::stdout(), "{report}");
     }
-    log::print(&list(&kinds));
+    log::print(&(list(&kinds) + &halt::summary().unwrap_or_default()));
 }
 
 /// Lists the kinds, beginning with the one to start with. A single failure needs no list.

@@ -1,22 +1,26 @@
 //! Tests of several failures in one process, and of the files that they leave.
 
-use std::{env, fs};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::{env, fs, process};
 
 use labrunner::{Record, artefact_folder};
 use labsystem::lab;
 use labtester::Failure;
 
-use crate::child::command;
+use super::{S0, ms};
+use crate::child::{command, fails, on_one_line};
 
 /// If this variable is set, the tests below pass.
 const FIXED: &str = "SELFTEST_FIXED";
 
 macro_rules! failing {
-    ($($name:ident: $part:literal, $title:literal;)*) => {$(
+    ($($name:ident: $part:literal, $title:literal, $millis:literal;)*) => {$(
         #[test]
         #[ignore = "it fails on purpose"]
         fn $name() {
-            lab($part, stringify!($name)).ignored().run(|_| {
+            lab($part, stringify!($name)).ignored().run(|cluster| {
+                cluster.disconnect(S0);
+                labrt::time::sleep(ms($millis));
                 if env::var_os(FIXED).is_none() {
                     Failure::safety($title).hint("this rule, ".repeat(20)).raise();
                 }
@@ -26,20 +30,22 @@ macro_rules! failing {
 }
 
 failing! {
-    many_a: "3B", "one rule";
-    many_b: "3B", "one rule";
-    many_c: "3B", "one rule";
-    many_d: "3A", "another rule";
-    fixed_later: "3A", "a rule";
+    many_a: "3B", "one rule", 3000;
+    many_b: "3B", "one rule", 1000;
+    many_c: "3B", "one rule", 2000;
+    many_d: "3A", "another rule", 4000;
+    fixed_later: "3A", "a rule", 1;
+    cut_a: "3A", "a rule", 1;
 }
 
 #[test]
-fn failures_with_one_cause_have_one_report() {
-    for threads in ["1", "4"] {
-        let file = env::temp_dir().join(format!("causes-{}-{threads}", std::process::id()));
+fn the_simplest_failure_with_each_title_is_explained() {
+    for (threads, has_records) in [("1", true), ("4", false)] {
+        let file = env::temp_dir().join(format!("causes-{}-{threads}", process::id()));
         let mut tests = command(env::current_exe().unwrap());
         tests.args(["causes::many_", "--ignored", "--test-threads", threads]);
-        let output = tests.env("LAB_RECORDS", &file).env("LAB_SHRINK", "1").output().unwrap();
+        tests.envs(has_records.then_some(("LAB_RECORDS", &file)));
+        let output = tests.env("LAB_SHRINK", "1").output().unwrap();
         let [reports, lines] =
             [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
 
@@ -47,19 +53,54 @@ fn failures_with_one_cause_have_one_report() {
         assert_eq!(lines.matches("Failed like tester::causes::many_").count(), 2, "{lines}");
         let (_, summary) = lines.split_once("4 tests failed, in 2 ways.").unwrap();
         assert!(summary.contains("  start with tester::causes::many_d: another rule\n"), "{lines}");
-        assert!(summary.ends_with(" and 2 more: one rule\n"), "{lines}");
+        assert!(summary.ends_with("many_b and 2 more: one rule\n"), "{lines}");
+        assert!(reports.contains("many_b, the simplest of 3 ----\n"), "{reports}");
+        assert_eq!(reports.matches("\n  happened ").count(), 2, "{reports}");
         let own = reports.lines().chain(lines.lines()).filter(|line| line.starts_with("  "));
         assert!(own.clone().all(|line| line.chars().count() <= 120), "{reports}{lines}");
 
+        if !has_records {
+            continue;
+        }
         let text = fs::read_to_string(&file).unwrap();
         fs::remove_file(file).unwrap();
         let records: Vec<Record> =
             text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         let count = |has: fn(&Record) -> bool| records.iter().filter(|record| has(record)).count();
-        assert_eq!(count(|record| record.report.is_some()), 4);
-        assert_eq!(count(|record| record.shrunk.is_some()), 2);
-        assert_eq!(count(|record| record.artefacts.contains_key("timeline")), 2);
+        assert_eq!(count(|record| record.happened().is_some()), 4);
+        assert_eq!(count(|record| record.shrunk.is_some()), 3);
+        assert_eq!(count(|record| record.artefacts.contains_key("timeline")), 3);
     }
+}
+
+#[test]
+#[ignore = "it ends the process without its exit handlers"]
+fn cut_b() {
+    process::abort();
+}
+
+#[test]
+fn an_interruption_loses_no_report() {
+    let mut tests = command(env::current_exe().unwrap());
+    tests.args(["causes::cut_", "--ignored", "--test-threads", "1"]).current_dir(env::temp_dir());
+    let printed = on_one_line(tests.output().unwrap());
+    assert!(printed.contains("Failed a rule expected"), "{printed}");
+    assert!(printed.contains("cargo test tester::causes::cut_a"), "{printed}");
+    assert!(!printed.contains("test result"), "{printed}");
+}
+
+#[test]
+fn a_failure_that_does_not_repeat_says_so_first_and_is_not_explained() {
+    static RUNS: AtomicU64 = AtomicU64::new(1);
+    let output = fails(lab("3A", "counts its runs"), &[("LAB_SHRINK", "1")], |cluster| {
+        cluster.disconnect(S0);
+        labrt::time::sleep(ms(RUNS.fetch_add(1, Ordering::Relaxed)));
+        Failure::safety("a rule").raise();
+    });
+    let printed = on_one_line(output);
+    assert!(printed.contains("stdout ---- this failure does not repeat"), "{printed}");
+    assert!(printed.contains("compare LAB_CHECK=determinism LAB_SEED="), "{printed}");
+    assert!(!printed.contains("shrunk") && !printed.contains("timeline"), "{printed}");
 }
 
 #[test]

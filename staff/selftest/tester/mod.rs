@@ -1,6 +1,7 @@
 //! Tests of the tester: its output, its settings, and its checks.
 
 mod blame;
+mod budgets;
 mod causes;
 mod drivers;
 mod failing;

@@ -35,7 +35,7 @@ fn crashes_at_saves_are_left_out_as_a_whole() {
         lose_a_majority(cluster);
     });
     let shrunk = line(&output, "shrunk ");
-    let (from, _) = shrunk.split_once(" faults to 2, ").unwrap_or_else(|| panic!("{shrunk}"));
+    let (from, _) = shrunk.split_once(" faults to 2 (").unwrap_or_else(|| panic!("{shrunk}"));
     assert!(from.parse::<u32>().unwrap() > 5, "{shrunk}");
 }
 

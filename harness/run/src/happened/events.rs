@@ -186,7 +186,7 @@ fn quote(group: &Group<'_>, event: &Event) -> Option<Line> {
         EventKind::Installed { index, term } => {
             format!("{name} applies a snapshot up to T{term}:i{index}")
         }
-        EventKind::Log { text, .. } => format!("{name} logs: {}", clip(text, 90)),
+        EventKind::Log { topic, text } => format!("{name} logs [{topic}] {}", clip(text, 90)),
         other => group.prefix() + other.describe(server)?.trim_end(),
     };
     Some(Line { at: event.at, text })
