@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use serde_json::Serializer;
-use serde_json::ser::Formatter;
+use serde_json::ser::{CharEscape, CompactFormatter, Formatter};
 
 /// Maximum length of the text of a message, in bytes. Longer texts are truncated, and no longer valid JSON.
 const LONGEST: usize = 4096;
@@ -62,16 +62,24 @@ impl Formatter for Short {
         writer: &mut W,
         fragment: &str,
     ) -> io::Result<()> {
-        let left = LONGEST_STRING.saturating_sub(self.string);
+        let Some(left) = LONGEST_STRING.checked_sub(self.string) else { return Ok(()) };
         self.string += fragment.len();
         if fragment.len() <= left {
             return writer.write_all(fragment.as_bytes());
         }
-        if left == 0 {
-            return Ok(());
-        }
         let shown = &fragment[..fragment.floor_char_boundary(left)];
         write!(writer, "{shown}...")
+    }
+
+    fn write_char_escape<W: ?Sized + Write>(
+        &mut self,
+        writer: &mut W,
+        escape: CharEscape,
+    ) -> io::Result<()> {
+        if self.string > LONGEST_STRING {
+            return Ok(());
+        }
+        CompactFormatter.write_char_escape(writer, escape)
     }
 
     fn write_byte_array<W: ?Sized + Write>(
@@ -121,6 +129,7 @@ mod tests {
         assert!(text.ends_with(r#"... (1000 bytes)"]]}"#) && text.len() < 150, "{text}");
         let text = show(&"é".repeat(100));
         assert!(text.ends_with(r#"...""#) && text.len() < 100, "{text}");
+        assert!(show(&"\"a".repeat(100)).ends_with(r#"...""#));
         let text = show(&vec![7_u64; 10_000]);
         assert!(text.ends_with(" ...") && text.len() <= LONGEST + 4, "{}", text.len());
     }

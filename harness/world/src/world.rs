@@ -187,8 +187,11 @@ impl World {
 impl World {
     /// Changes the conditions of the network.
     pub fn set_conditions(&self, conditions: Conditions) {
-        tracing::info!(target: topic::FAULT, "the network changes");
+        let before = self.shared.weather.lock().conditions;
         self.begin_with(conditions);
+        if self.shared.weather.lock().conditions != before {
+            tracing::info!(target: topic::FAULT, "the network changes");
+        }
     }
 
     /// Like [`set_conditions`](Self::set_conditions), for those with which a run begins: no change is logged.

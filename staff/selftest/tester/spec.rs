@@ -55,6 +55,7 @@ const NEAREST: &str = "the nearest is HandleAppendEntriesResponse";
 fn a_refused_step_fails_the_test_on_request() {
     let variables = [("LAB_SPEC", "yes"), ("LAB_SHRINK", "yes")];
     let output = fails(Lab::new(OPTIMISTS, "self", "optimists"), &variables, |cluster| {
+        cluster.disconnect(super::S1); // for shrinking to leave out
         cluster.expect_one_leader();
     });
     let report = unwrapped(&report(&output));

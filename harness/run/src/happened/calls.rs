@@ -23,10 +23,14 @@ struct Seen<'a> {
 }
 
 pub(super) fn of(focus: &Focus<'_>) -> Vec<Line> {
-    let end = focus.verdict.at;
+    let end = focus.end;
     let mut all = Vec::new();
     for group in &focus.groups {
-        let calls = group.run.calls.iter().filter(|call| call.request.sent <= end);
+        let calls = group
+            .run
+            .calls
+            .iter()
+            .filter(|call| call.request.sent <= end && !is_in_flight(call, end));
         all.extend(calls.map(|call| Seen { group, call }));
     }
     all.sort_by_key(|seen| seen.call.request.sent);
@@ -42,15 +46,19 @@ pub(super) fn of(focus: &Focus<'_>) -> Vec<Line> {
 
 /// Returns the last calls of each operation and client in the focus.
 fn of_clients<'a>(focus: &Focus<'_>, all: &[Seen<'a>]) -> Vec<Seen<'a>> {
-    let end = focus.verdict.at;
+    let end = focus.end;
     let operations = focus.operations.iter();
-    let operations = operations.map(|op| (&*op.client, op.from..=op.to.unwrap_or(end), 3));
-    let callers = focus.callers.iter().map(|caller| (*caller, 0..=end, 5));
+    let operations = operations.map(|op| (&*op.client, op.from..op.to.unwrap_or(end + 1), 3));
+    // A track says in fewer words what they have done.
+    let count = if focus.tracks().next().is_some() { 2 } else { 5 };
+    let callers = focus.callers.iter().map(|caller| (*caller, 0..end + 1, count));
 
     let mut chosen = Vec::new();
     for (client, period, count) in operations.chain(callers) {
         let own = || all.iter().copied().filter(|seen| seen.caller() == client);
         let during = own().filter(|seen| period.contains(&seen.call.request.sent));
+        // The client cannot know whether such a request has had an effect.
+        chosen.extend(during.clone().find(|seen| seen.is_unanswered()));
         chosen.extend(last_of_each(count, during, Seen::exchange));
         // An earlier request of the client may have arrived meanwhile.
         chosen.extend(own().rfind(|seen| seen.late_arrivals().any(|at| period.contains(&at))));
@@ -61,10 +69,11 @@ fn of_clients<'a>(focus: &Focus<'_>, all: &[Seen<'a>]) -> Vec<Seen<'a>> {
 /// Returns calls from or to the servers in the focus: the last ones of up to `count` methods and links, and the last
 /// that was late.
 fn of_servers<'a>(focus: &Focus<'_>, all: &[Seen<'a>], count: usize) -> Vec<Seen<'a>> {
-    let end = focus.verdict.at;
+    let end = focus.end;
     let is_concerned = |Seen { group, call }: &Seen<'_>| {
         let is_of_client = call.from >= group.run.servers;
         (group.servers.contains(&call.from) || group.servers.contains(&call.to))
+            && (group.run.verdict.is_some() || focus.tracks().next().is_none())
             && call.request.arrived.is_some_and(|at| at <= end)
             && !(is_of_client && focus.is_about_clients())
     };
@@ -104,9 +113,14 @@ impl<'a> Seen<'a> {
         leg.content.map_or("", |content| &self.group.run.contents[content])
     }
 
+    fn is_unanswered(self) -> bool {
+        let Call { request, reply, .. } = self.call;
+        request.arrived.is_some() && reply.as_ref().is_none_or(|reply| reply.arrived.is_none())
+    }
+
     /// Returns what was asked and answered, and whether each arrived.
     fn exchange(self) -> impl Ord {
-        let leg = |leg: &Leg| (self.content(leg), leg.arrived.is_some());
+        let leg = |leg: &Leg| (self.content(leg), leg.arrived.is_some(), leg.fate == Fate::Lost);
         (self.method(), leg(&self.call.request), self.call.reply.as_ref().map(leg))
     }
 
@@ -157,6 +171,11 @@ impl<'a> Seen<'a> {
     }
 }
 
+/// Returns `true` if the run has ended before a call that was just made could arrive.
+fn is_in_flight(Call { request, .. }: &Call, end: Micros) -> bool {
+    request.arrived.is_none() && request.fate == Fate::Usual && request.sent + SLOW > end
+}
+
 fn late_arrival(leg: &Leg) -> Option<Micros> {
     leg.arrived.filter(|at| leg.sent + SLOW < *at || leg.fate == Fate::Late)
 }
@@ -167,6 +186,6 @@ fn fate(leg: &Leg) -> String {
         (Some(at), ..) => format!(" (arrives at {})", seconds(at)),
         (None, Some(_), _) => String::new(),
         (None, None, Fate::Lost) => " (lost)".to_owned(),
-        (None, None, _) => " (not delivered)".to_owned(),
+        (None, None, _) => " (has not arrived)".to_owned(),
     }
 }

@@ -6,6 +6,9 @@ const LONGEST: usize = 170;
 /// The items of a list are left out once it has this many characters.
 const LONGEST_LIST: usize = 24;
 
+/// A number with more digits is a random id, of which the first ones are enough.
+const LONGEST_NUMBER: usize = 20;
+
 /// Returns a message without the quotes around the names of its fields, and with `...` for the rest of a long list.
 pub(super) fn short(json: &str) -> String {
     let mut text = String::new();
@@ -34,16 +37,20 @@ pub(super) fn short(json: &str) -> String {
             }
             "," => text.push(' '),
             name if rest.starts_with(':') => text.push_str(name.trim_matches('"')),
+            id if id.len() > LONGEST_NUMBER && !id.starts_with('"') => text.push_str(&clip(id, 5)),
             other => text.push_str(other),
         }
     }
     clip(&text, LONGEST)
 }
 
-/// Returns the string with which a text begins, or else its first character.
+/// Returns the string or number with which a text begins, or else its first character.
 fn first_token(json: &str) -> Option<&str> {
     let mut characters = json.char_indices();
     let (_, first) = characters.next()?;
+    if first.is_ascii_digit() {
+        return json.split(|c: char| !c.is_ascii_digit()).next();
+    }
     if first != '"' {
         return Some(&json[..first.len_utf8()]);
     }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use labrecord::model::{Change, Event, EventKind, Micros, Operation, Role, seconds};
+use labrecord::model::{Change, Event, EventKind, Micros, Operation, Role, Track, seconds};
 
 use super::content::clip;
-use super::focus::{Focus, Group, mentions};
+use super::focus::{Focus, Group};
 use super::{Line, last};
 
 pub(super) fn of(focus: &Focus<'_>) -> Vec<Line> {
@@ -13,7 +13,9 @@ pub(super) fn of(focus: &Focus<'_>) -> Vec<Line> {
     lines.extend(operations(focus));
     lines.extend(tracks(focus));
     for group in focus.groups.iter().filter(|group| !group.servers.is_empty()) {
-        lines.extend(snapshots(focus, group));
+        if group.run.verdict.is_some() || focus.is_about_clients() {
+            lines.extend(snapshots(focus, group));
+        }
         // Other groups have worked as far as the check knows.
         if group.run.verdict.is_some() {
             lines.extend(leaders(focus, group));
@@ -23,7 +25,7 @@ pub(super) fn of(focus: &Focus<'_>) -> Vec<Line> {
     lines
 }
 
-/// Returns the last faults, and the last crash and start of a server if they are not among those.
+/// Returns the last faults, and the last crashes of two servers if they are not among those.
 fn faults(focus: &Focus<'_>) -> Vec<Line> {
     let all = focus.events(focus.run).filter_map(|event| match &event.what {
         // A run begins by starting and connecting its servers.
@@ -35,21 +37,30 @@ fn faults(focus: &Focus<'_>) -> Vec<Line> {
     let all: Vec<Line> = all.collect();
     let together = all.chunk_by(|a, b| a.at / 1000 == b.at / 1000).map(|faults| {
         let texts: Vec<&str> = faults.iter().map(|fault| &*fault.text).collect();
-        Line { at: faults[0].at, text: format!("test: {}", clip(&texts.join(", "), 180)) }
+        Line { at: faults[0].at, text: format!("test: {}", clip(&texts.join(", "), 280)) }
     });
-    let mut lines = last(4, together);
-
+    let mut lines = last(4, together.clone());
     let since = lines.first().map_or(Micros::MAX, |line| line.at);
-    let crashes = focus.groups.iter().filter_map(|group| {
-        let crash = own(focus, group).rfind(|event| event.what == EventKind::Crashed)?;
-        Some((crash, group))
-    });
-    if let Some((crash, group)) = crashes.max_by_key(|(crash, _)| crash.at) {
+    lines.extend(last(2, together.filter(|line| Some(line.at) <= focus.earlier_end())));
+
+    let mut crashes = Vec::new();
+    for group in &focus.groups {
+        let all = own(focus, group).filter(|event| event.what == EventKind::Crashed);
+        let latest: BTreeMap<_, _> = all.map(|crash| (crash.server, (crash, group))).collect();
+        crashes.extend(latest.into_values());
+    }
+    crashes.sort_by_key(|(crash, _)| crash.at);
+    for (crash, group) in
+        last(2, crashes.into_iter()).into_iter().filter(|(crash, _)| crash.at < since)
+    {
         let start = own(focus, group).find(|event| {
             event.what == EventKind::Started && event.server == crash.server && event.at >= crash.at
         });
-        let earlier = [Some(crash), start].into_iter().flatten().filter(|event| event.at < since);
-        lines.extend(earlier.filter_map(|event| quote(group, event)));
+        let restart = start.map(|start| format!(", and restarts at {}", seconds(start.at)));
+        lines.extend(
+            quote(group, crash)
+                .map(|line| Line { text: line.text + &restart.unwrap_or_default(), ..line }),
+        );
     }
     lines
 }
@@ -58,7 +69,7 @@ fn faults(focus: &Focus<'_>) -> Vec<Line> {
 fn operations(focus: &Focus<'_>) -> Vec<Line> {
     let Some(first) = focus.operations.first() else { return Vec::new() };
     let all = || focus.run.operations.iter();
-    let end = first.to.unwrap_or(focus.verdict.at);
+    let end = first.to.unwrap_or(focus.end);
     let mut shown = focus.operations.clone();
     shown.extend(all().rfind(|op| op.client == first.client && op.from < first.from));
     shown.extend(last(2, all().filter(|op| op.key == first.key && !op.reads && op.from <= end)));
@@ -69,30 +80,46 @@ fn operations(focus: &Focus<'_>) -> Vec<Line> {
             (None, Some(to)) => format!("returns at {}", seconds(*to)),
             (_, None) => "has no result".to_owned(),
         };
-        Line { at: *from, text: format!("{client} begins {call}, which {outcome}") }
+        Line { at: *from, text: format!("{client}: {call} {outcome}") }
     };
     shown.into_iter().map(line).collect()
 }
 
-/// Returns the last markers and spans of the tracks that the check has named.
+/// Returns the last entries of the tracks that the check has named, and of those of its servers.
 fn tracks(focus: &Focus<'_>) -> Vec<Line> {
-    let mut lines = Vec::new();
-    let tracks = focus.run.tracks.iter();
-    for track in tracks.filter(|track| mentions(&focus.verdict.observed, &track.name)) {
-        let server = track.server.map(|server| format!(" of S{server}")).unwrap_or_default();
-        let line = |at, text| Line { at, text: format!("{}{server}: {text}", track.name) };
-        lines.extend(track.markers.iter().map(|marker| line(marker.at, &marker.text)));
-        lines.extend(track.spans.iter().map(|span| line(span.from, &span.label)));
+    let mut named: Vec<Line> = focus.tracks().flat_map(|track| entries(focus, track)).collect();
+    named.sort_by_key(|line| line.at);
+    let mut lines = last(8, named.into_iter());
+
+    let servers = last(2, focus.verdict.subject.servers.iter());
+    for track in &focus.run.tracks {
+        if track.server.is_some_and(|server| servers.contains(&&server)) {
+            lines.extend(last(2, entries(focus, track).into_iter()));
+        }
     }
-    lines.sort_by_key(|line| line.at);
-    last(8, lines.into_iter().filter(|line| line.at <= focus.verdict.at))
+    lines
+}
+
+/// Returns the markers of a track; if it has none, its spans.
+fn entries(focus: &Focus<'_>, track: &Track) -> Vec<Line> {
+    let server = track.server.map(|server| format!(" of S{server}")).unwrap_or_default();
+    let line = |at, text: &str| Line { at, text: format!("{}{server}: {text}", track.name) };
+    let mut lines: Vec<Line> = track.markers.iter().map(|it| line(it.at, &it.text)).collect();
+    if lines.is_empty() {
+        for span in &track.spans {
+            let until = span.to.map(|to| format!(", until {}", seconds(to))).unwrap_or_default();
+            lines.push(line(span.from, &format!("{}{until}", span.label)));
+        }
+    }
+    lines.retain(|line| line.at <= focus.end);
+    lines
 }
 
 /// Returns the last servers that were seen to lead, by their views or by `get_state`.
 fn leaders(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
     let leads =
         |at, server, term| Line { at, text: format!("{} leads T{term}", group.peer(server)) };
-    let elected = group.run.elected.iter().filter(|elected| elected.at <= focus.verdict.at);
+    let elected = group.run.elected.iter().filter(|elected| elected.at <= focus.end);
     let mut lines: Vec<Line> = elected.map(|it| leads(it.at, it.server, it.term)).collect();
 
     let mut terms = BTreeMap::new();
@@ -110,8 +137,13 @@ fn leaders(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
 fn snapshots(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
     let events = || own(focus, group);
     let taken = events().rfind(|event| matches!(event.what, EventKind::Snapshot { .. }));
-    let received = events().rfind(|event| matches!(event.what, EventKind::Installed { .. }));
-    taken.into_iter().chain(received).filter_map(|event| quote(group, event)).collect()
+    let received = || events().filter(|event| matches!(event.what, EventKind::Installed { .. }));
+    let before = received().rfind(|event| Some(event.at) <= focus.earlier_end());
+    [taken, before, received().next_back()]
+        .into_iter()
+        .flatten()
+        .filter_map(|event| quote(group, event))
+        .collect()
 }
 
 /// Returns what happened to the index or in the term of the failure, and the last steps of its servers.

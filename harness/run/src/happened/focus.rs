@@ -1,6 +1,6 @@
 //! What a failure is about: its subject, the marked operations, and whatever its check has named.
 
-use labrecord::model::{Event, FailureReport, Mark, Operation, Run};
+use labrecord::model::{Event, FailureReport, Mark, Micros, Operation, Run, Track};
 use labworld::names;
 
 use super::last;
@@ -8,6 +8,8 @@ use super::last;
 pub(super) struct Focus<'a> {
     pub(super) run: &'a Run,
     pub(super) verdict: &'a FailureReport,
+    /// When the failure happened. A wrong answer may be noticed much later.
+    pub(super) end: Micros,
     pub(super) groups: Vec<Group<'a>>,
     /// The operations whose calls matter, the most important first.
     pub(super) operations: Vec<&'a Operation>,
@@ -28,19 +30,20 @@ impl<'a> Focus<'a> {
         let verdict = run.verdict.as_ref()?;
         let marked = || run.operations.iter().filter(|op| op.mark.is_some());
         let mut operations = last(1, marked().filter(|op| op.mark == Some(Mark::Culprit)));
+        let end = operations.first().and_then(|culprit| culprit.to).unwrap_or(verdict.at);
         operations
             .extend(marked().rfind(|op| matches!(op.mark, Some(Mark::Twice | Mark::Missing))));
         operations.extend(marked().rfind(|op| op.mark == Some(Mark::Against)));
 
         let mut callers = Vec::new();
         for client in words(&verdict.observed).filter(|word| names::is_client(word)) {
-            let is_known = marked().any(|op| op.client == client)
-                || operations.iter().any(|op| op.client == client)
-                || callers.contains(&client);
+            let is_known =
+                operations.iter().any(|op| op.client == client) || callers.contains(&client);
             if is_known {
                 continue;
             }
-            match run.operations.iter().rfind(|op| op.client == client) {
+            let is_own = |op: &&Operation| op.client == client && op.from <= end;
+            match marked().rfind(is_own).or(run.operations.iter().rfind(is_own)) {
                 Some(operation) => operations.push(operation),
                 None => callers.push(client),
             }
@@ -51,11 +54,24 @@ impl<'a> Focus<'a> {
         let mut groups: Vec<Group<'_>> =
             run.groups.iter().map(|group| Group::of(&group.name, &group.run, verdict)).collect();
         groups.push(Group::of("", run, verdict));
-        Some(Focus { run, verdict, groups, operations, callers })
+        Some(Focus { run, verdict, end, groups, operations, callers })
     }
 
     pub(super) fn is_about_clients(&self) -> bool {
         !self.operations.is_empty() || !self.callers.is_empty()
+    }
+
+    /// Returns the tracks of the whole run that the check has named.
+    pub(super) fn tracks(&self) -> impl Iterator<Item = &'a Track> {
+        let is_named = |track: &&Track| {
+            track.server.is_none() && mentions(&self.verdict.observed, &track.name)
+        };
+        self.run.tracks.iter().filter(is_named)
+    }
+
+    /// Returns when the operation returned that a wrong answer contradicts. The mistake may have been made then.
+    pub(super) fn earlier_end(&self) -> Option<Micros> {
+        self.operations.get(1).filter(|op| op.mark.is_some())?.to
     }
 
     /// Returns `true` if a text names a server, group or client that is concerned, or none at all.
@@ -84,7 +100,7 @@ impl<'a> Focus<'a> {
         &self,
         run: &'a Run,
     ) -> impl DoubleEndedIterator<Item = &'a Event> + Clone {
-        let end = self.verdict.at;
+        let end = self.end;
         run.events.iter().filter(move |event| event.at <= end)
     }
 }
@@ -125,7 +141,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns `true` if a text has this name, and not only a longer one.
-pub(super) fn mentions(text: &str, name: &str) -> bool {
+fn mentions(text: &str, name: &str) -> bool {
     text.match_indices(name).any(|(start, _)| {
         !text[..start].ends_with(char::is_alphanumeric)
             && !text[start + name.len()..].starts_with(char::is_alphanumeric)

@@ -60,7 +60,7 @@ fn an_operation_is_quoted_with_an_old_request_that_arrives_meanwhile() {
         ..failed("C1's get is wrong")
     };
     let expected = r#"1.000 s  C1 to S0: Put {key:"a"} (arrives again at 5.000 s); reply "Ok"
-4.000 s  C1 begins get a, which has no result
+4.000 s  C1: get a has no result
 4.000 s  C1 to S0: Put {key:"a"}; reply "Ok" (lost)"#;
     assert_eq!(of(&run).unwrap(), expected);
 }

@@ -15,12 +15,16 @@ pub struct LinkConditions {
     group: Group,
     /// The sender and the receiver of each link.
     links: Vec<(ServerId, ServerId)>,
-    what: String,
+    /// The fault in words, unless it was left out.
+    what: Option<String>,
 }
 
 impl Drop for LinkConditions {
     fn drop(&mut self) {
-        tracing::info!(target: topic::FAULT, "ended: {}", self.what);
+        // When a run has failed, the story only unwinds.
+        if let Some(what) = self.what.as_ref().filter(|_| !std::thread::panicking()) {
+            tracing::info!(target: topic::FAULT, "ended: {what}");
+        }
         self.set(None);
     }
 }
@@ -119,7 +123,8 @@ impl Group {
         if happens {
             tracing::info!(target: topic::FAULT, "{what}");
         }
-        let disturbed = LinkConditions { group: self.clone(), links, what };
+        let disturbed =
+            LinkConditions { group: self.clone(), links, what: happens.then_some(what) };
         disturbed.set(Some(conditions).filter(|_| happens && !fault.is_dead()));
         disturbed
     }

@@ -10,9 +10,11 @@ use crate::topic;
 impl Group {
     /// Links a server with every connected one on its side of the network, both ways.
     pub fn connect(&self, server: ServerId) {
-        tracing::info!(target: topic::FAULT, "connect {}", self.name_of(server));
         {
             let mut servers = self.shared.servers.lock();
+            if !servers[server.0].connected {
+                tracing::info!(target: topic::FAULT, "connect {}", self.name_of(server));
+            }
             servers[server.0].connected = true;
             servers[server.0].belief.connected = true;
         }
@@ -46,10 +48,15 @@ impl Group {
         if parts && !self.world().choices().fault(Verb::Partition, || about(&sides)) {
             sides.fill(0);
         }
-        tracing::info!(target: topic::FAULT, "partition {}", about(&sides));
-        for (entry, side) in self.shared.servers.lock().iter_mut().zip(sides) {
+        let mut servers = self.shared.servers.lock();
+        let was_whole = servers.iter().all(|entry| entry.side == servers[0].side);
+        if !was_whole || sides.iter().any(|side| *side != sides[0]) {
+            tracing::info!(target: topic::FAULT, "partition {}", about(&sides));
+        }
+        for (entry, side) in servers.iter_mut().zip(sides) {
             entry.side = side;
         }
+        drop(servers);
         for server in self.reachable() {
             self.link(server);
         }
