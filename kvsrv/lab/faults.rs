@@ -6,7 +6,7 @@ use std::time::Duration;
 use labrpc::{Conditions, Decision, DelayRange, MessageKind, Outgoing};
 use labrt::rand::Rng;
 use labrt::{sim, time};
-use labworld::choices::Verb;
+use labworld::choices::{StoryFault, Verb};
 use labworld::{Begun, Client, World};
 use parking_lot::Mutex;
 use rand::RngExt as _;
@@ -14,6 +14,9 @@ use rand::RngExt as _;
 /// Interrupts the student's tasks whenever they have released a lock and are about to take another,
 /// for about as long as a message takes. What they read under the first lock may be stale by then.
 pub(crate) fn interrupt_handlers(world: &World) {
+    if !world.injects(StoryFault::HOLD_UP, "from now on, tasks are held up between two locks") {
+        return;
+    }
     let dice = Mutex::new(world.dice("interruptions"));
     sim::at_gaps("kvsrv/src", move |_| {
         let length = Duration::from_micros(dice.lock().random_range(0..500));
@@ -30,7 +33,7 @@ pub(crate) fn inject_for_a_while(world: &World, clients: &[Client]) {
         let victim = &clients[dice.random_range(0..clients.len())];
         match dice.random_range(0..3) {
             0 => victim.disconnect(),
-            1 => victim.node().pause(),
+            1 => world.pause_client(victim.node()),
             _ => {}
         }
         world.sleep(Duration::from_millis(500));

@@ -11,6 +11,7 @@ use labrt::{sim, time};
 use labtester::KvCluster;
 use labtester::kv::{Campaign, Workload};
 use labworld::World;
+use labworld::choices::StoryFault;
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
@@ -88,6 +89,10 @@ pub(crate) fn hold_up_tasks(
     world: &World,
     length: impl FnMut(&mut Rng) -> Duration + Send + 'static,
 ) {
+    if !world.injects(StoryFault::HOLD_UP, "from now on, tasks are held up while they hold no lock")
+    {
+        return;
+    }
     let dice = Mutex::new(world.dice("hold-ups"));
     let length = Mutex::new(length);
     let held_until = world.singleton(Arc::<HeldUntil>::default);

@@ -1,7 +1,7 @@
 //! A run with a subset of its faults, as a small text file: `LAB_REPLAY=file`.
 //!
 //! ```text
-//! version 1
+//! version 2
 //! test    raft_3C::figure_8
 //! seed    0x5eed
 //! fails   two leaders in one term
@@ -15,6 +15,9 @@
 //! what is listed happens; `all` stands for all of them. The names are those of [`labworld::choices`]. A
 //! `choice` is forced in a run of [`crate::search`] or [`crate::hunt`]. `fails` is the title of the failure when the file
 //! was written. A replay depends neither on it nor on comments, but warns if its run differs from them.
+//!
+//! Version 1 has no names for the faults that a story injects by its own means, such as `resend 3` or `pause-client 1`.
+//! So in a file of that version, all of them happen.
 
 mod fit;
 mod renamed;
@@ -26,11 +29,9 @@ use std::str::FromStr;
 use labrecord::{Seed, excerpt};
 use labrpc::{MessageId, MessageKind};
 use labrt::time::Duration;
-use labworld::choices::{Events, Happened, Step, Subset};
+use labworld::choices::{Events, Happened, Step, StoryFault, Subset};
 use labworld::forced::{Forced, ForcedChoice, Point};
 use labworld::text::at;
-
-const VERSION: &str = "1";
 
 /// The most bytes in a line, without its comment. Warnings quote such lines.
 const MAX_LINE: usize = 1000;
@@ -134,7 +135,7 @@ impl Line<'_> {
 /// Returns what a line that begins with this key may contain.
 fn what_is_accepted(key: &str) -> &'static str {
     match key {
-        "version" => "this tester reads version 1",
+        "version" => "this tester reads versions 1 and 2",
         "seed" => "a seed is a number, such as 0x5eed",
         "fault" => "a fault is `all`, or a verb and a number, such as `crash 17`",
         "command" => "a command is `all`, or a verb and a number, such as `agree 3`",
@@ -184,7 +185,8 @@ impl Replay {
         let Replay { test, seed, fails, kept } = self;
         let step = |is_fault| value.parse().ok().filter(|s: &Step| s.verb.is_fault() == is_fault);
         match key {
-            "version" if value == VERSION => {}
+            "version" if value == "1" => add(&mut kept.faults, value, Some(StoryFault::ALL))?,
+            "version" if value == "2" => {}
             "test" => renamed::current(value).clone_into(test),
             "seed" => *seed = value.parse().ok()?,
             "fails" => value.clone_into(fails),
@@ -260,8 +262,12 @@ fn choice_notes(points: &[Point]) -> Vec<(String, String)> {
 impl Display for Replay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Replay { test, seed, fails, kept } = self;
-        write!(f, "version {VERSION}\ntest    {test}\nseed    {seed}\nfails   {fails}\n")?;
-        list(f, "fault", kept.faults.as_ref())?;
+        let mut faults = kept.faults.clone();
+        let has_all_story_faults =
+            faults.as_mut().is_none_or(|faults| faults.remove(&StoryFault::ALL));
+        let version = if has_all_story_faults { 1 } else { 2 };
+        write!(f, "version {version}\ntest    {test}\nseed    {seed}\nfails   {fails}\n")?;
+        list(f, "fault", faults.as_ref())?;
         list(f, "command", kept.commands.as_ref())?;
         list(f, "message", kept.messages.as_ref())?;
         kept.forced.iter().try_for_each(|(&point, &choice)| {
@@ -283,7 +289,28 @@ fn list<T: Display>(
 
 #[cfg(test)]
 mod tests {
+    use labworld::choices::{Choices, Verb};
+
     use super::*;
+
+    #[test]
+    fn only_version_2_leaves_out_the_faults_of_a_story() {
+        for (version, listed, resent) in
+            [(1, "hold-back 1", [true, true]), (2, "resend 2", [false, true])]
+        {
+            let text =
+                format!("version {version}\ntest    t\nseed    0x1\nfails   f\nfault   {listed}\n");
+            let replay: Replay = text.parse().unwrap();
+            assert_eq!(replay.to_string(), text);
+
+            let choices = Choices::new(replay.kept, false);
+            assert_eq!(
+                [(); 2].map(|()| choices.story_fault(StoryFault::RESEND, String::new)),
+                resent
+            );
+            assert_eq!(choices.fault(Verb::HoldBack, String::new), version == 1);
+        }
+    }
 
     #[test]
     fn an_error_quotes_little_of_a_long_line() {

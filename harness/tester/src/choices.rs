@@ -3,6 +3,8 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use labworld::choices::StoryFault;
 pub use labworld::choices::{Events, LEFT_OUT, Step, Subset, Verb};
 use labworld::forced::Position;
 use raftapi::{EntryId, LogIndex, Term};

@@ -79,6 +79,54 @@ impl Verb {
     }
 }
 
+/// The faults that a story injects by its own means, mostly into clients. No expectation may depend on them.
+///
+/// Each is counted apart from the [`Verb`]s, and has a name of its own, as in `resend 3`. Its [`Step`] has the nearest
+/// verb, and a number above any that a verb reaches.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StoryFault {
+    name: &'static str,
+    verb: Verb,
+}
+
+impl StoryFault {
+    /// A client or a controller is paused.
+    pub const PAUSE_CLIENT: StoryFault = StoryFault { name: "pause-client", verb: Verb::Pause };
+    /// A controller is killed in a call.
+    pub const KILL_CLIENT: StoryFault = StoryFault { name: "kill-client", verb: Verb::Crash };
+    /// The replies to a client are lost.
+    pub const DEAFEN_CLIENT: StoryFault = StoryFault { name: "deafen-client", verb: Verb::Deafen };
+    /// A put ends with `Maybe`, as if a reply had been lost.
+    pub const DOUBT: StoryFault = StoryFault { name: "doubt", verb: Verb::LoseReplies };
+    /// An old request is delivered again.
+    pub const RESEND: StoryFault = StoryFault { name: "resend", verb: Verb::HoldBack };
+    /// Chosen messages arrive in reverse order.
+    pub const REORDER: StoryFault = StoryFault { name: "reorder", verb: Verb::Conditions };
+    /// A server, or some of its tasks, stand still at chosen moments.
+    pub const HOLD_UP: StoryFault = StoryFault { name: "hold-up", verb: Verb::Stall };
+
+    /// In [`Subset::faults`], this stands for all faults of these kinds. No run has such a step.
+    pub const ALL: Step = Step { verb: Verb::Crash, n: 0 };
+
+    /// More steps of one verb than any run has.
+    const BASE: u64 = 1 << 62;
+
+    const KINDS: [StoryFault; 7] = [
+        StoryFault::PAUSE_CLIENT,
+        StoryFault::KILL_CLIENT,
+        StoryFault::DEAFEN_CLIENT,
+        StoryFault::DOUBT,
+        StoryFault::RESEND,
+        StoryFault::REORDER,
+        StoryFault::HOLD_UP,
+    ];
+
+    fn step(self, n: u64) -> Step {
+        Step { verb: self.verb, n: StoryFault::BASE.saturating_add(n) }
+    }
+}
+
 impl fmt::Display for Verb {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.serialize(f) // writes its name
@@ -87,7 +135,12 @@ impl fmt::Display for Verb {
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.verb, self.n)
+        match StoryFault::KINDS.iter().find(|kind| kind.verb == self.verb) {
+            Some(kind) if self.n > StoryFault::BASE => {
+                write!(f, "{} {}", kind.name, self.n - StoryFault::BASE)
+            }
+            _ => write!(f, "{} {}", self.verb, self.n),
+        }
     }
 }
 
@@ -97,9 +150,12 @@ impl FromStr for Step {
 
     fn from_str(text: &str) -> Result<Step, ()> {
         let (name, n) = text.split_once(' ').ok_or(())?;
+        let n = n.trim().parse().ok().filter(|n| *n > 0).ok_or(())?;
+        if let Some(kind) = StoryFault::KINDS.iter().find(|kind| kind.name == name) {
+            return Ok(kind.step(n));
+        }
         let name: StrDeserializer<'_, value::Error> = name.into_deserializer();
         let verb = Verb::deserialize(name).map_err(|_| ())?;
-        let n = n.trim().parse().ok().filter(|n| *n > 0).ok_or(())?;
         Ok(Step { verb, n })
     }
 }
@@ -151,6 +207,7 @@ pub struct Choices {
 #[derive(Default)]
 struct Progress {
     used: BTreeMap<Verb, u64>,
+    story_faults: BTreeMap<&'static str, u64>,
     happened: Happened,
     altered: bool,
 }
@@ -174,6 +231,22 @@ impl Choices {
         if !happens {
             progress.altered = true;
         } else if self.record {
+            progress.happened.faults.push((step, sim::elapsed(), about()));
+        }
+        happens
+    }
+
+    /// Like [`fault`](Self::fault), for one that the story injects by its own means.
+    #[doc(hidden)]
+    pub fn story_fault(&self, kind: StoryFault, about: impl FnOnce() -> String) -> bool {
+        let mut progress = self.progress.lock();
+        let n = progress.story_faults.entry(kind.name).or_default();
+        *n += 1;
+        let step = kind.step(*n);
+        let keeps_it =
+            |kept: &BTreeSet<Step>| kept.contains(&step) || kept.contains(&StoryFault::ALL);
+        let happens = self.kept.faults.as_ref().is_none_or(keeps_it);
+        if happens && self.record {
             progress.happened.faults.push((step, sim::elapsed(), about()));
         }
         happens

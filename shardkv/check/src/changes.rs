@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use labrpc::harness::resend;
 use labrt::sim;
+use labworld::choices::StoryFault;
 use rand::seq::IndexedRandom;
 use shardapi::{Config, ConfigNum, GroupId, Shard};
 
@@ -137,7 +138,11 @@ impl Sharded {
     fn resend<'a>(&self, requests: impl Iterator<Item = &'a OldRequest>) {
         let mut batches = BTreeMap::<_, Vec<&OldRequest>>::new();
         for request in requests.filter(|request| self.is_up(request.group)) {
-            batches.entry((request.group, request.method)).or_default().push(request);
+            let OldRequest { num, group, method, .. } = *request;
+            let about = || format!("{method} to {group}, of the change to {num}");
+            if self.world.choices().story_fault(StoryFault::RESEND, about) {
+                batches.entry((group, method)).or_default().push(request);
+            }
         }
         let echo = &self.echo;
         for ((group, method), batch) in batches {

@@ -8,6 +8,7 @@ use kvapi::{KvClerk, PutError, Version, Versioned};
 use labrpc::Dialer;
 use labrt::rand::Rng;
 use labrt::{sim, time};
+use labworld::choices::{Choices, StoryFault};
 use labworld::{Client, topic};
 use parking_lot::Mutex;
 use rand::RngExt;
@@ -28,6 +29,9 @@ const LIFETIME: Duration = Duration::from_hours(24);
 
 /// Enough for a request to be executed on a reliable network.
 const TO_TAKE_EFFECT: Duration = Duration::from_millis(5);
+
+/// Enough for most changes whose groups are up.
+const TO_FINISH: Duration = Duration::from_secs(3);
 
 /// A controller under test, which runs one method at a time. Clones are handles to the same one.
 #[derive(Clone)]
@@ -64,7 +68,8 @@ impl Sharded {
             if service.setting.doubtful_puts {
                 let dice = Mutex::new(service.world.dice(&format!("doubts of {name}")));
                 let journal = Arc::clone(&service.journal);
-                store = Arc::new(DoubtfulStore { store, controller: name, dice, journal });
+                let choices = Arc::clone(service.world.choices());
+                store = Arc::new(DoubtfulStore { store, controller: name, dice, journal, choices });
             }
             (service.solution.controller)(dialer, store)
         });
@@ -195,13 +200,14 @@ impl Job {
     }
 
     /// Waits until the controller is paused, and its last request has had time to take effect.
-    /// Returns `false` if the method has returned before that call.
+    /// Returns `false` if the method has returned before that call. If shrinking leaves out the
+    /// pause, this waits until the method returns.
     pub fn await_pause(&self) -> bool {
         let is_paused = || self.service.wire.has_paused(self.controller());
         self.expect(|| is_paused() || self.has_returned());
         self.service.world.sleep(TO_TAKE_EFFECT);
         self.service.witness_if(is_paused() && self.has_called_a_group(), PAUSED);
-        is_paused()
+        self.service.wire.has_reached_pause(self.controller())
     }
 
     /// Lets a paused controller continue. It does not know how much time has passed.
@@ -228,7 +234,15 @@ impl Job {
     }
 
     /// Ends the controller wherever it is. Requests that it has sent may still arrive.
+    ///
+    /// If shrinking leaves this out, the controller first gets time to return. It must not run beside
+    /// its successor, which part 5B does not require it to survive.
     pub fn kill(self) {
+        let about = || format!("controller {}", self.controller());
+        if !self.service.world.choices().story_fault(StoryFault::KILL_CLIENT, about) {
+            self.resume();
+            self.give_time(TO_FINISH);
+        }
         self.note(EventKind::Interrupted, "was killed");
         self.service.journal.lock().turns[self.turn].to.get_or_insert(sim::elapsed());
         self.service.dismiss(self.controller());
@@ -273,6 +287,7 @@ struct DoubtfulStore {
     store: Arc<dyn KvClerk>,
     controller: String,
     dice: Mutex<Rng>,
+    choices: Arc<Choices>,
     journal: Arc<Mutex<Journal>>,
 }
 
@@ -295,6 +310,9 @@ impl KvClerk for DoubtfulStore {
             "{}'s put of {key:?} in the store returned Maybe, and {truth}",
             self.controller
         );
+        if !self.choices.story_fault(StoryFault::DOUBT, || text.clone()) {
+            return result;
+        }
         self.journal.lock().note(EventKind::Doubt, None, text);
         Err(PutError::Maybe)
     }

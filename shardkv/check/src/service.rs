@@ -167,7 +167,7 @@ impl Sharded {
         };
 
         let journal = Arc::new(Mutex::new(Journal::default()));
-        let wire = Arc::new(Wire::new(Arc::clone(&journal)));
+        let wire = Arc::new(Wire::new(Arc::clone(&journal), Arc::clone(world.choices())));
         let interceptor = Arc::clone(&wire);
         world.network().intercept(move |message| interceptor.intercept(message));
 

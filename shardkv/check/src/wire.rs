@@ -8,6 +8,7 @@ use labrt::node::Node;
 use labrt::sim;
 use labrt::sync::Condvar;
 use labrt::time::Instant;
+use labworld::choices::{Choices, StoryFault};
 use labworld::names;
 use parking_lot::Mutex;
 use shardapi::{ConfigNum, GroupId};
@@ -16,6 +17,7 @@ use crate::journal::{Contact, EventKind, Journal};
 
 pub(crate) struct Wire {
     journal: Arc<Mutex<Journal>>,
+    choices: Arc<Choices>,
     controllers: Mutex<BTreeMap<String, Watched>>,
     /// The clerks that are paused when they have sent their next request to a group.
     clerks_to_pause: Mutex<BTreeMap<String, Node>>,
@@ -35,6 +37,8 @@ struct Watched {
     calls: usize,
     /// The number of the call after which it is paused, from 1.
     pause_at: Option<usize>,
+    /// `true` if shrinking has left out that pause.
+    is_spared: bool,
 }
 
 /// A request that a controller has sent to a group.
@@ -48,9 +52,10 @@ pub(crate) struct OldRequest {
 }
 
 impl Wire {
-    pub(crate) fn new(journal: Arc<Mutex<Journal>>) -> Wire {
+    pub(crate) fn new(journal: Arc<Mutex<Journal>>, choices: Arc<Choices>) -> Wire {
         Wire {
             journal,
+            choices,
             controllers: Mutex::default(),
             clerks_to_pause: Mutex::default(),
             old_requests: Mutex::default(),
@@ -62,7 +67,11 @@ impl Wire {
     /// Counts the calls of a controller from now on, and pauses its node when it has sent the one
     /// with the number `pause_at`.
     pub(crate) fn watch(&self, node: &Node, num: ConfigNum, pause_at: Option<usize>) {
-        let watched = Watched { node: node.clone(), num, calls: 0, pause_at };
+        let is_spared = pause_at.is_some_and(|call| {
+            let about = || format!("controller {}, after call {call}", node.name());
+            !self.choices.story_fault(StoryFault::PAUSE_CLIENT, about)
+        });
+        let watched = Watched { node: node.clone(), num, calls: 0, pause_at, is_spared };
         self.controllers.lock().insert(node.name().to_string(), watched);
     }
 
@@ -77,8 +86,13 @@ impl Wire {
         node.resume();
     }
 
-    /// Returns `true` if a controller has reached the call after which it is paused.
+    /// Returns `true` if a controller is paused.
     pub(crate) fn has_paused(&self, controller: &str) -> bool {
+        self.has_reached_pause(controller) && !self.controllers.lock()[controller].is_spared
+    }
+
+    /// Returns `true` if a controller has sent the call of its pause, even if that is left out.
+    pub(crate) fn has_reached_pause(&self, controller: &str) -> bool {
         let controllers = self.controllers.lock();
         let watched = &controllers[controller];
         watched.pause_at.is_some_and(|call| watched.calls >= call)
@@ -134,7 +148,8 @@ impl Wire {
         watched.calls += 1;
         let call = watched.calls;
         let num = watched.num;
-        let to_pause = (watched.pause_at == Some(call)).then(|| watched.node.clone());
+        let to_pause =
+            (watched.pause_at == Some(call) && !watched.is_spared).then(|| watched.node.clone());
         drop(controllers); // what follows may let other tasks run
 
         if let Some(group) = group {

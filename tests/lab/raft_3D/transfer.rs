@@ -2,6 +2,7 @@ use std::time::Duration;
 
 use labrpc::{Conditions, Decision, DelayRange, MessageKind};
 use labrt::sim;
+use labtester::choices::StoryFault;
 use labtester::cluster::UNRELIABLE;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
 use labtester::premises::{ENTRIES_DISCARDED, SNAPSHOT_INSTALLED};
@@ -243,6 +244,10 @@ fn reverse_snapshots(cluster: &Cluster) {
     const STEP: Duration = Duration::from_millis(25);
     let leader = cluster.expect_settled_leader();
     let (follower, turn) = (cluster.after(leader, 1).to_string(), sim::elapsed() + 5 * STEP);
+    let what = format!("the next snapshots reach {follower} in reverse order");
+    if !cluster.world().injects(StoryFault::REORDER, &what) {
+        return;
+    }
     let weak = cluster.downgrade();
     let is_snapshot = move |method: &str| {
         weak.upgrade().is_some_and(|cluster| cluster.purpose(method) == Purpose::Snapshot)

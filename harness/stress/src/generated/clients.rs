@@ -7,6 +7,7 @@ use labrt::channel::{self, Receiver, Sender};
 use labrt::rand::Rng;
 use labrt::time::{Duration, Instant};
 use labtester::KvCluster;
+use labtester::choices::StoryFault;
 use labtester::kv::{Begun, Client};
 use raftapi::ServerId;
 use rand::RngExt as _;
@@ -209,7 +210,10 @@ impl Load for Clients {
         let Some(worker) = self.last.pop().filter(|n| !self.workers[*n].is_busy()) else { return };
         let operations = if dice.random_bool(0.8) { vec![self.write(dice)] } else { self.reads() };
         let worker = &self.workers[worker];
-        self.kv.network().set_link(&server.to_string(), worker.task.client(), false);
+        let what = format!("the replies of {server} to {} are lost", worker.task.client());
+        if self.kv.world().injects(StoryFault::DEAFEN_CLIENT, &what) {
+            self.kv.network().set_link(&server.to_string(), worker.task.client(), false);
+        }
         worker.is_busy.store(true, Ordering::Relaxed);
         let _ = worker.orders.send(operations);
         self.kv.sleep(Duration::from_millis(30));

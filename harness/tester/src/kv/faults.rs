@@ -83,7 +83,7 @@ impl Round {
     fn put_a_client_to_sleep(&self, dice: &mut Rng) {
         self.phase.sleep(millis(dice, 0, 2000));
         let sleeper = self.kv.recent_client(self.clients, dice);
-        sleeper.pause();
+        self.kv.world().pause_client(&sleeper);
         self.phase.sleep(millis(dice, 500, 2000));
         sleeper.resume();
     }

@@ -8,6 +8,7 @@ use labrpc::{DelayRange, NetEventKind};
 use labrt::time::{self, Duration, Instant};
 use labrt::{event, sim};
 use labworld::Premise;
+use labworld::choices::StoryFault;
 use labworld::client::PATIENCE;
 use parking_lot::Mutex;
 use raftapi::{ApplyMsg, ServerId};
@@ -221,7 +222,12 @@ impl KvCluster {
         };
         let puts = clients.into_iter().enumerate().map(put).collect();
         self.sleep(kept.saturating_sub(AROUND));
-        if node.is_alive() {
+        if node.is_alive()
+            && self.world().injects(
+                StoryFault::HOLD_UP,
+                &format!("{leader} is held up for {}", span(AROUND * 2)),
+            )
+        {
             node.pause();
             event::after(AROUND * 2, move || node.resume());
         }
@@ -300,6 +306,11 @@ impl KvCluster {
         before.reach(&self.all_but(&[]));
         before.put("sleep", "before");
         let reader = self.client_at(sleeper);
+        let what =
+            format!("{sleeper} is held up once it has sent its next entry, until it is replaced");
+        if !self.world().injects(StoryFault::HOLD_UP, &what) {
+            return;
+        }
 
         self.disturb();
         let asleep = Arc::new(AtomicBool::new(false));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use labrpc::NetEventKind;
 use labrt::time::{Duration, Instant};
+use labworld::choices::StoryFault;
 use parking_lot::Mutex;
 
 use super::premises::WRITE_IS_RETRIED;
@@ -72,6 +73,13 @@ impl KvCluster {
             return None;
         }
 
+        let what = format!(
+            "the reply to {}'s next append is lost, and its retry is held back",
+            client.name()
+        );
+        if !self.world().injects(StoryFault::DEAFEN_CLIENT, &what) {
+            return None;
+        }
         let replies = self.lose_replies_from(request, client.name());
         let appended = key.clone();
         let append = client.begin(move |client| client.append_at_leisure(&appended, PIECE));

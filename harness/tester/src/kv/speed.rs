@@ -11,6 +11,7 @@ use labrpc::NetEventKind;
 use labrt::rand::stream;
 use labrt::time::{Duration, Instant};
 use labrt::{event, sim};
+use labworld::choices::StoryFault;
 use rand::RngExt as _;
 
 use super::premises::{ASKED_WITHOUT_A_LEADER, LEADER_STUTTERS};
@@ -130,7 +131,8 @@ impl KvCluster {
         let mut client = self.client();
         client.get("x");
         self.expect_no_timeouts();
-        let over = Arc::new(AtomicBool::new(false));
+        let what = format!("from now on, {leader} is often held up after it sends a request");
+        let over = Arc::new(AtomicBool::new(!self.world().injects(StoryFault::HOLD_UP, &what)));
         let (node, is_over) = (self.node(leader), Arc::clone(&over));
         let (name, fate) = (leader.to_string(), stream("test/stutter"));
         let measures = Arc::clone(self.world().measures());

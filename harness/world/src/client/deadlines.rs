@@ -25,7 +25,8 @@ const FIRST: Duration = Duration::from_secs(2);
 /// The limit for an operation in a test of the Go lab, which only limits the whole test.
 const AS_IN_GO: Duration = Duration::from_mins(2);
 
-const HINT: &str = "what a server does with a request that it cannot serve, what wakes a waiting request, and which server the clerk tries next";
+const HINT: &str = "what wakes a waiting request if its entry is a duplicate or is replaced, or its server stops \
+    leading; and that the clerk tries another server after any failure";
 
 pub(super) struct Deadlines {
     /// Since when all servers are up and connected; `None` while they are not.

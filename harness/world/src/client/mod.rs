@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 pub use self::deadlines::PATIENCE;
 use self::deadlines::{Deadlines, UnderWay};
-use crate::choices::{LEFT_OUT, Verb};
+use crate::choices::{LEFT_OUT, StoryFault, Verb};
 use crate::group::Group;
 use crate::report::Failure;
 use crate::text::{at, span};
@@ -75,6 +75,25 @@ impl World {
     /// Returns the node of the client with this number.
     pub fn client_node(&self, number: usize) -> Node {
         self.shared.clients.nodes.lock()[number].clone()
+    }
+
+    /// Counts a fault that the story is about to inject, and logs `what` happens. Returns `false` if it is left out.
+    #[doc(hidden)]
+    pub fn injects(&self, fault: StoryFault, what: &str) -> bool {
+        let happens = self.choices().story_fault(fault, || what.to_owned());
+        if happens {
+            tracing::info!(target: topic::FAULT, "{what}");
+        }
+        happens
+    }
+
+    /// Pauses the node of a client until it is resumed, unless shrinking leaves that out.
+    #[doc(hidden)]
+    pub fn pause_client(&self, node: &Node) {
+        if self.injects(StoryFault::PAUSE_CLIENT, &format!("{} is paused for a while", node.name()))
+        {
+            node.pause();
+        }
     }
 
     /// Adds a check that comes first in [`fail`](Self::fail), such as that of linearizability: a client that waits
