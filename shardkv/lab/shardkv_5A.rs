@@ -96,16 +96,19 @@ fn delete_basic() {
         }
         // Two values' worth of room, for what each group stores besides its keys.
         if kept + received > before + 2 * VALUE {
-            let failure = Failure::budget("a shard that has moved away is not deleted")
+            let hint = if kept > received {
+                "that the controller deletes each shard at its old owner, and that a delete with \
+                 the number of the freeze is carried out"
+            } else {
+                "that a freeze returns only the keys of its shard, and that the new owner keeps one copy"
+            };
+            let failure = Failure::budget("snapshots are too large after a move")
                 .expected("after a join, two snapshots together are about as large as the one before")
                 .observed(format!(
                     "G1's snapshot had {before} bytes, with a value of {VALUE} in each shard. After \
-                     shards 0 to 5 have moved to G2, it has {kept} bytes, and G2's has {received}"
+                     shard 0 and five others have moved to G2, it has {kept} bytes, and G2's has {received}"
                 ))
-                .hint(
-                    "that the controller deletes each shard at its old owner, and that a delete with \
-                     the number of the freeze is carried out",
-                );
+                .hint(hint);
             world.fail(failure);
         }
         service.finish();
@@ -232,7 +235,11 @@ fn expect_quick_reads(
         if began.elapsed() > limit {
             let failure = Failure::liveness("shards that do not move are served slowly")
                 .expected(format!("{count} gets take at most {limit:?}, if their groups are up and their shards stay"))
-                .observed(format!("the get of {shard} ended {:.1?} after the first one began", began.elapsed()))
+                .observed(format!(
+                    "{}'s get in {shard} ended {:.1?} after its first one began",
+                    clerk.client().name(),
+                    began.elapsed()
+                ))
                 .hint("what a get waits for, that the clerk remembers each group's leader, and that it \
                      pauses only when it has tried all servers of the group");
             world.fail(failure);

@@ -33,8 +33,9 @@ fn changes_wait(
             let failure = Failure::safety("a change ends although a group is down")
                 .expected("a change is published, and returns, only when all its shards have moved")
                 .observed(format!(
-                    "the change to {} moves shards 0 to 5 between G1 and G2. G1 has been down \
+                    "{}'s change to {} moves shard 0 and others between G1 and G2. G1 has been down \
                      since before it began, but {outage:?} later {how}",
+                    change.controller(),
                     new.num
                 ))
                 .hint("what the controller does when a step keeps failing: it must not give up, or skip it");

@@ -1,16 +1,17 @@
 //! Configurations: how the tester changes them, and what must hold of every one that it reads.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use labrpc::harness::resend;
 use labrt::sim;
 use labworld::choices::StoryFault;
+use labworld::topic;
 use rand::seq::IndexedRandom;
 use shardapi::{Config, ConfigNum, GroupId, Shard};
 
-use crate::journal::{EventKind, Proposal, Published};
+use crate::journal::{Proposal, Published};
 use crate::premises::REPEATED;
 use crate::service::{Sharded, wait_until};
 use crate::wire::OldRequest;
@@ -44,7 +45,7 @@ impl Sharded {
         let failure = if !journal.proposals.iter().any(|proposal| proposal.config == config) {
             explain::invented_config(name, &config)
         } else if let Some(known) = known.filter(|&known| config.num < known) {
-            explain::old_config(&journal, name, config.num, known)
+            explain::old_config(name, config.num, known)
         } else if let Some(earlier) = earlier.as_ref().filter(|&earlier| *earlier != config) {
             explain::two_configs(&journal, earlier, &config)
         } else {
@@ -147,14 +148,11 @@ impl Sharded {
         let echo = &self.echo;
         for ((group, method), batch) in batches {
             let leader = echo.end(self.group(group).name_of(self.leader_of(group)));
-            let nums: BTreeSet<u64> = batch.iter().map(|request| request.num.0).collect();
-            let nums: Vec<String> = nums.iter().map(ToString::to_string).collect();
-            let text =
-                format!("{group} got old {method} requests again, of config {}", nums.join("/"));
-            self.note(EventKind::Resent, group, text);
 
             for request in batch {
                 self.world.count("an old request is delivered");
+                tracing::info!(target: topic::TEST, "{group} gets a {method} of {} again", request.by);
+                self.journal.lock().resent.push(request.clone());
                 let leader = leader.clone();
                 let bytes = Arc::clone(&request.bytes);
                 // Any reply is fine, and so is none.

@@ -151,17 +151,15 @@ impl Sharded {
             self.stop(group);
         }
         let recovery = self.begin_recovery(&successor, None);
-        let mut when =
-            "recover() has returned, and an earlier controller had called a group".to_owned();
+        let when = "recover() has returned, and an earlier controller had called a group";
         if let Some(group) = away {
             recovery.give_time(OUTAGE);
             self.restart(group);
-            when = format!("{when}; {group} was down when recover() began");
         }
         recovery.expect_return();
         self.put_in_charge(&successor);
         if has_begun {
-            self.expect_published(proposal.num, &when);
+            self.expect_published(proposal.num, when);
             self.witness_if(was_unfinished, RECOVERED);
         } else if self.query_of(&successor).num < proposal.num {
             // The predecessor's record may still be in flight, and win.

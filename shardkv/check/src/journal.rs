@@ -9,14 +9,22 @@ use labrt::sim;
 use labworld::topic;
 use shardapi::{Config, ConfigNum, GroupId, Move, Shard};
 
+use crate::wire::OldRequest;
+
 #[derive(Default)]
 pub(crate) struct Journal {
     /// Every configuration that a controller was given, in order.
     pub(crate) proposals: Vec<Proposal>,
     /// The configurations that `query` has returned, by number.
     pub(crate) published: Vec<Published>,
-    /// What the tester has done to groups and controllers, in order.
+    /// What the tester has done to groups, in order. Shrinking may have left some of it out.
     pub(crate) events: Vec<Event>,
+    /// What has happened to controllers, in order.
+    pub(crate) notes: Vec<Note>,
+    /// The gets and puts of controllers in the store, in order. Empty unless the run is recorded.
+    pub(crate) store_calls: Vec<Note>,
+    /// The requests that the tester has sent again, in order.
+    pub(crate) resent: Vec<OldRequest>,
     /// The calls of `change_config_to` and `recover`, in order.
     pub(crate) turns: Vec<Turn>,
     /// The messages of each client and controller, in order.
@@ -46,36 +54,33 @@ pub(crate) struct Published {
 pub(crate) struct Event {
     pub(crate) at: Duration,
     pub(crate) kind: EventKind,
-    /// The group that it happened to; `None` if it happened to a controller.
-    pub(crate) group: Option<GroupId>,
+    pub(crate) group: GroupId,
+}
+
+pub(crate) struct Note {
+    pub(crate) at: Duration,
+    pub(crate) controller: String,
     pub(crate) text: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EventKind {
-    /// All servers of a group were stopped.
-    Stopped,
     /// All servers of a group started again from their disks.
     Restarted,
     /// A group's leader crashed, or was cut off from its followers.
     LeaderLost,
-    /// Requests that controllers had sent earlier were delivered again.
-    Resent,
-    /// A controller was paused, killed or cut off.
-    Interrupted,
-    /// A controller went on after a pause, or began to recover a change.
-    Continued,
-    /// A controller's put in the store ended with `Maybe`.
-    Doubt,
 }
 
 /// One call of `change_config_to` or `recover`.
 pub(crate) struct Turn {
     pub(crate) controller: String,
     pub(crate) what: String,
+    /// The number of the change that it is about.
+    pub(crate) num: ConfigNum,
     pub(crate) from: Duration,
     /// When it returned, or its controller was killed.
     pub(crate) to: Option<Duration>,
+    pub(crate) was_killed: bool,
 }
 
 /// A request of a client, or a reply to it, when it is sent.
@@ -120,10 +125,24 @@ pub(crate) struct Journey {
 }
 
 impl Journal {
-    /// Adds an event, and writes it to the log of the run.
-    pub(crate) fn note(&mut self, kind: EventKind, group: Option<GroupId>, text: String) {
+    /// Adds what happens to a controller, such as `is killed`, and writes it to the log of the run.
+    pub(crate) fn note(&mut self, controller: &str, what: &str) {
+        let text = format!("controller {controller} {what}");
         tracing::info!(target: topic::TEST, "{text}");
-        self.events.push(Event { at: sim::elapsed(), kind, group, text });
+        self.notes.push(Note { at: sim::elapsed(), controller: controller.to_owned(), text });
+    }
+
+    /// Returns the latest call that a controller had begun at this moment.
+    pub(crate) fn turn_of(&self, controller: &str, at: Duration) -> Option<&Turn> {
+        self.turns.iter().rfind(|turn| turn.controller == controller && turn.from <= at)
+    }
+
+    /// Returns the moves of all proposals for a number.
+    pub(crate) fn proposed_moves(&self, num: ConfigNum) -> Vec<Move> {
+        let Some(old) = self.published.iter().rfind(|old| old.config.num < num) else {
+            return Vec::new();
+        };
+        self.proposals_for(num).flat_map(|new| old.config.moves_to(&new.config)).collect()
     }
 
     /// Returns the latest configuration that `query` has returned.

@@ -18,8 +18,8 @@
 //!   `clerks.rs` and `writers.rs` its clients, which use `keys.rs`.
 //! - `rules.rs` checks who serves a key, and `disks.rs` that moved data is deleted. [`premises`] has
 //!   what a solution must be seen to do.
-//! - [`Operator`] runs a controller, `wire.rs` watches its calls, and `charge.rs` chooses the one for
-//!   the next change.
+//! - [`Operator`] runs a controller, `wire.rs` and `store.rs` watch its calls, and `charge.rs`
+//!   chooses the one for the next change.
 //! - [`interrupted`] is a change that stops in the middle, and [`generated`] makes up whole runs.
 //! - `journal.rs` remembers what happened. `explain.rs` turns it into reports, and `picture.rs`
 //!   into tracks of the timeline.
@@ -42,6 +42,7 @@ pub mod premises;
 mod rules;
 mod service;
 mod solution;
+mod store;
 mod wire;
 mod writers;
 

@@ -4,21 +4,21 @@ use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kvapi::{KvClerk, PutError, Version, Versioned};
+use kvapi::KvClerk;
 use labrpc::Dialer;
-use labrt::rand::Rng;
+
 use labrt::{sim, time};
-use labworld::choices::{Choices, StoryFault};
+use labworld::choices::StoryFault;
 use labworld::{Client, topic};
-use parking_lot::Mutex;
-use rand::RngExt;
+
 use shardapi::{Config, ConfigNum};
 
 use crate::explain;
-use crate::journal::{EventKind, Journal, Proposal, Turn};
+use crate::journal::{Proposal, Turn};
 use crate::premises::{PAUSED, SUPERSEDED};
 use crate::service::{Sharded, wait_until};
 use crate::solution::Controller;
+use crate::store::WatchedStore;
 
 /// How long a method of a controller may take while the store and the groups are up. A change of
 /// twelve shards makes some forty calls, a fifth of which fail on an unreliable network.
@@ -64,14 +64,11 @@ impl Sharded {
     pub fn new_controller(&self) -> Operator {
         let client = self.world.client();
         let (service, name) = (self.clone(), client.name().to_owned());
-        let controller = self.construct(&client, "Controller::new", move |dialer, mut store| {
-            if service.setting.doubtful_puts {
-                let dice = Mutex::new(service.world.dice(&format!("doubts of {name}")));
-                let journal = Arc::clone(&service.journal);
-                let choices = Arc::clone(service.world.choices());
-                store = Arc::new(DoubtfulStore { store, controller: name, dice, journal, choices });
-            }
-            (service.solution.controller)(dialer, store)
+        let controller = self.construct(&client, "Controller::new", move |dialer, store| {
+            (service.solution.controller)(
+                dialer,
+                Arc::new(WatchedStore::new(&service, name, store)),
+            )
         });
 
         // It lives as long as its node, since a design may leave work to tasks that end with it.
@@ -119,11 +116,7 @@ impl Sharded {
 
     /// Begins a call of `recover`; otherwise like [`begin_change`](Self::begin_change).
     pub fn begin_recovery(&self, operator: &Operator, pause_at: Option<usize>) -> Job {
-        let mut journal = self.journal.lock();
-        let text = format!("controller {} called recover()", operator.client.name());
-        journal.note(EventKind::Continued, None, text);
-        let num = journal.proposals.iter().map(|proposal| proposal.config.num).max();
-        drop(journal);
+        let num = self.journal.lock().proposals.iter().map(|proposal| proposal.config.num).max();
 
         let num = num.unwrap_or(ConfigNum::FIRST);
         self.begin_job(operator, "recover()".to_owned(), num, pause_at, |it| it.recover())
@@ -145,7 +138,14 @@ impl Sharded {
 
         let turn = {
             let turns = &mut self.journal.lock().turns;
-            turns.push(Turn { controller: name, what, from: sim::elapsed(), to: None });
+            turns.push(Turn {
+                controller: name,
+                what,
+                num,
+                from: sim::elapsed(),
+                to: None,
+                was_killed: false,
+            });
             turns.len() - 1
         };
         let journal = Arc::clone(&self.journal);
@@ -213,7 +213,7 @@ impl Job {
     /// Lets a paused controller continue. It does not know how much time has passed.
     pub fn resume(&self) {
         if self.service.wire.has_paused(self.controller()) {
-            self.note(EventKind::Continued, "was resumed");
+            self.note("is resumed");
         }
         self.service.make_way_for(self.controller());
         self.service.wire.cancel_pause(self.controller());
@@ -222,13 +222,11 @@ impl Job {
 
     /// Cuts the controller off from the store and from all groups.
     pub fn disconnect(&self) {
-        self.note(EventKind::Interrupted, "was cut off");
         self.client.disconnect();
     }
 
     /// Ends a [`disconnect`](Self::disconnect).
     pub fn reconnect(&self) {
-        self.note(EventKind::Continued, "was reconnected");
         self.service.make_way_for(self.controller());
         self.client.connect();
     }
@@ -243,8 +241,12 @@ impl Job {
             self.resume();
             self.give_time(TO_FINISH);
         }
-        self.note(EventKind::Interrupted, "was killed");
-        self.service.journal.lock().turns[self.turn].to.get_or_insert(sim::elapsed());
+        if !self.has_returned() {
+            self.note("is killed");
+            let turn = &mut self.service.journal.lock().turns[self.turn];
+            turn.to = Some(sim::elapsed());
+            turn.was_killed = true;
+        }
         self.service.dismiss(self.controller());
         self.client.node().kill();
     }
@@ -271,49 +273,12 @@ impl Job {
         let Sharded { world, journal, .. } = &self.service;
         let _checking = world.check(&format!("controller {}", self.controller()));
         if !wait_until(PATIENCE, has_progressed) {
-            let failure = explain::stuck_controller(&journal.lock(), self.turn, self.num, PATIENCE);
+            let failure = explain::stuck_controller(&journal.lock(), self.turn, PATIENCE);
             world.fail(failure);
         }
     }
 
-    fn note(&self, kind: EventKind, what: &str) {
-        let text = format!("controller {} {what}", self.controller());
-        self.service.journal.lock().note(kind, None, text);
-    }
-}
-
-/// A clerk of the store that often reports `Maybe`, as any clerk does after it has resent a put.
-struct DoubtfulStore {
-    store: Arc<dyn KvClerk>,
-    controller: String,
-    dice: Mutex<Rng>,
-    choices: Arc<Choices>,
-    journal: Arc<Mutex<Journal>>,
-}
-
-impl KvClerk for DoubtfulStore {
-    fn get(&self, key: &str) -> Option<Versioned> {
-        self.store.get(key)
-    }
-
-    fn put(&self, key: &str, value: &str, version: Version) -> Result<(), PutError> {
-        let result = self.store.put(key, value, version);
-        let truth = match result {
-            Ok(()) => "had taken effect",
-            Err(PutError::WrongVersion) => "had no effect",
-            Err(PutError::NoKey | PutError::Maybe) => return result,
-        };
-        if self.dice.lock().random() {
-            return result;
-        }
-        let text = format!(
-            "{}'s put of {key:?} in the store returned Maybe, and {truth}",
-            self.controller
-        );
-        if !self.choices.story_fault(StoryFault::DOUBT, || text.clone()) {
-            return result;
-        }
-        self.journal.lock().note(EventKind::Doubt, None, text);
-        Err(PutError::Maybe)
+    fn note(&self, what: &str) {
+        self.service.journal.lock().note(self.controller(), what);
     }
 }

@@ -1,49 +1,48 @@
 //! The picture of shards: tracks of the timeline that show who serves each shard, the steps of its
-//! moves, and the controllers.
+//! moves, and the controllers. A report quotes the tracks that it names.
 //!
-//! Only the configurations are certain. The steps are read from the controllers' calls, if these
-//! have the usual names; a design with other names gets a coarser picture, and the same points.
+//! Markers quote the calls of controllers, whatever their names are. Spans show when a shard is
+//! frozen only if the calls have the usual names; other designs get a coarser picture.
 
-use std::collections::BTreeSet;
+use std::time::Duration;
 
-use labrecord::model::{Call, Group, Mark, Micros, Run, micros};
+use labrecord::model::{Call, Fate, Group, Leg, Micros, Run, micros, seconds};
 use shardapi::{GroupId, Shard};
 
-use crate::journal::{EventKind, Journal, Journey};
+use crate::journal::{Journal, Journey, Turn};
+use crate::service::STORE;
 
-/// A step of a move that a group has acknowledged.
+/// The track of the configurations, which also has all that controllers do in the store.
+const PUBLISHED: &str = "published";
+
+/// A request of a controller that has reached a group.
 struct Step {
     at: Micros,
-    action: Action,
-    shard: Shard,
     group: String,
-    controller: String,
+    /// The shard that it names; or else all that its change moves from or to the group.
+    shards: Vec<Shard>,
+    /// Its method in lower case, if it names its shard, and the group has acknowledged it.
+    acknowledged: Option<String>,
+    text: String,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Action {
-    Freeze,
-    Install,
-    Delete,
-}
-
-pub(crate) fn draw(journal: &Journal, run: &mut Run) {
+/// Adds all tracks. `resender` is the client that sends old requests again.
+pub(crate) fn draw(journal: &Journal, resender: &str, run: &mut Run) {
     for published in &journal.published {
-        run.track("published").begin(micros(published.seen), published.config.num.to_string());
+        run.track(PUBLISHED).begin(micros(published.seen), published.config.num.to_string());
     }
     draw_controllers(journal, run);
 
-    let controllers: BTreeSet<&str> = journal.turns.iter().map(|turn| &*turn.controller).collect();
-    let mut steps = Vec::new();
-    for group in &run.groups {
-        steps.extend(group.run.calls.iter().filter_map(|call| read_step(group, call)));
-    }
-    steps.retain(|step| controllers.contains(&*step.controller));
+    let mut steps: Vec<Step> =
+        run.groups.iter().flat_map(|group| steps_at(group, journal, resender)).collect();
     steps.sort_by_key(|step| step.at);
     for shard in Shard::all() {
         draw_shard(journal, shard, &steps, run);
     }
-    mark_contradiction(run);
+    mark_controllers(journal, run);
+    for track in &mut run.tracks {
+        track.markers.sort_by_key(|marker| marker.at);
+    }
 }
 
 /// Gives each call of a controller the first track that is free, so that rivals are side by side.
@@ -61,80 +60,141 @@ fn draw_controllers(journal: &Journal, run: &mut Run) {
         if turn.to.is_some() {
             track.end(to);
         }
-        for event in &journal.events {
-            let is_own = event.text.split([' ', '\'']).any(|word| word == turn.controller);
-            if is_own && (from + 1..=to).contains(&micros(event.at)) {
-                track.mark(micros(event.at), &event.text);
+        for note in journal.notes.iter().filter(|note| note.controller == turn.controller) {
+            if (from..=to).contains(&micros(note.at)) {
+                track.mark(micros(note.at), &note.text);
             }
         }
     }
-    for event in journal.events.iter().filter(|event| event.kind == EventKind::Resent) {
-        run.track("old requests").mark(micros(event.at), &event.text);
+}
+
+/// Marks what controllers do in the store, and their faults on the shards that they were to move.
+fn mark_controllers(journal: &Journal, run: &mut Run) {
+    for note in journal.store_calls.iter().chain(&journal.notes) {
+        run.track(PUBLISHED).mark(micros(note.at), &note.text);
+    }
+    for note in &journal.notes {
+        let Some(turn) = journal.turn_of(&note.controller, note.at) else { continue };
+        let moves = journal.proposed_moves(turn.num);
+        for shard in Shard::all().filter(|&shard| moves.iter().any(|step| step.shard == shard)) {
+            run.track(&shard.to_string()).mark(micros(note.at), &note.text);
+        }
     }
 }
 
 fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
-    let steps: Vec<&Step> = steps.iter().filter(|step| step.shard == shard).collect();
+    let steps: Vec<&Step> = steps.iter().filter(|step| step.shards.contains(&shard)).collect();
+    let is_coarse = steps.iter().all(|step| step.acknowledged.is_none());
     let track = run.track(&shard.to_string());
     track.begin(0, GroupId::FIRST.to_string());
     for Journey { step, proposed, published, .. } in journal.journeys(shard) {
         let during = micros(proposed)..=published.map_or(Micros::MAX, micros);
-        let first = |action, group: GroupId| {
-            let fits = |it: &&&Step| it.action == action && it.group == group.to_string();
+        let first = |action: &str, group: GroupId| {
+            let fits = |it: &&&Step| {
+                it.acknowledged.as_ref().is_some_and(|method| method.contains(action))
+                    && it.group == group.to_string()
+            };
             steps.iter().filter(fits).map(|it| it.at).find(|at| during.contains(at))
         };
 
-        let arrived = first(Action::Install, step.to).or(published.map(micros));
-        match first(Action::Freeze, step.from) {
+        let arrived = first("install", step.to).or(published.map(micros));
+        match first("freeze", step.from) {
             Some(at) if arrived.is_none_or(|arrived| at <= arrived) => {
                 track.begin(at, format!("frozen in {}", step.from));
             }
-            _ if steps.is_empty() => track.begin(*during.start(), format!("moving to {}", step.to)),
+            _ if is_coarse => track.begin(*during.start(), format!("moving to {}", step.to)),
             _ => {}
         }
         if let Some(at) = arrived {
             track.begin(at, step.to.to_string());
         }
     }
-    for Step { at, action, group, controller, .. } in steps {
-        let verb = match action {
-            Action::Freeze => "freezes",
-            Action::Install => "installs",
-            Action::Delete => "deletes",
-        };
-        track.mark(*at, format!("({controller} {verb} it in {group})"));
+    for step in steps {
+        track.mark(step.at, &step.text);
     }
 }
 
-/// Marks the operations that contradict each other on the track of their shard.
-fn mark_contradiction(run: &mut Run) {
-    let marked: Vec<_> = run.operations.iter().filter(|it| it.mark.is_some()).cloned().collect();
-    for operation in marked {
-        let role = if operation.mark == Some(Mark::Culprit) { "wrong" } else { "contradicted" };
-        let answer = operation.answer.unwrap_or_default();
-        let text = format!("{role}: {} of {} returned {answer}", operation.call, operation.client);
-        let track = run.track(&Shard::of(&operation.key).to_string());
-        track.mark(operation.to.unwrap_or(operation.from), text);
-    }
-}
-
-/// Returns the step that a call is, if its method names one, its request has a field `shard`, and
-/// its reply is not an `Err`.
-fn read_step(group: &Group, call: &Call) -> Option<Step> {
+fn steps_at(group: &Group, journal: &Journal, resender: &str) -> Vec<Step> {
     let run = &group.run;
-    let method = run.methods[call.method].to_lowercase();
-    let actions =
-        [("freeze", Action::Freeze), ("install", Action::Install), ("delete", Action::Delete)];
-    let (_, action) = actions.into_iter().find(|(word, _)| method.contains(word))?;
+    let mut resent = journal.resent.iter().filter(|old| old.group.to_string() == group.name);
+    let mut steps = Vec::new();
+    for call in &run.calls {
+        // The tester resends only bytes, so the contents are those of the controller's own call.
+        let original = if run.peers[call.from] == resender {
+            resent.next().and_then(|old| {
+                let own = run
+                    .calls
+                    .iter()
+                    .filter(|it| run.peers[it.from] == old.by && it.method == call.method);
+                own.min_by_key(|it| it.request.sent.abs_diff(micros(old.at)))
+            })
+        } else {
+            Some(call)
+        };
+        let Some(original) = original else { continue };
+        let sent = Duration::from_micros(original.request.sent + 1);
+        if let Some(turn) = journal.turn_of(&run.peers[original.from], sent) {
+            steps.extend(read_step(group, call, original, turn, journal));
+        }
+    }
+    steps
+}
 
-    let (_, rest) = run.contents[call.request.content?].split_once("\"shard\":")?;
-    let digits = rest.split(|c: char| !c.is_ascii_digit()).next()?;
-    let shard = Shard(digits.parse().ok()?);
-
-    let reply = call.reply.as_ref()?;
-    if run.contents[reply.content?].starts_with("{\"Err\"") {
+/// Describes a call that is `original` or a copy of it, unless it has reached no leader.
+fn read_step(
+    group: &Group,
+    call: &Call,
+    original: &Call,
+    turn: &Turn,
+    journal: &Journal,
+) -> Option<Step> {
+    let Group { name, run } = group;
+    let at = call.request.arrived.filter(|_| name != STORE)?;
+    let content = |leg: &Leg| leg.content.map(|place| run.contents[place].as_str());
+    let request = content(&original.request).unwrap_or_default();
+    let reply = call.reply.as_ref().and_then(content);
+    if reply.is_some_and(|reply| reply.contains("NotLeader") || reply.contains("WrongLeader")) {
         return None;
     }
-    let controller = run.peers[call.from].clone();
-    Some(Step { at: reply.sent, action, shard, group: group.name.clone(), controller })
+
+    let named = shard_in(request);
+    let mut moves = journal.proposed_moves(turn.num);
+    moves.retain(|step| [step.from, step.to].iter().any(|it| it.to_string() == *name));
+    let shards = named.map_or_else(|| moves.iter().map(|step| step.shard).collect(), |it| vec![it]);
+
+    let method = &run.methods[call.method];
+    let Turn { controller, .. } = turn;
+    let sent = seconds(original.request.sent);
+    let what = match call.request.fate {
+        _ if call.from != original.from => format!("a copy of {controller}'s {method} of {sent}"),
+        Fate::Late => format!("{controller}'s delayed {method} of {sent}"),
+        _ => format!("{controller}'s {method}"),
+    };
+    let answer = reply.map(|reply| format!(" → {}", clip(reply))).unwrap_or_default();
+    let is_acknowledged = named.is_some()
+        && call.from == original.from
+        && reply.is_some_and(|reply| !reply.starts_with("{\"Err\""));
+    Some(Step {
+        at,
+        group: name.clone(),
+        shards,
+        acknowledged: is_acknowledged.then(|| method.to_lowercase()),
+        text: format!("{name} gets {what}: {}{answer}", clip(request)),
+    })
+}
+
+/// Returns the number in a request's field `shard`, if it has exactly one.
+fn shard_in(request: &str) -> Option<Shard> {
+    const FIELD: &str = "\"shard\":";
+    let (_, rest) = request.split_once(FIELD).filter(|(_, rest)| !rest.contains(FIELD))?;
+    rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok().map(Shard)
+}
+
+/// Returns the beginning of a long text.
+pub(crate) fn clip(text: &str) -> String {
+    const SHOWN: usize = 36;
+    match text.char_indices().nth(SHOWN) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_owned(),
+    }
 }

@@ -103,7 +103,7 @@ impl Sharded {
     pub(crate) fn witness_answer(&self, journal: &Journal, visit: &Visit, group: GroupId) {
         let had = |kind| {
             let mut before = journal.events.iter().take_while(|event| event.at <= visit.from);
-            before.any(|event| event.kind == kind && event.group == Some(group))
+            before.any(|event| event.kind == kind && event.group == group)
         };
         self.witness_if(had(EventKind::LeaderLost), NEW_LEADER);
         self.witness_if(had(EventKind::Restarted), RESTARTED);
@@ -142,7 +142,7 @@ impl Sharded {
         let mut restarts = journal.events.iter().filter(|it| it.kind == EventKind::Restarted);
         let has_waited = restarts.any(|restart| {
             turn.to.is_some_and(|returned| restart.at <= returned)
-                && contacts.iter().any(|it| it.group == restart.group && it.at < restart.at)
+                && contacts.iter().any(|it| it.group == Some(restart.group) && it.at < restart.at)
         });
         self.witness_if(has_waited, WAITED);
     }

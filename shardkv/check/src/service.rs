@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use shardapi::{Config, GroupId};
 
 use crate::charge::Controllers;
-use crate::journal::{EventKind, Journal};
+use crate::journal::{Event, EventKind, Journal};
 use crate::keys::Keys;
 use crate::solution::Solution;
 use crate::wire::Wire;
@@ -32,7 +32,7 @@ pub const UNRELIABLE: Conditions = Conditions::unreliable().with_late_requests(0
 const SERVERS: usize = 3;
 
 /// The name of the group that stores the configurations.
-const STORE: &str = "store";
+pub(crate) const STORE: &str = "store";
 
 /// The circumstances of a run.
 #[derive(Debug, Clone, Copy)]
@@ -177,7 +177,9 @@ impl Sharded {
             explain::violation(&for_reports.lock(), failure, history, mistake)
         });
         let for_picture = Arc::clone(&journal);
-        world.record(move |run| picture::draw(&for_picture.lock(), run));
+        let echo = world.client();
+        let resender = echo.name().to_owned();
+        world.record(move |run| picture::draw(&for_picture.lock(), &resender, run));
 
         Sharded {
             world: world.clone(),
@@ -189,7 +191,7 @@ impl Sharded {
             keys: Arc::new(Keys::new(world)),
             controllers: Arc::default(),
             own_clerk: Arc::default(),
-            echo: world.client(),
+            echo,
             groups: Arc::default(),
             replicated_store,
         }
@@ -240,7 +242,7 @@ impl Sharded {
     /// Crashes all servers of a group.
     pub fn stop(&self, group: GroupId) {
         self.groups.lock().stopped.insert(group);
-        self.note(EventKind::Stopped, group, format!("{group} was shut down"));
+
         let cluster = self.group(group);
         for server in cluster.servers() {
             cluster.crash(server);
@@ -250,7 +252,7 @@ impl Sharded {
     /// Starts all servers of a group again from their disks, after crashing those that are up.
     pub fn restart(&self, group: GroupId) {
         self.groups.lock().stopped.remove(&group);
-        self.note(EventKind::Restarted, group, format!("{group} restarted"));
+        self.note(EventKind::Restarted, group);
         let cluster = self.group(group);
         if cluster.persisters().iter().all(|disk| disk.snapshot_size() > 0) {
             self.journal.lock().restored.insert(group);
@@ -261,7 +263,7 @@ impl Sharded {
     /// Crashes the leader of a group, and returns it. It stays down.
     pub fn crash_leader(&self, group: GroupId) -> ServerId {
         let leader = self.leader_of(group);
-        self.note(EventKind::LeaderLost, group, format!("the leader of {group} crashed"));
+        self.note(EventKind::LeaderLost, group);
         self.group(group).crash(leader);
         leader
     }
@@ -270,7 +272,7 @@ impl Sharded {
     /// it. Clients still reach it.
     pub fn isolate_leader(&self, group: GroupId) -> ServerId {
         let leader = self.leader_of(group);
-        self.note(EventKind::LeaderLost, group, format!("the leader of {group} was isolated"));
+        self.note(EventKind::LeaderLost, group);
         self.group(group).partition(|server| usize::from(server == leader));
         leader
     }
@@ -332,8 +334,8 @@ impl Sharded {
         }
     }
 
-    pub(crate) fn note(&self, kind: EventKind, group: GroupId, text: String) {
-        self.journal.lock().note(kind, Some(group), text);
+    fn note(&self, kind: EventKind, group: GroupId) {
+        self.journal.lock().events.push(Event { at: sim::elapsed(), kind, group });
     }
 }
 

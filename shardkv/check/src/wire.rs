@@ -7,13 +7,13 @@ use labrpc::{Decision, MessageKind, Outgoing};
 use labrt::node::Node;
 use labrt::sim;
 use labrt::sync::Condvar;
-use labrt::time::Instant;
+use labrt::time::{Duration, Instant};
 use labworld::choices::{Choices, StoryFault};
 use labworld::names;
 use parking_lot::Mutex;
 use shardapi::{ConfigNum, GroupId};
 
-use crate::journal::{Contact, EventKind, Journal};
+use crate::journal::{Contact, Journal};
 
 pub(crate) struct Wire {
     journal: Arc<Mutex<Journal>>,
@@ -42,13 +42,16 @@ struct Watched {
 }
 
 /// A request that a controller has sent to a group.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone)]
 pub(crate) struct OldRequest {
     /// The number of the change that was under way.
     pub(crate) num: ConfigNum,
     pub(crate) group: GroupId,
     pub(crate) method: &'static str,
     pub(crate) bytes: Arc<[u8]>,
+    /// The controller that sent it first.
+    pub(crate) by: String,
+    pub(crate) at: Duration,
 }
 
 impl Wire {
@@ -158,13 +161,14 @@ impl Wire {
                 group,
                 method: request.method,
                 bytes: request.bytes.into(),
+                by: request.from.to_owned(),
+                at: sim::elapsed(),
             });
             self.wake_all();
         }
         if let Some(node) = to_pause {
             let Outgoing { from, to, method, .. } = request;
-            let text = format!("controller {from} was paused after sending {method} to {to}");
-            self.journal.lock().note(EventKind::Interrupted, None, text);
+            self.journal.lock().note(from, &format!("is paused after sending {method} to {to}"));
             node.pause();
         }
     }
@@ -172,7 +176,10 @@ impl Wire {
     fn keep(&self, request: OldRequest) {
         let mut old_requests = self.old_requests.lock();
         let mut recent = old_requests.iter().rev().take_while(|old| old.num == request.num);
-        if !recent.any(|old| *old == request) {
+        let is_same = |old: &OldRequest| {
+            old.group == request.group && old.method == request.method && old.bytes == request.bytes
+        };
+        if !recent.any(is_same) {
             old_requests.push(request);
         }
     }

@@ -1,21 +1,30 @@
 //! Reports about wrong answers, and about data that should be gone.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use kvapi::Version;
 use kvcheck::{History, Kind, Mistake, Operation};
 use labrt::sim;
 use labworld::Failure;
-use labworld::text::{at, seconds};
+use labworld::text::at;
 use shardapi::{GroupId, Shard};
 
-use super::{Background, ONE_WINNER, REPEATED_STEP, SNAPSHOTS};
-use crate::journal::{Event, EventKind, Journal, Sighting, Visit};
+use super::{REPEATED_STEP, last_move, whereabouts, with_rivals};
+use crate::journal::{Journal, Sighting, Visit};
 
-const GIVEN_AWAY: &str = "that a group refuses gets and puts of a shard from its freeze on, also \
-    after the delete, and decides that when the operation is applied; and that the clerk retries \
-    a refused operation";
+const GIVEN_AWAY: &str = "that a group refuses gets and puts of a shard from its freeze on, even \
+    after a delete or a restart, and decides that when the operation is applied";
+
+const ALL_KEYS: &str = "which keys reach the new owner: a repeated freeze returns them again, and \
+    they are deleted only after the install has succeeded";
+
+const ALL_WRITES: &str = "that a freeze copies the keys and their versions when it is applied, and \
+    that no put is executed after it";
+
+const INSTALLS: &str = "that an install replaces only its own shard, and only once: a repeated or \
+    old one changes nothing, even after a restart";
+
+const READS: &str = "that a get goes through the log, and that a snapshot restores every shard";
 
 const BY_THE_OWNER: &str = "a get or put returns the answer of the group that owns the key's shard";
 
@@ -29,29 +38,21 @@ pub(crate) fn went_back(
     before: &Sighting,
     after: &Sighting,
 ) -> Failure {
-    let background = Background::of(journal, key, before.visit.from..=after.visit.to);
     let first = journal.answered_by(&before.visit);
     let second = journal.answered_by(&after.visit);
-
-    let (title, hint) = if second != Some(background.destination()) {
-        ("a group answers for a shard that it has given away", GIVEN_AWAY)
-    } else if first == second && !has_returned(&background, before) {
-        ("a write was undone", hint_for_undone(&background))
-    } else {
-        ("a write was lost in a move", hint_for_lost(&background, before, after))
+    let journey = last_move(journal, key, after.visit.to);
+    let is_route = |from, to| {
+        journey.as_ref().is_some_and(|it| (Some(it.step.from), Some(it.step.to)) == (from, to))
     };
-
-    let mut hint = background.hint_for_answer(hint);
-    let mut restart = String::new();
-    // A group that believes in its initial state again answers for shards that it does not have.
-    if after.version == Version::ABSENT
-        && second == Some(GroupId::FIRST)
-        && !background.may_have_restored()
-        && let Some(event) = last_restart(journal, GroupId::FIRST)
+    let (title, hint) = if is_route(second, first) || is_by_former_owner(journal, key, &after.visit)
     {
-        restart = format!(" Earlier, {} {}.", event.text, at(event.at));
-        hint = format!("{hint}; and {SNAPSHOTS}");
-    }
+        ("a group answers for a shard that it has given away", GIVEN_AWAY.to_owned())
+    } else if is_route(first, second) {
+        let hint = if after.version == Version::ABSENT { ALL_KEYS } else { ALL_WRITES };
+        ("a write was lost in a move", hint.to_owned())
+    } else {
+        ("a key went back to an older version", format!("{INSTALLS}\ncheck {READS}"))
+    };
 
     let operation = if before.is_put { "a put of" } else { "a get of" };
     let found = match after.version {
@@ -61,60 +62,31 @@ pub(crate) fn went_back(
     Failure::safety(title)
         .expected("an operation sees every write that returned before it, wherever its shard is")
         .observed(format!(
-            "{operation} {} showed {key:?} at {} ({}); then a get of {} {found} ({}).\n{}{restart}{}",
+            "{operation} {} showed {key:?} at {} ({}); then a get of {} {found} ({}).\n{}",
             before.visit.client,
             before.version,
-            answer(first, before.visit.to),
+            ending(journal, &before.visit),
             after.visit.client,
-            answer(second, after.visit.to),
-            background.whereabouts(),
-            background.circumstances(),
+            ending(journal, &after.visit),
+            whereabouts(journal, key, after.visit.to),
         ))
-        .hint(hint)
+        .hint(with_rivals(journal, key, &hint))
 }
 
-fn last_restart(journal: &Journal, group: GroupId) -> Option<&Event> {
-    journal
-        .events
-        .iter()
-        .rfind(|event| event.kind == EventKind::Restarted && event.group == Some(group))
+/// Returns `true` if an operation's last reply came from a group that the shard had left by its call.
+fn is_by_former_owner(journal: &Journal, key: &str, visit: &Visit) -> bool {
+    let shard = Shard::of(key);
+    journal.answered_by(visit).is_some_and(|group| {
+        !journal.owners_since(shard, visit.from).contains(&group)
+            && journal.journeys(shard).iter().any(|journey| journey.step.from == group)
+    })
 }
 
-/// Returns `true` if the shard has left its group and come back since the sighting.
-fn has_returned(background: &Background<'_>, sighting: &Sighting) -> bool {
-    let journeys = background.journal.journeys(Shard::of(background.key));
-    journeys.iter().filter(|journey| journey.proposed >= sighting.visit.to).count() >= 2
-}
-
-fn hint_for_undone(background: &Background<'_>) -> &'static str {
-    if background.journey.is_none() {
-        return "what a get waits for, and what a put and a snapshot do with the version";
-    }
-    REPEATED_STEP
-}
-
-fn hint_for_lost(background: &Background<'_>, before: &Sighting, after: &Sighting) -> &'static str {
-    let was_moving = background.journey.as_ref().is_some_and(|it| it.proposed <= before.visit.to);
-    if after.version == Version::ABSENT {
-        "which keys reach the new owner: a repeated freeze returns them again, they are deleted only \
-         after the install, and a change is published only after every install has succeeded"
-    } else if was_moving && after.version > Version(1) {
-        "how a put could succeed at the old owner, and not be among the frozen keys: a freeze copies \
-         them when it is applied, and a put is checked against the shard's status when it is applied; \
-         and that a repeated install changes nothing"
-    } else if was_moving {
-        "that the old owner refuses puts from the freeze on, and decides that when a put is applied; \
-         that a repeated install changes nothing; and that keys move together with their versions"
-    } else {
-        "that keys move together with their versions, and that only the first install of a move \
-         replaces what the group has of the shard"
-    }
-}
-
-fn answer(group: Option<GroupId>, time: Duration) -> String {
-    match group {
-        Some(group) => format!("answered by {group} {}", at(time)),
-        None => format!("{}, without a reply from any group", at(time)),
+/// Says when an operation returned, and which group had replied last.
+fn ending(journal: &Journal, visit: &Visit) -> String {
+    match journal.answered_by(visit) {
+        Some(group) => format!("{}, after a reply of {group}", at(visit.to)),
+        None => format!("{}, without a reply of any group", at(visit.to)),
     }
 }
 
@@ -125,44 +97,23 @@ pub(crate) fn violation(
     history: &History,
     mistake: &Mistake,
 ) -> Failure {
-    let culprit = visit_of(&history[mistake.culprit]);
-    let witness = mistake.witness.map(|witness| visit_of(&history[witness]));
-    let from = witness.as_ref().map_or(culprit.from, |witness| witness.from.min(culprit.from));
-    let background = Background::of(journal, &history[mistake.culprit].op.key, from..=culprit.to);
-
-    let mut answers = Vec::new();
-    for visit in witness.iter().chain([&culprit]) {
-        answers.push(format!(
-            "{}'s was {}",
-            visit.client,
-            answer(journal.answered_by(visit), visit.to)
-        ));
+    let key = &history[mistake.culprit].op.key;
+    let mut lines = vec![failure.observed.clone()];
+    let involved = mistake.witness.into_iter().chain([mistake.culprit]).map(|id| &history[id]);
+    for visit in involved.filter(|it| it.returned.is_some()).map(visit_of) {
+        lines.push(format!("{} returned {}.", visit.client, ending(journal, &visit)));
     }
-    let is_by_old_owner =
-        |visit: &Visit| journal.answered_by(visit) != Some(background.destination());
-    // Before the move, the old owner was right to answer. Only a fork shows that it went on too long.
-    let has_two_owners = is_by_old_owner(&culprit)
-        || (mistake.kind == Kind::Fork && witness.as_ref().is_some_and(is_by_old_owner));
+    let end = visit_of(&history[mistake.culprit]).to;
+    lines.push(whereabouts(journal, key, end));
 
     let hint = match mistake.kind {
-        _ if background.journey.is_none() => failure.hint.clone(),
-        Kind::RejectedAfterResend if has_two_owners => format!("{ATTEMPTS}; and {GIVEN_AWAY}"),
+        _ if last_move(journal, key, end).is_none() => failure.hint.clone(),
         Kind::RejectedAfterResend => ATTEMPTS.to_owned(),
-        Kind::Invented => "that keys move together with their values and versions".to_owned(),
-        _ if has_two_owners => background.hint_for_answer(GIVEN_AWAY),
-        _ if background.is_during_move || background.has(EventKind::Resent) => {
-            background.hint_for_answer(REPEATED_STEP)
-        }
-        _ => failure.hint.clone(),
+        Kind::WronglyRejected => format!("{ATTEMPTS}\ncheck {ALL_WRITES}"),
+        Kind::Invented => ALL_WRITES.to_owned(),
+        _ => format!("{GIVEN_AWAY}\ncheck {INSTALLS}"),
     };
-    let observed = format!(
-        "{}\n{}.\n{}{}",
-        failure.observed,
-        answers.join(", and "),
-        background.whereabouts(),
-        background.circumstances(),
-    );
-    failure.observed(observed).hint(hint)
+    failure.observed(lines.join("\n")).hint(with_rivals(journal, key, &hint))
 }
 
 fn visit_of(operation: &Operation) -> Visit {
@@ -177,35 +128,29 @@ pub(crate) fn not_served_by_owner(
     visit: &Visit,
     owners: &BTreeSet<GroupId>,
 ) -> Failure {
-    let background = Background::of(journal, key, visit.from..=visit.to);
-    let answerer = journal.answered_by(visit);
-    let journeys = journal.journeys(Shard::of(key));
-    let (title, hint) = if journeys.iter().any(|it| Some(it.step.from) == answerer) {
-        ("a group answers for a shard that it has given away", background.hint(GIVEN_AWAY))
+    let (title, hint) = if is_by_former_owner(journal, key, visit) {
+        ("a group answers for a shard that it has given away", GIVEN_AWAY)
     } else {
-        let hint = "that the clerk sends each operation to the owner of Shard::of(key), and returns \
-            only with that group's answer";
-        ("a key is not served by its shard's group", hint.to_owned())
+        (
+            "a key is not served by its shard's group",
+            "that only the owner of Shard::of(key) serves a key",
+        )
     };
+    let hint = format!("{hint}\ncheck that the clerk asks the current owner after a refusal");
     let owners: Vec<String> = owners.iter().map(ToString::to_string).collect();
-    let source = match answerer {
-        Some(group) => {
-            format!("The last reply came from {group}, and none from {}.", owners.join(" or "))
-        }
-        None => "No group had replied.".to_owned(),
-    };
+
     Failure::safety(title)
         .expected(BY_THE_OWNER)
         .observed(format!(
-            "{} called {}({key:?}) {}, and it returned {}. {source}\n{}{}",
+            "{} called {}({key:?}) {}, and it returned {}. None came from {}.\n{}",
             visit.client,
             if journal.awaited[&visit.client].is_put { "put" } else { "get" },
             at(visit.from),
-            at(visit.to),
-            background.whereabouts(),
-            background.circumstances(),
+            ending(journal, visit),
+            owners.join(" or "),
+            whereabouts(journal, key, visit.to),
         ))
-        .hint(hint)
+        .hint(with_rivals(journal, key, &hint))
 }
 
 /// Reports a get whose value of `length` bytes did not fit into the owner's `longest` reply.
@@ -223,7 +168,7 @@ pub(crate) fn value_from_elsewhere(
              of the owner had {longest} bytes.\n{}",
             visit.client,
             at(visit.to),
-            Background::of(journal, key, visit.from..=visit.to).whereabouts(),
+            whereabouts(journal, key, visit.to),
         ))
         .hint("that only the owner of a shard keeps its keys, and that a move carries them along")
 }
@@ -232,7 +177,7 @@ pub(crate) fn value_from_elsewhere(
 pub(crate) fn answered_in_outage(journal: &Journal, client: &str, shard: Shard) -> Failure {
     let get = &journal.awaited[client];
     let visit = Visit { client: client.to_owned(), from: get.since, to: sim::elapsed() };
-    let background = Background::of(journal, &get.key, visit.from..=visit.to);
+
     let source = match journal.answered_by(&visit) {
         Some(group) => format!("The last reply came from {group}."),
         None => "No group had replied.".to_owned(),
@@ -244,7 +189,7 @@ pub(crate) fn answered_in_outage(journal: &Journal, client: &str, shard: Shard) 
             get.key,
             at(get.since),
             journal.current().owner(shard),
-            background.whereabouts(),
+            whereabouts(journal, &get.key, visit.to),
         ))
         .hint("what the clerk does when a group stays silent, and that a change moves the shards")
 }
@@ -257,50 +202,33 @@ pub(crate) fn not_deleted(
     key: &str,
     some: Option<&[String]>,
 ) -> Failure {
-    let journeys = journal.journeys(Shard::of(key));
-    let left =
-        journeys.iter().rfind(|journey| journey.step.from == group).expect("it was given away");
-    let background = Background::of(journal, key, left.proposed..=sim::elapsed());
-    let mut hint =
-        "that the controller deletes each shard at its old owner, and that a delete with \
-        the number of the freeze is carried out"
-            .to_owned();
-    if background.has(EventKind::Interrupted) {
-        hint += "; also if the controller is interrupted";
-    }
-    if background.has(EventKind::Resent) {
-        hint += "; and that an old install cannot bring the keys back";
-    }
-    if !background.rivals().is_empty() {
-        hint = format!("{ONE_WINNER}; and {hint}");
-    }
-    let mut servers = format!("all servers of {group}");
-    if let Some(some) = some {
-        servers = some.join(" and ");
-        "that restore replaces the whole state, and that only applied operations change it"
-            .clone_into(&mut hint);
-    }
-    Failure::budget("a shard that has moved away is not deleted")
-        .expected("once a change is complete, the old owner's snapshots no longer have the shard's keys")
+    const DELETES: &str = "that every move, even a recovered one, ends with a delete, which the old \
+        owner carries out although it has the number of the freeze";
+    const RESTORES: &str =
+        "that restore replaces the whole state, and that only applied operations change it";
+    let (servers, hint) = match some {
+        Some(some) => (some.join(" and "), RESTORES.to_owned()),
+        None => (format!("all servers of {group}"), format!("{DELETES}\ncheck {REPEATED_STEP}")),
+    };
+    let now = sim::elapsed();
+    Failure::budget("a group has keys of a shard that it has given away")
+        .expected(
+            "once a change is complete, the old owner's snapshots no longer have the shard's keys",
+        )
         .observed(format!(
-            "{key:?} is in {}, which moved from {group} to {} for {}, from {} s on. The snapshots that \
-             {servers} took {} still contain its value.{}",
-            left.step.shard,
-            left.step.to,
-            left.num,
-            seconds(left.proposed),
-            at(sim::elapsed()),
-            background.circumstances(),
+            "{}, new snapshots of {servers} contain the value of {key:?}.\n{}",
+            at(now),
+            whereabouts(journal, key, now),
         ))
-        .hint(hint)
+        .hint(with_rivals(journal, key, &hint))
 }
 
 /// Reports a group that takes no snapshots.
 pub(crate) fn no_snapshot(group: GroupId, limits: usize) -> Failure {
-    Failure::budget("a group takes no snapshots")
+    Failure::budget("a server takes no new snapshot")
         .expected("every server takes a snapshot when its Raft state approaches max_raft_state")
         .observed(format!(
-            "after puts of {limits} times that size, and a pause, a server of {group} had saved none"
+            "after puts of {limits} times that size, and a pause, a server of {group} had saved no new one"
         ))
         .hint("that max_raft_state is passed on to rsm, and that part 4C passes")
 }

@@ -5,8 +5,8 @@ use labworld::Failure;
 use labworld::text::at;
 use shardapi::{Config, ConfigNum};
 
-use super::{ONE_WINNER, events_of_change, list_events};
-use crate::journal::{EventKind, Journal, Turn};
+use super::ONE_WINNER;
+use crate::journal::{Journal, Turn};
 
 const PUBLISH_BY_VERSION: &str = "that a controller publishes with the version that it read \
     together with the old configuration, so that a slow one cannot overwrite a later configuration";
@@ -20,20 +20,14 @@ pub(crate) fn invented_config(controller: &str, config: &Config) -> Failure {
         .hint("how a configuration is encoded and stored, and that it is published unchanged")
 }
 
-pub(crate) fn old_config(
-    journal: &Journal,
-    controller: &str,
-    got: ConfigNum,
-    known: ConfigNum,
-) -> Failure {
+pub(crate) fn old_config(controller: &str, got: ConfigNum, known: ConfigNum) -> Failure {
     Failure::safety("query returns an old configuration")
         .expected("query returns no older configuration than one that returned before it")
         .observed(format!(
-            "{controller} got {got} {}, after another query had returned {known}.{}",
+            "{controller} got {got} {}, after another query had shown that {known} was published",
             at(sim::elapsed()),
-            list_events(&events_of_change(journal, known)),
         ))
-        .hint(format!("that query reads the store each time; and {PUBLISH_BY_VERSION}"))
+        .hint(format!("{PUBLISH_BY_VERSION}\ncheck that query reads the store each time"))
 }
 
 pub(crate) fn two_configs(journal: &Journal, first: &Config, second: &Config) -> Failure {
@@ -45,58 +39,45 @@ pub(crate) fn two_configs(journal: &Journal, first: &Config, second: &Config) ->
     Failure::safety("two configurations have the same number")
         .expected("of all proposals for a number, exactly one is ever published")
         .observed(format!(
-            "as {}, query returned {}, and {} {}.{}",
+            "as the published {}, query returned {}, and {} {}",
             first.num,
             describe(first),
             at(sim::elapsed()),
             describe(second),
-            list_events(&events_of_change(journal, first.num)),
         ))
-        .hint(format!("{ONE_WINNER}; and {PUBLISH_BY_VERSION}"))
+        .hint(format!("{ONE_WINNER}\ncheck {PUBLISH_BY_VERSION}"))
 }
 
 /// Reports that a number has no configuration, although `when` holds.
 pub(crate) fn not_published(journal: &Journal, num: ConfigNum, when: &str) -> Failure {
-    let events = events_of_change(journal, num);
-    let proposers: Vec<&str> = journal.proposals_for(num).map(|proposal| &*proposal.by).collect();
-    let last = journal.turns.last().expect("a controller has been called");
-    let contacts = journal.contacts_since(&last.controller, last.from);
-    let has_called_groups = contacts.iter().any(|contact| contact.group.is_some());
+    /// How many calls of controllers are listed; the latest ones.
+    const SHOWN: usize = 4;
+    let turns: Vec<&Turn> = journal.turns.iter().filter(|turn| turn.num == num).collect();
+    let mut lines = vec![format!(
+        "{}, query still returned {} as the published one, not {num}.",
+        at(sim::elapsed()),
+        journal.current().num
+    )];
+    lines.extend(turns[turns.len().saturating_sub(SHOWN)..].iter().map(|turn| describe(turn)));
 
-    let moves_nothing =
-        journal.proposals_for(num).all(|it| journal.current().moves_to(&it.config).is_empty());
-    let is_running = |turn: &&Turn| turn.to.is_none_or(|end| end > last.from);
-    let had_company = journal.turns.iter().filter(is_running).count() > 1;
-
-    let hint = if moves_nothing {
+    let hint = if journal.proposed_moves(num).is_empty() {
         "that a change is published even if it moves no shard"
-    } else if has_called_groups && had_company {
-        "that the controller keeps trying until each step has succeeded, and then publishes; and \
-         what other controllers write meanwhile: a needless put raises the version, and makes the \
-         one that publishes fail"
-    } else if has_called_groups {
-        "that the controller keeps trying until each step has succeeded, and then publishes; \
-         and that query reads the store each time"
-    } else if last.what.starts_with("recover") {
-        "that a change is recorded in the store before its first step, and that recover() carries \
-         out a recorded change"
     } else {
-        "when change_config_to concludes that another controller was first: a put that returns \
-         Maybe may have taken effect, and only reading the key again tells"
+        "every way in which a controller returns: not while a recorded change is unfinished, however \
+         long a group is down. After Maybe or WrongVersion, only reading the key again tells what \
+         the store holds"
     };
-    let is_relevant = |kind| kind != EventKind::Resent;
-    let events: Vec<_> = events.into_iter().filter(|event| is_relevant(event.kind)).collect();
     Failure::safety("a change is not published")
         .expected(format!("query returns the new configuration once {when}"))
-        .observed(format!(
-            "{} proposed {num}, but {} query still returned {}. {} had returned from {} {} calling a group.{}",
-            proposers.join(" and "),
-            at(sim::elapsed()),
-            journal.current().num,
-            last.controller,
-            last.what,
-            if has_called_groups { "after" } else { "without" },
-            list_events(&events),
-        ))
+        .observed(lines.join("\n"))
         .hint(hint)
+}
+
+fn describe(turn: &Turn) -> String {
+    let end = match turn.to {
+        Some(end) if turn.was_killed => format!("was killed {}", at(end)),
+        Some(end) => format!("returned {}", at(end)),
+        None => "has not returned".to_owned(),
+    };
+    format!("{} called {} {}, and {end}.", turn.controller, turn.what, at(turn.from))
 }

@@ -1,0 +1,96 @@
+//! A controller's clerk of the configuration store.
+
+use std::sync::Arc;
+
+use kvapi::{KvClerk, PutError, Version, Versioned};
+use labrt::rand::Rng;
+use labrt::sim;
+use labworld::choices::{Choices, StoryFault};
+use parking_lot::Mutex;
+use rand::RngExt;
+
+use crate::journal::{Journal, Note};
+use crate::picture::clip;
+use crate::service::Sharded;
+
+/// A clerk whose calls are recorded. It may often report `Maybe`, as any clerk does after it has
+/// resent a put.
+pub(crate) struct WatchedStore {
+    store: Arc<dyn KvClerk>,
+    controller: String,
+    /// Chooses the puts that end with `Maybe`; `None` if all results are passed on.
+    doubts: Option<Mutex<Rng>>,
+    choices: Arc<Choices>,
+    /// `None` unless the run is recorded.
+    journal: Option<Arc<Mutex<Journal>>>,
+}
+
+impl WatchedStore {
+    pub(crate) fn new(
+        service: &Sharded,
+        controller: String,
+        store: Arc<dyn KvClerk>,
+    ) -> WatchedStore {
+        let Sharded { world, setting, journal, .. } = service;
+        let dice = || Mutex::new(world.dice(&format!("doubts of {controller}")));
+        WatchedStore {
+            store,
+            doubts: setting.doubtful_puts.then(dice),
+            controller,
+            choices: Arc::clone(world.choices()),
+            journal: world.is_recorded().then(|| Arc::clone(journal)),
+        }
+    }
+
+    fn hides_result(&self, key: &str) -> bool {
+        let about = || format!("{}'s put of {key:?} returns Maybe", self.controller);
+        self.doubts.as_ref().is_some_and(|dice| !dice.lock().random::<bool>())
+            && self.choices.story_fault(StoryFault::DOUBT, about)
+    }
+
+    /// Records a call that has just returned, if it is part of a change or a recovery.
+    fn record(&self, describe: impl FnOnce(&Journal) -> String) {
+        let Some(journal) = &self.journal else { return };
+        let mut journal = journal.lock();
+        let at = sim::elapsed();
+        if journal.turn_of(&self.controller, at).is_some_and(|turn| turn.to.is_none()) {
+            let text = format!("{}: {}", self.controller, describe(&journal));
+            journal.store_calls.push(Note { at, controller: self.controller.clone(), text });
+        }
+    }
+}
+
+impl KvClerk for WatchedStore {
+    fn get(&self, key: &str) -> Option<Versioned> {
+        let entry = self.store.get(key);
+        self.record(|journal| match &entry {
+            Some(Versioned { value, version }) => {
+                format!("get({key:?}) → ({}, {version})", show(journal, value))
+            }
+            None => format!("get({key:?}) → None"),
+        });
+        entry
+    }
+
+    fn put(&self, key: &str, value: &str, version: Version) -> Result<(), PutError> {
+        let result = self.store.put(key, value, version);
+        let is_hidden =
+            matches!(result, Ok(()) | Err(PutError::WrongVersion)) && self.hides_result(key);
+        self.record(|journal| {
+            let truth = result.map_or_else(|error| format!("{error:?}"), |()| "Ok".to_owned());
+            let doubt = if is_hidden { "Maybe, in place of " } else { "" };
+            format!("put({key:?}, {}, {version}) → {doubt}{truth}", show(journal, value))
+        });
+        if is_hidden { Err(PutError::Maybe) } else { result }
+    }
+}
+
+/// Returns a value of the store, with names in place of the configurations in it.
+fn show(journal: &Journal, value: &str) -> String {
+    let mut text = value.to_owned();
+    for proposal in &journal.proposals {
+        let name = format!("<{} of {}>", proposal.config.num, proposal.by);
+        text = text.replace(&proposal.config.encode(), &name);
+    }
+    if text == value { clip(&format!("{value:?}")) } else { clip(&text) }
+}
