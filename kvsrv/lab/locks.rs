@@ -256,7 +256,7 @@ impl State {
         let waiter = in_doubt.or(self.waiters().next()).expect("a client waits");
         let mut lines = vec![
             format!(
-                "{} called acquire of {name:?} {}, and still waits {}",
+                "{} called acquire of lock {name:?} {}, and still waits {}",
                 waiter.client,
                 at(waiter.began),
                 at(sim::elapsed())
@@ -264,6 +264,12 @@ impl State {
             waiter.quote("acquire", history),
         ];
         lines.extend(self.releases.last().map(|release| release.quote("release", history)));
+        let is_its_get = |it: &&Operation| {
+            *it.client == waiter.client
+                && matches!(it.output().map(|it| &it.output), Some(Output::Get(_)))
+        };
+        let last_get = history.operations().iter().rfind(is_its_get);
+        lines.extend(last_get.map(|get| format!("Last get by {}", describe(get))));
         lines.extend(held.map(|other| format!("The lock {other:?} is held")));
 
         let hint = match (in_doubt, held) {
@@ -275,11 +281,12 @@ impl State {
                  waits for itself"
             }
             (None, Some(_)) => "that each name has a key of its own",
-            (None, None) => {
-                "that acquire recognizes a free lock, both if its key is absent and after release"
+            (None, None) if self.releases.is_empty() => {
+                "that acquire takes a lock whose key is absent, and returns once its put has succeeded"
             }
+            (None, None) => "that release writes the value that acquire takes for a free lock",
         };
-        Failure::liveness("nobody acquires a free lock")
+        Failure::liveness("nobody acquires a lock that no client holds")
             .expected(format!(
                 "if nobody holds a lock, a waiting client acquires it within {}",
                 span(limit)
@@ -291,7 +298,7 @@ impl State {
     fn two_holders(&self, name: &str, first: &Call, second: &Call, history: &History) -> Failure {
         let mut lines = vec![
             format!(
-                "{} acquired {name:?} {}, while {} held it",
+                "{} acquired lock {name:?} {}, while {} held it",
                 second.client,
                 at(sim::elapsed()),
                 first.client
@@ -307,7 +314,7 @@ impl State {
             puts.len() > 1 && puts.last().map(|put| put.called) > first_put
         });
         let hint = if let Some(release) = repeated {
-            lines.push(release.quote("repeated release", history));
+            lines.push(release.quote("release", history));
             "what release does after Maybe: its put has freed the lock, and another client may hold \
              it by now"
         } else if first.ended_in_doubt(history) || second.ended_in_doubt(history) {

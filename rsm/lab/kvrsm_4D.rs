@@ -86,7 +86,11 @@ fn expect_speed(service: &Service) {
                 "{PUTS} puts one after the other take at most {} each, on average",
                 span(MEAN)
             ))
-            .observed(format!("they took {} each", span(took / PUTS)))
+            .observed(format!(
+                "those of {} took {} each",
+                client.client().name(),
+                span(took / PUTS)
+            ))
             .hint(
                 "that start sends the entry immediately, that submit is woken instead of polling, \
                  and that the clerk remembers the leader",

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use labrecord::model::{Operation, Run, micros};
+use labrecord::model::{Mark, Operation, Run, micros};
 use labrt::sim;
 use labtester::cluster::WeakCluster;
 use labworld::text::at;
@@ -71,6 +71,8 @@ pub(crate) struct Ledger {
 /// What happened to one operation.
 #[derive(Clone)]
 pub(crate) struct Record {
+    /// Its role in a failure.
+    mark: Option<Mark>,
     /// The server to which it was submitted.
     pub(crate) server: ServerId,
     pub(crate) submitted: Duration,
@@ -106,7 +108,7 @@ impl Counter {
                 format!("it was number {first} when it was first executed"),
             ),
             None => (
-                "servers executed different operations",
+                "two operations were executed at one position",
                 format!("that number belongs to operation {}", ledger.order[*count].0),
             ),
         };
@@ -156,6 +158,8 @@ impl StateMachine for Counter {
             ledger.order.push(op);
         }
         if ledger.order.get(self.count) != Some(&op) {
+            let expected = ledger.order.get(self.count).copied();
+            ledger.mark(op, expected);
             self.out_of_order(op, &ledger).raise();
         }
 
@@ -219,6 +223,7 @@ impl Ledger {
     pub(crate) fn add(&mut self, server: ServerId) -> Increment {
         let submitted = sim::elapsed();
         self.records.push(Record {
+            mark: None,
             server,
             submitted,
             executed_here: None,
@@ -237,10 +242,11 @@ impl Ledger {
         if receipt.op == op {
             return self.witness_success(op);
         }
+        self.mark(op, Some(receipt.op));
         let record = &self.records[op.0];
         let other = &self.records[receipt.op.0];
         Failure::safety("submit returned the output of another operation")
-            .servers([record.server])
+            .servers([other.server, record.server])
             .expected("submit returns the output of its own operation, or an error (Raft 8)")
             .observed(format!(
                 "operation {} was submitted to {} {}. It returned {} with the output of operation {}, \
@@ -261,11 +267,19 @@ impl Ledger {
             .raise()
     }
 
+    /// Marks the operation that a failure is about, and one that it contradicts.
+    fn mark(&mut self, culprit: Increment, against: Option<Increment>) {
+        self.records[culprit.0].mark = Some(Mark::Culprit);
+        if let Some(against) = against {
+            self.records[against.0].mark = Some(Mark::Against);
+        }
+    }
+
     /// Adds the calls of `submit` to the timeline, in a row for each server.
     pub(crate) fn draw(&self, run: &mut Run) {
         for (id, record) in self.records.iter().enumerate() {
             let answer = record.returned.map(|returned| match returned.result {
-                Ok(receipt) => receipt.count.to_string(),
+                Ok(receipt) => format!("number {}", receipt.count),
                 Err(error) => format!("{error:?}"),
             });
             run.operations.push(Operation {
@@ -279,7 +293,7 @@ impl Ledger {
                 from: micros(record.submitted),
                 to: record.returned.map(|returned| micros(returned.at)),
                 point: record.executed_here.map(micros),
-                mark: None,
+                mark: record.mark,
                 entries: Vec::new(),
             });
         }
@@ -324,12 +338,13 @@ impl Ledger {
     }
 
     /// Checks that the operation was not both refused and executed.
-    fn expect_refusal_to_hold(&self, op: Increment) {
+    fn expect_refusal_to_hold(&mut self, op: Increment) {
         let Record { server, returned, count, .. } = self.records[op.0];
         let Some(Return { result: Err(SubmitError::NotLeader), at: refused }) = returned else {
             return;
         };
         let Some(count) = count.filter(|_| self.tells_errors_apart) else { return };
+        self.mark(op, None);
         Failure::safety("an operation was executed although submit returned NotLeader")
             .servers([server])
             .expected("NotLeader means that the operation is in no log; otherwise the error is Unknown")

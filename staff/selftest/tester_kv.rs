@@ -168,7 +168,7 @@ fn slow_operations_are_reported() {
 #[test]
 fn a_leak_of_what_requests_wait_for_is_reported() {
     let phrases = ["after 100 operations there are 1"];
-    expect_report(LAB, "completed requests are never cleaned up", &phrases, |kv| {
+    expect_report(LAB, "channels or condition variables pile up", &phrases, |kv| {
         labrt::thread::spawn(|| {
             let mut kept = Vec::new();
             loop {

@@ -234,6 +234,7 @@ fn expect_small_states(cluster: &Cluster) {
         }
         if Instant::now() >= deadline {
             Failure::budget("a log is too long")
+                .servers([server])
                 .expected(format!(
                     "less than {STATE_LIMIT} bytes of Raft state, {} after the last command: with a \
                      snapshot every ten commands of {COMMAND} bytes (Raft 7)",

@@ -17,6 +17,18 @@ use crate::text::{at, command as show};
 /// The first bytes of an entry that Raft has created itself. No command of a test begins with them.
 const OWN_ENTRY: &[u8] = b"\xfe\0Raft\0";
 
+/// What to check if servers disagree about a committed entry.
+pub(crate) const SAME_ENTRIES: &str = "what is committed (5.3, 5.4.2): by a leader, an entry of its own \
+    term that a majority has saved; by a follower, nothing beyond what the request has matched\n\
+    check how a voter compares logs (5.4.1): by the last term first, and then by length";
+
+/// What to check if a server disagrees with its earlier life.
+pub(crate) const KEPT_ENTRIES: &str = "that the log is saved whenever it changes, before any reply, and \
+    is restored at start (Figure 2)\ncheck what counts as committed (5.4.2), and who gets a vote (5.4.1)";
+
+const ONE_TERM: &str = "that an entry keeps the term in which it was created, and is applied with \
+    it\ncheck that a committed entry is never replaced (5.4)";
+
 /// Returns the command that stands for an entry that Raft has created itself, such as `a no-op`. It is checked like
 /// any other, but needs no call of `start`.
 pub fn own_entry(description: &str) -> Vec<u8> {
@@ -226,13 +238,20 @@ impl Applied {
             Some(entry) if entry.command == *command && entry.term == id.term => {}
             Some(Entry { term, command: first, by, first: when, .. }) => {
                 let (index, [when, now]) = (id.index, [*when, now].map(at));
+                let (title, hint) = if first == command {
+                    ("one command was applied with two terms", ONE_TERM)
+                } else if *by == server {
+                    ("a server applied another command at an index after its restart", KEPT_ENTRIES)
+                } else {
+                    ("two servers applied different commands at one index", SAME_ENTRIES)
+                };
                 let [first, second] = [first, command].map(show);
-                return Err(Failure::safety("two servers applied different commands at one index")
+                return Err(Failure::safety(title)
                     .servers([*by, server])
                     .index(id.index)
                     .expected("all servers apply the same entry at each index (Raft 5.4.3, State Machine Safety)")
                     .observed(format!("at {index} {by} applied {first} of {term}, {when}; {server} applied {second} of {}, {now}", id.term))
-                    .hint("who can win an election (5.4.1), what counts as committed (5.4.2), the consistency check of AppendEntries (5.3), what is saved before a reply"));
+                    .hint(hint));
             }
             None => {
                 self.encoded.extend(labgob::to_bytes(command));
@@ -314,7 +333,14 @@ impl Applied {
                 .hint("last included index and term, where a snapshot is taken and where it is installed (Figure 13)"));
         }
         if index < applied {
-            return Err(out_of_order(server, applied, index, now));
+            let observed = format!(
+                "{server} had applied everything up to {applied}; {} it delivered a \
+    snapshot up to {index}: it went back",
+                at(now)
+            );
+            let hint = "that a snapshot is delivered only if it is ahead of all that was applied, and by the \
+    task that delivers commands";
+            return Err(out_of_order(server, applied, index, now).observed(observed).hint(hint));
         }
         self.has_caught_up_by_snapshot |= self.known_progress(server).is_some() && index > applied;
         let progress = &mut self.servers[server.0];
@@ -507,7 +533,10 @@ fn out_of_order(server: ServerId, applied: LogIndex, index: LogIndex, now: Durat
              {kind}",
             at(now),
         ))
-        .hint("every change of lastApplied, including at a restart and for a snapshot, and that only one task sends on the apply channel")
+        .hint(
+            "that one task sends each index once and in order, and that lastApplied moves to a \
+            snapshot's index when that is installed, and at a restart",
+        )
 }
 
 fn promise_broken(id: EntryId, promised: &Bytes, by: ServerId, entry: &Entry) -> Failure {

@@ -201,6 +201,8 @@ impl Following {
 fn campaigned_too_early(server: ServerId, term: Term, answer: Answer, now: Duration) -> Failure {
     let Answer { term: followed, leader, at: answered } = answer;
     Failure::liveness("a server started an election although it heard from its leader")
+        .servers([leader, server])
+        .term(term)
         .expected(format!(
             "a server starts no election within {} of an AppendEntries from the current leader \
              (Raft 5.2, Figure 2, Followers)",

@@ -75,6 +75,8 @@ impl Cluster {
             if at_once > limit {
                 let (servers, since, time) = (self.len(), at(since), span(FIRST_CALLS));
                 Failure::budget("too many requests after an election")
+                    .servers([leader])
+                    .term(term)
                     .resource(Resource::Requests)
                     .expected(format!("a new leader of {servers} servers makes at most {limit} calls in its first {time}, not counting RequestVote: three for each follower, where one heartbeat is enough"))
                     .observed(format!("{leader} became leader of {term} {since}, and made {at_once} calls"))
@@ -104,6 +106,7 @@ impl Cluster {
                 }
             };
             Failure::liveness("new leaders send their first heartbeat too late")
+                .servers(silent.map(|(_, leader, _)| leader))
                 .expected(format!("a new leader sends heartbeats immediately, within {within} on average, so that no other server campaigns (Raft 5.2, Figure 2)"))
                 .observed(observed)
                 .hint(hints::FIRST_HEARTBEAT)
@@ -118,6 +121,8 @@ impl Cluster {
         let found = resigned.into_iter().find(|(who, _, when)| *who != except && *when >= since);
         if let Some((who, term, when)) = found {
             Failure::liveness("a leader stepped down in its own term")
+                .servers([who])
+                .term(term)
                 .expected("a leader that reaches a majority leads until it learns of a newer term (Raft 5.1, Figure 4)")
                 .observed(format!("{who} led {term}; {} it was still in {term}, but was no longer the leader", at(when)))
                 .hint("what a leader does when it is asked for a vote in its own term, or when a follower rejects a request")
@@ -136,9 +141,12 @@ impl Cluster {
         while self.look(old) == Some((term, true)) {
             if sim::elapsed() >= deadline {
                 Failure::liveness("a leader ignored a newer term")
+                    .servers([old])
+                    .term(term)
                     .expected("a server that learns of a newer term is a follower from then on; every reply contains the sender's term (Raft 5.1)")
                     .observed(format!("{old} still leads {term} {}", at(sim::elapsed())))
-                    .hint("what is done with the term in a reply (Figure 2, All Servers)")
+                    .hint("that a leader steps down for a newer term in any reply, and that a \
+                        rejection has its sender's term (Figure 2)")
                     .raise();
             }
             self.sleep(Duration::from_millis(20));
@@ -157,13 +165,15 @@ impl Cluster {
             if sim::elapsed() >= deadline {
                 let (others, now) = (self.connected().len() - 1, at(sim::elapsed()));
                 Failure::liveness("no new leader while an old one keeps sending")
+                    .servers([old])
                     .expected(format!(
                         "{others} of {} servers know of {than} and can reach each other, so they elect \
                          a leader within {} (Raft 5.2)",
                         self.len(),
                         span(ELECTED_WITHIN)
                     ))
-                    .observed(format!("{now}: the only leader is still {old}, in an older term; it receives no messages"))
+                    .observed(format!("{now}, no server leads a term after {than}; {old} receives \
+                        no messages"))
                     .hint("what resets the election timer: a heartbeat from an old term must not (Figure 2, AppendEntries rule 1)")
                     .raise();
             }
@@ -245,6 +255,7 @@ impl Cluster {
         if let Some(EarlyCampaign { answered_at, campaigned_at }) = early_campaign {
             let [heard, when] = [answered_at, campaigned_at].map(at);
             Failure::liveness("a server started an election although it heard from its leader")
+                .servers([leader, follower])
                 .expected(format!(
                     "a server starts no election within {} of an AppendEntries or InstallSnapshot \
                      from the current leader (Raft 5.2)",

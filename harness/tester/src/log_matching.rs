@@ -10,7 +10,7 @@ use labrt::collections::HashMap;
 use labrt::time::Duration;
 use raftapi::{EntryId, LogIndex, RoleView, ServerId, Term};
 
-use crate::applied::Applied;
+use crate::applied::{Applied, KEPT_ENTRIES, SAME_ENTRIES};
 use crate::report::Failure;
 use crate::text::at;
 use crate::views::Seen;
@@ -93,7 +93,8 @@ impl Logs {
                 .index(commit)
                 .expected("lastApplied <= commitIndex <= the log's last index (Raft Figure 2)")
                 .observed(format!("{server}'s view() has lastApplied {applied}, commitIndex {commit} and the last entry {previous}, {now}"))
-                .hint("everything that sets the commit index, and what deletes entries"));
+                .hint("that a follower deletes entries only from a conflict on, and commits no \
+                    further than the request reaches; and that a snapshot raises commitIndex"));
         }
         Ok(())
     }
@@ -106,12 +107,17 @@ impl Logs {
             let (first, by, when) = *self.committed.entry(index).or_insert((term, server, now));
             if first != term {
                 let (other, [when, now]) = (EntryId { term: first, index }, [when, now].map(at));
-                return Err(Failure::safety("two servers committed different entries at one index")
+                let (title, hint) = if by == server {
+                    ("a server committed two different entries at one index", KEPT_ENTRIES)
+                } else {
+                    ("two servers committed different entries at one index", SAME_ENTRIES)
+                };
+                return Err(Failure::safety(title)
                     .servers([by, server])
                     .index(index)
                     .expected("all servers commit the same entry at each index (Raft 5.4.3, State Machine Safety)")
                     .observed(format!("{by} shows {other} as committed, {when}; {server} shows {entry}, {now}"))
-                    .hint("who can win an election (5.4.1), what counts as committed (5.4.2), how far a follower advances commitIndex (Figure 2)"));
+                    .hint(hint));
             }
         }
         Ok(())
@@ -147,7 +153,8 @@ impl Logs {
             .index(index)
             .expected("the leader of a term has every entry committed in earlier terms (Raft 5.4, Leader Completeness)")
             .observed(format!("{by} shows {entry} as committed, {when}; {server} leads {current} {now}, and has {found}"))
-            .hint("to whom a vote is granted (5.4.1), what counts as committed (5.4.2), what is saved before it is acknowledged"))
+            .hint("how a voter compares logs (5.4.1): by the last term first, and then by \
+                length\ncheck that only what a majority has saved is committed (5.3, 5.4.2)"))
     }
 }
 

@@ -281,7 +281,7 @@ fn check_change(before: &Seen, seen: &Seen) -> Result<(), Failure> {
             .index(index)
             .expected("only entries of the leader's own term are committed by counting replicas; earlier ones are committed with them (Raft 5.4.2, Figure 8)")
             .observed(format!("{server} leads {term}; its commit index went from {old}, {when}, to {entry}, {now}"))
-            .hint("what a leader checks before it raises its commit index"));
+            .hint("that a leader raises its commit index only to an entry of its current term"));
     }
     Ok(())
 }

@@ -153,7 +153,7 @@ impl Clients {
         let failure = Failure::safety(mistake.kind.title())
             .expected(mistake.kind.rule())
             .observed(lines.join("\n"))
-            .hint(mistake.kind.hint(self.is_replicated));
+            .hint(mistake.hint(history, self.is_replicated));
         match self.amend.get() {
             Some(amend) => amend(failure, history, mistake),
             None => failure,

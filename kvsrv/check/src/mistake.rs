@@ -14,7 +14,7 @@ use crate::model::{History, Operation, Output, Quoted, output_at};
 pub enum Kind {
     /// A clerk resent a put that had taken effect, and reported it as rejected.
     RejectedAfterResend,
-    /// A put was sent once and rejected, but took effect or should have.
+    /// A put was rejected, but took effect or should have.
     WronglyRejected,
     /// Two operations show different values for one version.
     Fork,
@@ -43,6 +43,18 @@ pub struct Mistake {
     pub witness: Option<OpId>,
     /// A sentence that says why they do not fit.
     pub reason: String,
+}
+
+impl Mistake {
+    /// Returns what to check. A rejected put that was resent may have taken effect, even if no get shows that.
+    pub(crate) fn hint(&self, history: &History, is_replicated: bool) -> String {
+        let own = self.kind.hint(is_replicated);
+        let resent = Kind::RejectedAfterResend;
+        if self.kind == Kind::WronglyRejected && rejection(&history[self.culprit]) == resent {
+            return format!("{}\ncheck {own}", resent.hint(is_replicated));
+        }
+        own.to_owned()
+    }
 }
 
 impl Kind {
@@ -102,10 +114,12 @@ impl Kind {
                 "which attempts the clerk counts: one without a reply may have taken effect, and so \
                  may one that a server gave up when it lost its leadership"
             }
-            (Kind::MaybeUnsent, false) => "that the clerk resends until the server has answered",
+            (Kind::MaybeUnsent, false) => {
+                "that the clerk resends until the server has answered, and how the server compares versions"
+            }
             (Kind::MaybeUnsent, true) => {
-                "that the clerk resends until a server has executed the put; and that neither a get \
-                 on an old leader nor a snapshot goes back to an older state"
+                "that a put is rejected only when its entry is applied, and that the clerk resends \
+                 until then\ncheck that a get goes through the log, and what a snapshot restores"
             }
             (Kind::WrongError, _) => "the order of the cases in a put: absent key, other version",
             (Kind::WronglyRejected | Kind::WronglyAccepted, false) => {
@@ -120,17 +134,17 @@ impl Kind {
                  or the value is empty"
             }
             (Kind::Stale, true) => {
-                "what a get waits for on a leader that may have been replaced; that a put is \
-                 answered only once it is applied; and what a snapshot saves and restores"
+                "that a get is answered only when its own entry is applied: a leader may have been \
+                 replaced\ncheck that a snapshot saves and restores every key with its version"
             }
             (Kind::Invented, true) => {
-                "what a get of an absent key returns; that a snapshot keeps the versions; and that \
-                 a request gets the result of its own entry"
+                "that only a put at the key's version changes it, by 1, and that a snapshot keeps \
+                 it\ncheck that a get returns the result of its own entry, and None for an absent key"
             }
             (Kind::WronglyRejected | Kind::WronglyAccepted | Kind::Fork | Kind::Other, true) => {
-                "that versions are compared when an entry is applied; that a request gets the \
-                 result of its own entry, not of another at the same index; and that a snapshot \
-                 keeps the versions"
+                "that versions are compared only when an entry is applied: before that, a server's \
+                 state may be old\ncheck that a request gets the result of its own entry, and that a \
+                 snapshot keeps the versions"
             }
         }
     }
@@ -164,8 +178,13 @@ impl<'a> Case<'a> {
             let witness = self.others().rfind(|(_, put)| wrote_value(put)).map(|(id, _)| id);
             let reason = match witness {
                 _ if read.version == Version::ABSENT => "A key that exists is at least at v1.",
-                Some(_) => "That put wrote the value, but could not give it this version.",
-                None => "No put on this key had that value.",
+                Some(id)
+                    if written(&self.history[id]).is_some_and(|it| it.version < read.version) =>
+                {
+                    "The version is too high for that put, as if it had been executed twice."
+                }
+                Some(_) => "That put has the value, but could not give it this version.",
+                None => "No put on this key had that value by then.",
             };
             return Some(self.mistake(Kind::Invented, witness, reason));
         };
@@ -212,7 +231,7 @@ impl<'a> Case<'a> {
             let is_at_seen = other.op.put.as_ref().is_some_and(|put| put.version == seen);
             is_at_seen && output(other) == Some(&Output::Put(Err(PutError::Maybe)))
         })?;
-        let reason = format!("After that put the key cannot be {state}, but it still is.");
+        let reason = format!("Whether that put won or lost, the key cannot be {state} after it.");
         Some(self.mistake(Kind::MaybeUnsent, Some(id), &reason))
     }
 
@@ -222,7 +241,10 @@ impl<'a> Case<'a> {
         let correct = output_at(entry, &self.culprit.op);
         let kind = match (output(self.culprit), &correct) {
             (Some(Output::Put(Ok(()))), _) => Kind::WronglyAccepted,
-            (Some(Output::Put(Err(_))), Output::Put(Ok(()))) => rejection(self.culprit),
+            (Some(Output::Put(Err(_))), Output::Put(Ok(()))) if self.is_ever_read() => {
+                rejection(self.culprit)
+            }
+            (Some(Output::Put(Err(_))), Output::Put(Ok(()))) => Kind::WronglyRejected,
             (Some(Output::Put(Err(_))), _) => Kind::WrongError,
             _ => Kind::Other,
         };
@@ -236,6 +258,15 @@ impl<'a> Case<'a> {
         );
         let is_source = |(_, other): &(OpId, &Operation)| written(other).as_ref() == Some(entry);
         self.mistake(kind, self.others().rfind(is_source).map(|(id, _)| id), &reason)
+    }
+
+    /// Returns `true` if a get shows what the culprit writes, and no other put does.
+    fn is_ever_read(&self) -> bool {
+        let own = written(self.culprit);
+        let on_key =
+            || self.history.operations().iter().filter(|it| it.op.key == self.culprit.op.key);
+        on_key().any(|get| shown(get) == own)
+            && on_key().filter(|put| written(put) == own).count() == 1
     }
 
     /// Returns the other operations on the key that were called before the culprit returned.

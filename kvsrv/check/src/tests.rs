@@ -62,6 +62,13 @@ fn the_networks_copy_of_a_put_may_overtake_the_original() {
 }
 
 #[test]
+fn a_rejected_put_took_effect_only_if_a_get_shows_it() {
+    let rejected = [put("a", 0, Err(WrongVersion), RESENT)];
+    assert_eq!(mistake_in(&[&rejected]), Some(Kind::WronglyRejected));
+    assert_eq!(mistake_in(&[&rejected, &[get(None)]]), Some(Kind::WronglyRejected));
+}
+
+#[test]
 fn errors_and_versions_are_checked() {
     let create = [put("a", 0, Ok(()), ONCE)];
     let after_creating = |operation| mistake_in(&[&create, &[operation]]);

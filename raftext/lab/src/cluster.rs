@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use labrecord::model::Operation;
 use labrpc::{Conditions, NetEventKind};
 use labrt::channel::Sender;
 use labrt::node::Node;
@@ -85,6 +86,8 @@ pub(crate) struct Life {
 pub(crate) struct History {
     pub(crate) configurations: Configurations,
     pub(crate) transfers: Vec<Transfer>,
+    /// The calls of `read_index` that have returned an index. Empty unless the run is recorded.
+    pub(crate) reads: Vec<Operation>,
     pub(crate) asked: Asked,
     /// `true` once a server has refused to change several voters at a time.
     pub(crate) takes_single_steps: bool,
@@ -119,6 +122,7 @@ impl ExtCluster {
         let mut options = Options::new(plan.voters.unwrap_or(plan.servers));
         options.max_clock_ratio = plan.max_clock_ratio;
         let history = History {
+            reads: Vec::new(),
             configurations: Configurations::new(plan.servers, options.initial.clone()),
             transfers: Vec::new(),
             asked: Asked::default(),

@@ -86,6 +86,5 @@ pub(crate) fn add_general_hint(failure: Failure) -> Failure {
     if failure.title != labtester::titles::NO_LEADER {
         return failure;
     }
-    let hint = format!("{ELECTION_WITH_PRE_VOTE}\ncheck {}", failure.hint);
-    failure.hint(hint)
+    failure.hint(ELECTION_WITH_PRE_VOTE)
 }

@@ -228,9 +228,8 @@ impl ExtCluster {
             titles::COMMAND_REFUSED => "a leader keeps refusing commands",
             _ => "a connected majority makes no progress",
         };
-        Failure::liveness(title)
+        Failure { title: title.to_owned(), ..failure }
             .expected(format!("a command is committed within {} while {situation}", span(patience)))
-            .observed(failure.observed)
             .hint(hint)
             .raise();
     }

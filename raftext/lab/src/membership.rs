@@ -304,9 +304,8 @@ impl ExtCluster {
                         self.describe_states()
                     ))
                     .hint(format!(
-                        "to whom a leader sends, after an election and after each change; that a \
-                         server accepts entries from a leader that it does not know as a member; \
-                         and {WRONG_CONFIGURATION}"
+                        "that a leader sends to every member, which accepts entries even if it \
+                         does not know that leader\ncheck {WRONG_CONFIGURATION}"
                     )),
             );
         }
@@ -345,9 +344,9 @@ pub(crate) fn next_change(current: &Configuration, target: &Configuration) -> Op
 }
 
 const STAYS_JOINT: &str = "that a leader appends the new configuration once the joint one is \
-    committed, even if an earlier leader began the change; that snapshots and restarts keep both \
-    sets of a joint configuration; and that both sets get the log";
+    committed, even if an earlier leader began the change\ncheck that both sets get the log, and \
+    survive snapshots and restarts";
 
-const NOT_COMPLETED: &str = "what makes a leader refuse a change, and that this ends; that every \
-    leader sends to every learner, new or inherited, which accepts entries before it knows that it \
-    is one; and that committed configurations are delivered";
+const NOT_COMPLETED: &str = "that every leader sends to every learner, which accepts entries \
+    before it knows that it is one\ncheck what makes a leader refuse a change, and that committed \
+    configurations are delivered";

@@ -47,7 +47,11 @@ impl ExtCluster {
         let index = answer.ok()?;
         tracing::debug!(target: topic::TEST, "{server} may read at {index}");
         let read = Read { server, state, began, index };
-        if let Some(write) = write.filter(|write| index < write.id.index) {
+        let missed = write.filter(|write| index < write.id.index);
+        if self.world().is_recorded() {
+            self.history().reads.push(read.as_operation(missed.is_some()));
+        }
+        if let Some(write) = missed {
             self.stale(&read, &write).always().raise();
         }
         // With fewer than three voters, a server may know that no other can be elected without it.

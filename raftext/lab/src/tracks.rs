@@ -47,6 +47,8 @@ pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
         let samples = samples.lock();
         draw_leases(run, &samples);
         let history = history.lock();
+        run.operations.extend_from_slice(&history.reads);
+        run.operations.sort_by_key(|operation| operation.from);
         for transfer in &history.transfers {
             let text = format!("{} to {}", transfer.leader, transfer.target);
             run.track("transfers").mark(micros(transfer.at), text);

@@ -106,18 +106,17 @@ impl ExtCluster {
             )
         } else if new_term == term {
             (
-                "the target started no election",
-                "when TimeoutNow is sent: at the request if the target has the whole log, and \
-                 otherwise at the reply that completes it, even for a snapshot; that the leader \
-                 refuses commands meanwhile; and that the target skips the pre-vote, which the \
-                 others would refuse",
+                "the target is still in that term",
+                "that TimeoutNow is sent as soon as the target has the whole log: at the request, \
+                 or at a later reply, even for a snapshot\ncheck that the target skips the \
+                 pre-vote",
             )
         } else {
             (
-                "the target did not win the next term",
+                "the target does not lead the next term",
                 "that voters, the old leader included, answer the target although they have a \
-                 leader; that TimeoutNow is sent only when the target has the whole log; and that \
-                 the leader accepts no command from the request on",
+                 leader\ncheck that the target has the whole log: the leader accepts no command \
+                 during a transfer",
             )
         };
         let (began, now, states) = (at(began), at(sim::elapsed()), self.describe_states());

@@ -119,11 +119,12 @@ fn accepted_by_one_of(
         cluster.sleep(step);
     }
     Failure::liveness(titles::NO_AGREEMENT)
+        .servers(servers.iter().copied())
         .expected(format!(
             "{appliers} servers that can reach each other elect a leader, and apply a command, within {} s (Raft 5.2, 5.3)",
             AGREEMENT_LIMIT.as_secs()
         ))
-        .observed("no command was applied by all of them")
+        .observed(format!("no command given to {} was applied by all of them in time", labtester::text::list(servers)))
         .hint("how a leader that is gone is replaced, and how entries reach the others")
         .raise()
 }

@@ -122,8 +122,8 @@ fn try_majority(
             at(sim::elapsed())
         ))
         .hint(
-            "what is saved before an entry is acknowledged, what deletes entries afterwards, which \
-             acknowledgements the leader counts, and to whom a vote is granted",
+            "that an entry is saved before it is acknowledged, and deleted only for a \
+             conflict\ncheck which acknowledgements the leader counts, and who gets a vote",
         )
         .always()
         .raise()

@@ -127,6 +127,7 @@ fn expect_short_logs(cluster: &Cluster, environment: &Environment) {
         let found = cluster.persister(server).raft_state_size();
         if found > most && cluster.all_faults_applied() {
             Failure::budget("snapshots do not shorten the log")
+                .servers([server])
                 .expected(format!(
                     "once everything is applied, a server that takes a snapshot every {interval} entries \
                      has at most {most} bytes of saved Raft state (Raft 7)"

@@ -34,6 +34,7 @@ pub(super) fn expect_an_end(cluster: &Cluster) {
         if tasks.len() > AT_REST {
             let (now, shown) = (at(sim::elapsed()), some(&tasks));
             Failure::budget("tasks that never end")
+                .servers([server])
                 .expected(format!("a server with nothing to do has at most {AT_REST} tasks"))
                 .observed(format!("{server} has {}, {now}: {shown}", tasks.len()))
                 .hint("what each task waits for, and what ends it")
@@ -54,6 +55,7 @@ pub(super) fn expect_an_end(cluster: &Cluster) {
         };
         if !going_on.is_empty() {
             Failure::budget("a task keeps running after kill()")
+                .servers([server])
                 .expected(format!(
                     "kill() ends a server's tasks: {} later, none is running or sleeping",
                     span(WINDING_UP)
@@ -64,6 +66,7 @@ pub(super) fn expect_an_end(cluster: &Cluster) {
         }
         if waiting.len() > most {
             Failure::budget("kill() leaves too many blocked tasks")
+                .servers([server])
                 .expected(format!(
                     "kill() ends a server's tasks; at most {most} may stay blocked forever"
                 ))

@@ -50,12 +50,13 @@ impl Cluster {
         if took > PROMPT && !self.relaxes_deadlines() {
             let (took, now) = (span(took), at(labrt::sim::elapsed()));
             Failure::liveness("start() blocked")
+                .servers([server])
                 .expected(format!(
                     "start() returns immediately, within {} (Raft API)",
                     span(PROMPT)
                 ))
                 .observed(format!("start() on {server} took {took}, and returned {now}"))
-                .hint("which locks are held while another server is called")
+                .hint("that no lock is held during a call, a sleep or a send on the apply channel")
                 .raise();
         }
         if let Ok(id) = answer {

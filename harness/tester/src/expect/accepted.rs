@@ -20,6 +20,7 @@ impl Cluster {
         self.give(server, &self.command()).unwrap_or_else(|| {
             let state = self.look(server);
             Failure::liveness(titles::COMMAND_REFUSED)
+                .servers([server])
                 .expected("the leader accepts every command passed to start() (Raft 5.3)")
                 .observed(format!(
                     "{server} was the leader a moment earlier; {} its start() refused the command. It is now {}",
@@ -76,6 +77,8 @@ impl Cluster {
         };
         Some(
             Failure::liveness(titles::COMMAND_REFUSED)
+                .servers([leader])
+                .term(term)
                 .expected("the leader accepts every command passed to start() (Raft 5.3)")
                 .observed(format!(
                     "{leader} has led {term} since {} s; until {} s, start() reported {times} times that it is not the leader{earlier}",

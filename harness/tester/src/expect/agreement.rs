@@ -203,7 +203,7 @@ impl Cluster {
             }),
         };
         let command = show(command);
-        Failure::liveness(titles::NO_AGREEMENT)
+        let failure = Failure::liveness(titles::NO_AGREEMENT)
             .expected(format!("{servers} servers apply {command} {deadline}, with {connected} connected (Raft 5.3)"))
             .observed(format!(
                 "{result}; the test waited from {} s to {} s; {}",
@@ -211,6 +211,12 @@ impl Cluster {
                 seconds(sim::elapsed()),
                 describe(&self.states())
             ))
-            .hint("how entries reach a follower whose log is behind or conflicts, what commits them, and how followers learn the commit index")
+            .hint("that a leader keeps sending to each follower, from an earlier index after a \
+                rejection, and commits what a majority has; and that followers apply up to \
+                leaderCommit");
+        match tried.last() {
+            Some(id) => failure.index(id.index),
+            None => failure.hint(super::ELECTIONS),
+        }
     }
 }

@@ -76,6 +76,7 @@ impl Cluster {
         }
         if self.all_faults_applied() {
             Failure::liveness(titles::ONLY_CANDIDATE_LOSES)
+            .servers([first])
             .expected(
                 "only a server whose log is at least as up-to-date as a majority's can win, and it must eventually do so (Raft 5.4.1, 5.2)",
             )
@@ -84,7 +85,8 @@ impl Cluster {
                  others lack",
                 ONLY_WINNER.as_secs()
             ))
-            .hint("to whom a vote is granted, and what resets the election timer")
+            .hint("that a refused vote does not reset the election timer, and how a voter \
+                compares logs")
             .raise();
         }
     }
@@ -136,6 +138,8 @@ impl Cluster {
                 let (now, length) = (at(sim::elapsed()), span(length));
                 let states = describe(&self.states());
                 Failure::liveness(titles::NEEDLESS_ELECTION)
+                    .servers([leader])
+                    .term(before.next())
                     .expected(format!("a leader stays for {length} while nothing fails (Raft 5.2)"))
                     .observed(format!("{leader} led {before}; {now} the servers are: {states}"))
                     .hint("that the election timeout is several heartbeat intervals long, what resets the timer, and how soon a new leader sends heartbeats")
@@ -169,7 +173,7 @@ impl Cluster {
         }
         Failure::liveness(titles::TERM_KEEPS_CHANGING)
             .expected(format!("the leader does not change while {what}, in at least one of five attempts"))
-            .observed("the term changed in all five attempts")
+            .observed("in each attempt, the term changed or the leader did not commit its commands")
             .hint("that the election timeout is several heartbeat intervals long, and what resets the timer")
             .raise()
     }
@@ -180,6 +184,6 @@ impl Cluster {
         Failure::liveness(titles::NO_LEADER)
             .expected(format!("one of {} leads within about 5 s (Raft 5.2)", list(&servers)))
             .observed(format!("{}: {}", at(sim::elapsed()), describe(&states)))
-            .hint("election timeouts: how they are chosen, what resets them, and what a candidate does when its election times out")
+            .hint(super::ELECTIONS)
     }
 }

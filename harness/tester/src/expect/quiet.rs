@@ -91,7 +91,7 @@ impl Cluster {
             Unrest::NoLeader => Failure::liveness(titles::NO_LEADER)
                 .expected(format!("one of {connected} leads within {patience} after the faults (Raft 5.2)"))
                 .observed(format!("{since}; {now}: {states}"))
-                .hint("what starts an election and what resets its timer, to whom a vote is granted, and how many votes are a majority"),
+                .hint(super::ELECTIONS),
             Unrest::OtherTerm { server, leader } => Failure::liveness(titles::TERMS_DIFFER)
                 .servers([server, leader])
                 .expected(format!("all connected servers are in the leader's term within {patience} after the faults (Raft 5.1)"))

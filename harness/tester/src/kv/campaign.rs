@@ -182,6 +182,7 @@ impl Workload for Appends {
         let Appends { campaign, reader } = self;
         for (n, worker) in (0..).zip(workers) {
             let done = worker.operations();
+            let client = worker.client().to_owned();
             let last = worker.wait();
             if campaign.is_calm(kv) && done < FEWEST && !kv.world().has_deadlines_of_go() {
                 Failure::liveness(titles::LITTLE_PROGRESS)
@@ -189,7 +190,7 @@ impl Workload for Appends {
                         "on a healthy cluster each client completes at least {FEWEST} operations in {}",
                         span(CALM + LOAD + AFTERWARDS)
                     ))
-                    .observed(format!("client {n} completed only {done}"))
+                    .observed(format!("{client} completed only {done}"))
                     .hint("what a request waits for, and whether clients wait for each other")
                     .raise();
             }

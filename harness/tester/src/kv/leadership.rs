@@ -89,8 +89,9 @@ impl KvCluster {
             self.sleep(Duration::from_millis(100));
         }
         let calls = self.requests_of_clients() - before;
-        if !append.has_ended() && calls >= CALLS {
+        if !append.has_ended() && calls >= CALLS && self.all_faults_applied() {
             let failure = Failure::liveness("a clerk does not find the new leader")
+                .servers([leader])
                 .expected(format!("a clerk whose server gives no result asks the others, and is served within {} (Raft 8)", span(WITHIN)))
                 .observed(format!(
                     "{} reaches all servers, and only the old leader {leader} is isolated from them; {} it had sent {calls} requests for one append",

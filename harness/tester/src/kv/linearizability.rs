@@ -9,7 +9,9 @@ use crate::report::{self, Attachment, Failure};
 use crate::text::at;
 
 /// The hint if all that is known is that no order exists.
-const LOOK_AT: &str = "how a retry is distinguished from a new operation, even by the next leader and after a restart or a snapshot; which request a result belongs to; and what a get waits for";
+const LOOK_AT: &str = "that a request is answered only with the result of its own entry, once \
+    that is applied\ncheck that every server executes a retry only once, even after a restart or \
+    a snapshot";
 
 impl KvCluster {
     /// Checks that the history so far is linearizable: each operation appears to take effect at one instant

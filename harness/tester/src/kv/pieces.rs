@@ -26,7 +26,12 @@ pub(super) fn find(
     Some((found, hint))
 }
 
+const RETRIES: &str = "that every server recognizes a retry or a late copy when its entry is applied, \
+    by the client's id and number, and that snapshots keep that table";
+
 struct Key<'a> {
+    /// When a get first returned each piece, and each value of a put.
+    first_read: BTreeMap<&'a str, Moment>,
     /// Appends, by the pieces that they append.
     appends: BTreeMap<&'a str, &'a Op>,
     puts: Vec<(&'a str, &'a Op)>,
@@ -40,6 +45,8 @@ struct Get<'a> {
     op: &'a Op,
     returned: Moment,
     answer: &'a str,
+    /// The value of a put with which it begins, if any.
+    base: Option<&'a str>,
     /// The pieces that were appended, without the value that was put before them.
     pieces: Vec<&'a str>,
     /// The end of the answer, if it cannot be split into pieces.
@@ -75,10 +82,15 @@ impl<'a> Key<'a> {
             return None;
         }
         foreign.retain(|piece, _| !here.contains(piece));
-        let mut key = Key { appends, puts, foreign, gets: Vec::new() };
+        let mut key = Key { appends, puts, foreign, gets: Vec::new(), first_read: BTreeMap::new() };
         for op in gets {
             let Some(get) = key.get(op) else { continue };
             key.gets.insert(key.gets.partition_point(|other| other.returned <= get.returned), get);
+        }
+        for get in &key.gets {
+            for piece in get.base.iter().chain(&get.pieces) {
+                key.first_read.entry(piece).or_insert(get.returned);
+            }
         }
         Some(key)
     }
@@ -96,7 +108,7 @@ impl<'a> Key<'a> {
             pieces.push(*piece);
             rest = after;
         }
-        Some(Get { op, returned, answer, pieces, rest })
+        Some(Get { op, returned, answer, base: put.map(|(value, _)| *value), pieces, rest })
     }
 
     /// Explains the first wrong answer: when it was returned, what is wrong with it, and where the cause usually is.
@@ -117,10 +129,7 @@ impl<'a> Key<'a> {
     fn anomaly(&self, get: &Get, restored: bool) -> Option<(String, &'static str)> {
         let mut once = BTreeSet::new();
         if let Some(piece) = get.pieces.iter().find(|piece| !once.insert(**piece)) {
-            return Some((
-                twice(get.answer, piece, &self.appends[*piece].client),
-                "how a retry is distinguished from a new operation: on every server, by the next leader, after a restart and a snapshot",
-            ));
+            return Some((twice(get, piece, &self.appends[*piece].client), RETRIES));
         }
         if !get.rest.is_empty() {
             let (piece, write) = self.foreign.range(..=get.rest).next_back()?;
@@ -129,6 +138,9 @@ impl<'a> Key<'a> {
             let hint =
                 "that the entry applied at an index is the one that the request is waiting for";
             return get.rest.starts_with(piece).then_some((what, hint));
+        }
+        if let Some(found) = self.came_back(get) {
+            return Some(found);
         }
         let missing = self.appends.iter().filter_map(|(piece, append)| {
             let (ended, _) = append.returned().filter(|(at, _)| *at < get.op.called)?;
@@ -156,7 +168,9 @@ impl<'a> Key<'a> {
             ),
             (false, false) => (
                 format!("`{piece}` is missing. {done}, but no get has ever seen it"),
-                "that a server reports success only after its own entry was applied, not after a timeout or for another entry at that index; and that a get reads its value after its log entry is applied",
+                "that a server reports success only when the request's own entry is applied: not \
+                 after a timeout, or if another entry or a snapshot has its index\ncheck that a \
+                 new write is never taken for a retry, and that a get goes through the log",
             ),
             _ if has_later => (
                 format!(
@@ -168,15 +182,52 @@ impl<'a> Key<'a> {
             ),
             (true, false) => (
                 format!("`{piece}` is missing. {done}; earlier gets have seen it"),
-                if_restored("that a snapshot's state and index were captured at the same moment"),
+                if_restored(
+                    "that a get goes through the log, that a late copy of a put is not \
+                    executed, and that a snapshot's state is that of its index",
+                ),
             ),
             (_, true) => (
                 format!(
-                    "`{piece}` and everything appended later are missing. {done}, so this value is stale"
+                    "`{piece}` and everything appended later are missing. {done}, and a later get has seen it"
                 ),
                 "that a get reads its value after its log entry is applied, or after a majority has confirmed the leader, and not when the request arrives",
             ),
         })
+    }
+
+    /// Looks for a write that an answer shows, although a later one had superseded it.
+    fn came_back(&self, get: &Get) -> Option<(String, &'static str)> {
+        const OR_STALE: &str = "that a retry or a late copy of a write is not executed twice, on any \
+            server\ncheck that a get reads its value when its own entry is applied";
+        let put = get.base.and_then(|base| self.only_put_of(base));
+        let appends = get.pieces.iter().map(|piece| (*piece, self.appends[*piece]));
+        put.into_iter().chain(appends).find_map(|(piece, write)| {
+let returned = write.returned().map(|(at, _)| at);
+let done = returned.into_iter().chain(self.first_read.get(piece).copied()).min()?;
+// A put that is retried also erases what was appended between its attempts.
+let erased = self.appends.iter().map(|(piece, append)| (*piece, *append));
+let erased = (get.base == Some(piece)).then_some(erased).into_iter().flatten();
+let erased = erased.filter(|(piece, append)| returned.is_none_or(|end| append.called < end) && !get.pieces.contains(piece));
+let (value, later) = self.puts.iter().copied().chain(erased).find(|(value, later)| {
+later.called > done && later.returned().is_some_and(|(at, _)| at < get.op.called)
+&& self.first_read.get(value).is_some_and(|read| *read <= get.returned)
+})?;
+let (verdict, hint) = if get.base == Some(value) && self.only_put_of(value).is_some() {
+("took effect after it as well", RETRIES)
+} else { ("was executed twice, or the answer comes from an old state", OR_STALE) };
+let what = format!(
+                "it shows {}'s write of `{piece}` as if that came after {}'s of `{value}`, which began at {}. \
+                 But it was done by {}, so it {verdict}",
+write.client, later.client, seconds(later.called.time), seconds(done.time));
+Some((what, hint))
+})
+    }
+
+    /// Returns the put of this value, unless there are several.
+    fn only_put_of(&self, value: &str) -> Option<(&'a str, &'a Op)> {
+        let mut puts = self.puts.iter().copied().filter(|(own, _)| *own == value);
+        puts.next().filter(|_| puts.next().is_none())
     }
 
     fn nothing_replaces(&self, append: &Op, get: &Get) -> bool {
@@ -188,8 +239,16 @@ impl<'a> Key<'a> {
 }
 
 /// Shows the last two places of a piece in an answer.
-fn twice(answer: &str, piece: &str, writer: &str) -> String {
-    let places: Vec<usize> = answer.match_indices(piece).map(|(at, _)| at).collect();
+fn twice(get: &Get, piece: &str, writer: &str) -> String {
+    let answer = get.answer;
+    let mut places = Vec::new();
+    let mut place = get.base.map_or(0, str::len);
+    for other in &get.pieces {
+        if *other == piece {
+            places.push(place);
+        }
+        place += other.len();
+    }
     let [.., first, second] = places[..] else { return String::new() };
     let (one, other) = (around(answer, first, piece), around(answer, second, piece));
     format!("`{piece}` appears twice, although {writer} appended it once: `{one}` and `{other}`")

@@ -86,7 +86,7 @@ impl KvCluster {
                     span(mean * operations),
                     span(mean)
                 ))
-                .observed(format!("they took {}, and ended {}", span(took), at(sim::elapsed())))
+                .observed(format!("those of {} took {}, and ended {}", client.name(), span(took), at(sim::elapsed())))
                 .hint("that start() sends the entry immediately, and that requests are woken instead of polling or waiting for a heartbeat")
                 .raise();
         }
@@ -95,7 +95,7 @@ impl KvCluster {
         }
         let more = sim::waitables().zip(waitables).map(|(now, before)| now.saturating_sub(before));
         if let Some(more) = more.filter(|more| *more > operations as usize * LEFT_BY_TEN / 10) {
-            Failure::budget("completed requests are never cleaned up")
+            Failure::budget("channels or condition variables pile up")
                 .expected("the channel or condition variable of a request is freed once it is answered")
                 .observed(format!(
                     "after {operations} operations there are {more} more channels and condition variables than before, {}",

@@ -1,5 +1,6 @@
 //! The failures of a read that was answered wrongly, and their likely causes.
 
+use labrecord::model::{Mark, Operation, micros};
 use labrt::sim;
 use labrt::time::Duration;
 use labtester::Failure;
@@ -41,6 +42,26 @@ pub(super) fn unconfirmed(read: &Read) -> Failure {
             at(sim::elapsed())
         ))
         .hint(if is_follower { FOLLOWER } else { NO_LEASE })
+}
+
+impl Read {
+    /// Returns this read, which has just ended, as the timeline shows it.
+    pub(super) fn as_operation(&self, is_stale: bool) -> Operation {
+        Operation {
+            client: format!("on {}", self.server),
+            key: "read index".to_owned(),
+            call: "read_index()".to_owned(),
+            reads: true,
+            replaces: false,
+            value: None,
+            answer: Some(self.index.to_string()),
+            from: micros(self.began),
+            to: Some(micros(sim::elapsed())),
+            point: None,
+            mark: is_stale.then_some(Mark::Culprit),
+            entries: Vec::new(),
+        }
+    }
 }
 
 impl ExtCluster {

@@ -221,6 +221,7 @@ impl ApplyFaults {
 
 fn never_returned(server: ServerId, called: Duration) -> Failure {
     Failure::liveness("a call from the apply loop does not return")
+        .servers([server])
         .expected(
             "a service may call start() and get_state() before it receives the next message from the \
              apply channel, so these never wait for the service (Raft API)",
