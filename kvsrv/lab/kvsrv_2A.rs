@@ -126,6 +126,7 @@ fn memory_after(world: &World, service: &Service, clerks: u64) -> u64 {
     let before = labrt::budget::heap::held();
     service.server.crash(server);
     let freed = before - labrt::budget::heap::held();
+    world.rely_on_all_faults();
     service.server.restart(server);
     service.server.connect(server);
     world.settle();

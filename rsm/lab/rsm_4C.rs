@@ -154,8 +154,14 @@ fn shutdown() {
 /// so the calls may go on waiting.
 fn shut_down_and_restart(counters: &Counters) {
     kill_while_calls_wait(counters);
+    restart_after_kill(counters);
+}
+
+fn restart_after_kill(counters: &Counters) {
     counters.expect_rafts_to_stop();
     restart_all(counters);
+    // A server whose crash is left out stays killed.
+    counters.world().rely_on_all_faults();
 }
 
 /// Kills the servers by their own `kill` alone, so nothing but the student's code can end the calls, which it returns.
@@ -203,8 +209,7 @@ fn kill_ends_waiting_calls() {
             let submits = kill_while_calls_wait(counters);
             let hint = "that kill wakes the calls that wait; Raft may leave its apply channel open";
             counters.expect_returns(&submits, PATIENCE, "after its server was killed", hint);
-            counters.expect_rafts_to_stop();
-            restart_all(counters);
+            restart_after_kill(counters);
         });
     });
 }

@@ -385,6 +385,7 @@ fn a_replaced_leader_answers_nothing_stale() {
         let (controller, writer) = (service.controller(), service.new_clerk());
 
         let old_leader = service.isolate_leader(G1);
+        world.rely_on_all_faults();
         service.await_other_leader(G1, old_leader);
         // A request to the old leader may wait until the partition heals.
         let group = service.group(G1);

@@ -6,6 +6,9 @@
 //! story crashes a server. If a fault is left out, the story goes on as if it had happened. Later it
 //! restarts the server that never crashed, which does nothing. So all later faults keep their names. The
 //! actions that end faults are never left out.
+//!
+//! Fewer faults are not always easier: a client that is kept away from the leader waits forever if the partition that
+//! would depose it is left out. Such a run ends [without a verdict](crate::World::rely_on_all_faults).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -20,6 +23,12 @@ use serde::de::value::{self, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
 use crate::forced::{Choice, Forced, Point, Position};
+use crate::report::{Failure, Verdict};
+use crate::world::World;
+
+/// The title of the failure that ends a run without a verdict. No whole run has it, so shrinking rejects such a run.
+#[doc(hidden)]
+pub const FAULT_IS_MISSING: &str = "the story needs a fault that was left out";
 
 /// Virtual time charged for a command that is left out, so that a story that keeps retrying comes to an end.
 pub const LEFT_OUT: Duration = Duration::from_micros(100);
@@ -302,6 +311,16 @@ impl Choices {
     /// Returns what has happened, if the run was recorded.
     pub fn happened(&self) -> Happened {
         std::mem::take(&mut self.progress.lock().happened)
+    }
+}
+
+impl World {
+    /// Ends the run without a verdict if shrinking has left out a fault. A story calls this where a correct solution could
+    /// otherwise fail.
+    pub fn rely_on_all_faults(&self) {
+        if !self.all_faults_applied() {
+            self.fail(Failure::new(Verdict::Tester, FAULT_IS_MISSING));
+        }
     }
 }
 

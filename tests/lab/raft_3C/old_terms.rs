@@ -118,6 +118,8 @@ fn accepted_by_one_of(
         }
         cluster.sleep(step);
     }
+    // Otherwise, another server may still lead.
+    cluster.world().rely_on_all_faults();
     Failure::liveness(titles::NO_AGREEMENT)
         .servers(servers.iter().copied())
         .expected(format!(

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use labworld::choices::Happened;
+use labworld::choices::{FAULT_IS_MISSING, Happened};
 use labworld::report::{Failure, Verdict};
 
 use super::{Line, Replay, choice_notes, lines, notes};
@@ -19,7 +19,7 @@ impl Replay {
         let void = run.failure.take_if(|failure| self.causes(failure)).map(|failure| {
             run.signature = None;
             format!(
-                "the story ended early ({}). That does not count, because the file leaves out commands that the \
+                "the story ended early ({}). That does not count, because the file leaves out steps that the \
                  story relies on; LAB_SEED={} runs all of it",
                 failure.title, self.seed
             )
@@ -32,6 +32,9 @@ impl Replay {
     /// a rule that holds in every run. Once that bug is fixed, the story goes on, and expects effects of commands
     /// that were never given.
     fn causes(&self, failure: &Failure) -> bool {
+        if failure.title == FAULT_IS_MISSING {
+            return true;
+        }
         let is_shrunk = self.kept.commands.is_some() && !self.fails.is_empty();
         let is_expectation =
             matches!(failure.verdict, Verdict::Safety | Verdict::Liveness | Verdict::Budget);

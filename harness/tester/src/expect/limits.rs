@@ -78,6 +78,8 @@ impl Cluster {
     ) {
         self.spends(what, spent, limit);
         if spent > limit {
+            // A limit is set for the story's situation. On a faster network, for example, batches are smaller.
+            self.world().rely_on_all_faults();
             Failure::budget(&format!("too many {what}"))
                 .resource(resource)
                 .expected(format!("at most {limit} {what}: {why}"))

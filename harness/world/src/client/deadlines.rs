@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use labrt::sim;
 use labrt::time::{self, Duration, Instant};
@@ -48,6 +49,15 @@ pub(super) struct UnderWay {
     /// A limit that applies even during faults.
     pub(super) promise: Option<Duration>,
     pub(super) is_first: bool,
+    /// `true` while its client reaches only some servers.
+    pub(super) is_confined: Arc<AtomicBool>,
+}
+
+/// An operation that has missed its deadline.
+pub(super) struct Overdue {
+    pub(super) failure: Failure,
+    /// `true` if its client reaches only some servers.
+    pub(super) is_confined: bool,
 }
 
 impl Deadlines {
@@ -67,17 +77,17 @@ impl Deadlines {
     }
 
     /// Ends an operation. Returns a failure if it took too long.
-    pub(super) fn end(&mut self, number: u64) -> Option<Failure> {
+    pub(super) fn end(&mut self, number: u64) -> Option<Overdue> {
         let operation = self.under_way.remove(&number)?;
         self.judge(&operation, "it ended")
     }
 
-    fn overdue(&self) -> Option<Failure> {
+    fn overdue(&self) -> Option<Overdue> {
         self.under_way.values().find_map(|operation| self.judge(operation, "it has not ended"))
     }
 
-    fn judge(&self, operation: &UnderWay, how: &str) -> Option<Failure> {
-        let UnderWay { client, what, since, promise, is_first } = operation;
+    fn judge(&self, operation: &UnderWay, how: &str) -> Option<Overdue> {
+        let UnderWay { client, what, since, promise, is_first, is_confined } = operation;
         let limit = if *is_first { self.limit.max(FIRST) } else { self.limit };
         let (limit, promise) =
             if self.as_in_go { (AS_IN_GO, promise.map(|_| AS_IN_GO)) } else { (limit, *promise) };
@@ -97,11 +107,19 @@ impl Deadlines {
                 at(sim::elapsed())
             ))
             .hint(self.hint);
-        Some(failure)
+        Some(Overdue { failure, is_confined: is_confined.load(Ordering::Relaxed) })
     }
 }
 
 impl World {
+    pub(super) fn miss_deadline(&self, overdue: Overdue) -> ! {
+        // Only the story's faults ensure that the leader is among the servers that it reaches.
+        if overdue.is_confined {
+            self.rely_on_all_faults();
+        }
+        self.fail(overdue.failure)
+    }
+
     /// Ends all faults, as far as clients are concerned: operations must end in time from now on, until the next crash
     /// or partition. A run begins like this.
     pub fn settle(&self) {
@@ -144,8 +162,8 @@ impl World {
             loop {
                 time::sleep(Duration::from_millis(250));
                 let overdue = world.shared.clients.deadlines.lock().overdue();
-                if let Some(failure) = overdue {
-                    world.fail(failure);
+                if let Some(overdue) = overdue {
+                    world.miss_deadline(overdue);
                 }
             }
         });

@@ -15,7 +15,7 @@ use labrt::time::{self, Duration, Instant};
 use parking_lot::Mutex;
 
 pub use self::deadlines::PATIENCE;
-use self::deadlines::{Deadlines, UnderWay};
+use self::deadlines::{Deadlines, Overdue, UnderWay};
 use crate::choices::{LEFT_OUT, StoryFault, Verb};
 use crate::group::Group;
 use crate::report::Failure;
@@ -61,6 +61,7 @@ impl World {
             name: node.name(),
             node,
             is_new: Arc::new(AtomicBool::new(true)),
+            is_confined: Arc::default(),
             done: Arc::default(),
             is_shrinkable: true,
             promise: None,
@@ -138,6 +139,8 @@ pub struct Client {
     node: Node,
     /// `true` before the first operation of its clerk.
     is_new: Arc<AtomicBool>,
+    /// `true` while it [reaches](Self::reach) only some servers.
+    is_confined: Arc<AtomicBool>,
     done: Arc<AtomicU64>,
     /// `true` if shrinking may leave out its operations.
     is_shrinkable: bool,
@@ -185,6 +188,7 @@ impl Client {
 
     /// Lets the client reach these servers of a group, and no others of it.
     pub fn reach(&self, group: &Group, servers: &[ServerId]) {
+        self.is_confined.store(servers.len() < group.len(), Ordering::Relaxed);
         for server in group.servers() {
             self.world.set_links(&self.name, group.name_of(server), servers.contains(&server));
         }
@@ -203,6 +207,7 @@ impl Client {
     pub fn connect(&self) {
         tracing::info!(target: topic::FAULT, "connect {}", self.name);
         self.world.shared.clients.disconnected.lock().remove(&self.name);
+        self.is_confined.store(false, Ordering::Relaxed);
         self.link_with_all(true);
     }
 
@@ -235,14 +240,15 @@ impl Client {
             what,
             since: began,
             promise: self.promise,
+            is_confined: Arc::clone(&self.is_confined),
             is_first: self.is_new.swap(false, Ordering::Relaxed),
         };
         world.shared.clients.deadlines.lock().begin(number, operation);
         let result = self.run(action);
         let overdue = world.shared.clients.deadlines.lock().end(number);
         tracing::debug!(target: topic::CLIENT, "{} gets a reply after {:?}", self.name, began.elapsed());
-        if let Some(failure) = overdue {
-            world.fail(failure);
+        if let Some(overdue) = overdue {
+            world.miss_deadline(overdue);
         }
         self.done.fetch_add(1, Ordering::Relaxed);
         Some(result)
@@ -293,12 +299,15 @@ impl<T> Begun<T> {
             time::sleep(Duration::from_millis(1));
         }
         if !self.has_ended() {
-            let Client { world, name, .. } = &self.client;
+            let Client { world, name, is_confined, .. } = &self.client;
             let failure = Failure::liveness(labrecord::ENDLESS_OPERATION)
                 .expected(format!("{what} ends within {}", span(limit)))
                 .observed(format!("{name} was still waiting for it {}", at(sim::elapsed())))
                 .hint(hint);
-            world.fail(failure);
+            world.miss_deadline(Overdue {
+                failure,
+                is_confined: is_confined.load(Ordering::Relaxed),
+            });
         }
         self.wait()
     }
