@@ -1,7 +1,7 @@
 //! Explains a recorded run by the rules of Raft, and by its specification.
 
 use labrecord::model::{FailureReport, Run, Sample};
-use labrecord::{EarlierViolation, Record};
+use labrecord::{EarlierViolation, Record, Verdict};
 use labrt::time::Duration;
 use labrun::Kit;
 use labrun::kit::{Analysis, Blame, Conformance, Refusal};
@@ -31,11 +31,7 @@ impl Kit for RaftKit {
         } else {
             Explanation::default()
         };
-        Box::new(OneCluster { recording, story, explanation })
-    }
-
-    fn early_cause(&self, beginning: &Run) -> Option<&'static str> {
-        beginning.groups.is_empty().then(|| Explanation::early_cause(beginning))?
+        Box::new(OneCluster { recording, story, explanation, is_same })
     }
 
     fn check(&self, recording: &Run) -> Conformance {
@@ -95,17 +91,24 @@ fn add(
         report.hint.clone_from(&verdict.hint);
     }
     record.earlier = explanation.earlier.as_ref().map(|finding| violation(place, finding));
-    if let Some(other) = &explanation.unrelated {
-        let other = violation(place, other);
-        record.warnings.insert(0, format!("a violation that is probably unrelated, {other}"));
+    Blame { rule: None, names_lock: explanation.lock.is_some() }
+}
+
+/// Returns the step that the specification refuses, if a server of the failure took it, and it can lead to such a failure.
+fn refusal_about_failure(run: &Run) -> Option<labspec::Refusal> {
+    let verdict = run.verdict.as_ref()?;
+    // The specification says nothing about progress.
+    if verdict.kind != Verdict::Safety || verdict.title == Refusal::TITLE {
+        return None;
     }
-    Blame { rule: explanation.cause(), names_lock: explanation.lock.is_some() }
+    labspec::check(run).refusal.filter(|refusal| refusal.concerns(&verdict.subject))
 }
 
 struct OneCluster {
     recording: Run,
     story: Story,
     explanation: Explanation,
+    is_same: bool,
 }
 
 impl Analysis for OneCluster {
@@ -115,17 +118,11 @@ impl Analysis for OneCluster {
     }
 
     fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String {
-        let OneCluster { mut recording, story, .. } = *self;
+        let OneCluster { mut recording, story, explanation, is_same } = *self;
         recording.risk = Risk::of(&recording, &story.findings, samples);
         record.lost = recording.risk.as_ref().map(ToString::to_string);
-        // Unless the report is about that refusal already.
-        if recording.verdict.as_ref().is_some_and(|verdict| verdict.title != Refusal::TITLE) {
-            let outcome = labspec::check(&recording);
-            record.spec = outcome.refusal.map(|refusal| refusal.to_string());
-            // Otherwise its silence would seem to approve of the run.
-            if !recording.extensions.is_empty() {
-                record.spec = outcome.unchecked.first().map(|what| format!("did not check {what}"));
-            }
+        if is_same && explanation.violation.is_none() {
+            record.spec = refusal_about_failure(&recording).map(|refusal| refusal.to_string());
         }
         timeline::page(&recording, &story)
     }

@@ -26,6 +26,8 @@ mod walk;
 use std::fmt;
 use std::time::Duration;
 
+use timeline::model::Subject;
+
 pub use conjunct::Conjunct;
 pub use walk::check;
 
@@ -51,6 +53,26 @@ pub struct Refusal {
     pub step: String,
     /// What is false in the action that comes nearest.
     pub conjunct: Conjunct,
+}
+
+impl Refusal {
+    /// Returns `true` if one of these servers took the step, and it affects what a failure is about: a log if that has
+    /// an index, and otherwise the election of a term.
+    #[doc(hidden)]
+    pub fn concerns(&self, subject: &Subject) -> bool {
+        use Conjunct::{
+            Elected, HeardTerm, IsCandidate, KeepsLog, KeepsTerm, KeepsVote, NewerTerm, NextTerm,
+            NotVoted, VoteRecorded, VoteTerm,
+        };
+        let is_affected = match self.conjunct {
+            // Only a crash makes these matter, and a step is refused without one.
+            KeepsTerm | KeepsVote | KeepsLog => false,
+            NewerTerm | HeardTerm | NextTerm | VoteTerm | NotVoted | VoteRecorded | IsCandidate
+            | Elected => subject.term.is_some() && subject.index.is_none(),
+            _ => subject.index.is_some(),
+        };
+        is_affected && subject.servers.contains(&self.server)
+    }
 }
 
 impl fmt::Display for Refusal {

@@ -193,3 +193,18 @@ fn what_is_not_understood_is_not_refused() {
         assert!(unchecked[0].contains(why), "{unchecked:?}");
     }
 }
+
+#[test]
+fn a_refused_election_does_not_concern_a_failure_of_logs() {
+    let at = std::time::Duration::ZERO;
+    let refusal =
+        crate::Refusal { at, server: 1, step: String::new(), conjunct: crate::Conjunct::Elected };
+    let about = |server, index| timeline::model::Subject {
+        servers: vec![server],
+        term: Some(2),
+        index,
+        resource: None,
+    };
+    assert!(refusal.concerns(&about(1, None)));
+    assert!(!refusal.concerns(&about(0, None)) && !refusal.concerns(&about(1, Some(4))));
+}

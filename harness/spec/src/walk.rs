@@ -50,6 +50,8 @@ fn trust_views(run: &Run, messages: &[Message<'_>]) -> Result<(), String> {
         change.term == first && (change.role.is_some() || change.vote.is_some())
     }) {
         "does not show a first election with the term of its messages"
+    } else if first.is_some() && !shows(&|change| change.role == Some(Role::Candidate)) {
+        "shows no candidates"
     } else {
         return Ok(());
     };

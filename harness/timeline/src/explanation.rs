@@ -33,8 +33,6 @@ pub struct Explanation {
     pub unrelated: Option<Finding>,
     /// What to check, the most likely first.
     hints: Vec<&'static str>,
-    /// `true` if the servers go beyond Figure 2, so that the cause may be one that only the test knows.
-    is_extended: bool,
 }
 
 impl Explanation {
@@ -61,16 +59,7 @@ impl Explanation {
                 && found.at + SAME_STEP > verdict.at
         };
         let earlier = cause.filter(|found| !is_failure(found)).cloned();
-        let is_extended = !run.extensions.is_empty();
-        Explanation {
-            violation: cause.cloned(),
-            earlier,
-            diagnosis,
-            lock,
-            unrelated,
-            hints,
-            is_extended,
-        }
+        Explanation { violation: cause.cloned(), earlier, diagnosis, lock, unrelated, hints }
     }
 
     /// Returns the [`cause`](Self::cause) of a failure from a recording that ends before it, if that shows it already.
@@ -93,41 +82,26 @@ impl Explanation {
         self.hints.first().copied()
     }
 
-    /// Adds what was observed to a report, and puts the hints about the cause first. The test's own hint stays, unless
-    /// it is a general one.
+    /// Adds lines below a report's own `observed` and hint.
     pub fn add_to(&self, report: &mut FailureReport) {
-        let seen = self.diagnosis.iter().map(|diagnosis| &diagnosis.seen).chain(&self.lock);
-        if self.diagnosis.is_some() {
-            report.observed.truncate(report.observed.find('\n').unwrap_or(report.observed.len()));
+        for seen in self.diagnosis.iter().map(|diagnosis| &diagnosis.seen).chain(&self.lock) {
+            add_line(&mut report.observed, "", seen);
         }
-        seen.for_each(|line| report.observed.extend(["\n", line]));
-
-        let mut hints: Vec<String> =
-            self.hints.iter().map(|hint| format!("check {hint}")).collect();
-        let symptom = Symptom::of(report);
-        let own = std::mem::take(&mut report.hint);
-        match report.kind {
-            _ if hints.is_empty() => hints.push(own),
-            _ if self.is_extended => hints.insert(0, own),
-            // The place of a panic, or the advice of a test of costs, which is more exact than a pattern in messages.
-            Verdict::Panic => hints.insert(0, own),
-            Verdict::Budget if self.earlier.is_none() => hints.insert(0, own),
-            Verdict::Liveness if symptom.is_stall() => {}
-            Verdict::Liveness
-                if self.earlier.is_none()
-                    && self.lock.is_none()
-                    && symptom != Symptom::LeaderReplaced =>
-            {
-                hints.insert(0, own);
-            }
-            // The rule that has failed is only a consequence.
-            Verdict::Safety if self.earlier.is_some() => {}
-            _ if hints.contains(&own) => {}
-            _ => hints.push(own),
+        for hint in &self.hints {
+            add_line(&mut report.hint, "check ", hint);
         }
-        hints.retain(|hint| !hint.is_empty());
-        report.hint = hints.join("\n");
     }
+}
+
+/// Appends a line, unless the text says that already.
+pub(crate) fn add_line(text: &mut String, prefix: &str, line: &str) {
+    if text.contains(line) {
+        return;
+    }
+    if !text.is_empty() {
+        text.push('\n');
+    }
+    text.extend([prefix, line]);
 }
 
 /// Returns `true` if this is about who may vote or lead.

@@ -2,8 +2,9 @@
 
 use serde::Serialize;
 
+use crate::Explanation;
 use crate::model::Run;
-use crate::rules::{Rule, unchecked};
+use crate::rules::{Finding, Rule, unchecked};
 use crate::why::Story;
 
 /// What the page says about a run, or about one group in it.
@@ -11,6 +12,8 @@ use crate::why::Story;
 struct Analysis {
     #[serde(flatten)]
     story: Story,
+    /// The violation that can have led to the failure. The page opens there.
+    mistake: Option<Finding>,
     unchecked: Vec<Rule>,
     /// One for each group of the run; `None` for a group that is not a Raft.
     groups: Vec<Option<Analysis>>,
@@ -20,7 +23,12 @@ impl Analysis {
     fn of(run: &Run, story: Story) -> Analysis {
         let of_group = |run: &Run| run.is_raft().then(|| Analysis::of(run, Story::of(run)));
         let groups = run.groups.iter().map(|group| of_group(&group.run)).collect();
-        Analysis { story, unchecked: unchecked(run), groups }
+        let mistake = if story.findings.is_empty() {
+            None
+        } else {
+            Explanation::of(run, &story.findings).earlier
+        };
+        Analysis { story, mistake, unchecked: unchecked(run), groups }
     }
 }
 

@@ -16,6 +16,7 @@ mod slow;
 use labrecord::Verdict;
 use raftapi::ServerId;
 
+use crate::explanation::add_line;
 use crate::finding::Act;
 use crate::hints;
 use crate::model::{EventKind, Extension, Micros, Resource, Role, Run};
@@ -75,12 +76,10 @@ impl Diagnosis {
             || others.contains(&text)
     }
 
-    /// Replaces everything after the first line of a report's `observed`, and its general hint, with this diagnosis.
+    /// Adds this diagnosis below a report's own `observed` and hint.
     pub fn add_to(&self, observed: &mut String, hint: &mut String) {
-        observed.truncate(observed.find('\n').unwrap_or(observed.len()));
-        observed.push('\n');
-        observed.push_str(&self.seen);
-        *hint = format!("check {}", self.hint.text);
+        add_line(observed, "", &self.seen);
+        add_line(hint, "check ", self.hint.text);
     }
 
     /// Returns what kept this run from making progress, if that can be inferred.

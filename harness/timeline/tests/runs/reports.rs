@@ -16,10 +16,10 @@ fn hints(run: &timeline::Run) -> Vec<String> {
 }
 
 #[test]
-fn a_general_hint_is_replaced_and_an_exact_one_stays() {
+fn the_hint_of_the_check_stays_first() {
     let rejected = "9000+9000*4 S0 S1 Append term:1,prev:T1i2 term:1,success:false";
     let stall = run(&format!("{rejected}; 90000 fails liveness - no agreement"));
-    assert_eq!(hints(&stall), ["check what a follower say"]);
+    assert_eq!(hints(&stall), ["its own", "check what a follower say"]);
     let cost = run("sent; sent; 9900 fails budget resource:bytes too many bytes");
     assert_eq!(hints(&cost), ["its own", "check what a leader sends"]);
     let panic = run("elected; saved; 9000 S1 started; panics");
