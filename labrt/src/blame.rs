@@ -7,6 +7,7 @@ use std::mem;
 use std::panic::{Location, PanicHookInfo};
 use std::path::Path;
 
+pub use crate::hook::set_panic_hook;
 use crate::hook::{Panic, frames_of_lab_code};
 use crate::kernel;
 use crate::mode::{Mode, mode};

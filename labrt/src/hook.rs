@@ -35,26 +35,31 @@ pub(crate) fn install() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
         backend::install_overflow_handler();
-        let previous = panic::take_hook();
-        panic::set_hook(Box::new(move |info| {
-            let panic = blame::describe(info);
-            // Panics inside `sim::observe` are expected.
-            if mode() == Mode::Observing {
-                return;
-            }
-            let line = note(panic);
-            // An unimplemented `todo!` is not a crash: its message in the failure is enough.
-            let is_todo = kernel::panic_message(info.payload()).starts_with("not yet implemented");
-            let is_known = line.is_some() && is_todo;
-            if is_quiet() || is_known {
-                return;
-            }
-            match line {
-                Some(line) => eprintln!("{line}{}", backtrace()), // captured by libtest
-                None => previous(info),
-            }
-        }));
+        set_panic_hook();
     });
+}
+
+/// Sets the hook. libtest removes it after the last test, so a later run needs another call.
+pub fn set_panic_hook() {
+    let previous = panic::take_hook();
+    panic::set_hook(Box::new(move |info| {
+        let panic = blame::describe(info);
+        // Panics inside `sim::observe` are expected.
+        if mode() == Mode::Observing {
+            return;
+        }
+        let line = note(panic);
+        // An unimplemented `todo!` is not a crash: its message in the failure is enough.
+        let is_todo = kernel::panic_message(info.payload()).starts_with("not yet implemented");
+        let is_known = line.is_some() && is_todo;
+        if is_quiet() || is_known {
+            return;
+        }
+        match line {
+            Some(line) => eprintln!("{line}{}", backtrace()), // captured by libtest
+            None => previous(info),
+        }
+    }));
 }
 
 /// Returns `true` if panics in this run should print nothing.

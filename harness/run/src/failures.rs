@@ -95,6 +95,8 @@ fn is_in(solution: &[&str], place: &str) -> bool {
     solution.iter().map(Path::new).any(has_place)
 }
 
+const UNEXPECTED_REPLY: &str = "\nif the clerk did not expect its last reply, check how the server matches results to requests";
+
 fn panicked(
     task: Option<&TaskInfo>,
     when: Duration,
@@ -118,11 +120,13 @@ fn panicked(
         Some((what, caller)) if is_in(solution, caller) => (format!("{what}, at {hint}"), caller),
         _ => (what.to_owned(), hint),
     };
+    let is_clerk = verdict == Verdict::Panic && task.is_some_and(|task| is_client(&task.node));
+    let advice = if is_clerk { UNEXPECTED_REPLY } else { "" };
     Failure::new(verdict, title)
         .servers(task.and_then(|task| server(&task.node)))
         .expected("no panic")
         .observed(format!("{}, {}: {what}", of(task), at(when)))
-        .hint(hint)
+        .hint(format!("{hint}{advice}"))
         .always()
 }
 

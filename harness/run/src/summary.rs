@@ -38,14 +38,14 @@ pub(crate) struct Failed {
     report: Report,
 }
 
-/// The order in which failures are best looked at. Being correct comes before being cheap, later parts build on earlier
-/// ones, and a script is easier to follow than a generated run.
+/// The order in which failures are best looked at. Being correct comes before being cheap, and later parts build on
+/// earlier ones.
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     is_vacuous: bool,
     is_cost: bool,
     part: String,
-    is_generated: bool,
+    /// The steps of its run. A script is easier to follow, so those of a generated run count several times.
     steps: u64,
     test: String,
 }
@@ -65,8 +65,7 @@ impl Failed {
             is_vacuous: run.is_vacuous,
             is_cost: record.verdict == Verdict::Budget,
             part: record.part.clone(),
-            is_generated: record.environment.is_some(),
-            steps: record.switches,
+            steps: record.switches * if record.environment.is_some() { 4 } else { 1 },
             test: record.test.clone(),
         };
         Some(Failed { rank, signature: record.signature.clone()?, report: record.report.clone()? })
@@ -122,6 +121,7 @@ extern "C" fn at_exit() {
 }
 
 fn conclude() {
+    labrt::blame::set_panic_hook();
     let mut kinds = mem::take(&mut *KINDS.lock());
     kinds.sort_by(|a, b| a.simplest.rank.cmp(&b.simplest.rank));
     for kind in kinds.iter_mut().take(EXPLAINED) {
@@ -190,7 +190,7 @@ mod tests {
         assert_eq!(add("b", "a lost entry", steps(500)).like, None);
         assert_eq!(add("c", "no agreement", steps(100)), like_a(true));
         assert_eq!(
-            add("d", "no agreement", Rank { is_generated: true, ..steps(50) }),
+            add("d", "no agreement", Rank { part: "4A".to_owned(), ..steps(50) }),
             like_a(false)
         );
         let expected = "\

@@ -3,12 +3,15 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{env, fs, process};
 
+use labrt::node::Node;
+use labrun::Test;
 use labrunner::{Record, artefact_folder};
 use labsystem::lab;
 use labtester::Failure;
 
 use super::{S0, ms};
 use crate::child::{command, fails, on_one_line};
+use crate::mistakes::MISTAKES;
 
 /// If this variable is set, the tests below pass.
 const FIXED: &str = "SELFTEST_FIXED";
@@ -71,6 +74,24 @@ fn the_simplest_failure_with_each_title_is_explained() {
         assert_eq!(count(|record| record.shrunk.is_some()), 3);
         assert_eq!(count(|record| record.artefacts.contains_key("timeline")), 3);
     }
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn panics() {
+    Test::new("3A", "panics").solution(&["staff/selftest/solution"]).ignored().run(|world| {
+        world.set_conditions(labworld::UNRELIABLE);
+        let _ = Node::new("S0").run(MISTAKES[0].1);
+    });
+}
+
+#[test]
+fn a_panic_is_shrunk_silently_after_the_last_test() {
+    let mut tests = command(env::current_exe().unwrap());
+    tests.args(["causes::panics", "budgets::halted_b", "--ignored"]).env("LAB_SHRINK", "60");
+    let printed = on_one_line(tests.output().unwrap());
+    assert!(printed.contains("shrunk 1 fault to 0"), "{printed}");
+    assert!(!printed.contains("thread 'run"), "{printed}");
 }
 
 #[test]

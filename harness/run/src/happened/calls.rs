@@ -63,6 +63,21 @@ fn of_clients<'a>(focus: &Focus<'_>, all: &[Seen<'a>]) -> Vec<Seen<'a>> {
         // An earlier request of the client may have arrived meanwhile.
         chosen.extend(own().rfind(|seen| seen.late_arrivals().any(|at| period.contains(&at))));
     }
+    // If the operation before was sent more than once, a server may still have a copy.
+    if let Some(previous) = focus.previous_operation() {
+        let period = previous.from..previous.to.unwrap_or(end);
+        let arrived = all.iter().copied().filter(|seen| {
+            let request = &seen.call.request;
+            seen.caller() == previous.client
+                && period.contains(&request.sent)
+                && request.arrived.is_some()
+        });
+        let mut arrived = arrived.rev();
+        if let Some(last) = arrived.next() {
+            let retried = arrived.find(|seen| seen.call.to == last.call.to);
+            chosen.extend(retried.or(Some(last).filter(|last| !last.call.copies.is_empty())));
+        }
+    }
     chosen
 }
 

@@ -71,7 +71,7 @@ fn operations(focus: &Focus<'_>) -> Vec<Line> {
     let all = || focus.run.operations.iter();
     let end = first.to.unwrap_or(focus.end);
     let mut shown = focus.operations.clone();
-    shown.extend(all().rfind(|op| op.client == first.client && op.from < first.from));
+    shown.extend(focus.previous_operation());
     shown.extend(last(2, all().filter(|op| op.key == first.key && !op.reads && op.from <= end)));
 
     let line = |Operation { client, call, answer, from, to, .. }: &Operation| {

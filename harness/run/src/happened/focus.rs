@@ -69,6 +69,12 @@ impl<'a> Focus<'a> {
         self.run.tracks.iter().filter(is_named)
     }
 
+    /// Returns what the client of the first operation did before it.
+    pub(super) fn previous_operation(&self) -> Option<&'a Operation> {
+        let first = self.operations.first()?;
+        self.run.operations.iter().rfind(|op| op.client == first.client && op.from < first.from)
+    }
+
     /// Returns when the operation returned that a wrong answer contradicts. The mistake may have been made then.
     pub(super) fn earlier_end(&self) -> Option<Micros> {
         self.operations.get(1).filter(|op| op.mark.is_some())?.to
@@ -134,9 +140,10 @@ impl<'a> Group<'a> {
     }
 }
 
-/// Returns the words of a text. `G2.S1` is one word.
+/// Returns the words of a text, without quoted values. `G2.S1` is one word.
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    let words = text.split(|c: char| !c.is_alphanumeric() && c != '.');
+    let unquoted = text.lines().flat_map(|line| line.split('"').step_by(2));
+    let words = unquoted.flat_map(|text| text.split(|c: char| !c.is_alphanumeric() && c != '.'));
     words.map(|word| word.trim_matches('.')).filter(|word| !word.is_empty())
 }
 

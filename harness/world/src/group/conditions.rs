@@ -133,7 +133,7 @@ impl Group {
     pub fn make_reliable_among(&self, servers: &[ServerId]) -> LinkConditions {
         let links = servers.iter().flat_map(|from| servers.iter().map(move |to| (*from, *to)));
         let (links, what) = (links.collect(), "reliable links of a majority".to_owned());
-        let reliable = LinkConditions { group: self.clone(), links, what };
+        let reliable = LinkConditions { group: self.clone(), links, what: Some(what) };
         reliable.set(Some(Conditions::reliable()));
         reliable
     }
