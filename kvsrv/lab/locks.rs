@@ -340,7 +340,7 @@ impl State {
         let track = run.track(&format!("lock {name:?}"));
         for (when, holder) in changes {
             match holder {
-                Some(holder) => track.begin(micros(when), &holder.client),
+                Some(holder) => track.begin(micros(when), format!("{} holds it", holder.client)),
                 None => track.end(micros(when)),
             }
         }

@@ -167,7 +167,7 @@ fn expect_waiting(world: &World, begun: &Begun<()>, what: &str) {
                 at(sim::elapsed())
             ))
             .hint(
-                "what an operation, including a get, waits for, and that the clerk never gives up",
+                "that even a get or a rejected put waits for its entry, and that the clerk never gives up",
             );
         world.fail(failure);
     }

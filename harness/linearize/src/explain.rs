@@ -75,11 +75,7 @@ fn because(other: &Operation, culprit: &Operation) -> String {
         }
         _ => format!("overlaps it, from {called} to {returned}"),
     };
-    let operation = match other.op {
-        KvOp::Get(_) => show(other),
-        _ => format!("{}: {}", other.client, other.op),
-    };
-    format!("{operation}, which {relation}.")
+    format!("{}, which {relation}.", show(other))
 }
 
 /// Returns an operation with its answer, such as `C1: get x → "a"`, shortened.

@@ -37,7 +37,7 @@ impl Cluster {
                 self.world().check(&format!("the service works without {}", list(&absent)));
             self.disconnect_each(&absent);
             // If shrinking has left that out, one of them may still lead, out of the client's reach.
-            if !self.all_faults_applied() {
+            if !self.all_faults_applied() && absent.iter().any(|it| self.is_reachable(*it)) {
                 return self.connect_each(&absent);
             }
             let _serving = self.limit_turn(&absent);

@@ -252,12 +252,19 @@ impl<'a> Case<'a> {
             Version::ABSENT => "absent".to_owned(),
             version => format!("at ({}, {version})", Quoted(&entry.value)),
         };
-        let reason = format!(
+        let mut reason = format!(
             "The operations before it leave the key {state}, where the result is {correct}. No \
              other order fits either."
         );
         let is_source = |(_, other): &(OpId, &Operation)| written(other).as_ref() == Some(entry);
-        self.mistake(kind, self.others().rfind(is_source).map(|(id, _)| id), &reason)
+        if kind == Kind::WronglyRejected && rejection(self.culprit) == Kind::RejectedAfterResend {
+            reason += " It was resent, so Maybe would fit as well.";
+        }
+        let source = self.others().rfind(is_source);
+        if source.is_some_and(|(_, put)| output(put) == Some(&Output::Put(Err(PutError::Maybe)))) {
+            reason += " A put that returns Maybe has won, unless another had by then.";
+        }
+        self.mistake(kind, source.map(|(id, _)| id), &reason)
     }
 
     /// Returns `true` if a get shows what the culprit writes, and no other put does.

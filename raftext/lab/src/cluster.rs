@@ -332,7 +332,13 @@ impl Shared {
                 set_members(&cluster, configuration);
             }
             Ok(false) => {}
-            Err(failure) => failure.always().raise(),
+            Err(failure) => {
+                // The leader of its term has made the entry.
+                let leaders = sim::observe(|| cluster.checker().ask(|it| it.elections.leaders()));
+                let leader = leaders.into_iter().flatten().find(|(term, ..)| *term == id.term);
+                let servers = leader.map(|(_, leader, _)| leader).into_iter().chain([server]);
+                failure.servers(servers).always().raise()
+            }
         }
     }
 

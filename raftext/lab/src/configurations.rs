@@ -182,13 +182,19 @@ impl Configurations {
         let last = asked.last().map_or("no request".to_owned(), |change| {
             format!("no such request; its last was to {}", describe(change))
         });
+        let earlier = self.requests().rfind(|it| is_explained(server, old, new, &[&it.change]));
+        let earlier = earlier.map_or(String::new(), |it| {
+            let change = describe(&it.change);
+            format!(". In another term, {} had accepted to {change} {}", it.server, at(it.at))
+        });
         Err(Failure::safety("a configuration has a change that nobody asked for")
             .expected(
                 "a leader makes only the changes that it has accepted in its term, and completes \
                  a joint configuration (dissertation 4.1, 4.3)",
             )
             .observed(format!(
-                "{step}. The role of {server} differs, but the leader of {term} accepted {last}"
+                "{step}. The role of {server} differs, but the leader of {term} accepted \
+                 {last}{earlier}"
             ))
             .hint(format!("{WRONG_CONFIGURATION}; and that a refused request has no effect")))
     }

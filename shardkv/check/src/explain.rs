@@ -66,7 +66,7 @@ fn loser(journal: &Journal, shard: Shard) -> Option<String> {
 /// Adds [`ONE_WINNER`] to a hint if the report names a [`loser`].
 fn with_rivals(journal: &Journal, key: &str, hint: &str) -> String {
     match loser(journal, Shard::of(key)) {
-        Some(_) => format!("{hint}\ncheck {ONE_WINNER}"),
+        Some(_) => format!("{ONE_WINNER}\ncheck {hint}"),
         None => hint.to_owned(),
     }
 }

@@ -4,6 +4,7 @@
 //! Markers quote the calls of controllers, whatever their names are. Spans show when a shard is
 //! frozen only if the calls have the usual names; other designs get a coarser picture.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use labrecord::model::{Call, Fate, Group, Leg, Micros, Run, micros, seconds};
@@ -21,6 +22,8 @@ struct Step {
     group: String,
     /// The shard that it names; or else all that its change moves from or to the group.
     shards: Vec<Shard>,
+    /// For each shard with a key in the request, one such key.
+    keys: BTreeMap<Shard, String>,
     /// Its method in lower case, if it names its shard, and the group has acknowledged it.
     acknowledged: Option<String>,
     text: String,
@@ -83,9 +86,17 @@ fn mark_controllers(journal: &Journal, run: &mut Run) {
 }
 
 fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
+    let track = run.track(&shard.to_string());
+    for step in steps {
+        if step.shards.contains(&shard) {
+            track.mark(step.at, &step.text);
+        } else if let Some(key) = step.keys.get(&shard) {
+            track.mark(step.at, format!("{}; it contains {key:?} of this shard", step.text));
+        }
+    }
+
     let steps: Vec<&Step> = steps.iter().filter(|step| step.shards.contains(&shard)).collect();
     let is_coarse = steps.iter().all(|step| step.acknowledged.is_none());
-    let track = run.track(&shard.to_string());
     track.begin(0, GroupId::FIRST.to_string());
     for Journey { step, proposed, published, .. } in journal.journeys(shard) {
         let during = micros(proposed)..=published.map_or(Micros::MAX, micros);
@@ -108,9 +119,6 @@ fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
         if let Some(at) = arrived {
             track.begin(at, step.to.to_string());
         }
-    }
-    for step in steps {
-        track.mark(step.at, &step.text);
     }
 }
 
@@ -162,6 +170,9 @@ fn read_step(
     moves.retain(|step| [step.from, step.to].iter().any(|it| it.to_string() == *name));
     let shards = named.map_or_else(|| moves.iter().map(|step| step.shard).collect(), |it| vec![it]);
 
+    let keys = request.split('"').filter(|word| journal.sightings.contains_key(*word));
+    let keys = keys.map(|key| (Shard::of(key), key.to_owned())).collect();
+
     let method = &run.methods[call.method];
     let Turn { controller, .. } = turn;
     let sent = seconds(original.request.sent);
@@ -178,6 +189,7 @@ fn read_step(
         at,
         group: name.clone(),
         shards,
+        keys,
         acknowledged: is_acknowledged.then(|| method.to_lowercase()),
         text: format!("{name} gets {what}: {}{answer}", clip(request)),
     })

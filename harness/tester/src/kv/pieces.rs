@@ -119,6 +119,7 @@ impl<'a> Key<'a> {
     ) -> Option<(Moment, String, &'static str)> {
         self.gets.iter().filter(|get| wanted(get.op)).find_map(|get| {
             let (what, hint) = self.anomaly(get, restored)?;
+            let what = shorten_quotes(&what);
             let (client, key) = (&get.op.client, get.op.op.key());
             let (from, to) = (seconds(get.op.called.time), seconds(get.returned.time));
             let found = format!("{client} read key {key}, from {from} to {to}: {what}.");
@@ -177,7 +178,8 @@ impl<'a> Key<'a> {
                     "`{piece}` is missing, but later appends are there. {done}, and other gets have seen it"
                 ),
                 if_restored(
-                    "that a snapshot's state, index and client table were captured at the same moment, and that every entry after it is executed once",
+                    "that a snapshot has the keys and the table of clients as of its index, and \
+                     is restored both at start and when Raft delivers one",
                 ),
             ),
             (true, false) => (
@@ -198,8 +200,8 @@ impl<'a> Key<'a> {
 
     /// Looks for a write that an answer shows, although a later one had superseded it.
     fn came_back(&self, get: &Get) -> Option<(String, &'static str)> {
-        const OR_STALE: &str = "that a retry or a late copy of a write is not executed twice, on any \
-            server\ncheck that a get reads its value when its own entry is applied";
+        const OR_STALE: &str = "that a get reads its value when its own entry is applied\ncheck \
+            that no server executes a retry or a late copy of a put again";
         let put = get.base.and_then(|base| self.only_put_of(base));
         let appends = get.pieces.iter().map(|piece| (*piece, self.appends[*piece]));
         put.into_iter().chain(appends).find_map(|(piece, write)| {
@@ -252,6 +254,20 @@ fn twice(get: &Get, piece: &str, writer: &str) -> String {
     let [.., first, second] = places[..] else { return String::new() };
     let (one, other) = (around(answer, first, piece), around(answer, second, piece));
     format!("`{piece}` appears twice, although {writer} appended it once: `{one}` and `{other}`")
+}
+
+/// Omits the middle of each long text between backticks.
+fn shorten_quotes(text: &str) -> String {
+    const END: usize = 36;
+    let shorten = |(n, part): (usize, &str)| {
+        if n % 2 == 0 || part.len() <= 3 * END {
+            return part.to_owned();
+        }
+        let (head, tail) =
+            (part.floor_char_boundary(END), part.floor_char_boundary(part.len() - END));
+        format!("{} … {}", &part[..head], &part[tail..])
+    };
+    text.split('`').enumerate().map(shorten).collect::<Vec<_>>().join("`")
 }
 
 fn seconds(time: Duration) -> String {

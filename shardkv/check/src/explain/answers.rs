@@ -12,8 +12,8 @@ use shardapi::{GroupId, Shard};
 use super::{REPEATED_STEP, last_move, whereabouts, with_rivals};
 use crate::journal::{Journal, Sighting, Visit};
 
-const GIVEN_AWAY: &str = "that a group refuses gets and puts of a shard from its freeze on, even \
-    after a delete or a restart, and decides that when the operation is applied";
+const GIVEN_AWAY: &str = "that a group refuses a shard's gets and puts from its freeze on, \
+    deciding that when they are applied; and that the clerk then retries";
 
 const ALL_KEYS: &str = "which keys reach the new owner: a repeated freeze returns them again, and \
     they are deleted only after the install has succeeded";
@@ -46,7 +46,10 @@ pub(crate) fn went_back(
     };
     let (title, hint) = if is_route(second, first) || is_by_former_owner(journal, key, &after.visit)
     {
-        ("a group answers for a shard that it has given away", GIVEN_AWAY.to_owned())
+        (
+            "a group answers for a shard that it has given away",
+            format!("{GIVEN_AWAY}\ncheck {REPEATED_STEP}"),
+        )
     } else if is_route(first, second) {
         let hint = if after.version == Version::ABSENT { ALL_KEYS } else { ALL_WRITES };
         ("a write was lost in a move", hint.to_owned())
@@ -129,14 +132,14 @@ pub(crate) fn not_served_by_owner(
     owners: &BTreeSet<GroupId>,
 ) -> Failure {
     let (title, hint) = if is_by_former_owner(journal, key, visit) {
-        ("a group answers for a shard that it has given away", GIVEN_AWAY)
-    } else {
         (
-            "a key is not served by its shard's group",
-            "that only the owner of Shard::of(key) serves a key",
+            "a group answers for a shard that it has given away",
+            format!("{GIVEN_AWAY}\ncheck {REPEATED_STEP}"),
         )
+    } else {
+        let hint = "that the clerk returns only with the answer of the owner of Shard::of(key)";
+        ("a key is not served by its shard's group", hint.to_owned())
     };
-    let hint = format!("{hint}\ncheck that the clerk asks the current owner after a refusal");
     let owners: Vec<String> = owners.iter().map(ToString::to_string).collect();
 
     Failure::safety(title)

@@ -64,3 +64,11 @@ fn a_later_answer_is_explained_on_request() {
     let (says, _) = find(&after(&["+a ", "?", "?a a "]), &|op| &*op.client == "C2", false).unwrap();
     assert!(says.starts_with("C2 read key k") && says.contains("twice"), "{says}");
 }
+
+#[test]
+fn long_pieces_are_shortened() {
+    let piece = "é".repeat(500);
+    let history = after(&[&format!("+{piece}"), &format!("?{piece}{piece}")]);
+    let (says, _) = find(&history, &|_| true, false).unwrap();
+    assert!(says.contains("twice") && says.len() < 400, "{says}");
+}
