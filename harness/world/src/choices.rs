@@ -315,8 +315,8 @@ impl Choices {
 }
 
 impl World {
-    /// Ends the run without a verdict if shrinking has left out a fault. A story calls this where a correct solution could
-    /// otherwise fail.
+    /// Ends the run without a verdict if shrinking has left out a fault. A story calls this where a correct solution
+    /// could otherwise fail.
     pub fn rely_on_all_faults(&self) {
         if !self.all_faults_applied() {
             self.fail(Failure::new(Verdict::Tester, FAULT_IS_MISSING));

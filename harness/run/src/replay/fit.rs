@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use labworld::choices::{FAULT_IS_MISSING, Happened};
 use labworld::report::{Failure, Verdict};
 
+use super::renamed::is_same_failure;
 use super::{Line, Replay, choice_notes, lines, notes};
 use crate::run::Run;
 
@@ -38,11 +39,14 @@ impl Replay {
         let is_shrunk = self.kept.commands.is_some() && !self.fails.is_empty();
         let is_expectation =
             matches!(failure.verdict, Verdict::Safety | Verdict::Liveness | Verdict::Budget);
-        is_shrunk && is_expectation && !failure.always && failure.title != self.fails
+        is_shrunk
+            && is_expectation
+            && !failure.always
+            && !is_same_failure(&self.fails, &failure.title)
     }
 
     fn remark(&self, text: &str, run: &Happened, failure: Option<&str>) -> Option<String> {
-        if failure == Some(&self.fails) {
+        if failure.is_some_and(|title| is_same_failure(&self.fails, title)) {
             return None;
         }
         let happened = [

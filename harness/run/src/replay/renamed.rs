@@ -1,4 +1,4 @@
-//! The names that tests had in earlier releases.
+//! The names that tests and failures had in earlier releases.
 
 /// Former names in `torture_directed`, each with the test that plays its story now.
 const DIRECTED: [(&str, &str); 10] = [
@@ -35,4 +35,38 @@ const OLD_REPLIES: &str = "raft_3C::old_terms::replies_to_an_earlier_leadership_
 pub(super) fn current(test: &str) -> &str {
     let name = test.strip_prefix("torture_directed::");
     DIRECTED.iter().find(|(former, _)| Some(*former) == name).map_or(test, |(_, current)| current)
+}
+
+/// Titles of earlier releases, each with one that some of its failures have now.
+const TITLES: &[(&str, &str)] = &[
+    ("a write was undone", "a key went back to an older version"),
+    ("a group answers for a shard that it has given away", "a key went back to an older version"),
+    ("a write was lost in a move", "a key went back to an older version"),
+    (
+        "a shard that has moved away is not deleted",
+        "a group has keys of a shard that it has given away",
+    ),
+    ("a shard that has moved away is not deleted", "snapshots are too large after a move"),
+    ("a group takes no snapshots", "a server takes no new snapshot"),
+    ("nobody acquires a free lock", "nobody acquires a lock that no client holds"),
+    ("a resent put took effect, but returned WrongVersion", "a put was wrongly rejected"),
+    ("servers executed different operations", "two operations were executed at one position"),
+    ("completed requests are never cleaned up", "channels or condition variables pile up"),
+    (
+        "two servers applied different commands at one index",
+        "a server applied another command at an index after its restart",
+    ),
+    (
+        "two servers applied different commands at one index",
+        "one command was applied with two terms",
+    ),
+    (
+        "two servers committed different entries at one index",
+        "a server committed two different entries at one index",
+    ),
+];
+
+/// Returns `true` if a failure with this title can be the one that a file names.
+pub(super) fn is_same_failure(in_file: &str, title: &str) -> bool {
+    in_file == title || TITLES.contains(&(in_file, title))
 }

@@ -205,25 +205,35 @@ impl<'a> Key<'a> {
         let put = get.base.and_then(|base| self.only_put_of(base));
         let appends = get.pieces.iter().map(|piece| (*piece, self.appends[*piece]));
         put.into_iter().chain(appends).find_map(|(piece, write)| {
-let returned = write.returned().map(|(at, _)| at);
-let done = returned.into_iter().chain(self.first_read.get(piece).copied()).min()?;
-// A put that is retried also erases what was appended between its attempts.
-let erased = self.appends.iter().map(|(piece, append)| (*piece, *append));
-let erased = (get.base == Some(piece)).then_some(erased).into_iter().flatten();
-let erased = erased.filter(|(piece, append)| returned.is_none_or(|end| append.called < end) && !get.pieces.contains(piece));
-let (value, later) = self.puts.iter().copied().chain(erased).find(|(value, later)| {
-later.called > done && later.returned().is_some_and(|(at, _)| at < get.op.called)
-&& self.first_read.get(value).is_some_and(|read| *read <= get.returned)
-})?;
-let (verdict, hint) = if get.base == Some(value) && self.only_put_of(value).is_some() {
-("took effect after it as well", RETRIES)
-} else { ("was executed twice, or the answer comes from an old state", OR_STALE) };
-let what = format!(
-                "it shows {}'s write of `{piece}` as if that came after {}'s of `{value}`, which began at {}. \
-                 But it was done by {}, so it {verdict}",
-write.client, later.client, seconds(later.called.time), seconds(done.time));
-Some((what, hint))
-})
+            let returned = write.returned().map(|(at, _)| at);
+            let done = returned.into_iter().chain(self.first_read.get(piece).copied()).min()?;
+            // A put that is retried also erases what was appended between its attempts.
+            let erased = self.appends.iter().map(|(piece, append)| (*piece, *append));
+            let erased = (get.base == Some(piece)).then_some(erased).into_iter().flatten();
+            let erased = erased.filter(|(piece, append)| {
+                returned.is_none_or(|end| append.called < end) && !get.pieces.contains(piece)
+            });
+            let (value, later) =
+                self.puts.iter().copied().chain(erased).find(|(value, later)| {
+                    later.called > done
+                        && later.returned().is_some_and(|(at, _)| at < get.op.called)
+                        && self.first_read.get(value).is_some_and(|read| *read <= get.returned)
+                })?;
+            let (verdict, hint) = if get.base == Some(value) && self.only_put_of(value).is_some() {
+                ("took effect after it as well", RETRIES)
+            } else {
+                ("was executed twice, or the answer comes from an old state", OR_STALE)
+            };
+            let what = format!(
+                "it shows {}'s write of `{piece}` as if that came after {}'s of `{value}`, which \
+                 began at {}. But it was done by {}, so it {verdict}",
+                write.client,
+                later.client,
+                seconds(later.called.time),
+                seconds(done.time)
+            );
+            Some((what, hint))
+        })
     }
 
     /// Returns the put of this value, unless there are several.
