@@ -10,7 +10,7 @@ use raftapi::ServerId;
 use timeline::Explanation;
 use timeline::fields::Fields;
 use timeline::risk::Risk;
-use timeline::rules::Finding;
+use timeline::rules::{Finding, Rule};
 use timeline::why::Story;
 
 /// The kit for tests whose servers run Raft.
@@ -148,7 +148,10 @@ impl Analysis for Groups {
             let mut explanation = Explanation::of(&run, &Story::of(&run).findings);
             // Any other group may have been stopped or idle on purpose, so only a violation says something.
             if !is_blamed {
-                if explanation.earlier.is_none() {
+                let is_late = |it: &Finding| {
+                    matches!(it.rule, Rule::Elections | Rule::Speech | Rule::Progress)
+                };
+                if explanation.earlier.as_ref().is_none_or(is_late) {
                     continue;
                 }
                 explanation.diagnosis = None;

@@ -15,3 +15,5 @@ pub use labrun::{
     About, LogSettings, Passes, Record, Replay, Report, Seed, Seeds, Settings, Timelines, Topics,
     answer_supervisor, artefact_folder, hunt, log, replay, search, unwritten,
 };
+#[doc(hidden)]
+pub use timeline::StoppedTask;

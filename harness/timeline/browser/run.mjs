@@ -115,7 +115,8 @@ const common = {
       assert.ok((await tab.textContent("#report")).includes(now.verdict.observed.split("\n")[0]));
       // A page with two runs opens where they begin to differ.
       const difference = await tab.evaluate(() => app.comparison?.here?.at);
-      assert.equal(now.t, difference ?? now.failedAt);
+      const mistake = await tab.evaluate(() => app.story.mistake?.at);
+      assert.equal(now.t, difference ?? mistake ?? now.failedAt);
       if (difference !== undefined) assert.ok((await tab.textContent("#report")).includes("equal events"));
     } else assert.match(await tab.textContent("#now"), /S\d .*leads/, "it does not open at the first election");
     assert.ok((await colourful(tab, "lanes")) > 6, "the lanes are empty");

@@ -32,10 +32,14 @@ pub fn add_derived_states(run: &mut Run) {
         while let Some(&Elected { at, server, term }) = elected.next_if(|elected| elected.at < now)
         {
             let state = &mut known[server];
-            if (state.term, state.role) == (term, Role::Candidate) && derived.contains(&server) {
-                state.role = Role::Leader;
-                let what =
-                    EventKind::State(Change { role: Some(Role::Leader), ..Change::default() });
+            if (state.term < term || (state.term, state.role) == (term, Role::Candidate))
+                && derived.contains(&server)
+            {
+                let term = (state.term < term).then_some(term);
+                let vote = term.and(state.vote).map(|_| -1);
+                let change = Change { term, vote, role: Some(Role::Leader), ..Change::default() };
+                state.apply(&change);
+                let what = EventKind::State(change);
                 added.push(Event { at, server: Some(server), task: None, what });
             }
         }

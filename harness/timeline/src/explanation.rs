@@ -6,11 +6,12 @@
 
 use labrecord::Verdict;
 
+use crate::Diagnosis;
+use crate::cause::Cause;
 use crate::diagnosis::waiting_since;
 use crate::model::{EventKind, FailureReport, Micros, Resource, Run};
 use crate::rules::{Act, Finding, Rule, findings};
 use crate::titles::Symptom;
-use crate::{Diagnosis, hints};
 
 /// A violation within this time before the failure is the step that the tester has seen.
 const SAME_STEP: Micros = 3_000;
@@ -43,16 +44,17 @@ impl Explanation {
         let failure = Failure { run, verdict, diagnosis: diagnosis.as_ref() };
 
         let before =
-            || findings.iter().filter(|found| found.at <= verdict.at && !found.hint.is_empty());
+            || findings.iter().filter(|found| found.at <= verdict.at && !is_consequence(found));
         let causes: Vec<&Finding> = before().filter(|found| failure.can_follow(found)).collect();
         let cause = failure.closest(&causes);
         let unrelated = before().find(|found| cause.is_none() && is_about_safety(found)).cloned();
         let lock = failure.blocking_lock(cause);
 
-        let found =
-            cause.map(|found| found.hint).or(diagnosis.as_ref().map(|found| found.hint.text));
-        let mut hints: Vec<_> = lock.iter().map(|_| hints::LOCKS).chain(found).collect();
-        hints.dedup();
+        let found = cause
+            .map(|found| found.hint)
+            .filter(|hint| !hint.is_empty())
+            .or(diagnosis.as_ref().map(|found| found.hint.text));
+        let hints = lock.iter().map(|_| Cause::Locks.hint()).chain(found).collect();
         // The report shows this step already.
         let is_failure = |found: &&Finding| {
             (found.rule, found.act) == (Rule::InOrder, Act::Apply)
@@ -64,20 +66,12 @@ impl Explanation {
 
     /// Returns the [`cause`](Self::cause) of a failure from a recording that ends before it, if that shows it already.
     pub fn early_cause(beginning: &Run) -> Option<&'static str> {
-        let failure =
-            Failure { run: beginning, verdict: beginning.verdict.as_ref()?, diagnosis: None };
-        // Whether the others matter depends on how the run ends.
-        let is_lasting = |found: &Finding| {
-            !is_about_timing(found) && found.rule != Rule::Clients && found.at < beginning.end
-        };
-        let mut findings = findings(beginning).into_iter();
-        let first = findings.find(|found| {
-            !found.hint.is_empty() && is_lasting(found) && failure.can_follow(found)
-        })?;
-        Some(first.hint)
+        let mut lasting = findings(beginning);
+        lasting.retain(|found| is_about_safety(found) && found.at < beginning.end);
+        Explanation::of(beginning, &lasting).violation.map(|found| found.hint)
     }
 
-    /// Returns the rule that is most likely broken. Failures for which it is the same have one cause.
+    /// Returns the rule that is most likely broken.
     pub fn cause(&self) -> Option<&'static str> {
         self.hints.first().copied()
     }
@@ -108,13 +102,17 @@ pub(crate) fn add_line(text: &mut String, prefix: &str, line: &str) {
 fn is_about_votes(found: &Finding) -> bool {
     match found.rule {
         Rule::OneVote | Rule::Majority | Rule::ElectionSafety => true,
-        Rule::Persistence => [hints::TERM_SAVED, hints::VOTE_SAVED].contains(&found.hint),
+        Rule::Persistence => found.index.is_none(),
         _ => false,
     }
 }
 
-fn is_about_timing(found: &Finding) -> bool {
-    matches!(found.rule, Rule::Elections | Rule::Speech | Rule::Locks | Rule::Progress)
+/// Returns `true` if this is what the tester reports, and never a mistake of its own.
+fn is_consequence(found: &Finding) -> bool {
+    matches!(
+        (found.rule, found.act),
+        (Rule::ElectionSafety, Act::Elected) | (Rule::StateMachineSafety, Act::Apply)
+    )
 }
 
 /// Returns `true` if this violation can make servers disagree in some run.
@@ -139,12 +137,10 @@ impl Failure<'_> {
             Verdict::Safety if subject.term.is_some() && subject.index.is_none() => {
                 is_about_votes(found)
                     || matches!(found.rule, Rule::NewerTerm | Rule::OldLeader)
-                    || found.hint == hints::TERM_GOES_BACK
+                    || found.act == Act::Term
             }
-            Verdict::Safety | Verdict::Panic => {
-                !is_about_timing(found) && found.hint != hints::ONLY_MISSING
-            }
-            Verdict::Deadlock => found.rule == Rule::Locks,
+            Verdict::Safety | Verdict::Panic => !found.rule.is_about_timing(),
+
             Verdict::Liveness | Verdict::Budget => self.can_delay(found),
             _ => false,
         }
@@ -174,69 +170,32 @@ impl Failure<'_> {
             || Symptom::of(verdict) == Symptom::TimeLimit
             || found.at + LASTS >= waiting_since(self.run, verdict.at);
         match found.rule {
-            _ if found.hint == hints::NEW_TERM_NEW_VOTE => self.diagnosis.is_none_or(|diagnosis| {
-                diagnosis.hint.act == Act::Vote || diagnosis.is_about_timing()
-            }),
-            _ if is_about_votes(found) => false,
-            Rule::OwnTerm => false,
             Rule::Elections | Rule::Speech => {
                 // Otherwise the diagnosis explains why the servers had time for such a step.
-                let fits = self.diagnosis.is_none_or(|diagnosis| {
-                    diagnosis.hint.text == found.hint || diagnosis.is_about_timing()
-                });
+                let fits = self.diagnosis.is_none_or(|it| it.hint.cause.is_about_timing());
                 is_recent
-                    && self.is_late_in_this_way(found)
-                    && (fits || verdict.kind == Verdict::Budget)
+                    && fits
+                    && matches!(verdict.subject.resource, None | Some(Resource::Terms))
             }
-            Rule::Locks | Rule::Progress | Rule::NewerTerm | Rule::OldLeader => is_recent,
-            // Requests wait because Raft makes no progress.
-            Rule::Clients if self.diagnosis.is_some() => found.hint == hints::NEXT_SERVER,
-            Rule::Clients => {
-                let is_about_requests =
-                    matches!(verdict.subject.resource, Some(Resource::Requests | Resource::Bytes));
-                match found.hint {
-                    hints::CLERK_PAUSES | hints::REMEMBERS_LEADER => {
-                        verdict.kind == Verdict::Budget
-                    }
-                    hints::WAKES if verdict.kind == Verdict::Budget => !is_about_requests,
-                    hints::WAKES => Symptom::of(verdict).is_stall(),
-                    _ => true,
-                }
-            }
+            Rule::NewerTerm | Rule::OldLeader => is_recent,
+            _ if verdict.kind == Verdict::Budget => false,
+            // A vote that is never cleared prevents elections.
+            _ if is_about_votes(found) => found.act == Act::Term,
+            Rule::OwnTerm | Rule::OnlyForward => false,
+            // Otherwise requests wait because Raft makes no progress.
+            Rule::Clients => self.diagnosis.is_none(),
             _ => true,
-        }
-    }
-
-    /// Returns `true` if this mistake of timing affects what the test has measured.
-    fn is_late_in_this_way(&self, found: &Finding) -> bool {
-        let FailureReport { kind, subject, .. } = self.verdict;
-        let symptom = Symptom::of(self.verdict);
-        let is_silence = [hints::HEARTBEATS, hints::HANGING_CALL].contains(&found.hint);
-        match subject.resource {
-            Some(Resource::Bytes | Resource::Snapshots) => false,
-            Some(Resource::Requests) => {
-                found.hint == hints::TOO_OFTEN || found.rule == Rule::Elections
-            }
-            Some(Resource::Time) => found.hint == hints::SENDS_IMMEDIATELY || is_silence,
-            Some(Resource::Terms) => true,
-            None => {
-                *kind == Verdict::Liveness
-                    && (!is_silence || symptom == Symptom::LeaderReplaced || symptom.is_stall())
-            }
         }
     }
 
     /// Returns the first of these violations; or a later one of the same kind, if that has the failure's subject.
     fn closest<'f>(&self, causes: &[&'f Finding]) -> Option<&'f Finding> {
-        let mut first = *causes.first()?;
-        // An entry that is missing without a restart was never stored, which also explains why it was not saved.
-        if first.hint == hints::LOG_SAVED && !self.run.shows(first.server) {
-            let is_not_stored =
-                |found: &&&Finding| found.rule == Rule::Consistency && found.hint == hints::STORES;
-            first = causes.iter().find(is_not_stored).unwrap_or(&first);
-        }
+        let first = *causes.first()?;
         let subject = &self.verdict.subject;
-        let mut same_kind = causes.iter().copied().filter(|found| found.hint == first.hint);
+        let mut same_kind = causes
+            .iter()
+            .copied()
+            .filter(|found| (found.rule, found.act) == (first.rule, first.act));
         let closest = match subject.index {
             // A step that commits or loses entries has the index of the last one.
             Some(_) => same_kind
@@ -258,8 +217,8 @@ impl Failure<'_> {
         let is_recent = lock.until + LASTS >= waiting_since(self.run, self.verdict.at);
         // A lock makes a server silent. It does not make it send or answer something wrong.
         let is_silence = match (cause, self.diagnosis) {
-            (Some(found), _) => is_about_timing(found) || found.hint == hints::WAKES,
-            (None, Some(diagnosis)) => diagnosis.is_about_silence(),
+            (Some(found), _) => found.rule.is_about_timing(),
+            (None, Some(diagnosis)) => diagnosis.hint.cause.is_about_timing(),
             (None, None) => true,
         };
         (is_slow && is_recent && is_silence).then(|| lock.text.clone())

@@ -6,6 +6,8 @@ use std::fmt;
 use raftapi::{EntryId, LogIndex, Term};
 use serde_json::{Map, Value};
 
+use crate::dialect::new_terms;
+
 /// Index and term of an entry.
 pub type Entry = (u64, u64);
 
@@ -117,15 +119,12 @@ impl Fields {
                 )),
             }
         };
-        let term_of = |entry: &Value| {
-            entry.as_object()?.iter().find(|(name, _)| plain(name) == "term")?.1.as_u64()
-        };
         let entries = get(&["entries", "log"]).and_then(Value::as_array);
         let outcome = get(&["success", "outcome"]);
         Fields {
             term: number(&["term"]),
             prev: entry("prev"),
-            entries: entries.and_then(|entries| entries.iter().map(term_of).collect()),
+            entries: entries.and_then(|entries| new_terms(entry("prev"), entries)),
             commit: number(&["leadercommit", "commitindex", "commit"]),
             last: entry("last"),
             snapshot: entry("lastincluded").filter(|_| get(&["done"]) != Some(&Value::Bool(false))),
@@ -215,7 +214,7 @@ pub(crate) fn plain(name: &str) -> String {
 
 /// Returns whether this word for an outcome means success, or `None` if it means neither success nor failure.
 pub(crate) fn is_yes(word: &str) -> Option<bool> {
-    const YES: &str = "accept success ok match append agree grant yes";
+    const YES: &str = "accept success ok matched appended agree grant yes";
     const NO: &str =
         "refus reject fail conflict mismatch stale deni old inconsisten behind retry rewind";
     let word = plain(word);

@@ -3,6 +3,7 @@
 use raftapi::{LogIndex, Term};
 use serde::Serialize;
 
+use crate::cause::Cause;
 use crate::model::{Micros, Role};
 
 /// A violation of the protocol.
@@ -33,8 +34,8 @@ pub struct Finding {
 
 /// Details that only some findings have, or in which they differ from the usual ones.
 impl Finding {
-    pub(crate) fn hint(&mut self, hint: &'static str) -> &mut Finding {
-        self.hint = hint;
+    pub(crate) fn cause(&mut self, cause: Cause) -> &mut Finding {
+        self.hint = cause.hint();
         self
     }
 
@@ -143,4 +144,11 @@ pub enum Rule {
     Locks,
     /// Each operation of a client is executed once, before it is answered.
     Clients,
+}
+
+impl Rule {
+    /// Returns `true` if a violation can only make a run slow.
+    pub(crate) fn is_about_timing(self) -> bool {
+        matches!(self, Rule::Elections | Rule::Speech | Rule::Locks | Rule::Progress)
+    }
 }

@@ -19,6 +19,7 @@
 //!
 //! Out of scope: recording and drawing a run, and everything specific to a tester.
 
+mod cause;
 mod derive;
 mod diagnosis;
 mod dialect;
@@ -42,6 +43,10 @@ pub use explanation::Explanation;
 pub use fields as words;
 pub use labpage::STYLE;
 pub use labrecord::model;
+#[doc(hidden)]
+pub use messages::readings;
 pub use model::Run;
 pub use page::{page, page_beside};
+#[doc(hidden)]
+pub use stored::StoppedTask;
 pub use stored::{run_of_file, run_of_page};

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use raftapi::{LogIndex, ServerId};
 
-use crate::dialect::Dialect;
+use crate::dialect::{self, Dialect};
 use crate::fields::{Fields, Method};
 use crate::model::{EventKind, Leg, Micros, Run};
 
@@ -35,8 +35,7 @@ impl Exchange {
 
     /// Returns whether the reply accepts the entries of the request, if that is known.
     pub(crate) fn accepts(&self) -> Option<bool> {
-        let is_current = self.reply.term == self.request.term;
-        self.reply.success.or(self.reply.no_conflict.map(|fits| fits && is_current))
+        self.reply.success
     }
 
     /// Returns `true` if it was rejected, and the caller learned of that.
@@ -116,8 +115,10 @@ pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
             });
         let reply = call.reply.as_ref().filter(|reply| reply.sent <= until);
         let reply_fields = reply.map(|reply| {
-            let parse = || Rc::new(dialect.reply(call.method, *method, text(reply)));
-            Rc::clone(replies.entry((reply.content, call.method)).or_insert_with(parse))
+            let parse = || Rc::new(dialect::reply(*method, request.end(), text(reply)));
+            Rc::clone(
+                replies.entry((reply.content, call.method, request.end())).or_insert_with(parse),
+            )
         });
         exchanges.push(Exchange {
             call: number,
@@ -133,7 +134,32 @@ pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
             reply: reply_fields.unwrap_or_default(),
         });
     }
+    // No entry has term 0. A leader that sends one sends the previous entry as well, and it is not known when.
+    if exchanges.iter().any(|call| call.request.new_entries().any(|entry| entry.term.0 == 0)) {
+        for call in &mut exchanges {
+            Rc::make_mut(&mut call.request).entries = None;
+        }
+    }
     exchanges
+}
+
+/// Returns what is read in the request and the reply of each call between servers, by its index in the run.
+#[doc(hidden)]
+pub fn readings(run: &Run) -> BTreeMap<usize, [Rc<Fields>; 2]> {
+    let calls = exchanges(run, Micros::MAX).into_iter();
+    calls.map(|it| (it.call, [it.request, it.reply])).collect()
+}
+
+/// Returns `true` if the servers use only the RPCs of the paper and pre-votes, with terms that can be read. Otherwise
+/// they may have told each other anything, and the absence of a message proves nothing.
+pub(crate) fn are_understood(run: &Run, exchanges: &[Exchange]) -> bool {
+    exchanges.iter().all(|call| {
+        if call.method != Method::Other {
+            return call.replied.is_none() || call.reply.term.is_some();
+        }
+        let name = run.methods.get(run.calls[call.call].method);
+        call.request.pre || name.and_then(|name| Method::named(name)) == Some(Method::Other)
+    })
 }
 
 /// Returns the departures and arrivals of the messages of these calls, in order of time.

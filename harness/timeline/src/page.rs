@@ -28,6 +28,8 @@ impl Analysis {
         } else {
             Explanation::of(run, &story.findings).earlier
         };
+        // A contradiction is best seen at the operations themselves.
+        let mistake = mistake.filter(|found| found.rule != Rule::Clients);
         Analysis { story, mistake, unchecked: unchecked(run), groups }
     }
 }

@@ -75,7 +75,6 @@ impl State {
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) struct Follower {
     pub(crate) id: ServerId,
-    pub(crate) next: LogIndex,
     pub(crate) matched: LogIndex,
 }
 
@@ -110,11 +109,9 @@ impl State {
     }
 
     pub(crate) fn followers(&self) -> impl Iterator<Item = Follower> {
-        self.followers.iter().map(|&(id, next, matched)| Follower {
-            id: ServerId(id),
-            next: LogIndex(next),
-            matched: LogIndex(matched),
-        })
+        self.followers
+            .iter()
+            .map(|&(id, _, matched)| Follower { id: ServerId(id), matched: LogIndex(matched) })
     }
 
     pub(crate) fn leads(&self) -> bool {

@@ -3,7 +3,10 @@
 //! That release also wrote version 1, with other names for three lines of the report (see [`FailureReport`]), and
 //! with some facts only in its texts. They are recovered here, so that the rules find what they find in a new run.
 
+use std::fmt;
+
 use labpage::Stored;
+use raftapi::ServerId;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -117,4 +120,35 @@ fn pause_in(event: &Event, servers: usize) -> Option<Event> {
 /// Parses a name such as `S3`.
 fn server(name: &str, servers: usize) -> Option<usize> {
     name.strip_prefix('S')?.parse().ok().filter(|server| *server < servers)
+}
+
+/// The fault that stops one task of a server for a while. A recording stores a fault as text, which only this type
+/// writes and reads.
+#[derive(Debug, PartialEq, Eq)]
+pub struct StoppedTask {
+    /// The server of the task.
+    pub server: ServerId,
+    /// Where it is stopped, such as `before raft.rs:7`.
+    pub place: String,
+}
+
+impl StoppedTask {
+    const PREFIX: &str = "stop a task of ";
+
+    pub(crate) fn parse(fault: &str) -> Option<StoppedTask> {
+        let (name, place) = fault.strip_prefix(Self::PREFIX)?.split_once(", ")?;
+        Some(StoppedTask { server: ServerId(server(name, usize::MAX)?), place: place.to_owned() })
+    }
+}
+
+impl fmt::Display for StoppedTask {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}, {}", Self::PREFIX, self.server, self.place)
+    }
+}
+
+#[test]
+fn a_stopped_task_is_read_as_it_was_stored() {
+    let stored = "stop a task of S2, before raft.rs:7";
+    assert_eq!(StoppedTask::parse(stored).unwrap().to_string(), stored);
 }

@@ -44,20 +44,12 @@ pub const SNAPSHOT_LOST: &str = "a snapshot was lost in a crash";
 pub const SNAPSHOT_NOT_SAVED: &str = "a snapshot was not saved";
 /// A crash of all servers could lose an applied entry.
 pub const ENTRY_NOT_ON_DISKS: &str = "an applied entry is not on the disks of a majority";
-/// Only stored runs have this title.
-const TOO_FEW_LEADERS: &str = "too few leaders";
-
 /// What a failure shows, as far as that matters to its explanation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Symptom {
     LeaderReplaced,
-    CommandRefused,
     SlowAgreement,
     TimeLimit,
-    SlowOperation,
-    /// Something else did not happen in time.
-    Stall,
-    ApplyOutOfOrder,
     /// A disk lacks something. The tester may have found that in a copy, without a crash.
     NotSaved,
     Other,
@@ -68,23 +60,12 @@ impl Symptom {
     pub(crate) fn of(report: &FailureReport) -> Symptom {
         match report.title.as_str() {
             NEEDLESS_ELECTION | TERM_KEEPS_CHANGING => Symptom::LeaderReplaced,
-            COMMAND_REFUSED => Symptom::CommandRefused,
+
             SLOW_AGREEMENT | SLOW_UNDER_LOAD => Symptom::SlowAgreement,
             TOO_LONG => Symptom::TimeLimit,
-            SLOW_OPERATION => Symptom::SlowOperation,
-            NO_LEADER | ONLY_CANDIDATE_LOSES | TERMS_DIFFER | NO_AGREEMENT | NOT_APPLIED
-            | FOLLOWER_BEHIND | ENDLESS_OPERATION | LITTLE_PROGRESS | TOO_FEW_LEADERS => {
-                Symptom::Stall
-            }
-            APPLY_OUT_OF_ORDER => Symptom::ApplyOutOfOrder,
             TERM_FORGOTTEN | VOTE_FORGOTTEN | SNAPSHOT_LOST | SNAPSHOT_NOT_SAVED
             | ENTRY_NOT_ON_DISKS => Symptom::NotSaved,
             _ => Symptom::Other,
         }
-    }
-
-    /// Returns `true` if all that is known is that something did not happen in time.
-    pub(crate) fn is_stall(self) -> bool {
-        matches!(self, Symptom::Stall | Symptom::TimeLimit | Symptom::SlowOperation)
     }
 }

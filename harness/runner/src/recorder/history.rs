@@ -15,6 +15,9 @@ use super::service::Commands;
 /// How many characters of an answer or a value are shown.
 const SHOWN: usize = 80;
 
+/// A value with fewer bytes occurs in other commands by chance.
+const RECOGNIZABLE: usize = 2;
+
 pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
     let verdict = check(history, Budget::default());
     let mut marks = BTreeMap::new();
@@ -106,10 +109,15 @@ fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTre
     let reset = before.map(|(_, op)| op.called.time).max();
     let executed = executed.iter().filter(|id| Some(history[**id].called.time) >= reset);
     let executed = executed.map(|id| (*id, &history[*id].op));
+    // Entries are recognized by their bytes, so the answer itself has to confirm an anomaly.
+    let copies = |id: OpId| match &history[id].op {
+        KvOp::Put(_, part) | KvOp::Append(_, part) => value.as_str().matches(part.as_str()).count(),
+        KvOp::Get(_) => 0,
+    };
     match anomaly(key, value.as_str(), executed) {
-        Some(Anomaly::Missing(id)) => marks.insert(id, Mark::Missing),
-        Some(Anomaly::Twice(id)) => marks.insert(id, Mark::Twice),
-        None => last_write(history, culprit, value.as_str())
+        Some(Anomaly::Missing(id)) if copies(id) == 0 => marks.insert(id, Mark::Missing),
+        Some(Anomaly::Twice(id)) if copies(id) > 1 => marks.insert(id, Mark::Twice),
+        _ => last_write(history, culprit, value.as_str())
             .and_then(|id| marks.insert(id, Mark::Missing)),
     };
 }
@@ -131,17 +139,20 @@ fn last_write(history: &History, get: OpId, answer: &str) -> Option<OpId> {
 
 /// Returns the entries of each operation: those that contain what it writes, if no other operation writes the same.
 fn entries(history: &History, commands: &Commands) -> Entries {
-    let mut writes: BTreeMap<&[u8], Vec<OpId>> = BTreeMap::new();
+    let keys: BTreeSet<&str> = history.operations().map(|(_, it)| &**it.op.key()).collect();
+    let mut writes: BTreeMap<Vec<u8>, Vec<OpId>> = BTreeMap::new();
     for (id, operation) in history.operations() {
         if let KvOp::Put(_, value) | KvOp::Append(_, value) = &operation.op
-            && !value.as_str().is_empty()
+            && value.as_str().len() >= RECOGNIZABLE
+            && !keys.contains(value.as_str())
         {
-            writes.entry(value.as_str().as_bytes()).or_default().push(id);
+            // The encoding begins with the length, so "9 " is not found in "19 ".
+            writes.entry(labgob::to_bytes(value.as_str())).or_default().push(id);
         }
     }
     let mut entries = Entries::new();
     writes.retain(|_, ids| ids.len() == 1);
-    let lengths: BTreeSet<usize> = writes.keys().map(|value| value.len()).collect();
+    let lengths: BTreeSet<usize> = writes.keys().map(Vec::len).collect();
     for (entry, command) in commands {
         let parts = lengths.iter().flat_map(|length| command.windows(*length));
         for ids in parts.filter_map(|part| writes.get(part)) {

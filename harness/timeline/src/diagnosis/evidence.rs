@@ -6,7 +6,7 @@ use raftapi::{LogIndex, ServerId, Term};
 
 use crate::messages::{Exchange, exchanges, has_service, majority};
 use crate::model::{Event, EventKind, Micros, Run};
-use crate::replay::{Replay, State};
+use crate::replay::State;
 
 /// A server that has sent nothing as a leader for this long is not considered a leader.
 const SILENT: Micros = 1_500_000;
@@ -30,9 +30,6 @@ pub(super) struct Evidence<'a> {
     pub(super) from: Micros,
     /// When the run failed.
     pub(super) until: Micros,
-    pub(super) has_service: bool,
-    /// The servers when the run failed.
-    replay: Replay,
 }
 
 /// A server as the leader of a term, or as a candidate in it.
@@ -69,16 +66,20 @@ impl<'a> Evidence<'a> {
         let mut calls = exchanges(run, until);
         calls.sort_by_key(|call| (call.sent, call.call));
         let from = waiting_since(run, until);
-        let replay = Replay::after(run.servers, events);
-        Evidence { run, events, calls, from, until, has_service: has_service(run), replay }
+        Evidence { run, events, calls, from, until }
     }
 
     pub(super) fn servers(&self) -> impl DoubleEndedIterator<Item = ServerId> {
         (0..self.run.servers).map(ServerId)
     }
 
-    pub(super) fn is_up(&self, server: ServerId) -> bool {
-        self.replay.servers[server.0].up
+    /// Returns since when a server has been running without a pause; `None` if it is not.
+    pub(super) fn running_since(&self, server: ServerId) -> Option<Micros> {
+        self.events_of(server).rev().find_map(|event| match event.what {
+            EventKind::Started | EventKind::Resumed => Some(Some(event.at)),
+            EventKind::Crashed | EventKind::Paused => Some(None),
+            _ => None,
+        })?
     }
 
     pub(super) fn events_of(&self, server: ServerId) -> impl DoubleEndedIterator<Item = &'a Event> {
@@ -100,7 +101,7 @@ impl<'a> Evidence<'a> {
     pub(super) fn leader(&self) -> Option<Claim> {
         let recent = self.calls.iter().filter(|call| call.sent + SILENT >= self.until);
         let heard = recent.filter(|call| call.method.is_of_leader() && call.arrived.is_some());
-        heard.filter(|call| self.is_up(call.from)).filter_map(Claim::of).max()
+        heard.filter(|call| self.running_since(call.from).is_some()).filter_map(Claim::of).max()
     }
 
     /// Returns the terms that other servers told this one.
@@ -116,12 +117,6 @@ impl<'a> Evidence<'a> {
         })
     }
 
-    /// Returns when this server last started.
-    pub(super) fn started(&self, server: ServerId) -> Micros {
-        let start = self.events_of(server).rfind(|event| event.what == EventKind::Started);
-        start.map_or(0, |event| event.at)
-    }
-
     /// Returns `true` if a server has been seen to lead a term, by its view or by `get_state`.
     pub(super) fn has_led(&self, Claim { term, server }: Claim) -> bool {
         let mut state = State::default();
@@ -133,38 +128,21 @@ impl<'a> Evidence<'a> {
         })
     }
 
-    /// Returns when this server last saved a new snapshot.
-    pub(super) fn last_snapshot_save(&self, server: ServerId) -> Option<Micros> {
-        let is_new = |event: &&Event| {
-            matches!(event.what, EventKind::Saved { snapshot: 1.., same: false, .. })
-        };
-        self.events_of(server).rfind(is_new).map(|event| event.at)
-    }
-
-    /// Returns the last index that this server had applied when it last saved a new snapshot.
-    pub(super) fn applied_at_last_snapshot(&self, server: ServerId) -> Option<LogIndex> {
-        let saved = self.last_snapshot_save(server)?;
-        self.events_of(server).rev().filter(|event| event.at <= saved).find_map(delivered)
-    }
-
-    /// Returns `false` if nothing shows what servers apply, as in a recording of real processes.
-    pub(super) fn knows_applied(&self) -> bool {
-        !self.has_service
-            || self.events.iter().any(|event| matches!(event.what, EventKind::Applied { .. }))
-    }
-
-    /// Returns the last index that this server has applied since it last started.
-    pub(super) fn applied(&self, server: ServerId) -> LogIndex {
-        let last = self.events_of(server).rev().find_map(|event| match event.what {
-            EventKind::Started => {
-                let of_service = || self.applied_at_last_snapshot(server);
-                Some(self.snapshot_of(server).or_else(of_service).unwrap_or_default())
+    /// Returns the highest index that this server has given to its service since it started, if that is known.
+    pub(super) fn applied(&self, server: ServerId) -> Option<LogIndex> {
+        let delivered = |event: &Event| match event.what {
+            EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
+                Some(LogIndex(index))
             }
-            // The snapshots of a student's service are not recorded.
-            EventKind::State(ref change) if self.has_service => change.applied.map(LogIndex),
-            _ => delivered(event),
-        });
-        last.unwrap_or_default()
+            _ => None,
+        };
+        let is_recorded =
+            !has_service(self.run) || self.events.iter().any(|it| delivered(it).is_some());
+        let saved = |event: &Event| matches!(event.what, EventKind::Saved { snapshot: 1.., .. });
+        let life = self.events_of(server).rev().take_while(|it| it.what != EventKind::Started);
+        // After a restart, the service reads its snapshot itself.
+        let nothing = (is_recorded && !self.events_of(server).any(saved)).then_some(LogIndex(0));
+        life.filter_map(delivered).max().or(nothing)
     }
 
     /// Returns the last index of the newest snapshot that this server got from its service, or gave to it.
@@ -195,15 +173,5 @@ impl<'a> Evidence<'a> {
     pub(super) fn reply_text(&self, call: &Exchange) -> Option<&str> {
         let content = self.run.calls.get(call.call)?.reply.as_ref()?.content?;
         self.run.contents.get(content).map(String::as_str).filter(|text| text.len() <= 120)
-    }
-}
-
-/// Returns the index of the entry or the snapshot that a server gives to its service in this event.
-fn delivered(event: &Event) -> Option<LogIndex> {
-    match event.what {
-        EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
-            Some(LogIndex(index))
-        }
-        _ => None,
     }
 }

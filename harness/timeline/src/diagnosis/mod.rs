@@ -8,18 +8,17 @@
 
 mod elections;
 mod evidence;
-mod lagging;
 mod replication;
-mod saves;
 mod slow;
 
 use labrecord::Verdict;
 use raftapi::ServerId;
 
+use crate::cause::Cause;
 use crate::explanation::add_line;
 use crate::finding::Act;
-use crate::hints;
-use crate::model::{EventKind, Extension, Micros, Resource, Role, Run};
+use crate::messages::are_understood;
+use crate::model::{EventKind, Extension, Micros, Role, Run};
 use crate::titles::Symptom;
 use evidence::Evidence;
 pub(crate) use evidence::waiting_since;
@@ -45,37 +44,17 @@ pub struct Hint {
     pub act: Act,
     /// The rule.
     pub text: &'static str,
+    pub(crate) cause: Cause,
 }
 
-impl Hint {
-    const fn new(role: Role, act: Act, text: &'static str) -> Hint {
-        Hint { role, act, text }
-    }
-
-    fn because(self, seen: String) -> Diagnosis {
-        Diagnosis { seen, hint: self }
+impl Cause {
+    /// Returns the diagnosis that a server in this role takes a step incorrectly.
+    fn shown_by(self, role: Role, act: Act, seen: String) -> Diagnosis {
+        Diagnosis { seen, hint: Hint { role, act, text: self.hint(), cause: self } }
     }
 }
 
 impl Diagnosis {
-    /// Returns `true` if it only shows that elections begin or end at the wrong time, which can have several reasons.
-    pub(crate) fn is_about_timing(&self) -> bool {
-        matches!(self.hint.act, Act::Elected | Act::Timer) || self.hint == elections::TIMEOUTS
-    }
-
-    /// Returns `true` if it is about something that a server did not do, and not about what it did.
-    pub(crate) fn is_about_silence(&self) -> bool {
-        let Hint { act, text, .. } = self.hint;
-        let others = [
-            replication::HANDLERS.text,
-            elections::TIMEOUTS.text,
-            hints::HANGING_CALL,
-            hints::FIRST_HEARTBEAT,
-        ];
-        matches!(act, Act::Elected | Act::Timer | Act::Commit | Act::Apply)
-            || others.contains(&text)
-    }
-
     /// Adds this diagnosis below a report's own `observed` and hint.
     pub fn add_to(&self, observed: &mut String, hint: &mut String) {
         add_line(observed, "", &self.seen);
@@ -84,12 +63,18 @@ impl Diagnosis {
 
     /// Returns what kept this run from making progress, if that can be inferred.
     pub fn of(run: &Run) -> Option<Diagnosis> {
-        let verdict = run.verdict.as_ref()?;
+        let verdict = run
+            .verdict
+            .as_ref()
+            .filter(|it| matches!(it.kind, Verdict::Liveness | Verdict::Budget))?;
         // A server that the test has told to stop owes no progress.
         if run.events.iter().any(|event| event.what == EventKind::Killed) {
             return None;
         }
         let evidence = &Evidence::of(run, verdict.at);
+        if !are_understood(run, &evidence.calls) {
+            return None;
+        }
         if !run.extensions.is_empty() {
             // Every extension changes when elections are held. Only these two leave replication as it is.
             let keeps_replication =
@@ -101,22 +86,12 @@ impl Diagnosis {
         match (verdict.kind, Symptom::of(verdict)) {
             (Verdict::Liveness, Symptom::LeaderReplaced) => elections::ignored_terms(evidence)
                 .or_else(|| elections::needless_campaign(evidence)),
-            // The report is complete already.
-            (Verdict::Liveness, Symptom::CommandRefused) => None,
-            (Verdict::Budget, Symptom::SlowAgreement) => {
-                slow::diagnose(evidence).or_else(|| replication::waste(evidence, Resource::Time))
+            (_, Symptom::SlowAgreement | Symptom::TimeLimit) => {
+                slow::diagnose(evidence).or_else(|| replication::diagnose(evidence))
             }
-            (Verdict::Budget, _) => {
-                verdict.subject.resource.and_then(|it| replication::waste(evidence, it))
-            }
-            (Verdict::Liveness, Symptom::TimeLimit) => lagging::waits_for_a_call(evidence, 0)
-                .or_else(|| slow::diagnose(evidence))
-                .or_else(|| replication::diagnose(evidence))
-                .or_else(|| elections::diagnose(evidence)),
             (Verdict::Liveness, _) => {
                 replication::diagnose(evidence).or_else(|| elections::diagnose(evidence))
             }
-            (Verdict::Safety, Symptom::ApplyOutOfOrder) => saves::diagnose(evidence),
             _ => None,
         }
     }

@@ -3,10 +3,10 @@
 use raftapi::{EntryId, ServerId};
 
 use super::evidence::Evidence;
-use super::{Diagnosis, Hint, span};
+use super::{Diagnosis, span};
+use crate::cause::Cause;
 use crate::fields::{Method, entry_id};
 use crate::finding::Act;
-use crate::hints;
 use crate::model::{EventKind, Micros, Role};
 
 /// Number of commands that are examined, from the last one back.
@@ -14,20 +14,6 @@ const LAST: usize = 100;
 
 /// A command takes a few round trips. One that takes longer than this waits for something.
 const SLOW: Micros = 300_000;
-
-const SENT: Hint = Hint::new(Role::Leader, Act::Request, hints::SENDS_IMMEDIATELY);
-const HELD: Hint = Hint::new(
-    Role::Leader,
-    Act::Progress,
-    "what delays the acknowledgements of a majority: entries that wait for earlier ones, \
-     rejections, or requests that wait for each other",
-);
-const APPLIED: Hint = Hint::new(
-    Role::Leader,
-    Act::Apply,
-    "what happens when a majority has acknowledged an entry (5.3): it is committed and \
-     applied immediately, not when a polling loop wakes up the next time",
-);
 
 /// Where the time of a command went.
 struct Phases {
@@ -55,18 +41,22 @@ pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
     let replicating = average(|phases| phases.replicating)?;
     let applying = average(|phases| phases.applying)?;
     let all = sending + replicating + applying;
-    let hint = match sending.max(replicating).max(applying) {
+    let (act, cause) = match sending.max(replicating).max(applying) {
         _ if all < SLOW => return None,
-        most if most == sending => SENT,
-        most if most == replicating => HELD,
-        _ => APPLIED,
+        most if most == sending => (Act::Request, Cause::SendsImmediately),
+        most if most == replicating => (Act::Progress, Cause::SlowAcknowledgements),
+        _ => (Act::Apply, Cause::AppliesImmediately),
     };
     let [all, sending, replicating, applying] = [all, sending, replicating, applying].map(span);
-    Some(hint.because(format!(
-        "the last {count} commands took {all} on average, from start() until the leader applied \
+    Some(cause.shown_by(
+        Role::Leader,
+        act,
+        format!(
+            "{count} recent commands took {all} on average, from start() until the leader applied \
          them: {sending} until they were sent, then {replicating} until a majority had \
          acknowledged them, then {applying} until they were applied"
-    )))
+        ),
+    ))
 }
 
 /// Returns the phases of a command that a leader accepted when it `began`; `None` if it never applied it.
@@ -84,6 +74,6 @@ fn phases(evidence: &Evidence, leader: ServerId, began: Micros, entry: EntryId) 
             && call.request.reach() >= entry.index
     });
     let sent = calls.clone().next()?.sent;
-    let stored = evidence.quorum(calls)?.at.min(applied);
+    let stored = evidence.quorum(calls.filter(|call| call.was_accepted()))?.at.min(applied);
     Some(Phases { sending: sent - began, replicating: stored - sent, applying: applied - stored })
 }

@@ -5,16 +5,11 @@ use std::collections::BTreeMap;
 use raftapi::{EntryId, LogIndex, ServerId};
 
 use super::persistence::report_unsaved_own_copy;
-use super::snapshots::Snapshots;
-use super::{Act, Context, Moment, Rule};
-use crate::fields::Method;
-use crate::hints;
+use super::{Act, Context, Rule};
+use crate::cause::Cause;
 use crate::messages::{Message, Way, majority};
-use crate::model::{Extension, Micros};
+use crate::model::Extension;
 use crate::replay::{Server, State};
-
-/// A leader that knows that a majority has an entry commits it within this time.
-const COMMIT_LIMIT: Micros = 200_000;
 
 #[derive(Default)]
 pub(super) struct Commits {
@@ -24,9 +19,6 @@ pub(super) struct Commits {
     last_applied: BTreeMap<ServerId, LogIndex>,
     /// The last index of the snapshot that each server delivered last.
     last_installed: BTreeMap<ServerId, LogIndex>,
-    /// The highest index that a leader has committed.
-    by_leaders: LogIndex,
-    committable: BTreeMap<ServerId, Committable>,
 }
 
 struct Applied {
@@ -35,17 +27,9 @@ struct Applied {
     by: ServerId,
 }
 
-/// An entry that a leader could commit, but has not.
-#[derive(Clone, Copy)]
-struct Committable {
-    index: LogIndex,
-    since: Moment,
-}
-
 impl Commits {
     pub(super) fn on_start(&mut self, server: ServerId) {
         self.last_applied.remove(&server);
-        self.committable.remove(&server);
     }
 
     pub(super) fn applied_at(&self, index: LogIndex) -> Option<EntryId> {
@@ -73,8 +57,8 @@ impl Commits {
         {
             let text = format!("{server} applies {index} after {last}");
             let follows_snapshot = self.last_installed.get(&server) == Some(&last);
-            let hint = if follows_snapshot { hints::SNAPSHOT_ORDER } else { hints::APPLIES };
-            context.report(Rule::InOrder, Act::Apply, text).index(index).term(term).hint(hint);
+            let cause = if follows_snapshot { Cause::SnapshotOrder } else { Cause::Applies };
+            context.report(Rule::InOrder, Act::Apply, text).index(index).term(term).cause(cause);
         }
         let own = || Applied { entry, command: command.to_owned(), by: server };
         let first = self.applied.entry(index).or_insert_with(own);
@@ -88,12 +72,7 @@ impl Commits {
     }
 
     /// Checks the term with which a leader names an entry that it has applied.
-    pub(super) fn check_prev_term(
-        &self,
-        context: &mut Context,
-        message: &Message,
-        snapshots: &Snapshots,
-    ) {
+    pub(super) fn check_prev_term(&self, context: &mut Context, message: &Message) {
         let Message { server, other, .. } = *message;
         let (Way::RequestLeaves, Some(prev)) = (message.way, message.request.prev()) else {
             return;
@@ -109,126 +88,34 @@ impl Commits {
             return;
         }
         let Some(applied) = self.applied_at(prev.index).filter(|it| *it != prev) else { return };
-        let ends_snapshot = snapshots.one_ends_at(prev.index);
-        let which = if ends_snapshot { ", the last one in a snapshot," } else { "" };
         let text = format!(
-            "{server} sends {other} prevLogIndex {} with prevLogTerm {}, but that entry{which} \
-             has {}",
+            "{server} sends {other} prevLogIndex {} with prevLogTerm {}, but that entry has {}",
             prev.index.0, prev.term.0, applied.term
         );
-        // Only a view shows whether the snapshot was labelled correctly.
-        let act = if ends_snapshot && !context.has_view() { Act::Snapshot } else { Act::Request };
-        context.report(Rule::Consistency, act, text).index(prev.index);
-    }
-
-    pub(super) fn on_state(&mut self, context: &mut Context, old: &State) {
-        let server = context.server;
-        let new = context.memory();
-        let commit = new.commit();
-        self.note_committable(context);
-        if commit <= old.commit() {
-            return;
-        }
-        let last = new.last_entry().index;
-        if commit > last {
-            let text = format!("{server} commits up to {commit}, but its log ends at {last}");
-            context.report(Rule::Stored, Act::Commit, text).index(last.next());
-        }
-
-        // Installing a snapshot may also raise the commit index, and a restart may restore it.
-        let installs = commit <= new.snapshot().index && old.base != new.base;
-        let restarts = old.term == 0;
-        if new.leads() && !installs {
-            check_replicas(context);
-            self.by_leaders = self.by_leaders.max(commit);
-        } else if old.leads() {
-            // It may have committed before it stepped down.
-            self.by_leaders = self.by_leaders.max(commit);
-        } else if commit > self.by_leaders && !installs && !restarts {
-            let most = self.by_leaders;
-            let text = format!(
-                "{server} commits up to {commit}, but no leader has committed more than {most}"
-            );
-            context.report(Rule::Stored, Act::Commit, text).index(commit);
-        }
-        check_same_entries(context, old);
-    }
-
-    /// Notes whether this server leads, and could commit more than it has.
-    fn note_committable(&mut self, context: &Context) {
-        let server = context.server;
-        let new = context.memory();
-        let copies = new.followers().map(|it| it.matched).chain([new.last_entry().index]);
-        let index = highest_index_on(majority(context.run), copies);
-        let is_of_own_term = new.entry(index).is_some_and(|entry| entry.term == new.term());
-        if !new.leads() || index <= new.commit() || !is_of_own_term {
-            self.committable.remove(&server);
-        } else if self.committable.get(&server).is_none_or(|it| it.index <= new.commit()) {
-            self.committable.insert(server, Committable { index, since: context.now() });
-        }
-    }
-
-    pub(super) fn on_message(&mut self, context: &mut Context, message: &Message) {
-        self.check_leader_commits(context);
-        match (message.method, message.way, message.request.commit()) {
-            (Method::Append, Way::RequestLeaves, Some(commit)) => {
-                self.by_leaders = self.by_leaders.max(commit);
-            }
-            (Method::Append, Way::ReplyLeaves, Some(commit)) => {
-                check_follower_commits(context, message, commit);
-            }
-            _ => {}
-        }
-    }
-
-    fn check_leader_commits(&mut self, context: &mut Context) {
-        let server = context.server;
-        let memory = context.memory();
-        let term = memory.term();
-        let Some(&Committable { index, since }) = self.committable.get(&server) else { return };
-        if context.at <= since.at + COMMIT_LIMIT {
-            return;
-        }
-        self.committable.remove(&server);
-        let holders = memory.followers().filter(|follower| follower.matched >= index);
-        let holders =
-            holders.map(|follower| follower.id.to_string()).collect::<Vec<_>>().join(", ");
-        let text = format!(
-            "{server} leads {term} and knows that {term}:{index} is on {holders} and itself, a \
-             majority, but does not commit it"
-        );
-        context.report_at(since, Rule::Progress, Act::Commit, text).index(index);
+        context.report(Rule::Consistency, Act::Request, text).index(prev.index);
     }
 }
 
-/// Returns the highest index that `count` of the logs with these last indexes have.
-pub(super) fn highest_index_on(count: usize, ends: impl Iterator<Item = LogIndex>) -> LogIndex {
-    let mut ends: Vec<LogIndex> = ends.collect();
-    ends.sort_unstable();
-    ends.len().checked_sub(count).map(|place| ends[place]).unwrap_or_default()
-}
+/// Checks a commit index that advances.
+pub(super) fn check_commit(context: &mut Context, old: &State) {
+    let server = context.server;
+    let new = context.memory();
+    let commit = new.commit();
+    if commit <= old.commit() {
+        return;
+    }
+    let last = new.last_entry().index;
+    if commit > last {
+        let text = format!("{server} commits up to {commit}, but its log ends at {last}");
+        context.report(Rule::Stored, Act::Commit, text).index(last.next());
+    }
 
-/// Checks that a follower that accepts a request commits what the request allows.
-fn check_follower_commits(context: &mut Context, message: &Message, leader_commit: LogIndex) {
-    let Message { server, other, .. } = *message;
-    let memory = context.memory();
-    let Some(end) = message.request.end_index() else { return };
-    let due = leader_commit.min(end);
-    let accepts = message.reply.success == Some(true) && message.request.term == Some(memory.term);
-    if !accepts || memory.commit() >= due {
-        return;
+    // Installing a snapshot may also raise the commit index.
+    let installs = commit <= new.snapshot().index && old.base != new.base;
+    if new.leads() && !installs {
+        check_replicas(context);
     }
-    if context.history().unobserved_since.is_some()
-        || context.change_may_be_hidden_by_lock(|change| change.commit >= Some(due.0))
-    {
-        return;
-    }
-    let text = format!(
-        "{server} learns from {other} that {leader_commit} is committed, and its log equals \
-         {other}'s up to {end}, but it commits only up to {}",
-        memory.commit()
-    );
-    context.report(Rule::Progress, Act::Commit, text).index(due);
+    check_same_entries(context, old);
 }
 
 pub(super) fn check_commit_is_kept(context: &mut Context, old: &State) {
@@ -245,23 +132,10 @@ pub(super) fn check_commit_is_kept(context: &mut Context, old: &State) {
     }
 }
 
-/// Checks that a server commits the entries that its leader has, and that others have committed.
+/// Checks that a server commits the entries that others have committed.
 fn check_same_entries(context: &mut Context, old: &State) {
     let server = context.server;
     let new = context.memory();
-    for own in new.committed_since(old) {
-        if let Some((leader, leaders_state)) = context.leader()
-            && let Some(theirs) = leaders_state.entry(own.index).filter(|theirs| *theirs != own)
-        {
-            let text = format!(
-                "{server} commits {own}, where {leader}, the leader of {}, has an entry of {}",
-                new.term(),
-                theirs.term
-            );
-            context.report(Rule::StateMachineSafety, Act::Commit, text).index(own.index);
-            break;
-        }
-    }
     for own in new.committed_since(old) {
         if let Some(first) = context.past.committed.get(&own.index).filter(|it| it.entry != own) {
             let text = format!(
@@ -309,7 +183,8 @@ pub(super) fn report_miscount(context: &mut Context, index: LogIndex, text: Stri
         && request.end_index() >= Some(index)
         && let Some(term) = request.term()
     {
-        let text = format!("{text}; a reply to its request of {term} does not count");
+        let text =
+            format!("{text}; a success for its request of {term} has arrived since that term");
         context.report(Rule::Stored, Act::Progress, text).index(index);
     } else {
         context.report(Rule::Stored, Act::Commit, text).index(index);

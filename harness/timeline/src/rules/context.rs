@@ -1,15 +1,13 @@
 //! What a rule knows when it checks a step, and how it reports a violation.
 
-use labrecord::Verdict;
 use raftapi::ServerId;
 
 use super::history::{History, ServerHistory};
 use super::{Act, Finding, Rule};
-use crate::hints;
+use crate::cause::Cause;
 use crate::messages::Message;
-use crate::model::{Change, Event, EventKind, Extension, Micros, Run};
+use crate::model::{Change, Event, EventKind, Micros, Run};
 use crate::replay::State;
-use crate::titles::Symptom;
 
 /// An action of a server within this time after an event is considered an effect of the event.
 pub(super) const SOON: Micros = 3_000;
@@ -56,10 +54,6 @@ impl<'a> Context<'a> {
         self.run.shows(self.server.0)
     }
 
-    pub(super) fn is_up(&self) -> bool {
-        self.past.replay.servers[self.server.0].up
-    }
-
     pub(super) fn memory(&self) -> &'a State {
         &self.past.replay.servers[self.server.0].memory
     }
@@ -95,22 +89,6 @@ impl<'a> Context<'a> {
         })
     }
 
-    /// Returns `true` if this server accepts a command of the test at this instant.
-    pub(super) fn is_accepting_command(&self) -> bool {
-        self.next_events().any(|event| matches!(event.what, EventKind::Command { .. }))
-    }
-
-    /// Returns `true` if this server may just have received entries or a snapshot.
-    pub(super) fn just_received_entries(&self) -> bool {
-        let history = self.history();
-        history.got_entries.is_some_and(|at| at + SOON > self.at) || !history.unanswered.is_empty()
-    }
-
-    /// Returns `true` if a leader may append entries for which no call of `start` is recorded.
-    pub(super) fn may_append_unrecorded(&self) -> bool {
-        self.past.has_service || self.run.extensions.contains(&Extension::OtherEntries)
-    }
-
     /// Returns `true` if a saved snapshot of this size may end at a later index than the one before it. The tester's
     /// snapshots then differ; those of a student's service need not, after entries that change nothing.
     pub(super) fn may_be_new_snapshot(&self, size: usize, differs: bool) -> bool {
@@ -120,15 +98,6 @@ impl<'a> Context<'a> {
     /// Returns `true` if this server was in its present term before it can have handled the request.
     pub(super) fn was_in_term(&self, message: &Message) -> bool {
         self.history().entered_term.is_some_and(|at| at < message.came())
-    }
-
-    /// Rules that an unusual design might break apply only if this returns `true`.
-    pub(super) fn run_violated_safety(&self) -> bool {
-        self.run.verdict.as_ref().is_some_and(|verdict| verdict.kind == Verdict::Safety)
-    }
-
-    pub(super) fn symptom(&self) -> Symptom {
-        self.run.verdict.as_ref().map_or(Symptom::Other, Symptom::of)
     }
 
     /// Adds a violation by this server at this instant, in its present term.
@@ -146,7 +115,7 @@ impl<'a> Context<'a> {
     ) -> &mut Finding {
         let Moment { at, event, server: ServerId(server) } = then;
         let State { role, term, .. } = self.past.replay.servers[server].memory;
-        let hint = hints::usual(rule, act, role);
+        let hint = Cause::usual(rule, act, role).map_or("", Cause::hint);
         let finding = Finding { at, event, server, role, act, rule, text, term, index: None, hint };
         self.found.push_mut(finding)
     }

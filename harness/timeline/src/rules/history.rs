@@ -1,7 +1,6 @@
 //! What is known from the events and messages of a run so far.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -59,6 +58,10 @@ impl Leaders {
 pub(super) struct History {
     pub(super) replay: Replay,
     pub(super) has_service: bool,
+    /// `true` if every message of the run can be read.
+    pub(super) is_understood: bool,
+    /// `false` if the views leave out `voted_for`.
+    pub(super) shows_votes: bool,
     pub(super) leaders: Leaders,
     /// The first commit of each index.
     pub(super) committed: BTreeMap<LogIndex, Commit>,
@@ -74,7 +77,7 @@ pub(super) struct Commit {
 }
 
 /// A message between a server and a peer.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy)]
 pub(super) struct Contact {
     pub(super) peer: ServerId,
     pub(super) at: Micros,
@@ -94,32 +97,20 @@ pub(super) struct ServerHistory {
     /// The last request from the leader of its term.
     pub(super) heard_leader: Option<Contact>,
     pub(super) granted_vote: Option<Contact>,
-    /// When it last received entries or a snapshot.
-    pub(super) got_entries: Option<Micros>,
     pub(super) got_snapshot: Option<Micros>,
-    /// The highest index that a snapshot which it was sent may include.
-    pub(super) offered: LogIndex,
-    /// When it first received a snapshot with each last index.
-    pub(super) first_offers: BTreeMap<LogIndex, Micros>,
     /// The calls of leaders that have arrived and that it has not answered yet.
     pub(super) unanswered: BTreeSet<usize>,
     /// For each of its terms, the last request of an earlier term whose success arrived in it.
     pub(super) outdated_successes: BTreeMap<Term, Rc<Fields>>,
-    /// The replies to its requests as the leader of the term in which it was when they arrived.
-    answers: BTreeSet<Contact>,
-}
-
-impl ServerHistory {
-    /// Returns `true` if this leader received a reply from the follower in this period.
-    pub(super) fn was_answered(&self, peer: ServerId, when: &Range<Micros>) -> bool {
-        let period = Contact { peer, at: when.start }..Contact { peer, at: when.end };
-        self.answers.range(period).next().is_some()
-    }
 }
 
 impl History {
-    pub(super) fn new(run: &Run) -> History {
+    pub(super) fn new(run: &Run, is_understood: bool) -> History {
+        let is_vote =
+            |event: &Event| matches!(&event.what, EventKind::State(it) if it.vote.is_some());
         History {
+            is_understood,
+            shows_votes: run.events.iter().any(is_vote),
             replay: Replay::new(run.servers),
             has_service: has_service(run),
             servers: vec![ServerHistory::default(); run.servers],
@@ -149,9 +140,7 @@ impl History {
     fn record_state(&mut self, at: Micros, server: ServerId, old: &State) {
         let new = &self.replay.servers[server.0].memory;
         let own = &mut self.servers[server.0];
-        if own.unobserved_since.take().is_some_and(|since| since + 1_000 < at) {
-            own.got_entries = Some(at); // it may have received anything in the meantime
-        }
+        own.unobserved_since = None;
         if new.term != old.term {
             own.entered_term = Some(at);
         }
@@ -172,13 +161,10 @@ impl History {
         let contact = Contact { peer: other, at };
         let own = &mut self.servers[server.0];
 
-        if message.method.is_of_leader() && matches!(way, Way::RequestArrives | Way::ReplyLeaves) {
-            if message.method == Method::Install {
-                own.got_snapshot = Some(at);
-            }
-            if request.has_entries() {
-                own.got_entries = Some(at);
-            }
+        if message.method == Method::Install
+            && matches!(way, Way::RequestArrives | Way::ReplyLeaves)
+        {
+            own.got_snapshot = Some(at);
         }
         match way {
             Way::RequestLeaves if message.method == Method::Vote => {
@@ -187,12 +173,7 @@ impl History {
             Way::RequestLeaves => {}
             Way::RequestArrives => {
                 own.newest_term = own.newest_term.max(request.term().unwrap_or_default());
-                if let Some(last) = request.snapshot() {
-                    own.first_offers.entry(last.index).or_insert(at);
-                }
-                if message.method == Method::Install {
-                    own.offered = own.offered.max(request.reach());
-                }
+
                 if message.method.is_of_leader() {
                     own.unanswered.insert(message.call);
                     if request.term().is_none_or(|leads| leads >= term.max(reply_term)) {
@@ -208,10 +189,7 @@ impl History {
             }
             Way::ReplyArrives => {
                 own.newest_term = own.newest_term.max(reply_term);
-                // A vote, or a reply to a request of an earlier term, does not confirm a leader.
-                if message.method.is_of_leader() && request.term().is_none_or(|it| it == term) {
-                    own.answers.insert(contact);
-                } else if message.accepts() == Some(true) {
+                if request.term() < Some(term) && message.accepts() == Some(true) {
                     own.outdated_successes.insert(term, Rc::clone(request));
                 }
             }

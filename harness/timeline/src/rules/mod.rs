@@ -3,7 +3,7 @@
 //!
 //! The rules are the paper's properties and its rules for servers, applied to the observed states of
 //! servers and to their messages. Servers without a view are judged by their messages, saves and applied entries.
-//! Fields that have neither the usual names ([`crate::fields`]) nor unambiguous values are not used.
+//! Fields that cannot be read with certainty are not used. `make truth` compares all this with the real states.
 
 mod clients;
 mod commits;
@@ -24,7 +24,7 @@ use raftapi::{LogIndex, ServerId};
 
 use crate::fields::entry_id;
 pub use crate::finding::{Act, Finding, Rule};
-use crate::messages::{Message, exchanges, messages};
+use crate::messages::{Message, are_understood, exchanges, messages};
 use crate::model::{Event, EventKind, Extension, Micros, Run};
 use crate::replay::Server;
 use context::{Context, Moment, SOON};
@@ -80,8 +80,10 @@ pub(crate) fn unchecked(run: &Run) -> Vec<Rule> {
 fn check_servers(run: &Run) -> Vec<Finding> {
     let exchanges = exchanges(run, Micros::MAX);
     let messages = messages(run, &exchanges);
-    let mut rules = Rules::new(run, without_view::can_judge(run, &messages));
-    let mut past = History::new(run);
+    let mut past = History::new(run, are_understood(run, &exchanges));
+    let judges_messages = past.is_understood && run.servers > 1 && run.extensions.is_empty();
+    let without_view = judges_messages.then(|| without_view::WithoutView::new(run));
+    let mut rules = Rules { without_view, ..Rules::default() };
     let mut found = Vec::new();
 
     let mut messages = messages.iter().peekable();
@@ -92,7 +94,6 @@ fn check_servers(run: &Run) -> Vec<Finding> {
             let now =
                 Moment { at: message.at, event: number.saturating_sub(1), server: message.server };
             let mut context = Context::new(run, &past, &mut found, now);
-            rules.timers.check_deadlines(&mut context);
             rules.on_message(&mut context, message);
             past.record_message(message);
         }
@@ -100,18 +101,23 @@ fn check_servers(run: &Run) -> Vec<Finding> {
             && server < run.servers
         {
             let now = Moment { at, event: number, server: ServerId(server) };
-            rules.timers.check_deadlines(&mut Context::new(run, &past, &mut found, now));
             let old = past.record_event(now.server, event);
             rules.on_event(&mut Context::new(run, &past, &mut found, now), &event.what, &old);
         }
     }
-    let end =
-        Moment { at: run.end, event: run.events.len().saturating_sub(1), server: ServerId(0) };
-    rules.on_end(&mut Context::new(run, &past, &mut found, end));
+    if let (Some(without_view), Some(verdict)) = (&mut rules.without_view, &run.verdict) {
+        let end = Moment {
+            at: verdict.at,
+            event: run.events.len().saturating_sub(1),
+            server: ServerId(0),
+        };
+        without_view.check_disks(&mut Context::new(run, &past, &mut found, end));
+    }
     found
 }
 
 /// What each group of rules remembers.
+#[derive(Default)]
 struct Rules {
     /// The servers that have started and have not been observed since.
     starting: BTreeSet<ServerId>,
@@ -119,28 +125,13 @@ struct Rules {
     elections: elections::Elections,
     logs: logs::Logs,
     commits: commits::Commits,
-    progress: progress::Progress,
     snapshots: snapshots::Snapshots,
-    timers: timers::Timers,
+    timers: BTreeMap<ServerId, timers::Timing>,
     /// `None` if servers cannot be judged by their messages.
     without_view: Option<without_view::WithoutView>,
 }
 
 impl Rules {
-    fn new(run: &Run, judges_messages: bool) -> Rules {
-        Rules {
-            starting: BTreeSet::new(),
-            persistence: persistence::Persistence::default(),
-            elections: elections::Elections::default(),
-            logs: logs::Logs::default(),
-            commits: commits::Commits::default(),
-            progress: progress::Progress::default(),
-            snapshots: snapshots::Snapshots::default(),
-            timers: timers::Timers::new(run, judges_messages),
-            without_view: judges_messages.then(|| without_view::WithoutView::new(run)),
-        }
-    }
-
     /// Checks an event of a server. `before` is what the server was before it.
     fn on_event(&mut self, context: &mut Context, what: &EventKind, before: &Server) {
         let server = context.server;
@@ -149,54 +140,40 @@ impl Rules {
             without_view.on_event(context, what);
         }
         match *what {
-            // States that are derived from messages only show when roles change.
-            EventKind::State(_) if !context.has_view() => self.timers.on_state(context, old),
-            EventKind::State(ref change) => {
+            EventKind::State(ref change) if context.has_view() => {
                 let starts = self.starting.remove(&server);
                 if starts {
                     self.persistence.check_restart(context);
-                    snapshots::check_restart(context);
                 } else {
                     elections::check_term_and_vote_are_kept(context, old);
                     commits::check_commit_is_kept(context, old);
                 }
-                self.timers.on_state(context, old);
                 self.elections.on_state(context, old);
                 if !starts {
-                    self.snapshots.on_state(context, old);
+                    snapshots::check_compaction(context, old);
                 }
                 self.logs.on_state(context, old, change, starts);
-                self.progress.on_state(context, old);
-                self.commits.on_state(context, old);
+                progress::check_match_indexes(context, old);
+                commits::check_commit(context, old);
             }
             EventKind::Started => {
                 self.starting.insert(server);
                 self.commits.on_start(server);
-                self.logs.on_start(context);
-                self.snapshots.forget(server);
-                self.timers.on_start(context);
+                self.timers.insert(server, timers::Timing::since(context.at));
             }
             EventKind::Saved { snapshot, same, .. } => {
                 self.snapshots.on_save(context, before.disk.as_ref(), snapshot, !same);
             }
             EventKind::Snapshot { index } => {
-                let index = LogIndex(index);
-                self.snapshots.on_snapshot(context, index, self.commits.applied_at(index));
+                self.snapshots.on_snapshot(self.commits.applied_at(LogIndex(index)));
             }
             EventKind::Installed { index, .. } => self.commits.on_install(context, LogIndex(index)),
             EventKind::Applied { index, term, ref command } => {
                 self.commits.on_apply(context, entry_id((index, term)), command);
             }
-            EventKind::Closed { until } => {
-                timers::check_held_lock(context, until);
-                // While its lock is held, the server cannot save a snapshot in time.
-                self.snapshots.forget(server);
-            }
             EventKind::Command { index, term, .. } => {
-                self.timers.on_command(context, LogIndex(index));
                 logs::check_accepted_command(context, entry_id((index, term)));
             }
-            EventKind::Refused => logs::check_refused_command(context),
             _ => {}
         }
     }
@@ -204,31 +181,17 @@ impl Rules {
     /// Checks a message that leaves or arrives. Everything that it depends on has happened by now.
     fn on_message(&mut self, context: &mut Context, message: &Message) {
         if !context.past.replay.servers[message.server.0].up {
-            // It was sent to a server that is down.
-        } else if context.has_view() {
-            self.timers.on_message(context, message);
-            self.elections.on_message(context, message);
-            self.logs.on_message(context, message);
-            self.progress.on_message(context, message);
-            self.commits.on_message(context, message);
+            return;
+        }
+        self.timers.entry(message.server).or_default().on_message(context, message);
+        if context.has_view() {
+            elections::check_reply(context, message);
+            logs::check_reply(context, message);
             self.persistence.on_message(context, message);
         } else if let Some(without_view) = &mut self.without_view {
-            self.timers.on_message(context, message);
             without_view.on_message(context, message);
         }
-        self.commits.check_prev_term(context, message, &self.snapshots);
-        self.snapshots.on_message(context, message);
-    }
-
-    /// Checks what can only be known at the end of the run.
-    fn on_end(&mut self, context: &mut Context) {
-        self.timers.check_deadlines(context);
-        self.snapshots.check_saved_within(context, SOON);
-        snapshots::check_panic(context);
-        if let (Some(without_view), Some(verdict)) = (&mut self.without_view, &context.run.verdict)
-        {
-            context.at = verdict.at;
-            without_view.check_disks(context);
-        }
+        self.commits.check_prev_term(context, message);
+        self.snapshots.check_label(context, message);
     }
 }

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use raftapi::{EntryId, ServerId, Term};
 
 use super::{Act, Context, Finding, Rule};
+use crate::cause::Cause;
 use crate::fields::Method;
-use crate::hints;
 use crate::messages::{Message, Way};
 use crate::model::Role;
 
@@ -31,13 +31,15 @@ impl Persistence {
         let Some(old) = self.0.remove(&server) else { return };
         check_restored_term(context, old.term, term);
         if let Some(vote) = old.vote.filter(|_| term == old.term && new.vote() != old.vote) {
-            let text = format!("{server} restarts without its vote for {vote} in {term}");
-            context.report(Rule::Persistence, Act::Restart, text).hint(hints::VOTE_SAVED);
+            let text =
+                format!("{server} no longer has its vote for {vote} in {term} after a restart");
+            context.report(Rule::Persistence, Act::Restart, text).cause(Cause::VoteSaved);
         }
         if let Some(lost) = old.committed.filter(|entry| !new.contains(*entry)) {
             let last = new.last_entry().index;
-            let text =
-                format!("{server} restarts with a log up to {last}, but had committed {lost}");
+            let text = format!(
+                "{server} has a log up to {last} after a restart, but had committed {lost}"
+            );
             context.report(Rule::Persistence, Act::Restart, text).index(lost.index);
         }
     }
@@ -62,8 +64,9 @@ impl Persistence {
 /// Checks that a server restarts in the term that others have seen it in. Returns `true` if it does.
 pub(super) fn check_restored_term(context: &mut Context, before: Term, term: Term) -> bool {
     if term < before {
-        let text = format!("{} restarts in {term}; before, it was in {before}", context.server);
-        context.report(Rule::Persistence, Act::Restart, text).hint(hints::TERM_SAVED).term(before);
+        let text =
+            format!("{} is in {term} after a restart; before, it was in {before}", context.server);
+        context.report(Rule::Persistence, Act::Restart, text).cause(Cause::TermSaved).term(before);
     }
     term >= before
 }
@@ -99,19 +102,22 @@ fn check_disk(context: &mut Context, message: &Message) {
     let snapshot = memory.snapshot().index;
     let saved_snapshot = disk.snapshot().index;
     let acknowledges_log = message.method == Method::Append && memory.role == Role::Follower;
-    let (unsaved, hint) = if term != disk.term() {
-        (format!("its term, {term} (on disk: {})", disk.term()), hints::TERM_SAVED)
+    let (unsaved, cause) = if term != disk.term() {
+        (format!("its term, {term} (on disk: {})", disk.term()), Cause::TermSaved)
     } else if let Some(vote) = memory.vote().filter(|_| memory.vote != disk.vote) {
         let saved = disk.vote().map_or("none".to_owned(), |vote| format!("for {vote}"));
         let whom = if vote == context.server { "itself".to_owned() } else { vote.to_string() };
-        (format!("its vote for {whom} in {term} (on disk: {saved})"), hints::VOTE_SAVED)
+        (format!("its vote for {whom} in {term} (on disk: {saved})"), Cause::VoteSaved)
     } else if message.method == Method::Install && saved_snapshot < snapshot {
         let what = format!("the snapshot up to {snapshot} (on disk: up to {saved_snapshot})");
-        (what, hints::SNAPSHOT_SAVED)
+        (what, Cause::SnapshotSaved)
     } else if acknowledges_log && last != disk.last_entry() {
-        (format!("its log up to {last} (on disk: up to {})", disk.last_entry()), hints::LOG_SAVED)
+        (format!("its log up to {last} (on disk: up to {})", disk.last_entry()), Cause::LogSaved)
     } else {
         return;
     };
-    report_unsaved(context, message, &unsaved).hint(hint);
+    let found = report_unsaved(context, message, &unsaved).cause(cause);
+    if matches!(cause, Cause::LogSaved | Cause::SnapshotSaved) {
+        found.index(last.index);
+    }
 }

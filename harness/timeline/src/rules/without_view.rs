@@ -6,27 +6,16 @@ use std::time::Duration;
 
 use raftapi::{EntryId, LogIndex, ServerId, Term};
 
-use super::commits::{highest_index_on, report_miscount};
-use super::elections::{Vote, act_of, check_enough_votes, check_only_leader, may_ignore_candidate};
+use super::commits::report_miscount;
+use super::elections::check_only_leader;
 use super::inferred_log::InferredLog;
-use super::persistence::{check_restored_term, report_unsaved, report_unsaved_own_copy};
-use super::{Act, Context, Leaders, Moment, Rule, SOON};
+use super::persistence::check_restored_term;
+use super::{Act, Context, Leaders, Rule, SOON};
+use crate::cause::Cause;
 use crate::dialect::Dialect;
 use crate::fields::{Method, UNBOUNDED, entry_id};
-use crate::hints;
 use crate::messages::{Message, Way, majority};
-use crate::model::{EventKind, Micros, Role, Run, seconds};
-
-/// Returns `true` if the servers use only the RPCs of the paper and pre-votes, with terms that can be read. Otherwise
-/// they may have told each other anything.
-pub(super) fn can_judge(run: &Run, messages: &[Message]) -> bool {
-    let is_understood = |message: &Message| match (message.method, message.way) {
-        (Method::Other, _) => message.request.last.is_some(),
-        (_, Way::ReplyLeaves) => message.reply.term.is_some(),
-        _ => message.request.term.is_some(),
-    };
-    run.servers > 1 && run.extensions.is_empty() && messages.iter().all(is_understood)
-}
+use crate::model::{EventKind, Micros, Run};
 
 #[derive(Default)]
 pub(super) struct WithoutView {
@@ -37,15 +26,8 @@ pub(super) struct WithoutView {
     stored: LogIndex,
     /// The entry that was first applied at each index.
     applied: BTreeMap<LogIndex, EntryId>,
-    /// The entries that `start` has returned.
-    commands: BTreeMap<EntryId, Command>,
     /// What servers restart with, by the time and the server.
     disks: BTreeMap<(Micros, ServerId), Disk>,
-}
-
-struct Command {
-    text: String,
-    at: Micros,
 }
 
 struct Disk {
@@ -61,10 +43,6 @@ struct InferredServer {
     announced_term: Announcement,
     /// Its vote in the newest term in which it has announced one.
     announced_vote: Option<AnnouncedVote>,
-    /// A reply in an older term than that of the request, until it is known whether the server has entered the newer one.
-    outdated_reply: Option<OutdatedReply>,
-    /// When the last request arrived that it has answered.
-    last_asked: Micros,
     last_save: Option<Save>,
     /// The servers whose votes for it have arrived, by term.
     voters: BTreeMap<Term, BTreeSet<ServerId>>,
@@ -77,14 +55,10 @@ struct InferredServer {
     matches_leader: EntryId,
     /// The last request, if it ends before entries that were acknowledged in the same term.
     short_request: Option<Arrival>,
-    /// The requests that it accepted and that begin within its snapshot, with the index of their first entries.
-    overlaps: Vec<Arrival>,
     /// The last index that its snapshot may include. It may reject entries that follow an earlier one.
     snapshot: LogIndex,
     /// The highest index that it was told is committed, has applied, or may have committed as a leader.
     commit: LogIndex,
-    /// The last index that it has delivered to its service.
-    applied: LogIndex,
 }
 
 /// The newest term in the replies of a server.
@@ -105,7 +79,6 @@ struct AnnouncedVote {
 
 #[derive(Clone, Copy)]
 struct Save {
-    at: Micros,
     /// The size of the Raft state.
     bytes: usize,
     /// The newest entry that it can contain.
@@ -118,26 +91,24 @@ struct Arrival {
     index: LogIndex,
 }
 
-struct OutdatedReply {
-    sent: Moment,
-    act: Act,
-    request_term: Term,
-    text: String,
-}
-
 /// What a server knows as the leader of its newest term.
+#[derive(Default)]
 struct Leadership {
     term: Term,
     /// The commit index that it may announce.
     commit: LogIndex,
     /// The last index that each follower has acknowledged.
     matched: BTreeMap<ServerId, LogIndex>,
+    /// The terms of the entries that its requests have named.
+    terms: BTreeMap<LogIndex, Term>,
 }
 
 impl Leadership {
     /// Returns the highest index that this number of followers has acknowledged.
     fn stored_on(&self, followers: usize) -> LogIndex {
-        highest_index_on(followers, self.matched.values().copied())
+        let mut ends: Vec<LogIndex> = self.matched.values().copied().collect();
+        ends.sort_unstable();
+        ends.len().checked_sub(followers).map(|place| ends[place]).unwrap_or_default()
     }
 }
 
@@ -164,25 +135,14 @@ impl WithoutView {
             EventKind::Saved { bytes, snapshot, same, .. } => {
                 own.on_save(context, bytes, snapshot, same);
             }
-            EventKind::Command { index, term, ref command } => {
-                let command = Command { text: command.clone(), at: context.at };
-                self.commands.insert(entry_id((index, term)), command);
-            }
-            EventKind::Applied { index, term, ref command } => {
+            EventKind::Applied { index, term, .. } => {
                 let entry = entry_id((index, term));
                 own.commit = own.commit.max(entry.index);
-                own.applied = entry.index;
                 self.check_is_committed(context, entry);
-                self.check_origin_of_command(context, entry, command);
             }
             EventKind::Installed { index, .. } => own.commit = own.commit.max(LogIndex(index)),
             EventKind::Snapshot { index } => {
                 own.snapshot = own.snapshot.max(LogIndex(index));
-                own.log.note_rebuild(
-                    context,
-                    Act::Snapshot,
-                    format!("takes a snapshot up to i{index}"),
-                );
             }
             _ => {}
         }
@@ -193,101 +153,39 @@ impl WithoutView {
         for (&server, own) in &mut self.servers {
             if let Some(last) = self.disks.get(&(context.at, server)).and_then(|it| it.last_entry) {
                 own.log.forget_unacknowledged();
-                own.log.check_saved(&mut context.of(server), last, Act::Save);
+                own.check_saved(&mut context.of(server), last, Act::Save);
             }
         }
     }
 
     /// Checks that a server that applies an entry can know that it is committed.
     fn check_is_committed(&mut self, context: &mut Context, entry: EntryId) {
-        let Context { run, server, .. } = *context;
-        let EntryId { term, index } = entry;
+        let server = context.server;
+        let index = entry.index;
         let memory = context.memory();
         let own = self.servers.entry(server).or_default();
         let first = *self.applied.entry(index).or_insert(entry);
-        let leadership = own.leadership.as_ref().filter(|leadership| leadership.term == term);
         let is_confirmed = own.matches_leader >= EntryId { term: memory.term(), index };
         if index > self.stored {
-            let text =
-                format!("{server} commits {entry}, which no leader knows to be on a majority");
+            let text = format!(
+                "{server} applies {entry} before a majority has acknowledged {index} to a leader"
+            );
             report_miscount(context, index, text);
-        } else if first != entry && own.log.entry(index) == Some(first) {
-            own.log.report_lost(context, index, &format!("applies {entry}"));
         } else if first != entry && !memory.leads() && !is_confirmed {
             let text = format!(
-                "{server} commits {entry}, but no request has shown that its log matches its \
+                "{server} applies {entry}, but no request has shown that its log matches its \
                  leader's that far"
             );
             context.report(Rule::StateMachineSafety, Act::Commit, text).index(index);
-        } else if leadership.is_some_and(|it| it.stored_on(majority(run)) < index) {
-            // The followers alone are no majority.
-            if let (Some(save), Some(command)) = (own.last_save, self.commands.get(&entry))
-                && save.at + SOON < command.at
-                && context.run_violated_safety()
-            {
-                report_unsaved_own_copy(context, entry);
-            }
-            own.log.count(context.at, index);
-        }
-    }
-
-    /// Looks for the origin of the command with which a run fails, if `start` did not return this entry for it.
-    fn check_origin_of_command(&self, context: &mut Context, entry: EntryId, command: &str) {
-        let server = context.server;
-        let EntryId { term, index } = entry;
-        let is_subject = context.run.verdict.as_ref().is_some_and(|verdict| {
-            verdict.subject.index == Some(index.0) && verdict.at < context.at + SOON
-        });
-        let started = self.commands.get(&entry);
-        if !is_subject || context.past.has_service || started.is_some_and(|it| it.text == command) {
-            return;
-        }
-        // If its leader has sent an entry that `start` never returned, the leader's log was wrong already.
-        let own = &self.servers[&server];
-        let has_received = started.is_none() && own.log.has_received(entry);
-        let sender = self.leaders.of(own.matches_leader.term).filter(|_| has_received);
-        let holder = sender.map_or(server, |leader| leader.server);
-        let own = &self.servers[&holder];
-        let same =
-            self.commands.iter().filter(|(at, it)| it.text == command && at.index <= own.snapshot);
-        if let Some((original, started)) = same.min_by_key(|(entry, _)| entry.index) {
-            let overlap = own.overlaps.iter().rfind(|it| it.index <= original.index);
-            let overlapped = overlap.map_or(0, |it| it.at);
-            let who = if holder == server { "it".to_owned() } else { server.to_string() };
-            let what = format!(
-                "has its entries at the wrong indexes: {who} applies the command of {} at {index}",
-                original.index
-            );
-            own.log.report_damage(
-                &mut context.of(holder),
-                started.at.max(overlapped),
-                index,
-                &what,
-            );
-        } else if started.is_none() {
-            let (act, role, origin) = match self.leaders.of(term).map(|leader| leader.server) {
-                Some(leader) => {
-                    (Act::Append, Role::Leader, format!("start() on {leader} never returned"))
-                }
-                None => (
-                    Act::Start,
-                    Role::Follower,
-                    format!("was appended although no server led {term}"),
-                ),
-            };
-            let text = format!("{server} applies {entry}, which {origin}");
-            let found = context.report(Rule::Consistency, act, text);
-            found.index(index).hint(hints::ONLY_START).role = role;
         }
     }
 
     pub(super) fn on_message(&mut self, context: &mut Context, message: &Message) {
         let own = self.servers.entry(message.server).or_default();
         let Some(term) = message.request.term() else { return };
-        own.check_term_was_adopted(context, message);
         match (message.way, message.method) {
             (_, Method::Other) | (Way::RequestArrives, Method::Vote) => {}
-            (Way::RequestLeaves, Method::Vote) => own.on_campaign(context, message, term),
+            (Way::RequestLeaves, Method::Vote) => own.check_one_vote(context, term, message.server),
             (Way::RequestLeaves, _) => {
                 own.on_leaders_request_sent(context, message, term, &mut self.leaders);
             }
@@ -320,10 +218,8 @@ impl InferredServer {
     fn on_start(&mut self, context: &mut Context, disk: Option<&Disk>) {
         self.life += 1;
         self.leadership = None;
-        self.outdated_reply = None;
         self.short_request = None;
         self.log.forget_unacknowledged();
-        self.log.note_rebuild(context, Act::Restart, "restarts");
 
         let Some(disk) = disk else { return };
         let voted_in = self.announced_vote.map(|vote| vote.term).unwrap_or_default();
@@ -331,8 +227,22 @@ impl InferredServer {
             self.announce(disk.term, context.at);
         }
         if let Some(last) = disk.last_entry {
-            self.log.check_restored(context, last);
+            self.check_saved(context, last, Act::Restart);
         }
+    }
+
+    /// Checks that a saved log with this last entry has all that was acknowledged.
+    fn check_saved(&mut self, context: &mut Context, last: EntryId, act: Act) {
+        let Some(lost) = self.log.last_before(context.at).filter(|held| held.entry > last) else {
+            return;
+        };
+        let text = format!(
+            "started from its disk, {} says that its log ends with {last}, although {lost}",
+            context.server
+        );
+        let cause = if self.snapshot.0 > 0 { Cause::CompactedLogSaved } else { Cause::LogSaved };
+        context.report(Rule::Persistence, act, text).index(lost.entry.index).cause(cause);
+        self.log = InferredLog::default();
     }
 
     fn announce(&mut self, term: Term, now: Micros) {
@@ -352,19 +262,13 @@ impl InferredServer {
             && !context.may_be_new_snapshot(snapshot, !is_same_snapshot)
             && (snapshot > 0 || self.snapshot.0 == 0)
         {
-            self.log.note_truncation(context.at);
             self.check_truncation(context, before, bytes);
         }
         // Only a save shows that a student's service has taken a snapshot.
-        if context.past.has_service
-            && !is_same_snapshot
-            && snapshot > 0
-            && self.applied > self.snapshot
-        {
-            self.snapshot = self.applied;
-            self.log.note_rebuild(context, Act::Snapshot, "saves a snapshot");
+        if context.past.has_service && snapshot > 0 {
+            self.snapshot = self.snapshot.max(self.commit);
         }
-        self.last_save = Some(Save { at: context.at, bytes, newest_entry: self.newest_entry });
+        self.last_save = Some(Save { bytes, newest_entry: self.newest_entry });
     }
 
     /// Checks a save that makes the Raft state shorter, without a new snapshot.
@@ -373,71 +277,16 @@ impl InferredServer {
         if request.at + SOON < context.at {
             return;
         }
-        let last = self.log.last_entry();
+        let Some(held) = self.log.last_before(request.at) else { return };
         let text = format!(
             "{} receives an AppendEntries of {} that ends at {}, and saves a shorter Raft state \
-             ({bytes} bytes instead of {before}), although it has acknowledged {last} and nothing \
-             conflicts",
-            context.server, last.term, request.index
+             ({bytes} bytes instead of {before}), although {held}",
+            context.server, held.term, request.index
         );
-        context.report(Rule::Consistency, Act::Append, text).index(last.index).hint(hints::DELETES);
-    }
-
-    /// Reports a reply in an old term if this message shows that the server has stayed in it. Otherwise it has only
-    /// filled in its reply before it entered the newer term, which does no harm.
-    fn check_term_was_adopted(&mut self, context: &mut Context, message: &Message) {
-        let Some(old) = &self.outdated_reply else { return };
-        let term = match message.way {
-            // Term 0 in a reply means that the field was not filled in.
-            Way::ReplyLeaves if message.came() > old.sent.at => {
-                message.reply.term().filter(|term| term.0 > 0 || self.announced_term.term.0 == 0)
-            }
-            // An earlier request may have been prepared before.
-            Way::RequestLeaves
-                if message.method.is_of_leader() && message.at >= old.sent.at + SOON =>
-            {
-                message.request.term()
-            }
-            _ => None,
-        };
-        if let Some(term) = term
-            && let Some(old) = self.outdated_reply.take().filter(|old| term < old.request_term)
-        {
-            let text = format!("{}, and is still in {term} at {}", old.text, seconds(message.at));
-            context.report_at(old.sent, Rule::NewerTerm, old.act, text).term(term);
-        }
-    }
-
-    fn on_campaign(&mut self, context: &mut Context, message: &Message, term: Term) {
-        self.check_term_is_saved(context, message, term);
-        self.check_one_vote(context, term, message.server);
-
-        let own = self.log.last_entry();
-        let Some(last) = message.request.last().filter(|last| *last < own) else { return };
-        // The request may have been prepared before it followed or became the leader of that term.
-        if self.matches_leader.term >= term
-            || self.leadership.as_ref().is_some_and(|it| it.term >= term)
-        {
-            return;
-        }
-        if self.log.was_rebuilt(own.index) {
-            self.log.report_lost(
-                context,
-                own.index,
-                &format!("asks for votes with a log up to {last}"),
-            );
-        }
-    }
-
-    /// Checks that a server that sends a new term has saved something since it answered in the old one.
-    fn check_term_is_saved(&self, context: &mut Context, message: &Message, term: Term) {
-        // Before part 3C, nothing is ever saved.
-        let Some(save) = self.last_save else { return };
-        if term > self.announced_term.term && save.at < self.last_asked {
-            report_unsaved(context, message, &format!("its term, {term}"))
-                .hint(hints::TERM_SAVED)
-                .term(term);
-        }
+        context
+            .report(Rule::Consistency, Act::Append, text)
+            .index(held.entry.index)
+            .cause(Cause::Deletes);
     }
 
     /// Checks a vote by a server: one that it grants, or the one for itself, which it announces by asking for votes.
@@ -450,19 +299,23 @@ impl InferredServer {
         let Some(first) = earlier.filter(|it| it.term == term && it.candidate != candidate) else {
             return;
         };
-        let text = format!(
-            "{server} votes for {candidate} in {term}, but had already voted for {} in that term",
-            first.candidate
-        );
+        let does = if candidate == server {
+            "asks for votes".to_owned()
+        } else {
+            format!("votes for {candidate}")
+        };
+        let did = if first.candidate == server {
+            "asked for votes".to_owned()
+        } else {
+            format!("voted for {}", first.candidate)
+        };
+        let text = format!("{server} {does} in {term}, but had {did} in that term");
         let found = if first.life != self.life {
             // Its first vote was announced, but not saved.
             let text = format!("{text}; it was restarted in between");
-            context.report(Rule::Persistence, Act::Save, text).hint(hints::VOTE_SAVED)
+            context.report(Rule::Persistence, Act::Save, text).cause(Cause::VoteSaved)
         } else if candidate == server {
             context.report(Rule::OneVote, Act::Campaign, text)
-        } else if self.matches_leader.term == term {
-            let text = format!("{text}; it has heard from the leader of that term");
-            context.report(Rule::OneVote, Act::Vote, text)
         } else {
             context.report(Rule::OneVote, Act::Vote, text)
         };
@@ -480,31 +333,39 @@ impl InferredServer {
         if self.leadership.as_ref().is_none_or(|leadership| leadership.term < term) {
             leaders.record(term, server, Duration::from_micros(context.at));
             check_only_leader(context, leaders, term);
-            let votes = self.voters.get(&term).map_or(0, BTreeSet::len) + 1;
-            // A term that nobody has told it of is that of its own campaign.
-            let has_campaigned =
-                context.history().campaigns.contains(&term) || context.history().newest_term < term;
-            if votes < majority(context.run) && !has_campaigned {
+            let votes = self.voters.get(&term).map_or(0, BTreeSet::len);
+            if votes + 1 < majority(context.run) {
+                let votes = match votes {
+                    0 => "no other server's vote".to_owned(),
+                    _ => format!("the vote of at most {votes} of the other servers"),
+                };
                 let text = format!(
-                    "{server} sends requests as the leader of {term}, in which it has not asked \
-                     for votes"
+                    "{server} sends a leader's request in {term}, when {votes} for that term has \
+                     reached it"
                 );
-                context
-                    .report(Rule::Majority, Act::Elected, text)
-                    .hint(hints::STILL_LEADS)
-                    .term(term);
-            } else {
-                check_enough_votes(context, term, votes);
+                // A term that nobody has told it of is that of its own campaign.
+                let history = context.history();
+                let has_campaigned =
+                    history.campaigns.contains(&term) || history.newest_term < term;
+                let cause = if has_campaigned { Cause::CountedVotes } else { Cause::StillLeads };
+                context.report(Rule::Majority, Act::Elected, text).cause(cause).term(term);
             }
             self.leadership =
-                Some(Leadership { term, commit: self.commit, matched: BTreeMap::new() });
+                Some(Leadership { term, commit: self.commit, ..Leadership::default() });
+        }
+        if let Some(leadership) = self.leadership.as_mut().filter(|it| it.term == term) {
+            // If it names an index with two terms, one of them is a mistake of another kind.
+            for entry in message.request.named() {
+                let known = leadership.terms.entry(entry.index).or_default();
+                *known = entry.term.max(*known);
+            }
         }
         if let Some(commit) = message.request.commit() {
             self.check_announced_commit(context, term, commit);
         }
         // A deposed leader may send what it has replaced since.
         if context.history().newest_term <= term {
-            self.log.learn(message.at, &message.request, false);
+            self.log.learn(message, term);
         }
     }
 
@@ -517,16 +378,22 @@ impl InferredServer {
         let holders = leadership.matched.values().filter(|index| **index >= commit).count() + 1;
         // The leader may announce a lower index than it has committed, but an entry of its own term must be on a
         // majority.
-        let newest = self.log.entry(leadership.stored_on(majority(run) - 1));
+        let newest = leadership.terms.get(&leadership.stored_on(majority(run) - 1));
         if holders < majority(run) {
             let text = format!(
-                "{server} commits {commit}, which only {holders} of {} servers are known to hold",
-                run.servers
+                "{server} sends leaderCommit {}, which only {} of its {} followers can have \
+                 acknowledged in {term}",
+                commit.0,
+                holders - 1,
+                run.servers - 1
             );
             report_miscount(context, commit, text);
-        } else if let Some(EntryId { term: older, .. }) = newest.filter(|it| it.term < term) {
-            let text =
-                format!("{server} commits {older}:{commit} in {term} by counting its replicas");
+        } else if newest.is_some_and(|newest| *newest < term) {
+            let text = format!(
+                "{server} raises leaderCommit to {} in {term}, before a majority has acknowledged \
+                 an entry of that term",
+                commit.0
+            );
             context.report(Rule::OwnTerm, Act::Commit, text).index(commit).term(term);
         }
     }
@@ -542,9 +409,8 @@ impl InferredServer {
         let request = &message.request;
         let reach = request.reach();
         self.check_previous_entry(context, message);
-        self.log.forget_conflicts(request);
-
-        let last = self.log.last_entry();
+        self.log.forget_before(term);
+        let last = self.log.last_before(message.at).map(|held| held.entry).unwrap_or_default();
         let is_short = message.method == Method::Append && last.term == term && reach < last.index;
         let is_current = context.history().newest_term <= term;
         self.short_request =
@@ -560,13 +426,6 @@ impl InferredServer {
         }
         if message.method == Method::Install {
             self.snapshot = self.snapshot.max(reach);
-            self.log.note_rebuild(context, Act::Install, "receives a snapshot");
-        } else if let Some(prev) = request.prev().filter(|it| it.index < self.snapshot.min(reach))
-            && may_accept
-        {
-            self.overlaps.push(Arrival { at: message.at, index: prev.index.next() });
-            let does = "accepts entries that begin before the end of its snapshot";
-            self.log.note_rebuild(context, Act::Append, does);
         }
     }
 
@@ -578,45 +437,37 @@ impl InferredServer {
         if prev.index < self.snapshot.max(LogIndex(1)) {
             return;
         }
-        let has = match self.log.entry(prev.index) {
-            Some(own) if own != prev => format!("has {own}"),
-            None if prev.term.0 > 0 && prev > self.newest_entry => {
-                "was never sent that entry".to_owned()
-            }
-            _ => return,
-        };
+        if prev <= self.newest_entry || prev.term.0 == 0 {
+            return;
+        }
         // A request that arrives later may get the lock first.
         let handled = at..=message.replied.unwrap_or(at);
         let calls = context.run.calls.iter().filter(|call| call.to == server.0);
         let arrivals = calls.flat_map(|call| call.request.arrived.iter().chain(&call.copies));
         if arrivals.filter(|at| handled.contains(at)).count() == 1 {
-            let text = format!("{server} accepts entries that follow {prev}, but {has}");
+            let text = format!(
+                "{server} accepts AppendEntries that follow {prev}, but has never received that \
+                 entry"
+            );
             context
                 .report(Rule::Consistency, Act::Append, text)
                 .index(prev.index)
-                .hint(hints::PREVIOUS);
+                .cause(Cause::Previous);
         }
     }
 
     /// Checks the reply to a request of the term `asked`.
     fn on_reply_sent(&mut self, context: &mut Context, message: &Message, asked: Term) {
-        let Message { server, other, .. } = *message;
         self.short_request = None;
         let Some(term) = message.reply.term() else { return };
-        let Announcement { term: newest, first_sent, life } = self.announced_term;
-        if term.0 > 0 || newest.0 == 0 {
+        // Term 0 in a reply means that the field was not filled in.
+        if term.0 > 0 || self.announced_term.term.0 == 0 {
             self.check_term_of_reply(context, message, asked, term);
             self.check_granted_vote(context, message, asked);
-        } else if asked < newest && first_sent < message.came() && life == self.life {
-            // It has not filled in the term. That matters only to a sender that should learn of a newer one.
-            let text = format!(
-                "{server} is in {newest}, but tells {other}, which is in {asked}, that it is in T0"
-            );
-            context.report(Rule::NewerTerm, Act::Term, text).hint(hints::REPLY_TERM);
         }
         // Only a reply to the leader of the newest term that it knows of says something about its log.
         if asked >= term.max(context.history().newest_term) {
-            self.check_acknowledgement(context, message);
+            self.check_acknowledgement(context, message, asked);
         }
     }
 
@@ -629,24 +480,15 @@ impl InferredServer {
     ) {
         let Message { server, other, .. } = *message;
         let Announcement { term: newest, first_sent, life } = self.announced_term;
-        self.check_term_is_saved(context, message, term);
-        self.last_asked = message.came();
-        if term < asked && !may_ignore_candidate(context, message) {
-            let text = format!(
-                "{server} receives a request from {other}, which is in {asked}, but answers in \
-                 {term}"
-            );
-            let act = act_of(message.method);
-            self.outdated_reply =
-                Some(OutdatedReply { sent: context.now(), act, request_term: asked, text });
-        }
 
         // A request that arrived earlier may have been handled before the server entered its newest term.
         let was_in_newest = first_sent < message.came();
         if life != self.life && !check_restored_term(context, newest, term) {
             self.announce(term, message.at);
         } else if term < newest && was_in_newest {
-            let text = format!("{server} replies with {term}, although it was in {newest} before");
+            let text = format!(
+                "{server} replies with {term}, although it has replied with {newest} before"
+            );
             context.report(Rule::OnlyForward, Act::Term, text).term(newest);
         } else if term > newest {
             self.announce(term, message.at);
@@ -667,57 +509,44 @@ impl InferredServer {
         if message.reply.granted != Some(true) {
             return;
         }
-        let own = self.log.last_entry();
-        if let Some(last_entry) = message.request.last()
-            && self.log.had_before(message.came(), own)
+        if let (Some(last_entry), Some(held)) =
+            (message.request.last(), self.log.last_before(message.came()))
+            && held.entry > last_entry
         {
-            let evidence = || match self.log.acknowledged_before_restart(own.index).map(seconds) {
-                Some(when) => format!(
-                    "it acknowledged {own} at {when}, so it has lost that entry in its restart, \
-                     or does not compare logs correctly"
-                ),
-                None => format!("its own has {own}"),
+            let Message { server, other, .. } = *message;
+            let text = format!(
+                "{server} votes in {term} for {other}, whose request says that its log ends with \
+                 {last_entry}, although {held}"
+            );
+            // After a restart or a snapshot, it may have lost that entry instead.
+            let cause = if self.life > 1 || self.snapshot.0 > 0 {
+                Cause::KeepsAndCompares
+            } else {
+                Cause::UpToDate
             };
-            let vote = Vote { term, candidate: message.other, last_entry };
-            vote.check_up_to_date(context, own, evidence);
+            context.report(Rule::BetterLog, Act::Vote, text).term(term).cause(cause);
         }
         self.check_one_vote(context, term, message.other);
     }
 
-    /// Checks that a server has saved the entries that it accepts, and lacks the one after which it rejects any.
-    fn check_acknowledgement(&mut self, context: &mut Context, message: &Message) {
+    /// Checks that a server has saved the entries that it accepts.
+    fn check_acknowledgement(&mut self, context: &mut Context, message: &Message, term: Term) {
         let Message { server, other, .. } = *message;
-        let request = &message.request;
-        let accepts = message.accepts().or(request.snapshot.map(|_| true));
-        if let Some(prev) = request.prev().filter(|prev| prev.index >= self.snapshot)
-            && accepts == Some(false)
-            && self.log.had_before(message.came(), prev)
-        {
-            self.log.report_lost(context, prev.index, "rejects the entries that follow it");
-        }
-        if accepts != Some(true) || !message.method.is_of_leader() {
+        // It may answer a request that begins within its snapshot without looking at the entries.
+        if message.accepts() != Some(true) || message.prev_index() < Some(self.snapshot) {
             return;
         }
-
-        let overlaps = request.prev().is_some_and(|prev| prev.index < self.snapshot)
-            && self.overlaps.last().is_some_and(|it| it.at >= message.came());
-        if let (Some(last), Some(save)) = (request.named().last(), self.last_save)
+        // After a snapshot, it may have miscounted its entries instead.
+        if let (Some(last), Some(save)) = (message.request.new_entries().last(), self.last_save)
             && last > save.newest_entry
-            && request.has_entries()
+            && self.snapshot.0 == 0
         {
             let text = format!(
                 "{server} acknowledges {last} to {other}, but has saved nothing since it received \
                  that entry"
             );
-            if overlaps {
-                let text =
-                    format!("{text}, in a request that begins before the end of its snapshot");
-                context.report(Rule::Compaction, Act::Append, text).index(last.index);
-            } else {
-                context.report(Rule::Persistence, Act::Save, text).index(last.index);
-            }
+            context.report(Rule::Persistence, Act::Save, text).index(last.index);
         }
-        // What a request that overlaps the snapshot does to the log comes after its arrival.
-        self.log.learn(if overlaps { message.came() } else { message.at }, request, true);
+        self.log.learn(message, term);
     }
 }

@@ -1,4 +1,4 @@
-//! The same violation is found whatever methods and fields are called, and however they are laid out.
+//! Messages with unusual names are read correctly, or not at all.
 
 use timeline::add_derived_states;
 use timeline::model::EventKind;
@@ -53,7 +53,7 @@ fn violations(design: &Design) -> Vec<String> {
     findings(&script.0).into_iter().map(|found| found.text).collect()
 }
 
-const DESIGNS: [Design; 4] = [
+const UNCERTAIN: [Design; 4] = [
     // Names that say nothing.
     Design {
         vote: r#"{"a":$j,"b":$s,"c":$t,"d":$i}"#,
@@ -93,15 +93,22 @@ const DESIGNS: [Design; 4] = [
 ];
 
 #[test]
-fn messages_are_understood_by_their_shapes_and_values() {
-    let expected = ["S1 votes in T3 for S2, whose log ends with T0:i0; its own has T1:i2"];
-    for design in &DESIGNS {
-        assert_eq!(violations(design), expected, "{}", design.append);
-    }
+fn messages_are_understood_by_their_names() {
+    let design = Design {
+        vote: r#"{"epoch":$t,"from":$s,"tip":{"epoch":$j,"slot":$i}}"#,
+        append: r#"{"epoch":$t,"prev":$i,"prev_epoch":$j,"batch":[$e],"committed":$c}"#,
+        accepted: r#"{"epoch":$t,"reject":false}"#,
+        entry: r#"{"epoch":$t,"data":"x"}"#,
+        ..UNCERTAIN[1]
+    };
+    let found = violations(&design);
+    assert!(found[0].contains("ends with T0:i0, although it acknowledged T1:i2"), "{found:?}");
 }
 
 #[test]
 fn messages_that_are_not_understood_accuse_no_server() {
-    let design = Design { append: r#"{"payload":[1,2,3]}"#, accepted: "null", ..DESIGNS[0] };
-    assert_eq!(violations(&design), [""; 0]);
+    let design = Design { append: r#"{"payload":[1,2,3]}"#, accepted: "null", ..UNCERTAIN[0] };
+    for design in UNCERTAIN.iter().chain([&design]) {
+        assert_eq!(violations(design), [""; 0], "{}", design.append);
+    }
 }

@@ -18,7 +18,7 @@ fn a_vote_lost_in_a_crash_is_told_from_its_beginning() {
         "S1 receives Raft.RequestVote from S0",
         "S1 is in T1, votes for S0",
         "S1 crashes",
-        "S1 restarts without its vote for S0 in T1",
+        "S1 no longer has its vote for S0 in T1 after a restart",
         "S1 receives Raft.RequestVote from S2",
         "S1 is in T1, votes for S2",
         "S2 leads T1, which S0 led",

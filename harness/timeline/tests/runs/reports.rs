@@ -1,11 +1,9 @@
 //! Which hints a report has when the cause of its failure is known.
 
-use labrecord::Verdict;
 use timeline::Explanation;
-use timeline::model::{EventKind, FailureReport};
+use timeline::model::FailureReport;
 use timeline::rules::findings;
 
-use crate::Script;
 use crate::violations::run;
 
 /// Returns the beginning of each line of the hint.
@@ -17,13 +15,7 @@ fn hints(run: &timeline::Run) -> Vec<String> {
 
 #[test]
 fn the_hint_of_the_check_stays_first() {
-    let rejected = "9000+9000*4 S0 S1 Append term:1,prev:T1i2 term:1,success:false";
-    let stall = run(&format!("{rejected}; 90000 fails liveness - no agreement"));
-    assert_eq!(hints(&stall), ["its own", "check what a follower say"]);
-    let cost = run("sent; sent; 9900 fails budget resource:bytes too many bytes");
-    assert_eq!(hints(&cost), ["its own", "check what a leader sends"]);
-    let panic = run("elected; saved; 9000 S1 started; panics");
-    assert_eq!(hints(&panic), ["its own", "check how a server starts"]);
+    assert_eq!(hints(&run("rejected")), ["its own", "check what a follower say"]);
     assert_eq!(hints(&run("sent; 9900 fails safety -")), ["its own"]);
 }
 
@@ -44,15 +36,9 @@ fn the_beginning_of_a_run_shows_a_lasting_cause() {
 }
 
 #[test]
-fn a_server_that_is_alone_is_told_what_it_lacks() {
-    let cause = |script: &Script| {
-        let verdict =
-            FailureReport { kind: Verdict::Liveness, at: 9_000_000, ..FailureReport::default() };
-        let run = timeline::Run { verdict: Some(verdict), ..script.0.clone() };
-        Explanation::of(&run, &[]).cause().unwrap()
-    };
-    let mut script = Script::of(1);
-    assert!(cause(&script).starts_with("when a candidate counts its votes"));
-    script.event(9, 0, EventKind::Command { index: 1, term: 1, command: "a".to_owned() });
-    assert!(cause(&script).starts_with("when a leader advances commitIndex"));
+fn what_the_check_has_observed_stays_whole() {
+    let run = run("rejected");
+    let mut report = FailureReport { observed: "one\ntwo".to_owned(), ..FailureReport::default() };
+    Explanation::of(&run, &[]).add_to(&mut report);
+    assert!(report.observed.starts_with("one\ntwo\nS0 got 4 rejections"), "{}", report.observed);
 }

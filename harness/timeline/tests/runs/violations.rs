@@ -74,7 +74,6 @@ impl Script {
                 self.0.checks.push(Check { from: at, to: at, what: String::new(), ok: false });
             }
             ["allows", extension] => self.0.extensions.push(parse(extension).unwrap()),
-            ["waits", task] => self.0.waiting.push(parse(task).unwrap()),
             ["blocked"] => {
                 self.0.blocking_lock = Some(BlockingLock { until: at, text: "a lock".to_owned() });
             }

@@ -9,6 +9,7 @@ use labrt::node::Node;
 use labrt::rand::{Rng, Stream, stream};
 use labrt::sim::{self, Gap};
 use labrt::time::{self, Duration};
+use labrunner::StoppedTask;
 use labtester::checker::Measures;
 use labtester::choices::{Choices, Verb};
 use labtester::fault;
@@ -78,16 +79,15 @@ impl Stops {
         }
         let Some(mut dice) = self.draws_a_stop(gap) else { return };
         let Some(server) = server(&Node::current().name()) else { return };
-        let about = || match gap {
-            Gap { after, before } if after == before => {
-                format!("a task of {server}, before {before}")
-            }
-            Gap { after, before } => format!("a task of {server}, between {after} and {before}"),
+        let place = || match gap {
+            Gap { after, before } if after == before => format!("before {before}"),
+            Gap { after, before } => format!("between {after} and {before}"),
         };
+        let about = || format!("a task of {server}, {}", place());
         if fault::is_dead("StopAtGaps") || !self.choices.fault(Verb::Pause, about) {
             return;
         }
-        tracing::info!(target: topic::FAULT, "stop {}", about());
+        tracing::info!(target: topic::FAULT, "{}", StoppedTask { server, place: place() });
         self.measures.count("stops-between-locks", 1);
         if dice.random_bool(0.3) {
             // The others may elect a leader, commit and take snapshots meanwhile.

@@ -5,18 +5,20 @@
 //! run is then searched for the step that caused this.
 
 mod contradiction;
-mod slow;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use labrecord::Verdict;
 
+use crate::cause::Cause;
 use crate::fields::plain;
-use crate::hints;
-use crate::model::{Call, EventKind, Micros, Operation, Run};
+use crate::model::{Call, Event, EventKind, Micros, Operation, Run};
 use crate::replay::{Replay, State};
 
 use super::{Act, Finding, Rule};
+
+/// This many calls in a row to the same silent server are reported.
+const STICKY: usize = 6;
 
 /// Returns all violations, in no particular order.
 pub(super) fn findings(run: &Run) -> Vec<Finding> {
@@ -25,35 +27,29 @@ pub(super) fn findings(run: &Run) -> Vec<Finding> {
     };
     let mut clients = Clients::new(run);
     clients.check_client_ids();
-    match (verdict.kind, verdict.subject.servers.first()) {
-        (Verdict::Budget, Some(&server)) => clients.report_last_save(server, verdict.at),
-        (Verdict::Safety, _) => clients.explain_contradiction(),
-        // Waiting makes nobody panic.
-        (Verdict::Panic, _) => {}
-        _ => {
-            clients.check_answers();
-            clients.check_clerks();
+    match verdict.kind {
+        Verdict::Safety => clients.explain_contradiction(),
+        Verdict::Liveness => {
+            for open in run.operations.iter().filter(|op| op.to.is_none()) {
+                clients.check_next_server(open);
+            }
         }
+        _ => {}
     }
     clients.found
 }
 
-/// The last reply to an operation: the server that sent it, when the request arrived there, when the
-/// reply left, and the call.
+/// The last reply to an operation: the server that sent it, and when.
 #[derive(Clone, Copy)]
-struct Answer<'a> {
+struct Answer {
     server: usize,
-    came: Micros,
     left: Micros,
-    call: &'a Call,
 }
 
 struct Clients<'a> {
     run: &'a Run,
     /// The calls of each client, in the order of their requests.
     calls: BTreeMap<usize, Vec<&'a Call>>,
-    /// The contents of replies after which clients asked again.
-    refusals: BTreeSet<&'a str>,
     found: Vec<Finding>,
 }
 
@@ -63,23 +59,11 @@ impl<'a> Clients<'a> {
         for call in run.calls.iter().filter(|c| c.from >= run.servers && c.to < run.servers) {
             calls.entry(call.from).or_default().push(call);
         }
-        let mut clients = Clients { run, calls, refusals: BTreeSet::new(), found: Vec::new() };
-        let repeated = run.operations.iter().flat_map(|operation| {
-            let mut calls = clients.calls_of(operation);
-            let last = calls.pop().map(|call| call.request.sent);
-            calls.retain(|call| call.reply.as_ref().is_some_and(|reply| reply.arrived <= last));
-            calls
-        });
-        clients.refusals = repeated.filter_map(|call| clients.reply(call)).collect();
-        clients
+        Clients { run, calls, found: Vec::new() }
     }
 
     fn text(&self, content: Option<usize>) -> Option<&'a str> {
         self.run.contents.get(content?).map(String::as_str)
-    }
-
-    fn reply(&self, call: &Call) -> Option<&'a str> {
-        self.text(call.reply.as_ref().filter(|reply| reply.arrived.is_some())?.content)
     }
 
     fn peer(&self, operation: &Operation) -> Option<usize> {
@@ -94,20 +78,12 @@ impl<'a> Clients<'a> {
         calls.filter(|call| time.contains(&call.request.sent)).collect()
     }
 
-    /// Returns the operation for which a client made this call.
-    fn operation(&self, call: &Call) -> Option<&'a Operation> {
-        let client = self.run.peers.get(call.from)?;
-        let begun = self.run.operations.partition_point(|op| op.from <= call.request.sent);
-        self.run.operations[..begun].iter().rfind(|op| op.client == *client)
-    }
-
-    fn answer(&self, operation: &Operation) -> Option<Answer<'a>> {
+    fn answer(&self, operation: &Operation) -> Option<Answer> {
         let end = operation.to?;
         let arrived = |call: &&Call| call.reply.as_ref()?.arrived.filter(|at| *at <= end);
         let calls = self.calls_of(operation).into_iter();
         let call = calls.filter(|call| arrived(call).is_some()).max_by_key(arrived)?;
-        let (came, left) = (call.request.arrived?, call.reply.as_ref()?.sent);
-        Some(Answer { server: call.to, came, left, call })
+        Some(Answer { server: call.to, left: call.reply.as_ref()?.sent })
     }
 
     /// Adds a violation by a server, or by a client.
@@ -118,28 +94,25 @@ impl<'a> Clients<'a> {
         let State { role, term, .. } =
             before.servers.get(server).cloned().unwrap_or_default().memory;
         let rule = Rule::Clients;
-        let hint = hints::usual(rule, act, role);
+        let hint = Cause::usual(rule, act, role).map_or("", Cause::hint);
         let finding = Finding { at, event, server, role, act, rule, text, term, index: None, hint };
         self.found.push_mut(finding)
     }
 
-    /// Reports the last save of the server whose log or snapshots exceed a limit.
-    fn report_last_save(&mut self, server: usize, until: Micros) {
-        let saves = self.run.events.iter().filter(|event| event.at <= until);
-        let last = saves.rev().find_map(|event| match event.what {
-            EventKind::Saved { bytes, snapshot, .. } if event.server == Some(server) => {
-                Some((event.at, bytes, snapshot))
-            }
-            _ => None,
-        });
-        let Some((at, bytes, snapshot)) = last else { return };
-        let snapshot = match snapshot {
-            0 => "no snapshot".to_owned(),
-            size => format!("a snapshot of {size} bytes"),
-        };
-        let text = format!("S{server} saves {bytes} bytes of Raft state, and {snapshot}");
-        // It only shows where the limit was exceeded.
-        self.report(at, server, Act::Snapshot, text).hint("").rule = Rule::Compaction;
+    /// Reports a clerk that keeps asking a server that does not answer.
+    fn check_next_server(&mut self, operation: &Operation) {
+        let calls = self.calls_of(operation);
+        let Some(last @ [first, ..]) = calls.last_chunk::<STICKY>() else { return };
+        if self.run.servers > 1
+            && last.iter().all(|call| call.to == first.to && call.reply.is_none())
+        {
+            let text = format!(
+                "{} sends its last {STICKY} calls to S{}, which answers none",
+                operation.client, first.to
+            );
+            self.report(first.request.sent, first.from, Act::Request, text)
+                .cause(Cause::NextServer);
+        }
     }
 
     /// Reports clients that have the same id.
@@ -175,7 +148,7 @@ impl<'a> Clients<'a> {
 
 /// Returns the client's id in a request, as it is written there: it may be too large for a JSON parser.
 fn identity(text: &str) -> Option<String> {
-    const NAMES: [&str; 7] = ["client", "clientid", "cid", "ckid", "clerk", "clerkid", "session"];
+    const NAMES: [&str; 6] = ["client", "clientid", "cid", "ckid", "clerk", "clerkid"];
     let mut parts = text.split('"').peekable();
     while let Some(name) = parts.next() {
         let value = parts.peek()?.strip_prefix(':').map(|value| value.trim_end_matches([',', '}']));
@@ -187,4 +160,10 @@ fn identity(text: &str) -> Option<String> {
         }
     }
     None
+}
+
+/// Returns the index at which an event applies this operation, if it does.
+fn index_of(operation: &Operation, event: &Event) -> Option<u64> {
+    let EventKind::Applied { index, term, .. } = event.what else { return None };
+    (event.at >= operation.from && operation.entries.contains(&(index, term))).then_some(index)
 }

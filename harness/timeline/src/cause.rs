@@ -1,0 +1,401 @@
+//! The kinds of mistakes that a run can point at, each with its hint.
+
+use crate::finding::{Act, Rule};
+use crate::model::Role;
+
+/// The part of a solution that is probably wrong. Its [`hint`](Cause::hint) describes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    CountedVotes,
+    StillLeads,
+    OneVote,
+    OwnVote,
+    NewTermNewVote,
+    UpToDate,
+    TermGoesBack,
+    NewerTerm,
+    ReplyTerm,
+    OlderTerm,
+    CandidateYields,
+    TermSaved,
+    VoteSaved,
+    LogSaved,
+    CompactedLogSaved,
+    SnapshotSaved,
+    Deletes,
+    Stores,
+    Previous,
+    Rejects,
+    BeforeSnapshot,
+    Conflicts,
+    PrevTerm,
+    AppendOnly,
+    OnlyStart,
+    Majority,
+    OutdatedReply,
+    OwnTerm,
+    FollowerCommits,
+    CommitGoesBack,
+    LeaderCommits,
+    LearnsCommit,
+    InitialIndexes,
+    FollowerIndexes,
+    TakesSnapshot,
+    Installs,
+    SnapshotOrder,
+    SnapshotLabel,
+    Applies,
+    ElectionTimer,
+    HeedsLeader,
+    HeedsVote,
+    RandomTimeouts,
+    FirstHeartbeat,
+    Heartbeats,
+    HangingCall,
+    InParallel,
+    SendsImmediately,
+    Locks,
+    Duplicates,
+    Executes,
+    Reads,
+    SnapshotContents,
+    ClientIds,
+    NextServer,
+    KeepsAndCompares,
+    SlowAcknowledgements,
+    AppliesImmediately,
+    BecomesLeader,
+    KeepsSending,
+    SendsSnapshot,
+    BacksUp,
+    Advances,
+    WakesApplier,
+}
+
+impl Cause {
+    /// Returns the cause of a violation of which nothing more is known; `None` if it is only a consequence.
+    pub(crate) fn usual(rule: Rule, act: Act, role: Role) -> Option<Cause> {
+        Some(match (rule, act) {
+            (Rule::ElectionSafety, Act::Start) => Cause::OnlyStart,
+            (Rule::ElectionSafety | Rule::LeaderCompleteness, _)
+            | (Rule::StateMachineSafety, Act::Apply) => return None,
+            (Rule::Majority, _) => Cause::CountedVotes,
+            (Rule::OneVote, Act::Campaign) => Cause::OwnVote,
+            (Rule::OneVote, Act::Term) => Cause::NewTermNewVote,
+            (Rule::OneVote, _) => Cause::OneVote,
+            (Rule::BetterLog, _) => Cause::UpToDate,
+            (Rule::OnlyForward, Act::Term) => Cause::TermGoesBack,
+            (Rule::OnlyForward, _) => Cause::CommitGoesBack,
+            (Rule::NewerTerm, _) => Cause::NewerTerm,
+            (Rule::OldLeader, _) => Cause::OlderTerm,
+            (Rule::Persistence, _) => Cause::LogSaved,
+            (Rule::LeaderAppendOnly, _) => Cause::AppendOnly,
+            (Rule::LogMatching | Rule::Compaction, Act::Install) => Cause::Installs,
+            (Rule::Consistency, Act::Request) => Cause::PrevTerm,
+            (Rule::LogMatching | Rule::Consistency, _) => Cause::Stores,
+            (Rule::Stored, Act::Progress) => Cause::OutdatedReply,
+            (Rule::Stored | Rule::StateMachineSafety, _) if role == Role::Leader => Cause::Majority,
+            (Rule::Stored | Rule::StateMachineSafety, _) => Cause::FollowerCommits,
+            (Rule::OwnTerm, _) => Cause::OwnTerm,
+            (Rule::InOrder, Act::Install) => Cause::SnapshotOrder,
+            (Rule::InOrder, _) => Cause::Applies,
+            (Rule::Followers, Act::Elected) => Cause::InitialIndexes,
+            (Rule::Followers, _) => Cause::FollowerIndexes,
+            (Rule::Progress, _) => Cause::LeaderCommits,
+            (Rule::Compaction, Act::Save) => Cause::SnapshotSaved,
+            (Rule::Compaction, _) => Cause::TakesSnapshot,
+            (Rule::Elections, _) => Cause::HeedsLeader,
+            (Rule::Speech, _) => Cause::Heartbeats,
+            (Rule::Locks, _) => Cause::Locks,
+            (Rule::Clients, Act::Execute) => Cause::Executes,
+            (Rule::Clients, Act::Request) => Cause::ClientIds,
+            (Rule::Clients, _) => Cause::SnapshotContents,
+        })
+    }
+
+    /// Returns `true` if a server does something at the wrong time or not at all, which a held lock can explain as well.
+    pub(crate) fn is_about_timing(self) -> bool {
+        matches!(
+            self,
+            Cause::ElectionTimer
+                | Cause::HeedsLeader
+                | Cause::FirstHeartbeat
+                | Cause::Heartbeats
+                | Cause::HangingCall
+                | Cause::InParallel
+                | Cause::BecomesLeader
+                | Cause::KeepsSending
+                | Cause::WakesApplier
+                | Cause::LearnsCommit
+        )
+    }
+
+    /// Returns where to look: a rule, not a fix. It follows the word "check".
+    #[expect(clippy::too_many_lines, reason = "a table")]
+    pub(crate) const fn hint(self) -> &'static str {
+        match self {
+            Cause::CountedVotes => {
+                "which votes a candidate counts (5.2): those of a majority of all servers, each once, and only if \
+                 they were granted for the term in which it is still a candidate"
+            }
+            Cause::StillLeads => {
+                "what a leader does when it learns of a newer term (5.1): it becomes a follower; and a task that \
+                 builds a request checks under the same lock that the server still leads the term that it sends"
+            }
+            Cause::OneVote => {
+                "when a vote is granted, and when votedFor is cleared (5.2): only when the term increases, not when a \
+                 candidate or leader steps down within its term"
+            }
+            Cause::OwnVote => {
+                "how an election begins (5.2): the server increments currentTerm, votes for itself and builds its \
+                 requests, in one step under its lock"
+            }
+            Cause::NewTermNewVote => {
+                "what a server does when it enters a newer term (5.2): it clears votedFor"
+            }
+            Cause::UpToDate => {
+                "how a voter compares logs (5.4.1): the later term of the last entry wins; only if these are equal, \
+                 the higher index, which includes the entries in a snapshot"
+            }
+            Cause::TermGoesBack => {
+                "every place that assigns currentTerm (5.1): a term from a request or a reply is adopted only if it \
+                 is higher, and every reply carries currentTerm"
+            }
+            Cause::NewerTerm => {
+                "what a server does with a newer term in any request or reply (5.1; Figure 2, All Servers): it \
+                 updates currentTerm and becomes a follower, even if it rejects the request"
+            }
+            Cause::ReplyTerm => {
+                "the term in a reply (Figure 2): it is currentTerm after a newer term was adopted, also when the \
+                 request is rejected"
+            }
+            Cause::OlderTerm => {
+                "what a server does with a request of an older term (5.1): it rejects it, and changes nothing"
+            }
+            Cause::CandidateYields => {
+                "what a candidate does with a request from the leader of its term (5.2): it becomes a follower"
+            }
+            Cause::TermSaved => {
+                "that currentTerm is saved whenever it changes, before any reply or request leaves, and restored at \
+                 start (Figure 2)"
+            }
+            Cause::VoteSaved => {
+                "that votedFor is saved whenever it changes, even if the term does not, before the reply or request \
+                 leaves; and that it is restored at start (Figure 2)"
+            }
+            Cause::LogSaved => {
+                "that the log is saved whenever it changes, in start() and before AppendEntries is answered, and that \
+                 it is restored at start (Figure 2)"
+            }
+            Cause::CompactedLogSaved => {
+                "that the log after a snapshot survives a crash (Figure 2, 7): snapshot() and InstallSnapshot keep \
+                 the entries after it, and these are saved and restored with lastIncludedIndex and lastIncludedTerm"
+            }
+            Cause::SnapshotSaved => {
+                "how a snapshot is saved (7): in one save with the shortened log, before InstallSnapshot is answered; \
+                 and later saves must keep it"
+            }
+            Cause::Deletes => {
+                "when a follower deletes entries (Figure 2, AppendEntries rule 3): only from the first one that \
+                 conflicts. A late or repeated request must not truncate the log"
+            }
+            Cause::Stores => {
+                "what a follower does with the entries that it accepts (Figure 2, AppendEntries rules 3 and 4): it \
+                 replaces those that conflict, appends the new ones, and deletes nothing else, even if the request is \
+                 late"
+            }
+            Cause::Previous => {
+                "the consistency check of AppendEntries (5.3): every request, even one without entries, is rejected \
+                 unless the log has an entry at prevLogIndex with prevLogTerm"
+            }
+            Cause::Rejects => {
+                "what a follower compares with prevLogIndex and prevLogTerm (5.3, 7): the entry at that index, which \
+                 can be the last one in its snapshot; index 0 always matches"
+            }
+            Cause::BeforeSnapshot => {
+                "what a follower does if prevLogIndex is before the end of its snapshot (7): those entries are \
+                 committed and match. It skips them and stores the rest at their own indexes, or tells the leader to \
+                 continue after the snapshot"
+            }
+            Cause::Conflicts => {
+                "what a follower says when it rejects AppendEntries, and how the leader sets nextIndex from that \
+                 (5.3): the next prevLogIndex must be lower than the rejected one, and indexes count the entries in a \
+                 snapshot"
+            }
+            Cause::PrevTerm => {
+                "how a leader looks up prevLogTerm (5.3, 7): it is the term of the entry at prevLogIndex; for the \
+                 last entry in its snapshot, lastIncludedTerm"
+            }
+            Cause::AppendOnly => {
+                "what changes a leader's log (5.3): only start(). It steps down before it handles a request of \
+                 another leader"
+            }
+            Cause::OnlyStart => {
+                "what appends new entries (5.3): only start(), one for each command, and only if the server leads; it \
+                 checks that and reads its term under the same lock"
+            }
+            Cause::Majority => {
+                "how a leader finds its commit index (5.3): a majority of all servers must have the entry. matchIndex \
+                 is 0 after an election, and then prevLogIndex plus the number of entries in an accepted request, not \
+                 the current length of the log"
+            }
+            Cause::OutdatedReply => {
+                "what a leader does with a reply (5.1): it ignores one to a request that it sent in an earlier term"
+            }
+            Cause::OwnTerm => {
+                "which entries a leader commits by counting replicas (5.4.2, Figure 8): only those of its own term"
+            }
+            Cause::FollowerCommits => {
+                "how a follower advances commitIndex (Figure 2, AppendEntries rule 5): only after the consistency \
+                 check, to the minimum of leaderCommit and the last index of that request, not of its own log; and it \
+                 applies nothing beyond it"
+            }
+            Cause::CommitGoesBack => {
+                "every place that sets commitIndex (Figure 2): it never decreases, although requests and snapshots \
+                 can arrive late"
+            }
+            Cause::LeaderCommits => {
+                "when a leader commits (5.3, 5.4.2): as soon as a majority of all servers, including itself, has an \
+                 entry of its own term"
+            }
+            Cause::LearnsCommit => {
+                "what a follower does with leaderCommit (Figure 2): it advances commitIndex, even if the request has \
+                 no entries, and applies the committed entries"
+            }
+            Cause::InitialIndexes => {
+                "what a new leader initializes (Figure 2): nextIndex to its last index plus 1, and matchIndex to 0, \
+                 after every election"
+            }
+            Cause::FollowerIndexes => {
+                "how a leader updates matchIndex (5.3): from prevLogIndex and the number of entries in the accepted \
+                 request, and only if that request is of its current term"
+            }
+            Cause::TakesSnapshot => {
+                "what snapshot() does (7): unless it has a later one, it keeps the index and the term of the last \
+                 included entry and all entries after it, and saves them with the snapshot; every later access to the \
+                 log subtracts that index"
+            }
+            Cause::Installs => {
+                "what InstallSnapshot does (Figure 13): it ignores a snapshot that ends at or before commitIndex; \
+                 otherwise it keeps the entries after a matching one or discards the log, advances commitIndex and \
+                 lastApplied, saves, and delivers the snapshot"
+            }
+            Cause::SnapshotOrder => {
+                "the order on the apply channel (7): one task sends commands and snapshots. A snapshot is delivered \
+                 only if it is ahead of what was applied, and the next command is the one after it"
+            }
+            Cause::SnapshotLabel => {
+                "what a leader sends as its snapshot (Figure 13): the saved bytes, with the index and the term of the \
+                 last entry that they include"
+            }
+            Cause::Applies => {
+                "the task that applies entries (Figure 2, All Servers): there is only one, it sends each index once \
+                 and in order, and it reads lastApplied again after it has released the lock, because a snapshot may \
+                 have changed it"
+            }
+            Cause::ElectionTimer => {
+                "the election timer (5.2): it runs on every server but the leader, also after an election without a \
+                 result or after stepping down; only a request from the current leader, granting a vote, or a new \
+                 election resets it"
+            }
+            Cause::HeedsLeader => {
+                "what resets the election timer (5.2): any AppendEntries or InstallSnapshot from the current leader, \
+                 even one that is rejected, and whoever got this server's vote; and a candidate that receives one \
+                 becomes a follower"
+            }
+            Cause::HeedsVote => {
+                "what resets the election timer (Figure 2, Followers): granting a vote does as well"
+            }
+            Cause::RandomTimeouts => {
+                "how election timeouts are chosen (5.2): at random for each election, from an interval much longer \
+                 than a message takes to arrive"
+            }
+            Cause::FirstHeartbeat => {
+                "what a server does each time it wins an election (5.2): it sends heartbeats immediately, and starts \
+                 or wakes whatever repeats them, even if it has led before"
+            }
+            Cause::Heartbeats => {
+                "when a leader sends heartbeats (5.2): to every follower, several times within the shortest election \
+                 timeout, and whether or not other calls have returned"
+            }
+            Cause::HangingCall => {
+                "what a leader does while a call has not returned: a call to an absent server can hang for seconds, \
+                 so send again after a timeout, without waiting for the reply"
+            }
+            Cause::InParallel => {
+                "how a candidate asks for votes (5.2): all servers in parallel, each in a task of its own, without \
+                 holding the lock"
+            }
+            Cause::SendsImmediately => {
+                "what start() triggers (5.3): a new entry is sent immediately, not when a timer expires"
+            }
+            Cause::Locks => {
+                "which locks a task holds while it waits: release the guard before a call, a send on the apply \
+                 channel, or a sleep"
+            }
+            Cause::Duplicates => {
+                "how the service recognizes a retry (8): when the entry is applied, on every server, by the client's \
+                 id and the number of the request, in a table with the last request of each client"
+            }
+            Cause::Executes => {
+                "what the service does with each applied entry (8): every server executes it on the state that the \
+                 previous one left, unless that client has sent that number before; and only its own request gets \
+                 its result"
+            }
+            Cause::Reads => {
+                "when a get reads its value (8): when its own log entry is applied, after all earlier entries, even \
+                 those that arrived together with it; not from a leader's state without the log, and not from an \
+                 earlier answer"
+            }
+            Cause::SnapshotContents => {
+                "what the service's snapshot contains, and that all of it is restored, at start and from \
+                 ApplyMsg::Snapshot (7, 8): the keys and the table of duplicates, exactly as they were at the \
+                 snapshot's index"
+            }
+            Cause::ClientIds => {
+                "how a clerk identifies a request (8): by a random id of its own, and a number that increases with \
+                 each operation but stays the same in a retry"
+            }
+            Cause::NextServer => {
+                "which server a clerk tries next (8): another one after a refusal, and also after a call without a \
+                 reply"
+            }
+            Cause::KeepsAndCompares => {
+                "how a voter compares logs (5.4.1), and that neither a restart nor a snapshot makes it lose entries \
+                 (Figure 2, 7)"
+            }
+            Cause::SlowAcknowledgements => {
+                "what delays the acknowledgements of a majority: entries that wait for earlier ones, rejections, or \
+                 requests that wait for each other"
+            }
+            Cause::AppliesImmediately => {
+                "what happens when a majority has acknowledged an entry (5.3): it is committed and applied \
+                 immediately, not when a polling loop wakes up the next time"
+            }
+            Cause::BecomesLeader => {
+                "when a candidate becomes leader (5.2): as soon as it has votes from a majority of all servers, \
+                 without waiting for other replies"
+            }
+            Cause::KeepsSending => {
+                "what a leader does until it steps down, and then (5.2): it sends heartbeats, whether or not its \
+                 calls return; as a follower, it starts its election timer"
+            }
+            Cause::SendsSnapshot => {
+                "when a leader sends its snapshot (7): when it has discarded the next entry that the follower needs, \
+                 and again if that call gets no reply"
+            }
+            Cause::BacksUp => {
+                "what a leader does after a rejection (5.3): it retries immediately, without waiting for the next \
+                 heartbeat; and the reply can tell it how far to go back"
+            }
+            Cause::Advances => {
+                "what a leader does when a follower accepts entries or a snapshot (5.3, 7): it raises matchIndex to \
+                 their last index, and nextIndex to the one after it"
+            }
+            Cause::WakesApplier => {
+                "what applies entries when commitIndex advances (Figure 2, All Servers): a notification sent before \
+                 its wait begins is lost, and a service that is blocked receives nothing"
+            }
+        }
+    }
+}
