@@ -101,6 +101,9 @@ fairness: #: check that no verdict depends on view or on the names of methods an
 explain: #: check that reports of buggy servers point at the bug: make explain ONLY=R50 (QUICK=yes: print them)
 	$(MUTANTS) explain $(if $(QUICK),--quick)
 
+truth: #: check what reports infer from messages against the states that `view` shows: make truth ONLY=R50
+	$(MUTANTS) truth
+
 spec: #: check that the specification refuses the runs that `make explain` has recorded
 	$(MUTANTS) spec
 

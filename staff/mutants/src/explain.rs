@@ -19,7 +19,7 @@ use crate::outcome::PatchResult;
 use crate::runs::Tests;
 use crate::sources::Sources;
 use crate::working_copy::WorkingCopy;
-use crate::{HOME, Options, matrix, write};
+use crate::{Options, matrix, write};
 
 /// A jump of the curve belongs to a step if at most this much time lies between them, as for a message on a slow link.
 const NEAR: Micros = 100_000;
@@ -67,9 +67,6 @@ pub(crate) fn run(options: &Options, buggy: &[&Mutant], sources: &Sources) -> Re
         print(&explained::line(row));
     }
     print(&format!("\n{}", explained::sums(&rows)));
-    if options.only.is_empty() {
-        write(&options.root.join(HOME).join("EXPLAINED.md"), &explained::markdown(&rows))?;
-    }
     let correct = rows.iter().filter(|row| explained::is_correct(&row.with));
     Ok(100 * correct.count() >= GOAL * rows.len())
 }

@@ -34,7 +34,8 @@ pub(crate) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> 
     }
     let servers = usual.len();
     print(&format!(
-        "{unfair} of {servers} servers differ without view and with other names, in {runs} pairs of runs\n"
+        "{unfair} of {servers} servers differ without view and with other names, in {runs} pairs \
+         of runs\n"
     ));
     Ok(unfair == 0)
 }
@@ -70,10 +71,13 @@ fn run_part(tests: &Tests, mutant: &Mutant, options: &Options) -> Result<Results
     Ok(results.collect())
 }
 
+/// Returns a name that means nothing, and differs for each name.
+pub(crate) fn meaningless(name: &str) -> String {
+    name.bytes().fold("n".to_owned(), |hidden, byte| hidden + &byte.to_string())
+}
+
 /// Gives the RPC methods and the serialized fields of a source file names that mean nothing. Lines keep their numbers.
 pub(crate) fn with_other_names(source: &str) -> String {
-    let hide =
-        |name: &str| name.bytes().fold("n".to_owned(), |hidden, byte| hidden + &byte.to_string());
     let mut is_serialized = false;
     let mut renamed = String::new();
     for line in source.lines() {
@@ -83,10 +87,10 @@ pub(crate) fn with_other_names(source: &str) -> String {
         });
         match (line.split('"').collect::<Vec<_>>().as_slice(), field) {
             ([before, method, after], _) if before.contains("const METHOD") => {
-                renamed += &[before, "\"", &hide(method), "\"", after].concat();
+                renamed += &[before, "\"", &meaningless(method), "\"", after].concat();
             }
             (_, Some(field)) if is_serialized => {
-                renamed += &["#[serde(rename = \"", &hide(field), "\")] ", line].concat();
+                renamed += &["#[serde(rename = \"", &meaningless(field), "\")] ", line].concat();
             }
             _ => renamed += line,
         }

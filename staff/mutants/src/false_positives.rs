@@ -14,7 +14,7 @@ use crate::working_copy::WorkingCopy;
 use crate::{Options, third_party};
 
 /// This server returns wrong views on purpose, so it is only checked without them.
-const WRONG_VIEW: &str = "C90";
+pub(crate) const WRONG_VIEW: &str = "C90";
 
 /// Records these servers, and third-party Rafts unless patches were selected. Prints a line about each, and returns true
 /// if no violation was reported.

@@ -37,6 +37,7 @@ mod summary;
 mod switches;
 mod table;
 mod third_party;
+mod truth;
 mod working_copy;
 
 use std::fs;
@@ -108,12 +109,14 @@ enum Command {
     Compare,
     /// Check that `--runs` seeds lead to the same runs without `view` and with other names of methods and fields.
     Fairness,
-    /// Check whether the timelines of failures point at the bug, and write EXPLAINED.md.
+    /// Check whether the timelines of failures point at the bug.
     Explain {
         /// Only print each report without a view, and neither shrink nor write anything.
         #[arg(long)]
         quick: bool,
     },
+    /// Compare what reports infer from messages with the states that `view` shows.
+    Truth,
     /// Check the runs that `explain` has recorded against the formal specification of Raft.
     Spec,
     /// Run systematic exploration on the Rafts, with at most `--runs` runs each.
@@ -223,6 +226,7 @@ fn run(options: &Options) -> Result<bool> {
             let correct = some("correct servers", Mutant::is_correct)?;
             false_positives::run(options, &correct, &sources)
         }
+        Command::Truth => truth::run(options, &chosen, &sources),
         Command::Fairness => fairness::run(options, &chosen, &sources),
         Command::Methods(ref comparison) => comparison.run(options, &chosen, &sources),
         Command::Real => real::run(options, &chosen, &sources),

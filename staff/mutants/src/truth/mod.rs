@@ -1,0 +1,145 @@
+//! `make truth`: what is inferred from messages must agree with the real states, which `view` shows.
+//!
+//! | inference | must |
+//! | --- | --- |
+//! | the terms, leaders, votes, entries and commits of a correct server | have been in its view |
+//! | a violation by a correct server | not be found, even if its run is said to have failed |
+//! | a violation by a buggy server without a view | be confirmed by its view |
+//! | a field, a violation or a diagnosis in another [`Encoding`] | be the same, or absent |
+//!
+//! Recordings are kept, so a changed rule is checked without a build. Out of scope: whether a true line is the cause of
+//! the failure. See `make explain`.
+
+mod encodings;
+mod recordings;
+mod states;
+
+use anyhow::{Result, ensure};
+use grade::print::print;
+use labrecord::Verdict;
+use timeline::fields::Fields;
+use timeline::model::FailureReport;
+use timeline::rules::{Finding, Rule, findings};
+use timeline::{Diagnosis, Run};
+
+use crate::Options;
+use crate::false_positives::WRONG_VIEW;
+use crate::mutant::Mutant;
+use crate::sources::Sources;
+use encodings::Encoding;
+use recordings::Pair;
+
+/// Prints each inference that is wrong, and returns `true` if there is none.
+pub(crate) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> Result<bool> {
+    let mut mutants = mutants.to_vec();
+    mutants.retain(|mutant| mutant.number != WRONG_VIEW);
+    if !options.recorded {
+        recordings::update(options, &mutants, sources)?;
+    }
+    let (mut servers, mut runs, mut wrong) = (0, 0, 0);
+    for mutant in &mutants {
+        let mut pairs = recordings::read(options, mutant)?;
+        pairs.retain(|pair| pair.with_view.derived.is_empty());
+        servers += usize::from(!pairs.is_empty());
+        runs += pairs.len();
+        for (number, mut pair) in pairs.into_iter().enumerate() {
+            encodings::derive_again(&mut pair.without_view);
+            let mut errors =
+                if mutant.is_buggy() { unconfirmed(&pair) } else { accusations(&pair) };
+            // This costs ten times as much as the rest.
+            if number == 0 {
+                errors.extend(
+                    [&pair.with_view, &pair.without_view].into_iter().flat_map(misreadings),
+                );
+            }
+            wrong += usize::from(!errors.is_empty());
+            let Run { test, seed, .. } = &pair.with_view;
+            for error in errors {
+                print(&format!("{} {test} {seed}: {error}\n", mutant.id()));
+            }
+        }
+    }
+    ensure!(runs > 0, "no run with a view is recorded");
+    let all = mutants.len();
+    print(&format!(
+        "{wrong} of {runs} runs have a wrong inference; they are of {servers} of {all} servers\n"
+    ));
+    Ok(wrong == 0)
+}
+
+/// Returns what is wrongly inferred about a correct server.
+fn accusations(Pair { with_view, without_view }: &Pair) -> Vec<String> {
+    let fact = states::first_false(with_view, without_view);
+    let mut errors: Vec<_> = fact.iter().map(|fact| format!("never in the view: {fact}")).collect();
+    for run in [with_view, without_view] {
+        // Some rules apply only to a run that has failed.
+        let verdict =
+            FailureReport { kind: Verdict::Liveness, at: run.end, ..FailureReport::default() };
+        let run = Run { verdict: Some(verdict), ..run.clone() };
+        errors.extend(findings(&run).first().map(|found| format!("accused: {}", found.text)));
+        errors.extend(Diagnosis::of(&run).map(|found| format!("diagnosed: {}", found.seen)));
+    }
+    errors
+}
+
+/// Returns the first violation that is found without a view, unless the view shows that the server breaks that rule.
+/// Later ones may be its consequences.
+fn unconfirmed(Pair { with_view, without_view }: &Pair) -> Vec<String> {
+    let real = findings(with_view);
+    let confirms = |real: &Finding, found: &Finding| {
+        // Its hint names both reasons for an old term in a reply.
+        let is_old_reply = (found.rule, real.rule) == (Rule::OnlyForward, Rule::NewerTerm);
+        real.server == found.server && (real.rule == found.rule || is_old_reply)
+    };
+    let first = findings(without_view).into_iter().take(1);
+    let wrong = first.filter(|found| !real.iter().any(|real| confirms(real, found)));
+    wrong
+        .map(|found| {
+            format!(
+                "not confirmed: {}; with a view: {:?}",
+                found.text,
+                real.first().map(|it| &it.text)
+            )
+        })
+        .collect()
+}
+
+/// Returns what is inferred only if the messages of a run are encoded in another way.
+fn misreadings(run: &Run) -> Vec<String> {
+    let (read, found) = (timeline::readings(run), findings(run));
+    let hint = Diagnosis::of(run).map(|diagnosis| diagnosis.hint);
+    let mut errors = Vec::new();
+    for encoding in Encoding::ALL {
+        let other = encoding.rewrite(run);
+        let reread = timeline::readings(&other);
+        let mut messages = reread.values().flatten().zip(read.values().flatten());
+        if let Some((new, old)) = messages.find(|(new, old)| !is_part_of(new, old)) {
+            errors.push(format!("{encoding:?}: `{old}` is read as `{new}`"));
+        }
+        let is_new = |new: &Finding| {
+            found.iter().all(|old| (old.server, old.rule) != (new.server, new.rule))
+        };
+        let finding = findings(&other).into_iter().find(is_new).map(|new| new.text);
+        let diagnosis =
+            Diagnosis::of(&other).filter(|new| Some(new.hint) != hint).map(|new| new.seen);
+        errors.extend(finding.or(diagnosis).map(|text| format!("{encoding:?}: {text}")));
+    }
+    errors
+}
+
+/// Returns `true` if each field that is known has the same value in the `whole`.
+fn is_part_of(part: &Fields, whole: &Fields) -> bool {
+    let completed = Fields {
+        term: part.term.or(whole.term),
+        prev: part.prev.or(whole.prev),
+        entries: part.entries.clone().or_else(|| whole.entries.clone()),
+        commit: part.commit.or(whole.commit),
+        last: part.last.or(whole.last),
+        snapshot: part.snapshot.or(whole.snapshot),
+        pre: part.pre || whole.pre,
+        granted: part.granted.or(whole.granted),
+        success: part.success.or(whole.success),
+        no_conflict: part.no_conflict.or(whole.no_conflict),
+    };
+    completed == *whole
+}
