@@ -94,7 +94,7 @@ fn add(
     Blame { rule: None, names_lock: explanation.lock.is_some() }
 }
 
-/// Returns the step that the specification refuses, if a server of the failure took it, and it can lead to such a failure.
+/// Returns the step that the specification refuses, if it concerns the failure.
 fn refusal_about_failure(run: &Run) -> Option<labspec::Refusal> {
     let verdict = run.verdict.as_ref()?;
     // The specification says nothing about progress.

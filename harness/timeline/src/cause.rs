@@ -113,7 +113,7 @@ impl Cause {
         })
     }
 
-    /// Returns `true` if a server does something at the wrong time or not at all, which a held lock can explain as well.
+    /// Returns `true` if a server does something at the wrong time or not at all, which a held lock can explain.
     pub(crate) fn is_about_timing(self) -> bool {
         matches!(
             self,
@@ -361,8 +361,7 @@ impl Cause {
                  reply"
             }
             Cause::KeepsAndCompares => {
-                "how a voter compares logs (5.4.1), and that neither a restart nor a snapshot makes it lose entries \
-                 (Figure 2, 7)"
+                "how a voter compares logs (5.4.1), and that its log survives a restart (Figure 2)"
             }
             Cause::SlowAcknowledgements => {
                 "what delays the acknowledgements of a majority: entries that wait for earlier ones, rejections, or \

@@ -55,7 +55,7 @@ impl Dialect {
             // The messages of an extension may have the shape of any other.
             let by_shape = if run.extensions.is_empty() { request.method() } else { Method::Other };
             methods.push(Method::named(name).unwrap_or(by_shape));
-            counts_from_one &= !matches!(request.entry(), Some((-1 | 1, ..=0)));
+            counts_from_one &= request.entry().is_none_or(|(index, term)| index == 0 || term > 0);
         }
         // Of two methods for one purpose, one may carry replies or pre-votes.
         let unique = |method: &Method| only(methods.iter().copied().filter(|it| it == method));
@@ -125,7 +125,7 @@ pub(crate) fn reply(method: Method, end: Option<u64>, text: &str) -> Fields {
     fields
 }
 
-/// Returns the terms of the entries that follow `prev`. Entries that carry their own index may begin with `prev` itself.
+/// Returns the terms of the entries that follow `prev`. Entries with their own index may begin with `prev` itself.
 pub(crate) fn new_terms(prev: Option<Entry>, list: &[Value]) -> Option<Vec<u64>> {
     let mut terms = Vec::new();
     for entry in list {

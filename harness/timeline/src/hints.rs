@@ -1,4 +1,4 @@
-//! The hints that the tester gives as well, so that a report does not say one thing twice. Each follows the word "check".
+//! The hints that the tester gives as well, so that a report does not say one thing twice. Each follows "check".
 
 use crate::cause::Cause;
 

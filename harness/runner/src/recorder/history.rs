@@ -137,7 +137,7 @@ fn last_write(history: &History, get: OpId, answer: &str) -> Option<OpId> {
     (!answer.contains(value)).then_some(id)
 }
 
-/// Returns the entries of each operation: those that contain what it writes, if no other operation writes the same.
+/// Returns the entries of each write: those that contain its key and its value, if no other operation fits as well.
 fn entries(history: &History, commands: &Commands) -> Entries {
     let keys: BTreeSet<&str> = history.operations().map(|(_, it)| &**it.op.key()).collect();
     let mut writes: BTreeMap<Vec<u8>, Vec<OpId>> = BTreeMap::new();
@@ -151,12 +151,17 @@ fn entries(history: &History, commands: &Commands) -> Entries {
         }
     }
     let mut entries = Entries::new();
-    writes.retain(|_, ids| ids.len() == 1);
     let lengths: BTreeSet<usize> = writes.keys().map(Vec::len).collect();
     for (entry, command) in commands {
         let parts = lengths.iter().flat_map(|length| command.windows(*length));
         for ids in parts.filter_map(|part| writes.get(part)) {
-            let found = entries.entry(ids[0]).or_default();
+            let has_key = |id: &&OpId| {
+                let key = labgob::to_bytes(&**history[**id].op.key());
+                command.windows(key.len()).any(|part| part == key)
+            };
+            let mut fitting = ids.iter().filter(has_key);
+            let (Some(id), None) = (fitting.next(), fitting.next()) else { continue };
+            let found = entries.entry(*id).or_default();
             if found.last() != Some(entry) {
                 found.push(*entry);
             }

@@ -509,21 +509,19 @@ impl InferredServer {
         if message.reply.granted != Some(true) {
             return;
         }
+        // A snapshot may have replaced too much of its log.
         if let (Some(last_entry), Some(held)) =
             (message.request.last(), self.log.last_before(message.came()))
             && held.entry > last_entry
+            && self.snapshot.0 == 0
         {
             let Message { server, other, .. } = *message;
             let text = format!(
                 "{server} votes in {term} for {other}, whose request says that its log ends with \
                  {last_entry}, although {held}"
             );
-            // After a restart or a snapshot, it may have lost that entry instead.
-            let cause = if self.life > 1 || self.snapshot.0 > 0 {
-                Cause::KeepsAndCompares
-            } else {
-                Cause::UpToDate
-            };
+            // After a restart, it may have lost that entry instead.
+            let cause = if self.life > 1 { Cause::KeepsAndCompares } else { Cause::UpToDate };
             context.report(Rule::BetterLog, Act::Vote, text).term(term).cause(cause);
         }
         self.check_one_vote(context, term, message.other);
@@ -536,9 +534,9 @@ impl InferredServer {
         if message.accepts() != Some(true) || message.prev_index() < Some(self.snapshot) {
             return;
         }
-        // After a snapshot, it may have miscounted its entries instead.
+        // With a snapshot or a conflict, it may have failed to store the entry instead.
         if let (Some(last), Some(save)) = (message.request.new_entries().last(), self.last_save)
-            && last > save.newest_entry
+            && message.request.prev() >= Some(save.newest_entry)
             && self.snapshot.0 == 0
         {
             let text = format!(

@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | the terms, leaders, votes, entries and commits of a correct server | have been in its view |
 //! | a violation by a correct server | not be found, even if its run is said to have failed |
-//! | a violation by a buggy server without a view | be confirmed by its view |
+//! | the first violation by a buggy server without a view | be confirmed by its view |
 //! | a field, a violation or a diagnosis in another [`Encoding`] | be the same, or absent |
 //!
 //! Recordings are kept, so a changed rule is checked without a build. Out of scope: whether a true line is the cause of
@@ -17,6 +17,7 @@ mod states;
 use anyhow::{Result, ensure};
 use grade::print::print;
 use labrecord::Verdict;
+use labspec::Conjunct;
 use timeline::fields::Fields;
 use timeline::model::FailureReport;
 use timeline::rules::{Finding, Rule, findings};
@@ -40,6 +41,9 @@ pub(crate) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> 
     for mutant in &mutants {
         let mut pairs = recordings::read(options, mutant)?;
         pairs.retain(|pair| pair.with_view.derived.is_empty());
+        if pairs.is_empty() {
+            print(&format!("{} has no recorded run whose view shows a log\n", mutant.id()));
+        }
         servers += usize::from(!pairs.is_empty());
         runs += pairs.len();
         for (number, mut pair) in pairs.into_iter().enumerate() {
@@ -91,7 +95,16 @@ fn unconfirmed(Pair { with_view, without_view }: &Pair) -> Vec<String> {
         let is_old_reply = (found.rule, real.rule) == (Rule::OnlyForward, Rule::NewerTerm);
         real.server == found.server && (real.rule == found.rule || is_old_reply)
     };
-    let first = findings(without_view).into_iter().take(1);
+    // Views show which votes were given. The specification also knows which of them had arrived.
+    let unelected = labspec::check(with_view).refusal.filter(|it| it.conjunct == Conjunct::Elected);
+    let is_refused = |found: &Finding| {
+        found.rule == Rule::Majority
+            && unelected.as_ref().is_some_and(|it| it.server == found.server)
+    };
+    let first = findings(without_view)
+        .into_iter()
+        .take(1)
+        .filter(|found| !is_refused(found) && !states::applies_uncommitted(with_view, found));
     let wrong = first.filter(|found| !real.iter().any(|real| confirms(real, found)));
     wrong
         .map(|found| {

@@ -1,4 +1,4 @@
-//! Compares what is read in the messages of a correct server with the states that its view has shown.
+//! Compares what is read in the messages of a server with the states that its view has shown.
 
 use std::collections::BTreeSet;
 
@@ -6,6 +6,7 @@ use timeline::Run;
 use timeline::fields::Entry;
 use timeline::model::{EventKind, Role};
 use timeline::replay::{Replay, Server};
+use timeline::rules::{Finding, Rule};
 
 /// Something that was true of a server at some time. It is not observed while its lock is held, so times do not count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,4 +68,12 @@ pub(super) fn first_false(with_view: &Run, without_view: &Run) -> Option<String>
     let inferred = &shown(without_view) | &said(without_view);
     let (server, fact) = *inferred.difference(&shown(with_view)).next()?;
     Some(format!("S{server}: {fact:?}"))
+}
+
+/// Returns `true` if a server is said to rely on an uncommitted entry, and no view had shown that entry as committed.
+pub(super) fn applies_uncommitted(with_view: &Run, found: &Finding) -> bool {
+    let mut before = with_view.events.iter().take_while(|event| event.at <= found.at);
+    found.rule == Rule::Stored
+        && !before
+            .any(|event| matches!(&event.what, EventKind::State(it) if it.commit >= found.index))
 }
