@@ -20,7 +20,6 @@ pub(crate) enum Cause {
     TermSaved,
     VoteSaved,
     LogSaved,
-    CompactedLogSaved,
     SnapshotSaved,
     Deletes,
     Stores,
@@ -186,10 +185,6 @@ impl Cause {
             Cause::LogSaved => {
                 "that the log is saved whenever it changes, in start() and before AppendEntries is answered, and that \
                  it is restored at start (Figure 2)"
-            }
-            Cause::CompactedLogSaved => {
-                "that the log after a snapshot survives a crash (Figure 2, 7): snapshot() and InstallSnapshot keep \
-                 the entries after it, and these are saved and restored with lastIncludedIndex and lastIncludedTerm"
             }
             Cause::SnapshotSaved => {
                 "how a snapshot is saved (7): in one save with the shortened log, before InstallSnapshot is answered; \

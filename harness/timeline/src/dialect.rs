@@ -54,8 +54,10 @@ impl Dialect {
             let request = Leaves::of(text);
             // The messages of an extension may have the shape of any other.
             let by_shape = if run.extensions.is_empty() { request.method() } else { Method::Other };
-            methods.push(Method::named(name).unwrap_or(by_shape));
-            counts_from_one &= request.entry().is_none_or(|(index, term)| index == 0 || term > 0);
+            let method = Method::named(name).unwrap_or(by_shape);
+            methods.push(method);
+            counts_from_one &= method == Method::Install
+                || request.entry().is_none_or(|(index, term)| index == 0 || term > 0);
         }
         // Of two methods for one purpose, one may carry replies or pre-votes.
         let unique = |method: &Method| only(methods.iter().copied().filter(|it| it == method));
@@ -77,7 +79,8 @@ impl Dialect {
             Method::Append => {
                 fields.prev = entry;
                 let list = only(leaves.0.iter().filter_map(|(_, value)| value.as_array()));
-                fields.entries = list.and_then(|list| new_terms(entry, list));
+                fields.entries =
+                    list.filter(|_| self.counts_from_one).and_then(|list| new_terms(entry, list));
                 let commit = leaves.number(is_commit).filter(|_| self.counts_from_one);
                 fields.commit = commit.and_then(|commit| commit.try_into().ok());
             }

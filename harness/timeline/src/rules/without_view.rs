@@ -233,6 +233,10 @@ impl InferredServer {
 
     /// Checks that a saved log with this last entry has all that was acknowledged.
     fn check_saved(&mut self, context: &mut Context, last: EntryId, act: Act) {
+        // Its request may leave out the entries in a snapshot.
+        if self.snapshot.0 > 0 {
+            return;
+        }
         let Some(lost) = self.log.last_before(context.at).filter(|held| held.entry > last) else {
             return;
         };
@@ -240,8 +244,7 @@ impl InferredServer {
             "started from its disk, {} says that its log ends with {last}, although {lost}",
             context.server
         );
-        let cause = if self.snapshot.0 > 0 { Cause::CompactedLogSaved } else { Cause::LogSaved };
-        context.report(Rule::Persistence, act, text).index(lost.entry.index).cause(cause);
+        context.report(Rule::Persistence, act, text).index(lost.entry.index);
         self.log = InferredLog::default();
     }
 

@@ -37,24 +37,26 @@ pub(crate) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> 
     if !options.recorded {
         recordings::update(options, &mutants, sources)?;
     }
-    let (mut servers, mut runs, mut wrong) = (0, 0, 0);
+    let (mut servers, mut runs, mut shown, mut wrong) = (0, 0, 0, 0);
     for mutant in &mutants {
-        let mut pairs = recordings::read(options, mutant)?;
-        pairs.retain(|pair| pair.with_view.derived.is_empty());
-        if pairs.is_empty() {
-            print(&format!("{} has no recorded run whose view shows a log\n", mutant.id()));
-        }
+        let pairs = recordings::read(options, mutant)?;
+        shown += pairs.iter().filter(|pair| pair.shows_states()).count();
         servers += usize::from(!pairs.is_empty());
         runs += pairs.len();
         for (number, mut pair) in pairs.into_iter().enumerate() {
             encodings::derive_again(&mut pair.without_view);
-            let mut errors =
-                if mutant.is_buggy() { unconfirmed(&pair) } else { accusations(&pair) };
+            let mut errors = Vec::new();
+            if !mutant.is_buggy() {
+                errors = accusations(&pair);
+            } else if pair.shows_states() {
+                errors = unconfirmed(&pair);
+            }
             // This costs ten times as much as the rest.
             if number == 0 {
-                errors.extend(
-                    [&pair.with_view, &pair.without_view].into_iter().flat_map(misreadings),
-                );
+                errors.extend(misreadings(&pair.without_view));
+                if pair.shows_states() {
+                    errors.extend(misreadings(&pair.with_view));
+                }
             }
             wrong += usize::from(!errors.is_empty());
             let Run { test, seed, .. } = &pair.with_view;
@@ -63,17 +65,18 @@ pub(crate) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> 
             }
         }
     }
-    ensure!(runs > 0, "no run with a view is recorded");
+    ensure!(runs > 0, "no run is recorded");
     let all = mutants.len();
     print(&format!(
-        "{wrong} of {runs} runs have a wrong inference; they are of {servers} of {all} servers\n"
+        "{wrong} of {runs} runs have a wrong inference; they are of {servers} of {all} servers, \
+         and {shown} have a view\n"
     ));
     Ok(wrong == 0)
 }
 
 /// Returns what is wrongly inferred about a correct server.
-fn accusations(Pair { with_view, without_view }: &Pair) -> Vec<String> {
-    let fact = states::first_false(with_view, without_view);
+fn accusations(pair @ Pair { with_view, without_view }: &Pair) -> Vec<String> {
+    let fact = states::first_false(with_view, without_view).filter(|_| pair.shows_states());
     let mut errors: Vec<_> = fact.iter().map(|fact| format!("never in the view: {fact}")).collect();
     for run in [with_view, without_view] {
         // Some rules apply only to a run that has failed.

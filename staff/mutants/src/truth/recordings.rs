@@ -31,6 +31,13 @@ pub(super) struct Pair {
     pub(super) without_view: Run,
 }
 
+impl Pair {
+    /// Returns `true` if the design has a view, and that has its log.
+    pub(super) fn shows_states(&self) -> bool {
+        self.with_view.derived.is_empty()
+    }
+}
+
 fn folder(options: &Options, mutant: &Mutant) -> PathBuf {
     options.place().join("truth").join(mutant.id())
 }

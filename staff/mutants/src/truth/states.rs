@@ -70,10 +70,13 @@ pub(super) fn first_false(with_view: &Run, without_view: &Run) -> Option<String>
     Some(format!("S{server}: {fact:?}"))
 }
 
-/// Returns `true` if a server is said to rely on an uncommitted entry, and no view had shown that entry as committed.
+/// Returns `true` if a follower is said to apply an entry too early, and no other view had shown it as committed.
 pub(super) fn applies_uncommitted(with_view: &Run, found: &Finding) -> bool {
     let mut before = with_view.events.iter().take_while(|event| event.at <= found.at);
     found.rule == Rule::Stored
-        && !before
-            .any(|event| matches!(&event.what, EventKind::State(it) if it.commit >= found.index))
+        && found.role != Role::Leader
+        && !before.any(|event| {
+            event.server != Some(found.server)
+                && matches!(&event.what, EventKind::State(it) if it.commit >= found.index)
+        })
 }

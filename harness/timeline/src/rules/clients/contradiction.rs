@@ -15,7 +15,7 @@ impl Clients<'_> {
         let (twice, missing) = (marked(Mark::Twice), marked(Mark::Missing));
         let Some(get) = marked(Mark::Culprit).filter(|op| op.reads) else { return };
         let Some(answer) = self.answer(get) else { return };
-        if let Some(write) = twice.or_else(|| repeated_put(&self.run.operations, get)) {
+        if let Some(write) = twice.or_else(|| revived_write(&self.run.operations, get)) {
             self.check_retry(write).or_else(|| self.explain_duplicate(write, answer));
         } else {
             self.check_majority_was_heard(get, answer)
@@ -112,17 +112,18 @@ impl Clients<'_> {
     }
 }
 
-/// Returns the put with whose value the answer to a get begins, if it is in the log both before and after another put
+/// Returns the write whose value is in the answer to a get, if it is in the log both before and after a put
 /// that had returned.
-fn repeated_put<'a>(operations: &'a [Operation], get: &Operation) -> Option<&'a Operation> {
+fn revived_write<'a>(operations: &'a [Operation], get: &Operation) -> Option<&'a Operation> {
     let answer = get.answer.as_ref()?;
-    let puts = || operations.iter().filter(|op| op.replaces && op.key == get.key);
-    puts().find(|put| {
-        let (Some(value), [first, .., again]) = (&put.value, &put.entries[..]) else {
+    let writes = || operations.iter().filter(|op| !op.reads && op.key == get.key);
+    writes().find(|write| {
+        let (Some(value), [first, .., again]) = (&write.value, &write.entries[..]) else {
             return false;
         };
-        let mut returned = puts().filter(|other| other.to.is_some_and(|to| to <= get.from));
-        answer.starts_with(value.trim_end_matches('"'))
+        let mut returned =
+            writes().filter(|other| other.replaces && other.to.is_some_and(|to| to <= get.from));
+        answer.contains(value.trim_matches('"'))
             && returned
                 .any(|other| other.entries.first().is_some_and(|it| first < it && it < again))
     })
