@@ -67,6 +67,10 @@ fn outdated_requests(evidence: &Evidence, server: ServerId) -> Option<Diagnosis>
         }
     }
     let (call, newest) = outdated.last().filter(|_| outdated.len() >= OFTEN)?;
+    // A pause or a slow disk delays what it had prepared.
+    if call.sent < newest.at.max(evidence.running_since(server)?) + 4 * HANDLING {
+        return None;
+    }
     let source = match newest.call {
         call if call.from == server => format!("{}'s reply", call.to),
         call => format!("{}'s request", call.from),
