@@ -135,7 +135,7 @@ fn recorded_runs_keep_every_value_and_are_explained() {
             }
             let story = Story::of(&run);
             // In the runs of the further labs, no rule of Raft is violated.
-            let is_explained = !story.findings.is_empty() || !run.waiting.is_empty();
+            let is_explained = !story.steps.is_empty() || !run.waiting.is_empty();
             assert!(is_explained || release == "9ef42a1c" && !name.contains("raft_3"), "{name}");
             assert_eq!(
                 timeline::run_of_page(&timeline::page(&run, &story)).unwrap(),

@@ -466,7 +466,9 @@ async function start() {
   app.lanes.arrange(app.room);
   app.openTab(app.recording.blocked.length ? "locks" : app.recording.run.verdict && (app.recording.isRaft || app.story.steps.length) ? "steps" : "events");
   if (!app.readFragment()) {
+    const { mistake } = app.story;
     if (app.comparison) app.goDifference();
+    else if (mistake) app.goEvent(mistake.event, mistake.at, mistake.server);
     else if (app.recording.run.verdict) app.goVerdict();
     else app.goFirstElection();
   }

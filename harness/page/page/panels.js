@@ -151,9 +151,9 @@ const RULES = [
   ["own_term", "a leader counts replicas only of entries from its own term (5.4.2)"], ["persistence", "state is saved before a message depends on it (Figure 2)"],
   ["in_order", "each index is applied once, in order (5.3)"], ["old_leader", "leaders of older terms are rejected (5.1)"],
   ["newer_term", "a server that learns of a newer term enters it (5.1)"], ["consistency", "entries are appended after the one they follow (5.3)"],
-  ["followers", "nextIndex and matchIndex agree with the follower's log (5.3)"], ["progress", "entries on a majority are committed, and followers learn of it (5.3)"],
-  ["compaction", "a snapshot replaces exactly what it includes (7)"], ["elections", "elections are held when there is no leader, and only then (5.2)"],
-  ["speech", "heartbeats are sent in time, and not too often"], ["locks", "no server holds its lock while it waits for something"],
+  ["followers", "matchIndex agrees with the follower's log (5.3)"],
+  ["compaction", "a snapshot replaces exactly what it includes (7)"], ["elections", "no election begins right after a heartbeat or a vote (5.2; checked if the run was too slow)"],
+  ["speech", "heartbeats are sent in time (checked if the run was too slow)"],
   ["clients", "each operation is executed once, before it is answered (8)"],
 ];
 

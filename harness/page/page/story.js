@@ -25,10 +25,10 @@ function tellVerdict(app) {
       list.append(make("dt", "", name), dd);
     };
     line("observed", verdict.observed, "happened");
-    const first = app.story.findings[0];
+    const first = app.story.mistake ?? app.story.findings[0];
     if (first) {
       const go = () => app.goEvent(first.event, first.at, first.server);
-      list.append(make("dt", "", "first violation"), make("dd", "", link(`${first.text}, at ${seconds(first.at)}`, go)));
+      list.append(make("dt", "", app.story.mistake ? "earlier" : "first violation"), make("dd", "", link(`${first.text}, at ${seconds(first.at)}`, go)));
     }
     app.recording.jumps.forEach((jump, n) => {
       list.append(make("dt", "", n ? "and" : "lost"), make("dd", "", link(describeJump(jump), () => app.goJump(n))));

@@ -76,8 +76,8 @@ fn a_refused_step_fails_no_test_by_default() {
 #[test]
 fn the_report_of_another_failure_names_the_refused_step() {
     let output = fails(Lab::new(OPTIMISTS, "self", "optimists"), &[], |cluster| {
-        cluster.expect_one_leader();
-        Failure::safety("something else").raise()
+        let leader = cluster.expect_one_leader();
+        Failure::safety("something else").servers([leader]).index(1_u64).raise()
     });
     let printed = unwrapped(&String::from_utf8_lossy(&output.stdout));
     let line = printed.lines().find(|line| line.starts_with("  spec "));
