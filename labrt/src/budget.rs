@@ -49,10 +49,10 @@ pub enum Ruling {
 /// Judges what a run has used. It must not call labrt.
 pub type Auditor = Box<dyn FnMut(Usage, &[Share]) -> Ruling + Send>;
 
-/// Has the current simulation audited every few steps, which does not affect them. A task that raises the memory of the
-/// run above `ceiling` before an audit can notice is stopped permanently, and counts as stuck.
-pub fn audit(ceiling: u64, auditor: Auditor) {
-    kernel::try_with(|kernel| kernel.begin_audits(ceiling, auditor));
+/// Has the current simulation audited every few steps, which does not affect them. If its memory grows by more than
+/// `surge` bytes between two audits, the running task is stopped permanently, and counts as stuck.
+pub fn audit(surge: u64, auditor: Auditor) {
+    kernel::try_with(|kernel| kernel.begin_audits(surge, auditor));
 }
 
 /// Returns the number of steps of the current simulation so far, if there is one.

@@ -28,11 +28,11 @@ const STEPS_IN_ADVANCE: u64 = 1_000_000;
 /// Bytes of all messages.
 const TRAFFIC: u64 = 2 << 30;
 
-/// Bytes on the heap, those of the tester included.
-const MEMORY: u64 = 256 << 20;
+/// Bytes on the heap, those of the tester included. This is most of what a graded process has.
+const MEMORY: u64 = 640 << 20;
 
-/// The memory at which a task is stopped in the middle of a step.
-const CEILING: u64 = MEMORY / 2 * 3;
+/// A task is stopped in the middle of a step if the heap grows by this much within a few steps.
+const SURGE: u64 = 384 << 20;
 
 /// The number of last steps by which the busiest tasks are found.
 const TALLIED: u64 = 20_000;
@@ -54,7 +54,7 @@ pub(crate) struct Budget {
 impl Budget {
     /// Ends the current run when it exceeds this budget.
     pub(crate) fn enforce(self, measures: Arc<Measures>) {
-        let room = if self.is_observed { 4 } else { 1 };
+        let room = if self.is_observed { 2 } else { 1 };
         let memory = MEMORY * room;
         let auditor = move |usage: Usage, shares: &[Share]| {
             let earned = steps_for(usage.elapsed, measures.operations.load(Relaxed));
@@ -69,12 +69,12 @@ impl Budget {
             } else {
                 let is_near = usage.steps + TALLIED > earned + STEPS_IN_ADVANCE
                     || traffic > TRAFFIC / 8 * 7
-                    || usage.memory > MEMORY / 4;
+                    || usage.memory > MEMORY / 2;
                 return if is_near { Ruling::Tally } else { Ruling::Continue };
             };
             Ruling::Fail(Box::new(failure))
         };
-        budget::audit(CEILING * room, Box::new(auditor));
+        budget::audit(SURGE * room, Box::new(auditor));
     }
 }
 

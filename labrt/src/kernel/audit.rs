@@ -1,15 +1,26 @@
 //! Shows an auditor what the run has used, and which tasks have used it. See [`crate::budget`].
 
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
+use std::thread;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::{Kernel, State};
 use crate::budget::{Auditor, Ruling, Share, Usage, heap};
+use crate::watchdog::Progress;
 
 /// The number of steps from one audit to the next.
 const INTERVAL: u64 = 256;
 
+/// Runs that hold more bytes than this take turns, so that a process needs the whole budget only once.
+const LARGE: i64 = 96 << 20;
+
 pub(super) struct Audits {
     auditor: Option<Auditor>,
+    /// The bytes by which memory may grow between two audits.
+    surge: u64,
     /// The step after which [`Kernel::audit`] must be called.
     pub(super) next: u64,
     /// The memory of the run after the previous step, while steps are tallied.
@@ -24,6 +35,7 @@ impl Audits {
     pub(super) fn new() -> Audits {
         Audits {
             auditor: None,
+            surge: u64::MAX,
             next: u64::MAX,
             tallied: None,
             shares: Vec::new(),
@@ -34,8 +46,9 @@ impl Audits {
 }
 
 impl Kernel {
-    pub(crate) fn begin_audits(&mut self, ceiling: u64, auditor: Auditor) {
-        heap::CEILING.set(i64::try_from(ceiling).unwrap_or(i64::MAX));
+    pub(crate) fn begin_audits(&mut self, surge: u64, auditor: Auditor) {
+        self.audits.surge = surge;
+        self.move_ceiling();
         self.audits.auditor = Some(auditor);
         self.audits.next = self.switches.next_multiple_of(INTERVAL);
     }
@@ -46,9 +59,34 @@ impl Kernel {
         self.tally();
         if self.switches.is_multiple_of(INTERVAL) && self.failure.is_none() {
             self.ask_auditor();
+            self.move_ceiling();
+            if heap::held() > LARGE {
+                self.wait_for_turn();
+            }
         }
         let interval = if self.audits.tallied.is_some() { 1 } else { INTERVAL };
         self.audits.next = (self.switches + 1).next_multiple_of(interval);
+    }
+
+    fn move_ceiling(&self) {
+        heap::CEILING.set(heap::held().max(0).saturating_add_unsigned(self.audits.surge));
+    }
+
+    /// Blocks, in real time, until no other large run is under way.
+    fn wait_for_turn(&self) {
+        static LARGE_RUN: Mutex<Weak<Progress>> = Mutex::new(Weak::new());
+        let is_other =
+            |run: Arc<Progress>| !Arc::ptr_eq(&run, &self.progress) && !run.abandoned.load(Relaxed);
+        loop {
+            let mut large_run = LARGE_RUN.lock();
+            if !large_run.upgrade().is_some_and(is_other) {
+                *large_run = Arc::downgrade(&self.progress);
+                return;
+            }
+            drop(large_run);
+            let _waiting = self.progress.wait_for_another_run();
+            thread::sleep(Duration::from_millis(10));
+        }
     }
 
     fn tally(&mut self) {
