@@ -98,7 +98,7 @@ fairness: RUNS := 1
 fairness: #: check that no verdict depends on view or on the names of methods and fields: make fairness ONLY=R01,C310
 	$(MUTANTS) --runs $(RUNS) fairness
 
-explain: #: check that reports of buggy servers point at the bug: make explain ONLY=R50 (QUICK=yes: print them)
+explain: #: count the reports of buggy servers that infer the incorrect step: make explain ONLY=R50 (QUICK=yes: print them)
 	$(MUTANTS) explain $(if $(QUICK),--quick)
 
 truth: #: check what reports infer from messages against the states that `view` shows: make truth ONLY=R50

@@ -162,7 +162,7 @@ fn expect_waiting(world: &World, begun: &Begun<()>, what: &str) {
         let failure = Failure::safety("a minority completed an operation")
             .expected("no operation completes without a majority (Raft 5.3, 8)")
             .observed(format!(
-                "{what} of {} had returned {}",
+                "{what} of {} had already returned when the test looked, {}",
                 begun.client().name(),
                 at(sim::elapsed())
             ))

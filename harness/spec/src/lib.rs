@@ -27,6 +27,7 @@ use std::fmt;
 use std::time::Duration;
 
 use timeline::model::Subject;
+use timeline::model::{micros, seconds};
 
 pub use conjunct::Conjunct;
 pub use walk::check;
@@ -79,7 +80,7 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Refusal { at, server, step, conjunct } = self;
         let (action, formula) = (conjunct.action(), conjunct.formula());
-        write!(f, "at {:.3} s: S{server} {step}; ", at.as_secs_f64())?;
+        write!(f, "at {}: S{server} {step}; ", seconds(micros(*at)))?;
         write!(f, "the specification permits no such step; ")?;
         write!(f, "the nearest is {action}, where `{formula}` is false")
     }

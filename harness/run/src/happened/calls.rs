@@ -201,6 +201,7 @@ fn fate(leg: &Leg) -> String {
         (Some(at), ..) => format!(" (arrives at {})", seconds(at)),
         (None, Some(_), _) => String::new(),
         (None, None, Fate::Lost) => " (lost)".to_owned(),
+        (None, None, Fate::NoPath) => " (no connection)".to_owned(),
         (None, None, _) => " (has not arrived)".to_owned(),
     }
 }

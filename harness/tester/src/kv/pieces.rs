@@ -281,7 +281,7 @@ fn shorten_quotes(text: &str) -> String {
 }
 
 fn seconds(time: Duration) -> String {
-    format!("{:.3} s", time.as_secs_f64())
+    labworld::text::seconds(time) + " s"
 }
 
 fn around(answer: &str, place: usize, piece: &str) -> String {

@@ -19,7 +19,7 @@ const ALL_KEYS: &str = "which keys reach the new owner: a repeated freeze return
     they are deleted only after the install has succeeded";
 
 const ALL_WRITES: &str = "that a freeze copies the keys and their versions when it is applied, and \
-    that no put is executed after it";
+    that no put is executed after it\ncheck that an old install changes nothing, even after a delete";
 
 const INSTALLS: &str = "that an install replaces only its own shard, and only once: a repeated or \
     old one changes nothing, even after a restart";
