@@ -280,6 +280,10 @@ impl State {
                 "what acquire does after Maybe: the put may have taken the lock, and then the client \
                  waits for itself"
             }
+            _ if self.releases.last().is_some_and(|release| release.ended_in_doubt(history)) => {
+                "what release does after Maybe: the put may not have taken effect\ncheck that it writes \
+                 the value that acquire takes for a free lock"
+            }
             (None, Some(_)) => "that each name has a key of its own",
             (None, None) if self.releases.is_empty() => {
                 "that acquire takes a lock whose key is absent, and returns once its put has succeeded"

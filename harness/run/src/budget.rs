@@ -28,8 +28,8 @@ const STEPS_IN_ADVANCE: u64 = 1_000_000;
 /// Bytes of all messages.
 const TRAFFIC: u64 = 2 << 30;
 
-/// Bytes on the heap, those of the tester included. This is most of what a graded process has.
-const MEMORY: u64 = 640 << 20;
+/// Bytes on the heap, those of the tester included. This is half of what a graded process has.
+const MEMORY: u64 = 512 << 20;
 
 /// A task is stopped in the middle of a step if the heap grows by this much within a few steps.
 const SURGE: u64 = 384 << 20;

@@ -37,7 +37,7 @@ pub(crate) fn unforeseen(end: &sim::Failure, test: &Test) -> Failure {
         FailureKind::TimeLimit => Failure::liveness(labpage::TOO_LONG)
             .expected(format!("the test ends within {} of virtual time", span(test.time_limit)))
             .observed(format!("the test was still running {}", at(when)))
-            .hint("what makes each step slow: elections, retries, or how long it takes a server to catch up after it was away"),
+            .hint("whether tasks of a server wait for each other, so that a call of the test never returns\ncheck what makes each step slow: elections, retries, or how long it takes a server to catch up after it was away"),
         FailureKind::Stuck => Failure::new(Verdict::Stuck, "a task is stuck")
             .expected("tasks block only in labrt calls, and no loop runs forever without one")
             .observed(format!("{} {message}", of(task)))
@@ -51,7 +51,7 @@ pub(crate) fn unforeseen(end: &sim::Failure, test: &Test) -> Failure {
         FailureKind::TooManyTasks => Failure::budget(budget::TOO_MANY_TASKS)
             .expected("tasks end when their work is done, even while the network is down")
             .observed(format!("{}: {message}", at(when)))
-            .hint("what spawns tasks in a loop, and what ends them"),
+            .hint("why these tasks do not end: they may wait for a task that is blocked, or retry forever"),
     }
 }
 
@@ -95,7 +95,7 @@ fn is_in(solution: &[&str], place: &str) -> bool {
     solution.iter().map(Path::new).any(has_place)
 }
 
-const UNEXPECTED_REPLY: &str = "\nif the clerk did not expect its last reply, check how the server matches results to requests";
+const UNEXPECTED_REPLY: &str = "\ncheck the last reply that it got: either that line must allow for it, or the server has sent a wrong one";
 
 fn panicked(
     task: Option<&TaskInfo>,

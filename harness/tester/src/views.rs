@@ -161,8 +161,8 @@ impl Views {
     /// Records that a server returned no view.
     pub fn nothing(&mut self) {
         self.remarks.insert(
-            "Raft::view() returns None, so these were not checked: Leader Append-Only, Log Matching, Leader \
-             Completeness, commit indexes, and whether votes and entries are saved before the reply"
+            "Raft::view() returns None or is ignored, so these were not checked: Leader Append-Only, \
+             Log Matching, Leader Completeness, commit indexes, and whether votes and entries are saved before the reply"
                 .to_owned(),
         );
     }

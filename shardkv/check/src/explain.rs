@@ -24,8 +24,9 @@ const ONE_WINNER: &str = "that a controller moves shards only if its own proposa
     one: by a put at the version that it read, and after Maybe by reading again";
 
 /// What to check if a step may have been carried out twice, or late.
-const REPEATED_STEP: &str = "that a repeated or old freeze, install or delete changes nothing: a \
-    group keeps a number for each shard, even after a delete and in its snapshots";
+const REPEATED_STEP: &str = "that a repeated or old freeze, install or delete changes nothing, and \
+    that a repeated freeze returns the keys again. A group keeps a number for each shard, even after a delete and in \
+    its snapshots";
 
 /// Returns the latest move of a key's shard that had been proposed at this moment.
 fn last_move(journal: &Journal, key: &str, by: Duration) -> Option<Journey> {

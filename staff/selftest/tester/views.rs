@@ -139,7 +139,8 @@ fn a_wrong_view_is_not_held_against_a_right_server() {
     );
     history.nothing();
     assert!(
-        history.remarks()[0].starts_with("Raft::view() returns None, so these were not checked: ")
+        history.remarks()[0]
+            .starts_with("Raft::view() returns None or is ignored, so these were not checked: ")
     );
 }
 

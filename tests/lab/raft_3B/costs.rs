@@ -133,7 +133,8 @@ fn a_new_leader_sends_only_what_is_missing() {
                 cluster.stats().bytes - before,
                 3 * SIZE as u64,
                 "all servers have all entries, so votes and heartbeats are enough",
-                "where a new leader begins to send (nextIndex), even if it has led before",
+                "where a new leader begins to send (nextIndex), even if it has led before; and that \
+                 a successful reply advances nextIndex",
             );
         }
     });

@@ -121,7 +121,7 @@ fn late_replies_cause_no_resending() {
             }
             cluster.expect_silence(
                 3 * ELECTION_TIMEOUT,
-                "what an old reply, successful or not, does to nextIndex and matchIndex",
+                "what each reply does to nextIndex and matchIndex, also an old one, successful or not",
             );
         });
 }

@@ -13,14 +13,18 @@ pub(super) fn of(focus: &Focus<'_>) -> Vec<Line> {
     lines.extend(operations(focus));
     lines.extend(tracks(focus));
     for group in focus.groups.iter().filter(|group| !group.servers.is_empty()) {
+        let mut events = Vec::new();
         if group.run.verdict.is_some() || focus.is_about_clients() {
-            lines.extend(snapshots(focus, group));
+            events.extend(snapshots(focus, group));
         }
         // Other groups have worked as far as the check knows.
         if group.run.verdict.is_some() {
             lines.extend(leaders(focus, group));
-            lines.extend(steps(focus, group));
+            events.extend(steps(focus, group));
         }
+        // Several can have the same time.
+        events.sort_by_key(|event| group.run.events.element_offset(event));
+        lines.extend(events.into_iter().filter_map(|event| quote(group, event)));
     }
     lines
 }
@@ -89,6 +93,10 @@ fn operations(focus: &Focus<'_>) -> Vec<Line> {
 fn tracks(focus: &Focus<'_>) -> Vec<Line> {
     let mut named: Vec<Line> = focus.tracks().flat_map(|track| entries(focus, track)).collect();
     named.sort_by_key(|line| line.at);
+    // Of entries that say the same, the last one is enough.
+    let latest: BTreeMap<String, Micros> =
+        named.iter().map(|line| (line.text.clone(), line.at)).collect();
+    named.retain(|line| latest[&line.text] == line.at);
     let mut lines = last(8, named.into_iter());
 
     let servers = last(2, focus.verdict.subject.servers.iter());
@@ -100,10 +108,10 @@ fn tracks(focus: &Focus<'_>) -> Vec<Line> {
     lines
 }
 
-/// Returns the markers of a track; if it has none, its spans.
+/// Returns the markers of a track; if it has none, its last spans.
 fn entries(focus: &Focus<'_>, track: &Track) -> Vec<Line> {
     let server = track.server.map(|server| format!(" of S{server}")).unwrap_or_default();
-    let line = |at, text: &str| Line { at, text: format!("{}{server}: {text}", track.name) };
+    let line = |at, text: &str| Line { at, text: format!("[{}{server}] {text}", track.name) };
     let mut lines: Vec<Line> = track.markers.iter().map(|it| line(it.at, &it.text)).collect();
     if lines.is_empty() {
         for span in &track.spans {
@@ -112,13 +120,15 @@ fn entries(focus: &Focus<'_>, track: &Track) -> Vec<Line> {
         }
     }
     lines.retain(|line| line.at <= focus.end);
-    lines
+    if track.markers.is_empty() { last(3, lines.into_iter()) } else { lines }
 }
 
 /// Returns the last servers that were seen to lead, by their views or by `get_state`.
 fn leaders(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
-    let leads =
-        |at, server, term| Line { at, text: format!("{} leads T{term}", group.peer(server)) };
+    let leads = |at, server, term| Line {
+        at,
+        text: format!("{} is seen to lead T{term}", group.peer(server)),
+    };
     let elected = group.run.elected.iter().filter(|elected| elected.at <= focus.end);
     let mut lines: Vec<Line> = elected.map(|it| leads(it.at, it.server, it.term)).collect();
 
@@ -134,20 +144,16 @@ fn leaders(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
 }
 
 /// Returns the last snapshot that a service has taken, and the last that one has received.
-fn snapshots(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
+fn snapshots<'a>(focus: &Focus<'a>, group: &Group<'a>) -> Vec<&'a Event> {
     let events = || own(focus, group);
     let taken = events().rfind(|event| matches!(event.what, EventKind::Snapshot { .. }));
     let received = || events().filter(|event| matches!(event.what, EventKind::Installed { .. }));
     let before = received().rfind(|event| Some(event.at) <= focus.earlier_end());
-    [taken, before, received().next_back()]
-        .into_iter()
-        .flatten()
-        .filter_map(|event| quote(group, event))
-        .collect()
+    [taken, before, received().next_back()].into_iter().flatten().collect()
 }
 
 /// Returns what happened to the index or in the term of the failure, and the last steps of its servers.
-fn steps(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
+fn steps<'a>(focus: &Focus<'a>, group: &Group<'a>) -> Vec<&'a Event> {
     let subject = &focus.verdict.subject;
     let mut events = match (subject.index, subject.term) {
         (Some(index), _) => at_index(focus, group, index),
@@ -162,7 +168,7 @@ fn steps(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
         }
         events.extend(last(2, own().filter(|event| matches!(event.what, EventKind::Log { .. }))));
     }
-    events.into_iter().filter_map(|event| quote(group, event)).collect()
+    events
 }
 
 /// Returns, for each of the last entries at an index, when it was accepted and when it was first applied; and when a
@@ -214,11 +220,11 @@ fn quote(group: &Group<'_>, event: &Event) -> Option<Line> {
     let server = event.server?;
     let name = group.peer(server);
     let text = match &event.what {
-        EventKind::Snapshot { index } => format!("{name} is given a snapshot up to i{index}"),
+        EventKind::Snapshot { index } => format!("the service of {name} calls snapshot(i{index})"),
         EventKind::Installed { index, term } => {
             format!("{name} applies a snapshot up to T{term}:i{index}")
         }
-        EventKind::Log { topic, text } => format!("{name} logs [{topic}] {}", clip(text, 90)),
+        EventKind::Log { topic, text } => format!("logged on {name}: [{topic}] {}", clip(text, 90)),
         other => group.prefix() + other.describe(server)?.trim_end(),
     };
     Some(Line { at: event.at, text })

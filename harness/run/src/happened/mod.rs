@@ -3,12 +3,14 @@
 //! Each line quotes the recording. Only the selection is a guess, so a line can be irrelevant, but not false.
 //!
 //! - [`focus`] finds the servers, clients, operations and tracks that the failure is about.
-//! - [`events`] quotes what happened to them, and [`calls`] what they sent. [`content`] shortens messages.
+//! - [`events`] quotes what happened to them, [`calls`] what they sent, and [`waits`] where their tasks wait.
+//! - [`content`] shortens messages.
 
 mod calls;
 mod content;
 mod events;
 mod focus;
+mod waits;
 
 use labrecord::model::{Micros, Run, seconds};
 
@@ -26,6 +28,7 @@ pub(crate) fn of(run: &Run) -> Option<String> {
     let focus = Focus::of(run)?;
     let mut lines = events::of(&focus);
     lines.extend(calls::of(&focus));
+    lines.extend(waits::of(&focus));
     lines.sort_by_key(|line| line.at);
 
     let width = seconds(lines.last()?.at).len();

@@ -45,7 +45,7 @@ fn only_faults_of_the_named_server_before_the_failure_are_quoted() {
 fn a_state_that_was_inferred_is_not_quoted() {
     let change = Change { term: Some(3), role: Some(Role::Leader), ..Change::default() };
     let run = Run { events: vec![event(1, Some(1), EventKind::State(change))], ..failed("S1") };
-    assert_eq!(of(&run).unwrap(), "1.000 s  S1 leads T3");
+    assert_eq!(of(&run).unwrap(), "1.000 s  S1 is seen to lead T3");
     assert_eq!(of(&Run { derived: vec![0, 1], ..run }), None);
 }
 
@@ -72,7 +72,7 @@ fn equal_calls_are_counted_and_named_by_their_group() {
     let mut run = Run { servers: 0, groups: vec![group], ..failed("C12 is stuck at shard 10") };
     run.track("shard 1").mark(1_000_000, "is frozen");
     run.track("shard 10").mark(2_000_000, "is installed");
-    let expected = r#"2.000 s  shard 10: is installed
+    let expected = r#"2.000 s  [shard 10] is installed
 4.000 s  C12 to G2.S0: Put {key:"a"}; reply "Ok"; 4 such calls since 1.000 s"#;
     assert_eq!(of(&run).unwrap(), expected);
 }
@@ -82,4 +82,25 @@ fn a_message_loses_only_what_is_marked_as_left_out() {
     let long = r#"{"log":[[1,"a long first command"],[2,"]"],[3,"c"]],"note":"a,\"b\":"}"#;
     assert_eq!(content::short(long), r#"{log:[[1 "a long first command"] ...] note:"a,\"b\":"}"#);
     assert_eq!(content::short(r#"{"cut":[1,"é ..."#), r#"{cut:[1 "é ..."#);
+}
+
+#[test]
+fn a_run_without_progress_shows_where_tasks_wait() {
+    let wait = |task, at| json!({ "server": 1, "task": task, "what": "a mutex", "at": at });
+    let mut run = failed("S1 is silent");
+    run.waiting =
+        serde_json::from_value(json!([wait("a", "x.rs:1"), wait("b", "x.rs:1")])).unwrap();
+    assert_eq!(of(&run), None);
+
+    run.verdict.as_mut().unwrap().kind = labrecord::Verdict::Liveness;
+    let expected = "9.000 s  S1: the task 'a' is waiting for a mutex at x.rs:1; 2 tasks wait there";
+    assert_eq!(of(&run).unwrap(), expected);
+}
+
+#[test]
+fn events_of_one_instant_keep_their_order() {
+    let applied = EventKind::Applied { index: 6, term: 1, command: "x".to_owned() };
+    let events = [applied, EventKind::Snapshot { index: 6 }].map(|what| event(1, Some(1), what));
+    let lines = of(&Run { events: events.into(), ..failed("S1") }).unwrap();
+    assert_eq!(lines, "1.000 s  S1 applies T1:i6 x\n1.000 s  the service of S1 calls snapshot(i6)");
 }

@@ -61,7 +61,7 @@ impl Case {
             if let Some(end) = outcome.result.as_ref().err().filter(|end| !end.tasks.is_empty()) {
                 // The tester's own tasks can be part of a deadlock.
                 let counts =
-                    |task: &&LiveTask| end.kind == FailureKind::Deadlock || !is_testers(&task.info);
+                    |task: &&LiveTask| end.kind == FailureKind::Deadlock || is_in_lab_code(task);
                 run.waiting = end
                     .tasks
                     .iter()
@@ -89,11 +89,16 @@ impl Drop for Stop {
     fn drop(&mut self) {
         for tape in self.recording.tapes() {
             let tasks = tape.stop();
-            let of_servers = tasks.iter().filter(|task| !is_testers(&task.info));
+            let of_servers = tasks.iter().filter(|task| is_in_lab_code(task));
             tape.run().waiting =
                 of_servers.filter_map(|task| waiting(tape.group(), task)).collect();
         }
     }
+}
+
+/// Returns `true` for a task of a server, and for one of the tester that waits within a call to a server.
+fn is_in_lab_code(task: &LiveTask) -> bool {
+    !is_testers(&task.info) || task.at.is_some_and(|at| !at.file().contains("harness/"))
 }
 
 /// Describes a task, if it works for a server of this group and waits without a timeout.

@@ -207,6 +207,6 @@ fn points(history: &History, orders: &[&[OpId]]) -> BTreeMap<OpId, Duration> {
 fn clip(text: String) -> String {
     match text.char_indices().nth(SHOWN) {
         None => text,
-        Some((end, _)) => format!("{}... ({} characters)", &text[..end], text.chars().count()),
+        Some((end, _)) => format!("{}...", &text[..end]),
     }
 }

@@ -165,7 +165,8 @@ impl<'a> Key<'a> {
         Some(match (before, after) {
             _ if get.answer.is_empty() && (before || after) => (
                 format!("it is empty, but should contain `{piece}`: {done}"),
-                "what a retried get returns, and what a restart and a snapshot restore",
+                "that a get waits until its server has applied everything that is committed, even on \
+                 a new leader\ncheck what a retried get returns, and what a restart restores",
             ),
             (false, false) => (
                 format!("`{piece}` is missing. {done}, but no get has ever seen it"),

@@ -205,9 +205,10 @@ impl Client {
 
     /// Lets the client reach all servers.
     pub fn connect(&self) {
-        tracing::info!(target: topic::FAULT, "connect {}", self.name);
-        self.world.shared.clients.disconnected.lock().remove(&self.name);
-        self.is_confined.store(false, Ordering::Relaxed);
+        let was_cut_off = self.world.shared.clients.disconnected.lock().remove(&self.name);
+        if self.is_confined.swap(false, Ordering::Relaxed) || was_cut_off {
+            tracing::info!(target: topic::FAULT, "connect {}", self.name);
+        }
         self.link_with_all(true);
     }
 
