@@ -261,7 +261,8 @@ impl Ledger {
             ))
             .hint(
                 "how submit recognizes its entry: a new leader may put another at that index, and a \
-                 counter gives the same ids on another server, or after a restart",
+                 counter gives the same ids on another server, or after a restart\n\
+                 check how outputs are handed to calls that wait at the same time",
             )
             .always()
             .raise()
@@ -279,7 +280,7 @@ impl Ledger {
     pub(crate) fn draw(&self, run: &mut Run) {
         for (id, record) in self.records.iter().enumerate() {
             let answer = record.returned.map(|returned| match returned.result {
-                Ok(receipt) => format!("number {}", receipt.count),
+                Ok(receipt) => format!("the count {}", receipt.count),
                 Err(error) => format!("{error:?}"),
             });
             run.operations.push(Operation {

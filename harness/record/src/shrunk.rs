@@ -74,13 +74,13 @@ pub struct Shrunk {
     pub replay: String,
 }
 
-/// Formats the result as `412 faults to 3, 1034 lost or late messages to 0 (183 runs, 4.1 s)`.
+/// Formats the result as `412 faults to 3, 1034 lost, late or repeated messages to 0 (183 runs, 4.1 s)`.
 impl fmt::Display for Shrunk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kinds = [
             (self.faults, "fault"),
             (self.commands, "command"),
-            (self.messages, "lost or late message"),
+            (self.messages, "lost, late or repeated message"),
         ];
         let kinds = kinds.into_iter().filter(|(number, _)| number.to < number.from);
         let kinds = kinds.map(|(Reduction { from, to }, what)| {

@@ -98,7 +98,12 @@ fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
     let steps: Vec<&Step> = steps.iter().filter(|step| step.shards.contains(&shard)).collect();
     let is_coarse = steps.iter().all(|step| step.acknowledged.is_none());
     track.begin(0, GroupId::FIRST.to_string());
-    for Journey { step, proposed, published, .. } in journal.journeys(shard) {
+    for Journey { step, num, proposed, published } in journal.journeys(shard) {
+        // Reports quote markers. The spans below are only the tester's reading of the calls.
+        track.mark(
+            micros(proposed),
+            format!("{num} is proposed, in which it belongs to {}", step.to),
+        );
         let during = micros(proposed)..=published.map_or(Micros::MAX, micros);
         let first = |action: &str, group: GroupId| {
             let fits = |it: &&&Step| {
@@ -185,13 +190,14 @@ fn read_step(
     let is_acknowledged = named.is_some()
         && call.from == original.from
         && reply.is_some_and(|reply| !reply.starts_with("{\"Err\""));
+    let doubt = if named.is_some() { "" } else { " (may concern other shards)" };
     Some(Step {
         at,
         group: name.clone(),
         shards,
         keys,
         acknowledged: is_acknowledged.then(|| method.to_lowercase()),
-        text: format!("{name} gets {what}: {}{answer}", clip(request)),
+        text: format!("{name} gets {what}: {}{answer}{doubt}", clip(request)),
     })
 }
 

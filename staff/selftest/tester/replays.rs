@@ -83,7 +83,7 @@ fn a_failing_run_is_reduced_and_can_be_replayed() {
     let output = fail(&[("LAB_SHRINK", "60")]);
     let shrunk = line(&output, "shrunk ");
     assert!(shrunk.starts_with("12 faults to 2, "), "{shrunk}");
-    assert!(shrunk.contains(" lost or late messages to 0 ("), "{shrunk}");
+    assert!(shrunk.contains(" lost, late or repeated messages to 0 ("), "{shrunk}");
 
     let replay = line(&output, "replay ");
     let file = replay.strip_prefix("LAB_REPLAY=").unwrap().split(' ').next().unwrap();

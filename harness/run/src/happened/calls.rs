@@ -178,8 +178,11 @@ impl<'a> Seen<'a> {
 
     /// Returns `true` if `other` is this call, or an earlier one on its link that looks the same.
     fn repeats(self, other: Seen<'a>) -> bool {
-        let identity = |call: &Call| (call.from, call.to, call.request.content);
-        std::ptr::eq(self.group, other.group)
+        let identity = |call: &Call| (call.from, call.to, call.request.content, call.request.bytes);
+        // The rest of a long message is not recorded.
+        let is_whole = !self.content(&self.call.request).ends_with(" ...");
+        is_whole
+            && std::ptr::eq(self.group, other.group)
             && identity(self.call) == identity(other.call)
             && other.call.request.sent <= self.call.request.sent
             && self.exchange() == other.exchange()

@@ -225,6 +225,10 @@ fn quote(group: &Group<'_>, event: &Event) -> Option<Line> {
             format!("{name} applies a snapshot up to T{term}:i{index}")
         }
         EventKind::Log { topic, text } => format!("logged on {name}: [{topic}] {}", clip(text, 90)),
+        // A view does not show in which role the server has committed.
+        EventKind::State(Change { role: Some(_), commit: Some(commit), .. }) => {
+            format!("{name} has committed up to i{commit} by now")
+        }
         other => group.prefix() + other.describe(server)?.trim_end(),
     };
     Some(Line { at: event.at, text })

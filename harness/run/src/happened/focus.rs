@@ -28,7 +28,12 @@ pub(super) struct Group<'a> {
 impl<'a> Focus<'a> {
     pub(super) fn of(run: &'a Run) -> Option<Focus<'a>> {
         let verdict = run.verdict.as_ref()?;
-        let marked = || run.operations.iter().filter(|op| op.mark.is_some());
+        // The history may have a contradiction although another check has failed.
+        let is_about_history = run.operations.iter().any(|op| {
+            op.mark == Some(Mark::Culprit)
+                && words(&op.client).last().is_some_and(|name| mentions(&verdict.observed, name))
+        });
+        let marked = || run.operations.iter().filter(|op| is_about_history && op.mark.is_some());
         let mut operations = last(1, marked().filter(|op| op.mark == Some(Mark::Culprit)));
         let end = operations.first().and_then(|culprit| culprit.to).unwrap_or(verdict.at);
         operations

@@ -202,7 +202,8 @@ impl<'a> Key<'a> {
     /// Looks for a write that an answer shows, although a later one had superseded it.
     fn came_back(&self, get: &Get) -> Option<(String, &'static str)> {
         const OR_STALE: &str = "that a get reads its value when its own entry is applied\ncheck \
-            that no server executes a retry or a late copy of a put again";
+            that no server executes a retry or a late copy of a put again\n\
+            check that a snapshot replaces the whole state of the service";
         let put = get.base.and_then(|base| self.only_put_of(base));
         let appends = get.pieces.iter().map(|piece| (*piece, self.appends[*piece]));
         put.into_iter().chain(appends).find_map(|(piece, write)| {

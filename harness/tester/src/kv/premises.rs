@@ -41,7 +41,7 @@ pub const SNAPSHOT_RENEWED: Premise = Premise::new(
 
 /// See [`KvCluster::expect_snapshots_to_replace_the_log`].
 pub const SNAPSHOT_RESTORED: Premise = Premise::new(
-    "servers take snapshots as their logs grow, and restart from them",
+    "a majority of servers take new snapshots as their logs grow, and restart from them",
     "that a snapshot is taken whenever the Raft state nears `max_raft_state` (Raft 7)",
 );
 

@@ -67,8 +67,8 @@ fn check_disk(context: &mut Context, old: &State, disk: &State, has_new_snapshot
     // The snapshot of a student's service may be the same as before.
     if base > old.snapshot().index && !has_new_snapshot && !context.past.has_service {
         let text = format!(
-            "{server} saves its log without the entries up to {base}, but not the snapshot that \
-             includes them"
+            "{server} saves a state whose log begins after {base}, but the snapshot on its disk does \
+             not change in the same save"
         );
         context.report(Rule::Compaction, Act::Save, text).index(base);
     }
