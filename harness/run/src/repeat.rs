@@ -16,12 +16,19 @@ pub(crate) const GRACE_STEPS: u64 = 20_000;
 /// All tests of a process together may spend this many times the limit of one test.
 const PROCESS: u32 = 3;
 
+/// The CPU time of the runs that the tests of this process have made for their verdicts.
+pub(crate) static TESTED: Mutex<Duration> = Mutex::new(Duration::ZERO);
+
 /// The wall time that the tests of this process have spent on one kind of analysis.
 pub(crate) struct Spent(Mutex<Duration>);
 
 impl Spent {
     pub(crate) const fn nothing() -> Spent {
         Spent(Mutex::new(Duration::ZERO))
+    }
+
+    pub(crate) fn so_far(&self) -> Duration {
+        *self.0.lock()
     }
 
     /// Calls `analyse` with its deadline, unless the process has used up its time. Analyses take turns, because

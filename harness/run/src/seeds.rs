@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 
 use crate::method::Method;
 use crate::progress::Progress;
+use crate::repeat::TESTED;
 use crate::replay::Replay;
 use crate::run::{Case, How, Run};
 use crate::search::{self, Found};
@@ -230,7 +231,9 @@ impl Case {
                 give_up(&format!("LAB_LOG_FILE={file}: {error}"))
             })
         });
-        self.run(seed, how)
+        let run = self.run(seed, how);
+        *TESTED.lock() += run.cpu.unwrap_or(run.wall);
+        run
     }
 }
 

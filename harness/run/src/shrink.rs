@@ -16,9 +16,11 @@ use labworld::choices::{Events, Happened, Subset};
 use labworld::report::Failure;
 
 use crate::artefacts;
-use crate::repeat::{Spent, in_parallel, now, workers};
+use crate::repeat::{Spent, TESTED, in_parallel, now, workers};
 use crate::replay::Replay;
 use crate::run::{Case, How, Run};
+use crate::settings::Seeds;
+use crate::variables::Values;
 
 /// The result of shrinking.
 pub(crate) struct Smaller {
@@ -36,7 +38,7 @@ const FEWEST_RUNS: u32 = 4;
 pub(crate) fn shrink(case: &Case, seed: Seed, how: &How, run: &Run) -> Option<Smaller> {
     static SPENT: Spent = Spent::nothing();
     let failure = run.failure.as_ref().filter(|_| run.is_worth_analysing())?;
-    SPENT.at_most(how.settings.shrink?, |deadline| {
+    SPENT.at_most(time_limit(how, &SPENT)?, |deadline| {
         let (began, how) = (now(), how.repeating(run));
         if began + run.cpu.unwrap_or(run.wall) * FEWEST_RUNS > deadline {
             return None;
@@ -49,6 +51,18 @@ pub(crate) fn shrink(case: &Case, seed: Seed, how: &How, run: &Run) -> Option<Sm
         Search { case, seed, original, failure, how, began, deadline, runs: AtomicU64::new(0) }
             .run()
     })?
+}
+
+/// Returns how long a run may be shrunk. Unless the user has chosen a limit or a seed, cheap tests get less time.
+fn time_limit(how: &How, spent: &Spent) -> Option<Duration> {
+    const LEAST: Duration = Duration::from_millis(400);
+    let limit = how.settings.shrink?;
+    if matches!(how.settings.seeds, Seeds::One(_)) || Values::from_env().get("LAB_SHRINK").is_some()
+    {
+        return Some(limit);
+    }
+    let allowance = (LEAST + *TESTED.lock() * 2) / u32::try_from(workers()).ok()?;
+    Some(limit.min(allowance.checked_sub(spent.so_far())?))
 }
 
 struct Search<'a> {

@@ -48,7 +48,7 @@ fn the_simplest_failure_with_each_title_is_explained() {
         let mut tests = command(env::current_exe().unwrap());
         tests.args(["causes::many_", "--ignored", "--test-threads", threads]);
         tests.envs(has_records.then_some(("LAB_RECORDS", &file)));
-        let output = tests.env("LAB_SHRINK", "1").output().unwrap();
+        let output = tests.env("LAB_SHRINK", "60").output().unwrap();
         let [reports, lines] =
             [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
 
@@ -133,7 +133,7 @@ fn the_page_of_a_test_is_removed_when_it_passes() {
         names.filter(|name| name.contains("fixed_later") && name.ends_with(ending)).count()
     };
     let mut test = command(env::current_exe().unwrap());
-    test.args(["causes::fixed_later", "--ignored"]).env("LAB_WHEN", "no");
+    test.args(["causes::fixed_later", "--ignored"]).env("LAB_WHEN", "no").env("LAB_SHRINK", "60");
     assert!(!test.output().unwrap().status.success());
     assert_eq!((files(".html"), files(".replay")), (1, 1));
 
