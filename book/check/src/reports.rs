@@ -56,8 +56,11 @@ fn literals(root: &Path) -> Vec<Regex> {
         }
         let source = fs::read_to_string(entry.path()).unwrap_or_default();
         for line in joined(&source).lines() {
-            for text in literal.captures_iter(line).map(|found| found[1].replace("\\\"", "\"")) {
-                let pattern = regex::escape(&text);
+            let texts: Vec<String> =
+                literal.captures_iter(line).map(|found| found[1].replace("\\\"", "\"")).collect();
+            // One literal may have several hints.
+            for text in texts.iter().flat_map(|text| text.split("\\ncheck ")) {
+                let pattern = regex::escape(text);
                 let words = hole.replace_all(&pattern, "");
                 if words.len() >= LENGTH {
                     let pattern = format!("^{}(; .*)?$", hole.replace_all(&pattern, ".*"));
