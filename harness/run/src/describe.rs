@@ -1,7 +1,7 @@
 //! Turns a run into its record, and decides when a failure is explained and printed.
 //!
 //! Among several tests, the first failure with a title prints its check's lines immediately, so that an interruption
-//! loses nothing. Which one is the simplest is known only at the end: see [`summary`].
+//! keeps them. Which one is the simplest is known only at the end: see [`summary`].
 
 use std::sync::atomic::Ordering;
 

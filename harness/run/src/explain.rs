@@ -65,8 +65,7 @@ impl Case {
         depth: Depth,
         record: &mut Record,
     ) {
-        // Servers can send any number at all, and their failure must be reported even if a rule has not foreseen it.
-        let page = panic::catch_unwind(AssertUnwindSafe(|| {
+        let page = guarded(record, |record| {
             if record.does_not_repeat().is_some() {
                 return None;
             }
@@ -77,11 +76,6 @@ impl Case {
                 Some(smaller) => self.analyse_smaller(seed, smaller, record),
                 None => self.analyse(seed, how, run, depth, record),
             }
-        }));
-        let page = page.unwrap_or_else(|_| {
-            let warning = "the run could not be analysed; its verdict is not affected";
-            record.warnings.push(warning.to_owned());
-            None
         });
         if depth == Depth::Everything {
             let attachment = run.failure.as_ref().and_then(|failure| failure.attachment.as_deref());
@@ -105,7 +99,9 @@ impl Case {
             report: Some(Report { hint: whole.hint.clone(), ..report }),
             ..record.clone()
         };
-        let page = self.analyse(seed, &how, &run, Depth::Everything, &mut explained);
+        let page = guarded(&mut explained, |record| {
+            self.analyse(seed, &how, &run, Depth::Everything, record)
+        });
 
         let Report { observed, hint, .. } = explained.report.take()?;
         shrunk.observed = observed;
@@ -164,6 +160,16 @@ impl Case {
         let ending = if how.settings.replay.is_some() { "replay.html" } else { "html" };
         Some(Attachment { what: "timeline", ending, text })
     }
+}
+
+/// Keeps what a step has added to the record, even if it then panics. Servers can send any number at all, and their
+/// failure must be reported even if a rule has not foreseen it.
+fn guarded<T>(record: &mut Record, step: impl FnOnce(&mut Record) -> Option<T>) -> Option<T> {
+    panic::catch_unwind(AssertUnwindSafe(|| step(record))).unwrap_or_else(|_| {
+        let warning = "the run could not be analysed; its verdict is not affected";
+        record.warnings.push(warning.to_owned());
+        None
+    })
 }
 
 fn is_recorded(how: &How, run: &Run) -> bool {

@@ -10,7 +10,7 @@ use labsystem::lab;
 use labtester::Failure;
 
 use super::{S0, ms};
-use crate::child::{command, fails, on_one_line};
+use crate::child::{again, command, fails, on_one_line};
 use crate::mistakes::MISTAKES;
 
 /// If this variable is set, the tests below pass.
@@ -122,6 +122,30 @@ fn a_failure_that_does_not_repeat_says_so_first_and_is_not_explained() {
     assert!(printed.contains("stdout ---- this failure does not repeat"), "{printed}");
     assert!(printed.contains("compare LAB_CHECK=determinism LAB_SEED="), "{printed}");
     assert!(!printed.contains("shrunk") && !printed.contains("timeline"), "{printed}");
+}
+
+#[test]
+fn a_rule_that_panics_hides_no_facts() {
+    #[derive(Debug)]
+    struct Broken;
+    impl labrun::Kit for Broken {
+        fn analyse(&self, _: timeline::Run, _: bool) -> Box<dyn labrun::kit::Analysis> {
+            panic!("unforeseen")
+        }
+    }
+    fn printed<S: Fn(&labworld::World) + Send + Sync + 'static>(story: S) -> String {
+        let test = Test::new("3A", "a broken kit").kit(&Broken);
+        on_one_line(again::<S>(&[("LAB_SHRINK", "60")], || test.run(story)))
+    }
+
+    let printed = printed(|world| {
+        world.set_conditions(labworld::UNRELIABLE);
+        world.record(|run| run.track("door").mark(0, "opens"));
+        Failure::safety("a rule").observed("the door is open").raise();
+    });
+    for fact in ["could not be analysed", "shrunk 1 fault to 0", "[door] opens"] {
+        assert!(printed.contains(fact), "{printed}");
+    }
 }
 
 #[test]
