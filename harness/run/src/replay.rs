@@ -16,7 +16,7 @@
 //! `choice` is forced in a run of [`crate::search`] or [`crate::hunt`]. `fails` is the title of the failure when the file
 //! was written. A replay depends neither on it nor on comments, but warns if its run differs from them.
 //!
-//! Version 1 has no names for the faults that a story injects by its own means, such as `resend 3` or `pause-client 1`.
+//! Version 1 has no names for the faults that a story injects itself, such as `resend 3` or `pause-client 1`.
 //! So in a file of that version, all of them happen.
 
 mod fit;

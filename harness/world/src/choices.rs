@@ -88,7 +88,7 @@ impl Verb {
     }
 }
 
-/// The faults that a story injects by its own means, mostly into clients. No expectation may depend on them.
+/// The faults that a story injects itself, mostly into clients. No expectation may depend on them.
 ///
 /// Each is counted apart from the [`Verb`]s, and has a name of its own, as in `resend 3`. Its [`Step`] has the nearest
 /// verb, and a number above any that a verb reaches.
@@ -245,7 +245,7 @@ impl Choices {
         happens
     }
 
-    /// Like [`fault`](Self::fault), for one that the story injects by its own means.
+    /// Like [`fault`](Self::fault), for one that the story injects itself.
     #[doc(hidden)]
     pub fn story_fault(&self, kind: StoryFault, about: impl FnOnce() -> String) -> bool {
         let mut progress = self.progress.lock();
