@@ -15,7 +15,7 @@
 //! Results are kept, with a hash of the patch and of the sources that affect them, so an interrupted run resumes
 //! where it stopped. Buggy servers that differ only in function bodies share a build; see [`switches`].
 //!
-//! `make help-all` lists the commands. Out of scope: what a test checks. See `tests/lab` and `harness/tester`.
+//! `make help-all` lists the commands. Out of scope: what a test checks. See `tests/lab` and `harness/raft/tester`.
 
 mod campaign;
 mod cargo_mutants;

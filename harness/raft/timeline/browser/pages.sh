@@ -1,0 +1,44 @@
+#!/usr/bin/env bash
+# Creates the pages that the browser tests open, in the given folder: for recorded failures, for runs that
+# pass, for a test that fails on purpose, for two runs side by side, for the variants of `variants.mjs`, and for a grading.
+set -euo pipefail
+root=$(cd "$(dirname "$0")/../../../.." && pwd)
+mkdir -p "$1"
+pages=$(cd "$1" && pwd)
+mark=$pages/.browser-pages
+if [[ $pages != "$root/target/timeline-pages" && ! -e $mark && -n $(ls -A "$pages") ]]; then
+    echo "$pages has other files: use an empty folder" >&2
+    exit 1
+fi
+touch "$mark"
+rm -f "$pages"/*.html
+cd "$root"
+cargo build --quiet --workspace --bin timeline
+timeline() { "${CARGO_TARGET_DIR:-target}/debug/timeline" "$@"; }
+
+runs=harness/raft/timeline/browser/runs
+node harness/raft/timeline/browser/variants.mjs "$pages"
+for run in "$runs"/*.json "$pages"/*.json; do timeline "$run" --html "$pages/$(basename "$run" .json).html"; done
+rm "$pages"/*.json
+
+# The first test is that of figure-8.json, with the same seed and a correct server.
+seed=0x46b3647
+tests=(raft_3C::old_terms::copies_of_an_old_entry_commit_nothing raft_3A::many_elections raft_3D::snapshot_install_un_crash kvraft_4B::snapshot_size)
+LAB_TRACE=always LAB_SEED=$seed cargo test --quiet --workspace --test lab -- --exact "${tests[@]}"
+for test in "${tests[@]}"; do mv "${CARGO_TARGET_DIR:-target}/lab/${test//::/.}-$seed.html" "$pages/${test##*::}.html"; done
+passed=$pages/${tests[0]##*::}.html
+timeline compare "$runs/figure-8.json" "$passed" --html "$pages/compared.html"
+rm "$passed"
+
+if cargo test --quiet --workspace --test selftest -- recorder::fails_on_purpose --exact --ignored > "$pages/failed.txt" 2>&1; then
+    echo 'the test that fails on purpose passed' >&2
+    exit 1
+fi
+page=$(awk '$1 == "timeline" { sub(/^ *timeline +/, ""); print; exit }' "$pages/failed.txt")
+mv "$page" "$pages/fails_on_purpose.html" || { cat "$pages/failed.txt"; exit 1; }
+
+# An invented class, moved away from where it was merged, with real timelines.
+cargo test --quiet --workspace --test outputs -- page::every_report
+rm -rf "$pages/grading"
+mv "${CARGO_TARGET_DIR:-target}/tmp/page/graded" "$pages/grading"
+find "$pages/grading" -path '*/feedback/*.html' -exec cp "$pages/deadlock.html" {} ';'
