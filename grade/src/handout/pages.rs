@@ -80,7 +80,7 @@ fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -
     let mut lines: Vec<String> = Vec::new();
     for line in page.lines() {
         let mut kept = without_dead_links(line, path, paths);
-        let is_staffs = line.contains("](staff/") || line.contains("< staff/mutants");
+        let is_staffs = line.contains("](staff/") || line.contains("/mutants/");
         let has_lost_its_links = kept != line && !kept.contains("](");
         if is_staffs || (has_lost_its_links && (is_contents || line.starts_with('|'))) {
             continue;

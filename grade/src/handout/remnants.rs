@@ -68,7 +68,7 @@ mod tests {
             ("book/en/src/index.md", "[For staff](staff/index.md)\n"),
             (
                 "book/en/src/hunts.md",
-                "| no leader | R02, K201 |\npatch -p1 < staff/mutants/wrong/x\n",
+                "| no leader | R02, K201 |\npatch -p1 < raft/mutants/wrong/x\n",
             ),
             ("README.md", "  raft/src/lib.rs:1: Part 3A\n  raft/src/lib.rs:2: Part 3A\n"),
         ]));
@@ -76,7 +76,7 @@ mod tests {
             "book/en/src/staff/index.md is a page for staff",
             "README.md:2 quotes a line that has changed: raft/src/lib.rs:2: Part 3A",
             "book/en/src/hunts.md:1 has the number of a buggy server: | no leader | R02, K201 |",
-            "book/en/src/hunts.md:2 refers to a file that only staff have: patch -p1 < staff/mutants/wrong/x",
+            "book/en/src/hunts.md:2 refers to a file that only staff have: patch -p1 < raft/mutants/wrong/x",
             "book/en/src/index.md:1 refers to a file that only staff have: [For staff](staff/index.md)",
             "raft/Cargo.toml:1 mentions the solution: description = \"the reference solution\"",
         ];

@@ -144,7 +144,7 @@ fn honest_submissions_pass() {
     let names: Vec<String> = labs.all().iter().map(|lab| lab.name.clone()).collect();
     let labs = labs.choose(&names).unwrap();
     let mut submissions = vec![labs.skeleton(&workspace::read(root).unwrap()).unwrap()];
-    for folder in [".", "staff/mutants/designs/timers", "grade/tests/attacks/honest"] {
+    for folder in [".", "raft/mutants/designs/timers", "grade/tests/attacks/honest"] {
         let files = workspace::read(&root.join(folder)).unwrap();
         submissions.push(workspace::sources(&files, &labs.crates()));
     }

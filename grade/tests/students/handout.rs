@@ -32,7 +32,7 @@ fn files_of_the_staff_are_not_handed_out() {
         "raft/src/new_file.rs",
         "raft/src/raft.rs",
         "raft/tests/cluster.rs",
-        "staff/mutants/wrong/R01-double-vote.patch",
+        "raft/mutants/wrong/R01-double-vote.patch",
         "staff/selftest/main.rs",
         "somebody's notes",
     ];
@@ -41,7 +41,7 @@ fn files_of_the_staff_are_not_handed_out() {
             plant(files, path);
         }
         plant(files, "labrpc/src/lib.rs");
-        plant(files, "staff/handout/raft/src/lib.rs");
+        plant(files, "raft/skeleton/lib.rs");
     });
     graded(&staff, &HANDOUT);
     let out = workspace::read(&staff.join("out")).unwrap();
@@ -75,7 +75,7 @@ fn copied_lines_of_the_solution_are_found() {
 
 #[test]
 fn a_skeleton_that_would_not_be_compiled_is_refused() {
-    let staff = clone("no-mod", |files| plant(files, "staff/handout/raft/src/votes.rs"));
+    let staff = clone("no-mod", |files| plant(files, "raft/skeleton/votes.rs"));
     let said = refused(&staff, &HANDOUT);
     assert!(said.ends_with("no `mod` names them:\n  raft/src/votes.rs\n"), "{said}");
 }

@@ -6,8 +6,8 @@ use std::process::Command;
 use crate::common::{build_folder, graded, read_grade, root, scratch, sources, text};
 use grade::workspace;
 
-/// Patches of `staff/mutants/wrong`. Each fails exactly one graded test, on every seed; see
-/// `staff/mutants/MATRIX.csv`. (R80, a vote that is not saved, fails `a_vote_survives_a_crash` on half of the seeds.)
+/// Patches of `raft/mutants/wrong`. Each fails exactly one graded test, on every seed; see
+/// `raft/mutants/MATRIX.csv`. (R80, a vote that is not saved, fails `a_vote_survives_a_crash` on half of the seeds.)
 const MISTAKES: [(&str, &str); 3] = [
     // Entries that are started during a call are missing in the next one, which is rejected. This is slow under load.
     ("R56-next-from-own-log", "raft_3B::costs::a_command_waits_for_one_round_trip_at_most"),
@@ -27,7 +27,7 @@ fn three_mistakes_cost_what_each_costs_alone() {
     let all = place.join("all");
     workspace::write(&sources(root(), &["raft"]), &all).unwrap();
     for (patch, _) in MISTAKES {
-        let patch = root().join(format!("staff/mutants/wrong/{patch}.patch"));
+        let patch = root().join(format!("raft/mutants/wrong/{patch}.patch"));
         let mut git = Command::new("git");
         git.arg("apply").arg(patch).current_dir(&all);
         // Otherwise git would find the repository of the workspace above the target folder.

@@ -202,7 +202,9 @@ fn run(options: &Options) -> Result<bool> {
         if options.only.is_empty() {
             // The other commands are about the timelines and the ways of testing of Labs 3 and 4.
             let is_general = matches!(options.command, Command::Run | Command::Compare);
-            return is_general || options.patches.is_some() || mutant.lab.mutants == HOME;
+            return is_general
+                || options.patches.is_some()
+                || matches!(&*mutant.lab.name, "3" | "4");
         }
         options.only.iter().any(|only| matches(mutant, only))
     };
@@ -236,9 +238,6 @@ fn run(options: &Options) -> Result<bool> {
         _ => run_tests(options, &all, &chosen, &sources),
     }
 }
-
-/// The folder of the patches and tables of Labs 3 and 4.
-const HOME: &str = "staff/mutants";
 
 /// Runs the graded tests, for one folder of patches after the other.
 fn run_tests(

@@ -184,7 +184,9 @@ mod tests {
         let labs = Labs::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).unwrap();
         let decides = |path, part| decides(path, labs.of_part(part).unwrap(), &labs);
         let both = |path| (decides(path, "3A"), decides(path, "4A"));
-        for path in ["raft/src/lib.rs", "harness/raft/tester/src/checker.rs", "tests/lab/torture.rs"] {
+        for path in
+            ["raft/src/lib.rs", "harness/raft/tester/src/checker.rs", "tests/lab/torture.rs"]
+        {
             assert_eq!(both(path), (true, true), "{path}");
         }
         for path in ["kvraft/src/clerk.rs", "tests/lab/kvraft_4A.rs"] {
