@@ -17,7 +17,7 @@ use walkdir::{DirEntry, WalkDir};
 pub(crate) const LANGUAGES: [&str; 2] = ["en", "zh"];
 
 pub(crate) struct Page {
-    /// The path below `src`, such as `labs/3a.md`.
+    /// The path below `src`, such as `raft/3a.md`.
     pub(crate) name: String,
     /// The path in the workspace.
     pub(crate) path: String,

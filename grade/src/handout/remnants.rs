@@ -18,7 +18,7 @@ pub(super) fn remnants(tree: &Files) -> Vec<String> {
                 "mentions the solution"
             } else if !is_page {
                 continue;
-            } else if line.contains("staff/") {
+            } else if line.contains("staff/") || line.contains("/mutants/") {
                 "refers to a file that only staff have"
             } else if line.split(|c: char| !c.is_ascii_alphanumeric()).any(is_patch_number) {
                 "has the number of a buggy server"
