@@ -14,6 +14,7 @@
 //! # }).result.unwrap();
 //! ```
 
+mod parcel;
 mod queue;
 mod real;
 mod receiver;
@@ -40,6 +41,7 @@ pub use sender::Sender;
 
 use crate::mode::{Mode, mode};
 use crate::time::Instant;
+use parcel::Typed;
 use queue::Queue;
 use receiver::Source;
 use rendezvous::Rendezvous;
@@ -125,12 +127,14 @@ pub fn never<T>() -> Receiver<T> {
 fn ends<T: Send + 'static>(capacity: Option<usize>) -> (Sender<T>, Receiver<T>) {
     if mode() == Mode::Real {
         let (send, receive) = real::channel(capacity);
+        let (send, receive) = (Typed::new(send, None), Typed::new(receive, crate::real::tap()));
         return (Sender { target: Target::Real(send) }, Receiver { source: Source::Real(receive) });
     }
     if capacity == Some(0) {
-        let meeting = Arc::new(Rendezvous::new(tap::of()));
-        let target = Target::Rendezvous(Arc::clone(&meeting));
-        return (Sender { target }, Receiver { source: Source::Rendezvous(meeting) });
+        let meeting = Arc::new(Rendezvous::new());
+        let target = Target::Rendezvous(Typed::new(Arc::clone(&meeting), None));
+        let source = Source::Rendezvous(Typed::new(meeting, tap::of()));
+        return (Sender { target }, Receiver { source });
     }
     let queue = Arc::new(Queue::new(capacity, tap::of()));
     (Sender { target: Target::Queue(queue.clone()) }, Receiver { source: Source::Queue(queue) })

@@ -2,6 +2,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::parcel::Typed;
 use super::queue::Queue;
 use super::real::RealReceiver;
 use super::rendezvous::Rendezvous;
@@ -21,8 +22,8 @@ pub struct Receiver<T> {
 
 pub(super) enum Source<T> {
     Queue(Arc<Queue<T>>),
-    Rendezvous(Arc<Rendezvous<T>>),
-    Real(RealReceiver<T>),
+    Rendezvous(Typed<Arc<Rendezvous>, T>),
+    Real(Typed<RealReceiver, T>),
     /// A timer, and the conversion of its messages to `T`, which is [`Instant`].
     Timer(Arc<Ticks>, fn(Instant) -> T),
     Never,
@@ -167,7 +168,7 @@ impl<T> Clone for Receiver<T> {
                 Source::Queue(queue.clone())
             }
             Source::Rendezvous(channel) => {
-                channel.add_end(Side::Receiving);
+                channel.end.add_end(Side::Receiving);
                 Source::Rendezvous(channel.clone())
             }
             Source::Real(receive) => Source::Real(receive.clone()),
@@ -182,7 +183,7 @@ impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
         match &self.source {
             Source::Queue(queue) => queue.drop_receiver(),
-            Source::Rendezvous(channel) => channel.drop_end(Side::Receiving),
+            Source::Rendezvous(channel) => channel.end.drop_end(Side::Receiving),
             Source::Real(_) | Source::Timer(..) | Source::Never => {}
         }
     }

@@ -13,47 +13,33 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::tap::Tap;
+use super::parcel::{ReceiveParcel, SendParcel};
 use super::waiter::{Claim, Content, Packet, Side, Waiter};
 use super::{RecvTimeoutError, SendTimeoutError, TryRecvError, TrySendError};
 use crate::kernel;
 use crate::live::Live;
+use crate::real::Parcel;
 use crate::task::{Woken, park};
 use crate::time::Instant;
 
-pub(super) struct Rendezvous<T> {
-    state: Mutex<State<T>>,
-    tap: Option<Tap<T>>,
+pub(super) struct Rendezvous {
+    state: Mutex<State>,
     _live: Live,
 }
 
-/// A [`Rendezvous`] with any type of message, for the operations of a `select!`.
-pub(super) trait Meeting {
-    /// Adds a waiting operation, which has number `arm` among those that share the claim.
-    fn register(&self, side: Side, claim: &Arc<Claim>, arm: usize);
-    /// Removes the operations with this claim. If one of them was claimed, it is kept for completion if it
-    /// is `arm`, and withdrawn otherwise.
-    fn unregister(&self, side: Side, claim: &Arc<Claim>, arm: Option<usize>);
-    /// Claims a task that waits on the other side, as the partner of a chosen operation. Returns `false` if
-    /// there is none.
-    fn begin(&self, side: Side, claim: &Arc<Claim>) -> bool;
-    /// Releases the partner of an operation that was chosen but is not completed.
-    fn abandon(&self, side: Side, claim: &Arc<Claim>);
-}
-
-struct State<T> {
+struct State {
     /// Number of senders and of receivers, by [`Side`].
     ends: [usize; 2],
     /// The waiting tasks of each [`Side`], in order of arrival.
-    waiting: [Vec<Waiter<T>>; 2],
+    waiting: [Vec<Waiter>; 2],
     /// The partners of operations that a `select!` has chosen but not completed, each with the claim of the
     /// `select!`.
-    begun: Vec<(Arc<Claim>, Waiter<T>)>,
+    begun: Vec<(Arc<Claim>, Waiter)>,
 }
 
-impl<T> State<T> {
+impl State {
     /// Claims a waiting task: the first sender, or a receiver chosen by the scheduler.
-    fn claim(&mut self, side: Side) -> Option<Waiter<T>> {
+    fn claim(&mut self, side: Side) -> Option<Waiter> {
         let mut free = self.waiting[side as usize].iter().filter(|waiter| waiter.is_free());
         let chosen = match (side, free.clone().count()) {
             (Side::Receiving, n) if n > 1 => kernel::with(|kernel| kernel.choose(n)),
@@ -65,16 +51,16 @@ impl<T> State<T> {
     }
 }
 
-impl<T> Rendezvous<T> {
-    pub(super) fn new(tap: Option<Tap<T>>) -> Self {
+impl Rendezvous {
+    pub(super) fn new() -> Self {
         let state = State { ends: [1, 1], waiting: [Vec::new(), Vec::new()], begun: Vec::new() };
         let live = Live::new();
         live.note();
-        Rendezvous { state: Mutex::new(state), tap, _live: live }
+        Rendezvous { state: Mutex::new(state), _live: live }
     }
 
     /// Hands the message to a waiting receiver, and returns its packet.
-    pub(super) fn give(&self, message: T) -> Result<Arc<Packet<T>>, TrySendError<T>> {
+    fn give(&self, message: Parcel) -> Result<Arc<Packet>, TrySendError<Parcel>> {
         let mut state = self.state.lock();
         if state.ends[Side::Receiving as usize] == 0 {
             return Err(TrySendError::Disconnected(message));
@@ -89,36 +75,14 @@ impl<T> Rendezvous<T> {
     }
 
     #[track_caller]
-    pub(super) fn send(
-        &self,
-        mut message: T,
-        deadline: Option<Instant>,
-    ) -> Result<(), SendTimeoutError<T>> {
-        loop {
-            match self.give(message) {
-                Ok(packet) => match wait_until_taken(&packet, deadline) {
-                    Ok(()) => return Ok(()),
-                    Err(back) => message = back, // the receiver died before it ran
-                },
-                Err(TrySendError::Disconnected(message)) => {
-                    return Err(SendTimeoutError::Disconnected(message));
-                }
-                Err(TrySendError::Full(message)) => {
-                    return self.wait_to_send(message, deadline);
-                }
-            }
-        }
-    }
-
-    #[track_caller]
     fn wait_to_send(
         &self,
-        message: T,
+        message: Parcel,
         deadline: Option<Instant>,
-    ) -> Result<(), SendTimeoutError<T>> {
+    ) -> Result<(), SendTimeoutError<Parcel>> {
         let waiting = self.wait_as(Side::Sending, Content::Full(message));
         let Waiter { packet, .. } = &waiting.waiter;
-        let mut end: Option<fn(T) -> SendTimeoutError<T>> = None;
+        let mut end: Option<fn(Parcel) -> SendTimeoutError<Parcel>> = None;
         loop {
             if packet.is_taken() {
                 return Ok(());
@@ -144,46 +108,17 @@ impl<T> Rendezvous<T> {
         }
     }
 
-    /// Takes a message from a waiting sender.
-    #[track_caller]
-    pub(super) fn try_recv(&self) -> Result<T, TryRecvError> {
-        loop {
-            let mut state = self.state.lock();
-            let Some(sender) = state.claim(Side::Sending) else {
-                return Err(match state.ends[Side::Sending as usize] {
-                    0 => TryRecvError::Disconnected,
-                    _ => TryRecvError::Empty,
-                });
-            };
-            drop(state);
-            if let Some(message) = self.take_from(&sender) {
-                return Ok(message);
-            }
-        }
-    }
-
-    #[track_caller]
-    pub(super) fn recv(&self, deadline: Option<Instant>) -> Result<T, RecvTimeoutError> {
-        loop {
-            match self.try_recv() {
-                Ok(message) => return Ok(message),
-                Err(TryRecvError::Disconnected) => return Err(RecvTimeoutError::Disconnected),
-                Err(TryRecvError::Empty) => {}
-            }
-            if let Some(received) = self.wait_to_receive(deadline) {
-                return received;
-            }
-        }
-    }
-
     /// Waits for a sender. Returns `None` if the sender that claimed this task is gone.
     #[track_caller]
-    fn wait_to_receive(&self, deadline: Option<Instant>) -> Option<Result<T, RecvTimeoutError>> {
+    fn wait_to_receive(
+        &self,
+        deadline: Option<Instant>,
+    ) -> Option<Result<Parcel, RecvTimeoutError>> {
         let waiting = self.wait_as(Side::Receiving, Content::Empty);
         let waiter = &waiting.waiter;
         let mut late = false;
         loop {
-            if let Some(message) = self.take_now(waiter) {
+            if let Some(message) = waiter.take() {
                 return Some(Ok(message));
             }
             if waiter.packet.is_withdrawn() {
@@ -204,39 +139,6 @@ impl<T> Rendezvous<T> {
                 Woken::Refused => return Some(Err(RecvTimeoutError::Disconnected)),
             }
         }
-    }
-
-    /// Takes the message of a claimed sender. If the sender is in a `select!`, first waits until it has created the
-    /// message. Returns `None` if that never happens.
-    #[track_caller]
-    fn take_from(&self, waiter: &Waiter<T>) -> Option<T> {
-        let mut notified = false;
-        loop {
-            if let Some(message) = self.take_now(waiter) {
-                return Some(message);
-            }
-            if waiter.packet.is_withdrawn() {
-                return None;
-            }
-            if !notified {
-                waiter.notify();
-                notified = true;
-            }
-            if park("a message", &[waiter.packet.key()], None) == Woken::Refused {
-                waiter.packet.withdraw(Side::Receiving);
-                waiter.notify();
-                return None;
-            }
-        }
-    }
-
-    fn take_now(&self, waiter: &Waiter<T>) -> Option<T> {
-        let message = waiter.packet.take()?;
-        waiter.notify();
-        if let Some(tap) = &self.tap {
-            tap(&message);
-        }
-        Some(message)
     }
 
     pub(super) fn is_disconnected(&self, side: Side) -> bool {
@@ -265,20 +167,20 @@ impl<T> Rendezvous<T> {
         }
     }
 
-    fn wait_as(&self, side: Side, content: Content<T>) -> Waiting<'_, T> {
+    fn wait_as(&self, side: Side, content: Content) -> Waiting<'_> {
         let waiter = Waiter { claim: Claim::new(), arm: 0, packet: Packet::new(content) };
         self.state.lock().waiting[side as usize].push(waiter.clone());
         Waiting { channel: self, side, waiter }
     }
 
-    fn begun(&self, claim: &Arc<Claim>) -> Option<Waiter<T>> {
+    fn begun(&self, claim: &Arc<Claim>) -> Option<Waiter> {
         let mut state = self.state.lock();
         let place = state.begun.iter().position(|(other, _)| Arc::ptr_eq(other, claim))?;
         Some(state.begun.swap_remove(place).1)
     }
 
     /// Completes the send that a `select!` has chosen. Returns the message if the partner is gone.
-    pub(super) fn complete_send(&self, claim: &Arc<Claim>, message: T) -> Result<(), T> {
+    pub(super) fn complete_send(&self, claim: &Arc<Claim>, message: Parcel) -> Result<(), Parcel> {
         let Some(waiter) = self.begun(claim) else { return Err(message) };
         let sent = waiter.packet.fill(message);
         waiter.notify();
@@ -287,19 +189,20 @@ impl<T> Rendezvous<T> {
 
     /// Completes the receive that a `select!` has chosen. Returns `None` if the partner is gone.
     #[track_caller]
-    pub(super) fn complete_recv(&self, claim: &Arc<Claim>) -> Option<T> {
+    pub(super) fn complete_recv(&self, claim: &Arc<Claim>) -> Option<Parcel> {
         let waiter = self.begun(claim)?;
-        self.take_from(&waiter)
+        take_from(&waiter)
     }
-}
 
-impl<T> Meeting for Rendezvous<T> {
-    fn register(&self, side: Side, claim: &Arc<Claim>, arm: usize) {
+    /// Adds a waiting operation, which has number `arm` among those that share the claim.
+    pub(super) fn register(&self, side: Side, claim: &Arc<Claim>, arm: usize) {
         let (claim, packet) = (Arc::clone(claim), Packet::new(Content::Empty));
         self.state.lock().waiting[side as usize].push(Waiter { claim, arm, packet });
     }
 
-    fn unregister(&self, side: Side, claim: &Arc<Claim>, arm: Option<usize>) {
+    /// Removes the operations with this claim. If one of them was claimed, it is kept for completion if it
+    /// is `arm`, and withdrawn otherwise.
+    pub(super) fn unregister(&self, side: Side, claim: &Arc<Claim>, arm: Option<usize>) {
         let mut withdrawn = None;
         let mut state = self.state.lock();
         let State { waiting, begun, .. } = &mut *state;
@@ -322,14 +225,17 @@ impl<T> Meeting for Rendezvous<T> {
         }
     }
 
-    fn begin(&self, side: Side, claim: &Arc<Claim>) -> bool {
+    /// Claims a task that waits on the other side, as the partner of a chosen operation. Returns `false` if
+    /// there is none.
+    pub(super) fn begin(&self, side: Side, claim: &Arc<Claim>) -> bool {
         let mut state = self.state.lock();
         let Some(waiter) = state.claim(side.other()) else { return false };
         state.begun.push((Arc::clone(claim), waiter));
         true
     }
 
-    fn abandon(&self, side: Side, claim: &Arc<Claim>) {
+    /// Releases the partner of an operation that was chosen but is not completed.
+    pub(super) fn abandon(&self, side: Side, claim: &Arc<Claim>) {
         let Some(waiter) = self.begun(claim) else { return };
         if Arc::ptr_eq(&waiter.claim, claim) {
             waiter.packet.withdraw(side);
@@ -340,14 +246,73 @@ impl<T> Meeting for Rendezvous<T> {
     }
 }
 
-/// Removes a task's waiter from the channel when the wait ends, even if the task is killed.
-struct Waiting<'a, T> {
-    channel: &'a Rendezvous<T>,
-    side: Side,
-    waiter: Waiter<T>,
+impl SendParcel for Arc<Rendezvous> {
+    fn try_send(&self, message: Parcel) -> Result<(), TrySendError<Parcel>> {
+        self.give(message).map(drop)
+    }
+
+    fn send(
+        &self,
+        mut message: Parcel,
+        deadline: Option<Instant>,
+    ) -> Result<(), SendTimeoutError<Parcel>> {
+        loop {
+            match self.give(message) {
+                Ok(packet) => match wait_until_taken(&packet, deadline) {
+                    Ok(()) => return Ok(()),
+                    Err(back) => message = back, // the receiver died before it ran
+                },
+                Err(TrySendError::Disconnected(message)) => {
+                    return Err(SendTimeoutError::Disconnected(message));
+                }
+                Err(TrySendError::Full(message)) => {
+                    return self.wait_to_send(message, deadline);
+                }
+            }
+        }
+    }
 }
 
-impl<T> Drop for Waiting<'_, T> {
+impl ReceiveParcel for Arc<Rendezvous> {
+    /// Takes a message from a waiting sender.
+    fn try_recv(&self) -> Result<Parcel, TryRecvError> {
+        loop {
+            let mut state = self.state.lock();
+            let Some(sender) = state.claim(Side::Sending) else {
+                return Err(match state.ends[Side::Sending as usize] {
+                    0 => TryRecvError::Disconnected,
+                    _ => TryRecvError::Empty,
+                });
+            };
+            drop(state);
+            if let Some(message) = take_from(&sender) {
+                return Ok(message);
+            }
+        }
+    }
+
+    fn recv(&self, deadline: Option<Instant>) -> Result<Parcel, RecvTimeoutError> {
+        loop {
+            match self.try_recv() {
+                Ok(message) => return Ok(message),
+                Err(TryRecvError::Disconnected) => return Err(RecvTimeoutError::Disconnected),
+                Err(TryRecvError::Empty) => {}
+            }
+            if let Some(received) = self.wait_to_receive(deadline) {
+                return received;
+            }
+        }
+    }
+}
+
+/// Removes a task's waiter from the channel when the wait ends, even if the task is killed.
+struct Waiting<'a> {
+    channel: &'a Rendezvous,
+    side: Side,
+    waiter: Waiter,
+}
+
+impl Drop for Waiting<'_> {
     fn drop(&mut self) {
         self.channel.unregister(self.side, &self.waiter.claim, None);
     }
@@ -355,7 +320,7 @@ impl<T> Drop for Waiting<'_, T> {
 
 /// Waits until the receiver has taken the message. Returns the message if the receiver is killed first.
 #[track_caller]
-fn wait_until_taken<T>(packet: &Packet<T>, deadline: Option<Instant>) -> Result<(), T> {
+fn wait_until_taken(packet: &Packet, deadline: Option<Instant>) -> Result<(), Parcel> {
     loop {
         if packet.is_taken() {
             return Ok(());
@@ -365,6 +330,30 @@ fn wait_until_taken<T>(packet: &Packet<T>, deadline: Option<Instant>) -> Result<
         }
         if park("a receiver", &[packet.key()], deadline) != Woken::Notified {
             return Ok(()); // the message stays with the receiver
+        }
+    }
+}
+
+/// Takes the message of a claimed sender. If the sender is in a `select!`, first waits until it has created the
+/// message. Returns `None` if that never happens.
+#[track_caller]
+fn take_from(waiter: &Waiter) -> Option<Parcel> {
+    let mut notified = false;
+    loop {
+        if let Some(message) = waiter.take() {
+            return Some(message);
+        }
+        if waiter.packet.is_withdrawn() {
+            return None;
+        }
+        if !notified {
+            waiter.notify();
+            notified = true;
+        }
+        if park("a message", &[waiter.packet.key()], None) == Woken::Refused {
+            waiter.packet.withdraw(Side::Receiving);
+            waiter.notify();
+            return None;
         }
     }
 }

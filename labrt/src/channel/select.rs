@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use rand::RngExt as _;
 
+use super::real::RealEnd;
 use super::receiver::Source;
-use super::rendezvous::Meeting;
+use super::rendezvous::Rendezvous;
 use super::sender::Target;
 use super::timer::{Alarm, Ticks};
 use super::waiter::{Claim, Side};
@@ -37,9 +38,8 @@ pub(super) trait Arm {
     fn is_ready(&self) -> bool;
     /// Returns the key that is notified when the operation may be ready, in a simulation.
     fn wait_key(&self) -> Option<Key>;
-    /// Adds the operation to a `Select` of `crossbeam`. Returns `false` if its channel is not one of the
-    /// real engine.
-    fn add_to<'s>(&'s self, select: &mut crossbeam_channel::Select<'s>) -> bool;
+    /// Returns the end of the channel, if that is one of the real engine.
+    fn real(&self) -> Option<RealEnd<'_>>;
     /// Returns the timer that makes the operation ready, if it has one.
     fn ticks(&self) -> Option<&Ticks>;
     /// Returns the time at which a timer makes the operation ready.
@@ -47,14 +47,14 @@ pub(super) trait Arm {
         self.ticks()?.due()
     }
     /// Returns the channel and the side of this operation, for a channel of capacity 0 in a simulation.
-    fn meeting(&self) -> Option<(&dyn Meeting, Side)>;
+    fn meeting(&self) -> Option<(&Rendezvous, Side)>;
 }
 
 impl<T> Arm for Receiver<T> {
     fn is_ready(&self) -> bool {
         match &self.source {
             Source::Queue(queue) => queue.can_take(),
-            Source::Rendezvous(channel) => channel.is_ready(Side::Receiving),
+            Source::Rendezvous(channel) => channel.end.is_ready(Side::Receiving),
             Source::Timer(..) => self.due().is_some_and(|due| due <= Instant::now()),
             // `crossbeam` selects among the real channels.
             Source::Real(_) | Source::Never => false,
@@ -69,11 +69,9 @@ impl<T> Arm for Receiver<T> {
         }
     }
 
-    fn add_to<'s>(&'s self, select: &mut crossbeam_channel::Select<'s>) -> bool {
-        if let Source::Real(receive) = &self.source {
-            select.recv(&receive.end);
-        }
-        matches!(self.source, Source::Real(_))
+    fn real(&self) -> Option<RealEnd<'_>> {
+        let Source::Real(receive) = &self.source else { return None };
+        Some(RealEnd::Receiving(&receive.end))
     }
 
     fn ticks(&self) -> Option<&Ticks> {
@@ -83,9 +81,9 @@ impl<T> Arm for Receiver<T> {
         }
     }
 
-    fn meeting(&self) -> Option<(&dyn Meeting, Side)> {
+    fn meeting(&self) -> Option<(&Rendezvous, Side)> {
         match &self.source {
-            Source::Rendezvous(channel) => Some((&**channel, Side::Receiving)),
+            Source::Rendezvous(channel) => Some((&channel.end, Side::Receiving)),
             _ => None,
         }
     }
@@ -95,7 +93,7 @@ impl<T> Arm for Sender<T> {
     fn is_ready(&self) -> bool {
         match &self.target {
             Target::Queue(queue) => queue.can_put(),
-            Target::Rendezvous(channel) => channel.is_ready(Side::Sending),
+            Target::Rendezvous(channel) => channel.end.is_ready(Side::Sending),
             Target::Real(_) => false, // `crossbeam` selects among the real channels
         }
     }
@@ -107,20 +105,18 @@ impl<T> Arm for Sender<T> {
         }
     }
 
-    fn add_to<'s>(&'s self, select: &mut crossbeam_channel::Select<'s>) -> bool {
-        if let Target::Real(send) = &self.target {
-            select.send(&send.end);
-        }
-        matches!(self.target, Target::Real(_))
+    fn real(&self) -> Option<RealEnd<'_>> {
+        let Target::Real(send) = &self.target else { return None };
+        Some(RealEnd::Sending(&send.end))
     }
 
     fn ticks(&self) -> Option<&Ticks> {
         None
     }
 
-    fn meeting(&self) -> Option<(&dyn Meeting, Side)> {
+    fn meeting(&self) -> Option<(&Rendezvous, Side)> {
         match &self.target {
-            Target::Rendezvous(channel) => Some((&**channel, Side::Sending)),
+            Target::Rendezvous(channel) => Some((&channel.end, Side::Sending)),
             _ => None,
         }
     }
@@ -232,7 +228,14 @@ impl<'a> Select<'a> {
             let due = self.arms.iter().filter_map(|arm| arm.due()).chain(deadline).min();
             let mut added = Vec::new();
             let chosen = real::select(&self.kills, due, |select| {
-                added = (0..self.arms.len()).filter(|&arm| self.arms[arm].add_to(select)).collect();
+                for (index, arm) in self.arms.iter().enumerate() {
+                    match arm.real() {
+                        Some(RealEnd::Sending(end)) => select.send(end),
+                        Some(RealEnd::Receiving(end)) => select.recv(end),
+                        None => continue,
+                    };
+                    added.push(index);
+                }
                 if let Some(alarm) = &self.alarm {
                     select.recv(&alarm.rung);
                 }
@@ -369,7 +372,7 @@ pub struct SelectedOperation<'s> {
 
 /// An operation on a channel of capacity 0 that has found its partner, but has not passed the message yet.
 struct Begun<'s> {
-    channel: &'s dyn Meeting,
+    channel: &'s Rendezvous,
     side: Side,
     claim: Arc<Claim>,
 }
@@ -400,15 +403,15 @@ impl SelectedOperation<'_> {
     #[track_caller]
     pub fn recv<T>(self, receiver: &Receiver<T>) -> Result<T, RecvError> {
         if let (Some(chosen), Source::Real(receive)) = (self.real, &receiver.source) {
-            return receive.complete(chosen);
+            return Ok(receive.open(chosen.recv(&receive.end)?));
         }
         if let (Some(tick), Source::Timer(_, convert)) = (self.tick, &receiver.source) {
             return Ok(convert(tick));
         }
         if let (Some(begun), Source::Rendezvous(channel)) = (&self.begun, &receiver.source) {
             // If the partner is killed first, this waits for another one.
-            let message = channel.complete_recv(&begun.claim);
-            return message.map_or_else(|| receiver.recv(), Ok);
+            let parcel = channel.end.complete_recv(&begun.claim);
+            return parcel.map_or_else(|| receiver.recv(), |parcel| Ok(channel.open(parcel)));
         }
         match receiver.try_take() {
             // The operation was not completed immediately, and another task has received the message.
@@ -425,11 +428,13 @@ impl SelectedOperation<'_> {
     #[track_caller]
     pub fn send<T>(self, sender: &Sender<T>, message: T) -> Result<(), SendError<T>> {
         if let (Some(chosen), Target::Real(send)) = (self.real, &sender.target) {
-            return send.complete(chosen, message);
+            let sent = send.send_with(message, |end, it| chosen.send(end, it).map_err(|e| e.0));
+            return sent.map_err(SendError);
         }
         if let (Some(begun), Target::Rendezvous(channel)) = (&self.begun, &sender.target) {
             // If the partner is killed first, this waits for another one.
-            return channel.complete_send(&begun.claim, message).or_else(|back| sender.send(back));
+            let sent = channel.send_with(message, |end, it| end.complete_send(&begun.claim, it));
+            return sent.or_else(|back| sender.send(back));
         }
         match sender.try_put(message) {
             Err(TrySendError::Full(message)) => sender.send(message),

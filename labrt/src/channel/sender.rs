@@ -2,6 +2,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::parcel::Typed;
 use super::queue::Queue;
 use super::real::RealSender;
 use super::rendezvous::Rendezvous;
@@ -17,8 +18,8 @@ pub struct Sender<T> {
 
 pub(super) enum Target<T> {
     Queue(Arc<Queue<T>>),
-    Rendezvous(Arc<Rendezvous<T>>),
-    Real(RealSender<T>),
+    Rendezvous(Typed<Arc<Rendezvous>, T>),
+    Real(Typed<RealSender, T>),
 }
 
 impl<T> Sender<T> {
@@ -47,7 +48,7 @@ impl<T> Sender<T> {
     pub(super) fn try_put(&self, message: T) -> Result<(), TrySendError<T>> {
         match &self.target {
             Target::Queue(queue) => queue.try_put(message),
-            Target::Rendezvous(channel) => channel.give(message).map(drop),
+            Target::Rendezvous(channel) => channel.try_send(message),
             Target::Real(send) => send.try_send(message),
         }
     }
@@ -123,7 +124,7 @@ impl<T> Sender<T> {
     pub fn same_channel(&self, other: &Sender<T>) -> bool {
         match (&self.target, &other.target) {
             (Target::Queue(a), Target::Queue(b)) => Arc::ptr_eq(a, b),
-            (Target::Rendezvous(a), Target::Rendezvous(b)) => Arc::ptr_eq(a, b),
+            (Target::Rendezvous(a), Target::Rendezvous(b)) => Arc::ptr_eq(&a.end, &b.end),
             (Target::Real(a), Target::Real(b)) => a.end.same_channel(&b.end),
             _ => false,
         }
@@ -138,7 +139,7 @@ impl<T> Clone for Sender<T> {
                 Target::Queue(queue.clone())
             }
             Target::Rendezvous(channel) => {
-                channel.add_end(Side::Sending);
+                channel.end.add_end(Side::Sending);
                 Target::Rendezvous(channel.clone())
             }
             Target::Real(send) => Target::Real(send.clone()),
@@ -151,7 +152,7 @@ impl<T> Drop for Sender<T> {
     fn drop(&mut self) {
         match &self.target {
             Target::Queue(queue) => queue.drop_sender(),
-            Target::Rendezvous(channel) => channel.drop_end(Side::Sending),
+            Target::Rendezvous(channel) => channel.end.drop_end(Side::Sending),
             Target::Real(_) => {}
         }
     }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use parking_lot::Mutex;
 
 use crate::kernel::{self, Key, Kind};
+use crate::real::Parcel;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Side {
@@ -23,11 +24,12 @@ impl Side {
 }
 
 /// One operation of a task that waits on a channel.
-pub(super) struct Waiter<T> {
+#[derive(Clone)]
+pub(super) struct Waiter {
     pub(super) claim: Arc<Claim>,
     /// Number of the operation among those that share the claim.
     pub(super) arm: usize,
-    pub(super) packet: Arc<Packet<T>>,
+    pub(super) packet: Arc<Packet>,
 }
 
 /// The operation that a partner has claimed, if any. All operations of one wait share the claim.
@@ -37,19 +39,19 @@ pub(super) struct Claim {
 }
 
 /// The slot through which a message passes from a sender to a receiver.
-pub(super) struct Packet<T> {
-    content: Mutex<Content<T>>,
+pub(super) struct Packet {
+    content: Mutex<Content>,
 }
 
-pub(super) enum Content<T> {
+pub(super) enum Content {
     /// No message yet.
     Empty,
     /// The message, until the receiver takes it.
-    Full(T),
+    Full(Parcel),
     /// The receiver has taken the message.
     Taken,
     /// One side is gone, and the message was not taken. The other side starts again.
-    Withdrawn(Option<T>),
+    Withdrawn(Option<Parcel>),
 }
 
 impl Claim {
@@ -73,8 +75,8 @@ impl Claim {
     }
 }
 
-impl<T> Packet<T> {
-    pub(super) fn new(content: Content<T>) -> Arc<Self> {
+impl Packet {
+    pub(super) fn new(content: Content) -> Arc<Self> {
         Arc::new(Packet { content: Mutex::new(content) })
     }
 
@@ -84,7 +86,7 @@ impl<T> Packet<T> {
     }
 
     /// Stores the message, or returns it if the packet was withdrawn.
-    pub(super) fn fill(&self, message: T) -> Result<(), T> {
+    pub(super) fn fill(&self, message: Parcel) -> Result<(), Parcel> {
         let mut content = self.content.lock();
         if !matches!(*content, Content::Empty) {
             return Err(message);
@@ -93,7 +95,7 @@ impl<T> Packet<T> {
         Ok(())
     }
 
-    pub(super) fn take(&self) -> Option<T> {
+    pub(super) fn take(&self) -> Option<Parcel> {
         let mut content = self.content.lock();
         match std::mem::replace(&mut *content, Content::Taken) {
             Content::Full(message) => Some(message),
@@ -114,7 +116,7 @@ impl<T> Packet<T> {
     }
 
     /// Takes back the message that a killed receiver did not take.
-    pub(super) fn take_back(&self) -> Option<T> {
+    pub(super) fn take_back(&self) -> Option<Parcel> {
         match &mut *self.content.lock() {
             Content::Withdrawn(message) => message.take(),
             Content::Empty | Content::Full(_) | Content::Taken => None,
@@ -132,21 +134,19 @@ impl<T> Packet<T> {
     }
 }
 
-impl<T> Waiter<T> {
+impl Waiter {
     pub(super) fn is_free(&self) -> bool {
         self.claim.claimed().is_none()
+    }
+
+    /// Takes the message, if it is there, and wakes its sender.
+    pub(super) fn take(&self) -> Option<Parcel> {
+        self.packet.take().inspect(|_| self.notify())
     }
 
     /// Wakes the tasks of both sides, which check again.
     pub(super) fn notify(&self) {
         let (packet, claim) = (self.packet.key(), self.claim.key());
         kernel::try_with(|kernel| kernel.wake_all(packet) + kernel.wake_all(claim));
-    }
-}
-
-impl<T> Clone for Waiter<T> {
-    fn clone(&self) -> Self {
-        let (claim, packet) = (Arc::clone(&self.claim), Arc::clone(&self.packet));
-        Waiter { claim, arm: self.arm, packet }
     }
 }

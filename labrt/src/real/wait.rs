@@ -75,8 +75,8 @@ pub(crate) fn select<'s>(
     }
 }
 
-/// A message of any type. The channels of lab code carry only these, so that `crossbeam`'s code is compiled once, and not
-/// again in each crate and for each type of message.
+/// A message of any type. The code of a channel that carries these is compiled once, and not again in each crate and for
+/// each type of message.
 pub(crate) type Parcel = Box<dyn Any + Send>;
 
 pub(crate) fn recv(
