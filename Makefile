@@ -40,7 +40,7 @@ lint: #: check format, clippy and rustdoc; warnings are errors
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
 
 sweep: ## run graded tests on many seeds: make sweep RUNS=1000 ONLY=3A
-	$(GRADE) sweep --fresh --runs $(RUNS) $(ONLY)
+	$(GRADE) sweep --fresh --runs $(RUNS) $(PART) $(ONLY)
 
 hunt: TIME := 1m
 hunt: ## steer faults towards rare states: make hunt TIME=10m ONLY=raft (or snapshots, kv)

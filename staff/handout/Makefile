@@ -22,7 +22,7 @@ lint: ## check format and clippy, and find code that escapes the simulation, or 
 	$(GRADE) scan
 
 sweep: ## run every test on many seeds: make sweep PART={{first part}} RUNS=1000
-	$(GRADE) sweep $(PART) --fresh --runs $(RUNS)
+	$(GRADE) sweep $(PART) $(ONLY) --fresh --runs $(RUNS)
 
 # lab 3: from here
 .PHONY: hunt
