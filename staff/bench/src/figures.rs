@@ -1,4 +1,4 @@
-//! Prints the table of costs in `ARCHITECTURE.md`.
+//! Prints the table of costs in `docs/figures.md`.
 
 #![expect(clippy::print_stdout, reason = "its output is its purpose")]
 
@@ -35,8 +35,8 @@ fn graded_tests(clean: bool) -> Result<()> {
     }
     if clean {
         let [clean, edited] = graded::build_times()?.map(|time| time.as_secs_f64());
-        limit("clean build of `cargo test 3A`", 90.0, clean);
-        limit("build after an edit of `raft/src/election.rs`", 2.5, edited);
+        limit("in a hand-out: a clean build of the tests, once", 90.0, clean);
+        limit("in a hand-out: a build after an edit of Raft", 2.5, edited);
     }
     Ok(())
 }

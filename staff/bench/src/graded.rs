@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{env, fs, process};
 
 use anyhow::{Context as _, Result, ensure};
+use grade::handout::{self, Reader};
 use grade::{cargo::Build, suite::TestBinary, workspace};
 
 pub(crate) fn build() -> Result<TestBinary> {
@@ -13,20 +14,26 @@ pub(crate) fn build() -> Result<TestBinary> {
 }
 
 /// Returns the CPU time of a clean build of the graded tests, without downloads, and of a build after an edit of Raft.
+/// Both are a student's: in the default hand-out, with the design `timers`.
 pub(crate) fn build_times() -> Result<[Duration; 2]> {
     let root = env::temp_dir().join(format!("labbench-{}-build", process::id()));
-    workspace::write(&workspace::read(&how().root)?, &root)?;
+    let tree = handout::write(&handout::staff(&how().root)?, Reader::Student, &root)?;
+    let design = workspace::read(&how().root.join("raft/mutants/designs/timers"))?;
+    workspace::write(&workspace::overlay(&tree, &design), &root)?;
     let build = || -> Result<Duration> {
         let before = children_cpu()?;
         Build { root: root.clone() }.tests_in(&root.join("target"))?;
         Ok(children_cpu()?.saturating_sub(before))
     };
     let clean = build()?;
-    let file = root.join("raft/src/election.rs");
+    let file = root.join("raft/src/raft.rs");
     let text = fs::read_to_string(&file)?;
-    ensure!(text.contains("millis(800)"), "the timeout to edit is gone");
-    fs::write(&file, text.replace("millis(800)", "millis(801)"))?;
-    let edited = build()?;
+    ensure!(text.contains("400..700"), "the timeout to edit is gone");
+    let mut edited = Duration::MAX;
+    for longest in 701..=707 {
+        fs::write(&file, text.replace("400..700", &format!("400..{longest}")))?;
+        edited = edited.min(build()?);
+    }
     fs::remove_dir_all(&root)?;
     Ok([clean, edited])
 }
