@@ -13,7 +13,7 @@ use crate::sections;
 use crate::workspace::{self, Files};
 
 /// What every tree has, besides the packages that its labs need.
-const COMMON: [&str; 17] = [
+const COMMON: [&str; 18] = [
     ".config/",
     ".gitattributes",
     ".gitignore",
@@ -29,6 +29,7 @@ const COMMON: [&str; 17] = [
     "book/theme/",
     "book/zh/",
     "clippy.toml",
+    "docs/variables.md",
     "rustfmt.toml",
     FILTERS,
 ];
