@@ -16,9 +16,8 @@ mod sanity;
 mod steps;
 mod stored;
 
+#[doc(inline)]
+pub use labrecord::TOO_LONG;
 pub use page::{STYLE, page, page_with};
 pub use steps::{Step, steps_of_contradiction};
 pub use stored::{Stored, json_of_file, run_of_file};
-
-/// The title of the failure of a test that reached its limit of virtual time.
-pub const TOO_LONG: &str = "the test took too long";

@@ -11,7 +11,8 @@
 //!   and what it cost. `LAB_RECORDS` appends records to a file.
 //! - [`Seed`] is the number that determines a run.
 //! - [`Order`] and [`Message`] are the protocol between a supervisor and a test process.
-//! - [`model`] is the format of a recorded run: every event and message, for the timeline.
+//! - [`model`] is the format of a recorded run: every event and message, for the timeline. What only Raft has is
+//!   in `raft/`.
 //! - [`Quorum`] decides what a majority is, for the tests of all labs and for their analysis.
 //! - [`read_text`] reads a file about a run that somebody may have edited, and [`excerpt`] quotes from it.
 //! - Out of scope: how a verdict is reached (labtester), and what it is worth (grade).
@@ -24,6 +25,8 @@ pub mod model;
 mod order;
 mod passes;
 mod quorum;
+#[doc(hidden)]
+pub mod raft;
 mod record;
 mod report;
 mod risk;
@@ -38,6 +41,8 @@ pub use order::{About, Message, Order};
 pub use passes::Passes;
 pub use quorum::Quorum;
 pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, Seed, effort_line, fail_line};
+#[doc(hidden)]
+pub use report::TOO_LONG;
 pub use report::{ENDLESS_OPERATION, Report, SLOW_OPERATION, Verdict};
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
 pub use text::{MAX_FILE_MIB, ensure_memory, excerpt, read_text, read_text_within};

@@ -12,6 +12,9 @@ pub const SLOW_OPERATION: &str = "an operation takes too long";
 /// The title of the failure of a client's operation that never returns.
 pub const ENDLESS_OPERATION: &str = "an operation does not end";
 
+/// The title of the failure of a test that reached its limit of virtual time.
+pub const TOO_LONG: &str = "the test took too long";
+
 /// The verdict on one run of one test on one seed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

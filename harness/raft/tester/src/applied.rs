@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use labgob::Bytes;
+use labrecord::raft::titles;
 use labrt::collections::HashMap;
 use labrt::time::Duration;
 use raftapi::{EntryId, LogIndex, ServerId, Term};
-use timeline::titles;
 
 use crate::report::Failure;
 use crate::text::{at, command as show};

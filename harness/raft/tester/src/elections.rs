@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use labrecord::raft::titles;
 use labrt::time::Duration;
+use raftapi::harness::elections::{Leader, Leaders};
 use raftapi::{EntryId, ServerId, Term};
-use timeline::rules::{Leader, Leaders};
-use timeline::titles;
 
 use crate::report::Failure;
 use crate::text::at;

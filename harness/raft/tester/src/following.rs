@@ -4,10 +4,10 @@
 //! Messages are not read. An answer counts if both servers are in the same term when it is sent, and the
 //! caller leads that term and led it when it made the call. This is plain data, like [`crate::elections`].
 
+use labrecord::raft::hints;
 use labrt::time::Duration;
+pub use raftapi::harness::elections::SHORTEST_TIMEOUT;
 use raftapi::{ServerId, Term};
-use timeline::hints;
-pub use timeline::rules::SHORTEST_TIMEOUT;
 
 use crate::report::Failure;
 use crate::text::{at, span};

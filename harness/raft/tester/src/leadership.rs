@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
+use labrecord::raft::hints;
 use labrpc::{DelayRange, NetEventKind};
 use labrt::sim;
 use labrt::time::Duration;
 use parking_lot::Mutex;
+use raftapi::harness::elections::campaigns_too_soon;
 use raftapi::{ServerId, Term};
-use timeline::hints;
-use timeline::rules::campaigns_too_soon;
 
 use crate::Resource;
 use crate::cluster::Cluster;

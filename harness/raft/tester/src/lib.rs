@@ -87,14 +87,14 @@ pub use elections::Elections;
 pub use following::Following;
 pub use kv::KvCluster;
 pub use labrecord::Quorum;
-pub use labrecord::model::Extension;
+pub use labrecord::model::{Extension, Resource};
+#[doc(inline)]
+pub use labrecord::raft::titles;
 pub use labworld::{fault, report, task, topic};
 pub use purpose::Purpose;
 pub use raftapi::harness::system;
 pub use recorder::Recorder;
 pub use report::{Attachment, Failure, Report, Verdict};
 pub use service::takes_snapshot_at;
-pub use timeline::model::Resource;
-pub use timeline::titles;
 pub use views::Views;
 pub use votes::Votes;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use labgob::Bytes;
+use labrecord::raft::titles;
 use labrt::channel::Receiver;
 use labrt::event;
 use labrt::node::Node;
@@ -11,7 +12,6 @@ use labrt::time::Duration;
 use labworld::{Group, Measures, names};
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId, Term};
 use raftext::Applied;
-use timeline::titles;
 
 use crate::checker::Checker;
 use crate::commits::Commits;

@@ -5,9 +5,9 @@
 //! candidate's own request announces its vote for itself. From then on the vote is a promise, which must
 //! survive a crash. This is plain data, like [`crate::elections`].
 
+use labrecord::raft::titles;
 use labrt::time::Duration;
 use raftapi::{RaftView, ServerId, Term};
-use timeline::titles;
 
 use crate::report::Failure;
 use crate::text::at;

@@ -1,6 +1,7 @@
 //! The kinds of mistakes that a run can point at, each with its hint.
 
 use crate::finding::{Act, Rule};
+use crate::hints;
 use crate::model::Role;
 
 /// The part of a solution that is probably wrong. Its [`hint`](Cause::hint) describes it.
@@ -293,11 +294,7 @@ impl Cause {
                  result or after stepping down; only a request from the current leader, granting a vote, or a new \
                  election resets it"
             }
-            Cause::HeedsLeader => {
-                "what resets the election timer (5.2): any AppendEntries or InstallSnapshot from the current leader, \
-                 even one that is rejected, and whoever got this server's vote; and a candidate that receives one \
-                 becomes a follower"
-            }
+            Cause::HeedsLeader => hints::HEEDS_LEADER,
             Cause::HeedsVote => {
                 "what resets the election timer (Figure 2, Followers): granting a vote does as well"
             }
@@ -305,10 +302,7 @@ impl Cause {
                 "how election timeouts are chosen (5.2): at random for each election, from an interval much longer \
                  than a message takes to arrive"
             }
-            Cause::FirstHeartbeat => {
-                "what a server does each time it wins an election (5.2): it sends heartbeats immediately, and starts \
-                 or wakes whatever repeats them, even if it has led before"
-            }
+            Cause::FirstHeartbeat => hints::FIRST_HEARTBEAT,
             Cause::Heartbeats => {
                 "when a leader sends heartbeats (5.2): to every follower, several times within the shortest election \
                  timeout, and whether or not other calls have returned"

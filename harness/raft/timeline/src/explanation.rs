@@ -11,7 +11,7 @@ use crate::cause::Cause;
 use crate::diagnosis::waiting_since;
 use crate::model::{EventKind, FailureReport, Micros, Resource, Run};
 use crate::rules::{Act, Finding, Rule, findings};
-use crate::titles::Symptom;
+use crate::symptom::Symptom;
 
 /// A violation within this time before the failure is the step that the tester has seen.
 const SAME_STEP: Micros = 3_000;

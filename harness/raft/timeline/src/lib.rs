@@ -26,14 +26,13 @@ mod dialect;
 mod explanation;
 pub mod fields;
 mod finding;
-pub mod hints;
 mod messages;
 mod page;
 pub mod replay;
 pub mod risk;
 pub mod rules;
 mod stored;
-pub mod titles;
+mod symptom;
 pub mod why;
 
 pub use derive::add_derived_states;
@@ -43,6 +42,8 @@ pub use explanation::Explanation;
 pub use fields as words;
 pub use labpage::STYLE;
 pub use labrecord::model;
+#[doc(inline)]
+pub use labrecord::raft::{hints, titles};
 #[doc(hidden)]
 pub use messages::readings;
 pub use model::Run;

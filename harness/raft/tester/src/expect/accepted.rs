@@ -1,9 +1,9 @@
 //! Expectations about accepted commands: a leader accepts every command, at the next index.
 
+use labrecord::raft::titles;
 use labrt::sim;
 use labrt::time::Duration;
 use raftapi::{EntryId, LogIndex, ServerId, Term};
-use timeline::titles;
 
 use super::show_state;
 use crate::cluster::Cluster;

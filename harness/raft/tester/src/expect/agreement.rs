@@ -1,11 +1,11 @@
 //! Expectations about agreement: a leader gets a new command, and a number of servers must apply it.
 
 use labgob::Bytes;
+use labrecord::raft::titles;
 use labrt::sim;
 use labrt::time::{self, Duration, Instant};
 use raftapi::{EntryId, LogIndex, ServerId};
 use rand::seq::SliceRandom as _;
-use timeline::titles;
 
 use super::describe;
 use crate::choices::LEFT_OUT;

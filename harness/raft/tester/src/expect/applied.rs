@@ -1,10 +1,10 @@
 //! Expectations about applied commands: how many servers apply an index in time, or that none ever does.
 
 use labgob::Bytes;
+use labrecord::raft::titles;
 use labrt::sim;
 use labrt::time::{Duration, Instant};
 use raftapi::{LogIndex, Term};
-use timeline::titles;
 
 use crate::cluster::Cluster;
 use crate::report::Failure;

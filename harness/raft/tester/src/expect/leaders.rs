@@ -1,11 +1,11 @@
 //! Expectations about leaders: that one is elected, that it stays, and which terms the servers are in.
 
+use labrecord::raft::titles;
 use labrt::rand::stream;
 use labrt::sim;
 use labrt::time::{self, Duration, Instant};
 use raftapi::{ServerId, Term};
 use rand::RngExt as _;
-use timeline::titles;
 
 use super::describe;
 use crate::cluster::Cluster;

@@ -1,9 +1,9 @@
 //! Recovery without help. A new command makes a leader send again, and so hides whatever it had failed to send.
 
+use labrecord::raft::titles;
 use labrt::sim;
 use labrt::time::Duration;
 use raftapi::{LogIndex, ServerId, Term};
-use timeline::titles;
 
 use super::{PROGRESS, describe};
 use crate::cluster::Cluster;

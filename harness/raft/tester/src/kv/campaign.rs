@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use labrecord::raft::titles;
 use labrpc::Conditions;
 use labrt::rand::Rng;
 use labrt::time::{self, Duration};
 use rand::RngExt as _;
-use timeline::titles;
 
 use super::{Begun, Client, KvCluster, faults};
 use crate::report::Failure;

@@ -19,7 +19,7 @@ use crate::explanation::add_line;
 use crate::finding::Act;
 use crate::messages::are_understood;
 use crate::model::{EventKind, Extension, Micros, Role, Run};
-use crate::titles::Symptom;
+use crate::symptom::Symptom;
 use evidence::Evidence;
 pub(crate) use evidence::waiting_since;
 

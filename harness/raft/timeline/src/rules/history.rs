@@ -6,53 +6,11 @@ use std::time::Duration;
 
 use raftapi::{EntryId, LogIndex, ServerId, Term};
 
+use super::Leaders;
 use crate::fields::{Fields, Method};
 use crate::messages::{Message, Way, has_service};
 use crate::model::{Event, EventKind, Micros, Run};
 use crate::replay::{Replay, Server, State};
-
-/// The first leader of each term. Election Safety (Raft 5.2) says that a leader has no [`rival`](Leaders::rival).
-#[derive(Debug, Clone, Default)]
-pub struct Leaders(BTreeMap<Term, Leader>);
-
-/// The first server that was seen to lead a term.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Leader {
-    /// The server.
-    pub server: ServerId,
-    /// When it was first seen to lead.
-    pub since: Duration,
-}
-
-// The tester calls these after many messages. Inlined, they are optimized with it, which this crate is not.
-impl Leaders {
-    /// Records that a server leads a term. Returns `true` if it is the first that is seen to.
-    #[inline]
-    pub fn record(&mut self, term: Term, server: ServerId, now: Duration) -> bool {
-        let is_first = !self.0.contains_key(&term);
-        if is_first {
-            self.0.insert(term, Leader { server, since: now });
-        }
-        is_first
-    }
-
-    /// Returns the first leader of a term.
-    #[inline]
-    pub fn of(&self, term: Term) -> Option<Leader> {
-        self.0.get(&term).copied()
-    }
-
-    /// Returns each term that had a leader, in order, with its first one.
-    pub fn all(&self) -> impl DoubleEndedIterator<Item = (Term, Leader)> {
-        self.0.iter().map(|(term, leader)| (*term, *leader))
-    }
-
-    /// Returns the first leader of a term, unless that is this server.
-    #[inline]
-    pub fn rival(&self, term: Term, server: ServerId) -> Option<Leader> {
-        self.of(term).filter(|first| first.server != server)
-    }
-}
 
 #[derive(Default)]
 pub(super) struct History {

@@ -20,6 +20,8 @@ mod without_view;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+#[doc(inline)]
+pub use raftapi::harness::elections::{Leader, Leaders, SHORTEST_TIMEOUT, campaigns_too_soon};
 use raftapi::{LogIndex, ServerId};
 
 use crate::fields::entry_id;
@@ -29,8 +31,6 @@ use crate::model::{Event, EventKind, Extension, Micros, Run};
 use crate::replay::Server;
 use context::{Context, Moment, SOON};
 use history::History;
-pub use history::{Leader, Leaders};
-pub use timers::{SHORTEST_TIMEOUT, campaigns_too_soon};
 
 /// Maximum number of findings of one rule on one server; more would hide the rest.
 const MAX_FINDINGS_PER_RULE: usize = 50;

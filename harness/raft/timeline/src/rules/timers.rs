@@ -9,22 +9,12 @@ use labrecord::Verdict;
 use raftapi::{ServerId, Term};
 
 use super::history::Contact;
-use super::{Act, Context, Finding, Moment, Rule};
+use super::{Act, Context, Finding, Moment, Rule, campaigns_too_soon};
 use crate::cause::Cause;
 use crate::fields::Method;
 use crate::messages::{Message, Way, reachable_since};
 use crate::model::{EventKind, Micros, Run, seconds};
 use crate::stored::StoppedTask;
-
-/// No election timeout is shorter: a server that has just heard from its leader, or voted, does not campaign within
-/// this time (Figure 2, Followers).
-pub const SHORTEST_TIMEOUT: Duration = Duration::from_millis(100);
-
-/// Returns `true` if a server campaigns too soon, having `waited` since its election timer should have been reset. Within
-/// `grace` it may have decided to campaign before that, and only waited for its lock.
-pub fn campaigns_too_soon(waited: Duration, grace: Duration) -> bool {
-    grace < waited && waited < SHORTEST_TIMEOUT
-}
 
 /// A server may campaign this long after it has decided to.
 const DECIDED: Duration = Duration::from_millis(1);

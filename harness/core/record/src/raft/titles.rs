@@ -1,7 +1,5 @@
 //! The titles of failures that are explained in their own way. The tester raises them by these names.
 
-use crate::model::FailureReport;
-
 /// A leader was replaced although nothing was wrong with it.
 pub const NEEDLESS_ELECTION: &str = "a needless election";
 /// One election follows another.
@@ -13,11 +11,11 @@ pub const SLOW_AGREEMENT: &str = "agreement is slow";
 /// The same, while commands keep arriving.
 pub const SLOW_UNDER_LOAD: &str = "agreement is slow under load";
 /// The test reached its limit of virtual time.
-pub const TOO_LONG: &str = labpage::TOO_LONG;
+pub const TOO_LONG: &str = crate::TOO_LONG;
 /// A server skipped an index, or applied one twice.
 pub const APPLY_OUT_OF_ORDER: &str = "apply out of order";
 /// An operation of a client missed its deadline.
-pub const SLOW_OPERATION: &str = labrecord::SLOW_OPERATION;
+pub const SLOW_OPERATION: &str = crate::SLOW_OPERATION;
 /// No server was elected in time.
 pub const NO_LEADER: &str = "no leader";
 /// The server with the best log was not elected in time.
@@ -31,7 +29,7 @@ pub const NOT_APPLIED: &str = "an accepted command was not applied";
 /// Heartbeats do not repair a log.
 pub const FOLLOWER_BEHIND: &str = "a follower does not catch up without a new command";
 /// An operation of a client never returned.
-pub const ENDLESS_OPERATION: &str = labrecord::ENDLESS_OPERATION;
+pub const ENDLESS_OPERATION: &str = crate::ENDLESS_OPERATION;
 /// A client completed too few operations.
 pub const LITTLE_PROGRESS: &str = "a client makes little progress";
 /// A server restarted in an older term.
@@ -44,28 +42,3 @@ pub const SNAPSHOT_LOST: &str = "a snapshot was lost in a crash";
 pub const SNAPSHOT_NOT_SAVED: &str = "a snapshot was not saved";
 /// A crash of all servers could lose an applied entry.
 pub const ENTRY_NOT_ON_DISKS: &str = "an applied entry is not on the disks of a majority";
-/// What a failure shows, as far as that matters to its explanation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Symptom {
-    LeaderReplaced,
-    SlowAgreement,
-    TimeLimit,
-    /// A disk lacks something. The tester may have found that in a copy, without a crash.
-    NotSaved,
-    Other,
-}
-
-impl Symptom {
-    /// The title is all that identifies a failure, also in stored runs. Nothing but this function reads it.
-    pub(crate) fn of(report: &FailureReport) -> Symptom {
-        match report.title.as_str() {
-            NEEDLESS_ELECTION | TERM_KEEPS_CHANGING => Symptom::LeaderReplaced,
-
-            SLOW_AGREEMENT | SLOW_UNDER_LOAD => Symptom::SlowAgreement,
-            TOO_LONG => Symptom::TimeLimit,
-            TERM_FORGOTTEN | VOTE_FORGOTTEN | SNAPSHOT_LOST | SNAPSHOT_NOT_SAVED
-            | ENTRY_NOT_ON_DISKS => Symptom::NotSaved,
-            _ => Symptom::Other,
-        }
-    }
-}

@@ -1,0 +1,12 @@
+//! The hints that the tester and the timeline share, so that a report does not say one thing twice.
+//! Each follows "check".
+
+/// For a server that campaigns although it has a leader.
+pub const HEEDS_LEADER: &str = "what resets the election timer (5.2): any AppendEntries or \
+    InstallSnapshot from the current leader, even one that is rejected, and whoever got this \
+    server's vote; and a candidate that receives one becomes a follower";
+
+/// For a new leader that is silent.
+pub const FIRST_HEARTBEAT: &str = "what a server does each time it wins an election (5.2): it \
+    sends heartbeats immediately, and starts or wakes whatever repeats them, even if it has led \
+    before";
