@@ -131,9 +131,8 @@ impl Case {
 
         let is_same = recording.trace == format!("{trace:016x}");
         if is_same {
-            record
-                .warnings
-                .extend(happened::of(&recording).map(|lines| format!("{HAPPENED}{lines}")));
+            let lines = happened::of(&recording, self.test.kit);
+            record.warnings.extend(lines.map(|lines| format!("{HAPPENED}{lines}")));
         } else if self.run(seed, &how.repeating(run)).report.trace_hash != trace {
             self.warn_of_chance(seed, record);
             return None;

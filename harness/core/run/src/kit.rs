@@ -8,6 +8,8 @@ use labrecord::model::{Run, Sample};
 use labrt::time::Duration;
 use labworld::Failure;
 
+use crate::happened::{Focus, Group, Quote};
+
 /// Knowledge of a protocol. By default, each method adds nothing.
 #[expect(unused_variables, reason = "the names are documentation")]
 pub trait Kit: Debug + Sync {
@@ -15,6 +17,12 @@ pub trait Kit: Debug + Sync {
     /// it can be drawn but explains nothing.
     fn analyse(&self, recording: Run, is_same: bool) -> Box<dyn Analysis> {
         Box::new(recording)
+    }
+
+    /// Quotes the steps of a group's servers that concern a failure, for the block `happened` of its report.
+    #[doc(hidden)]
+    fn quote<'a>(&self, focus: &Focus<'a>, group: &Group<'a>) -> Vec<Quote> {
+        Vec::new()
     }
 
     /// Is never called: failures are folded by their titles alone.

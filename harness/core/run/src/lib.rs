@@ -32,7 +32,8 @@ mod describe;
 mod explain;
 mod failures;
 mod halt;
-mod happened;
+#[doc(hidden)]
+pub mod happened;
 pub mod hunt;
 pub mod kit;
 pub mod log;

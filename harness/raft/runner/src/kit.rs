@@ -4,6 +4,7 @@ use labrecord::model::{FailureReport, Run, Sample};
 use labrecord::{EarlierViolation, Record, Verdict};
 use labrt::time::Duration;
 use labrun::Kit;
+use labrun::happened::{Focus, Group, Quote};
 use labrun::kit::{Analysis, Blame, Conformance, Refusal};
 use labtester::Failure;
 use raftapi::ServerId;
@@ -32,6 +33,10 @@ impl Kit for RaftKit {
             Explanation::default()
         };
         Box::new(OneCluster { recording, story, explanation, is_same })
+    }
+
+    fn quote<'a>(&self, focus: &Focus<'a>, group: &Group<'a>) -> Vec<Quote> {
+        crate::quotes::of(focus, group)
     }
 
     fn check(&self, recording: &Run) -> Conformance {

@@ -6,6 +6,7 @@
 
 mod kit;
 mod lab;
+mod quotes;
 mod recorder;
 
 pub use kit::RAFT;

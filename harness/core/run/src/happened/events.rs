@@ -1,31 +1,17 @@
-//! Quotes faults, operations of clients, tracks, and what servers did.
+//! Quotes faults, operations of clients, and tracks.
 
 use std::collections::BTreeMap;
 
-use labrecord::model::{Change, Event, EventKind, Micros, Operation, Role, Track, seconds};
+use labrecord::model::{Event, EventKind, Micros, Operation, Track, seconds};
 
 use super::content::clip;
 use super::focus::{Focus, Group};
-use super::{Line, last};
+use super::{Line, Quote, last};
 
 pub(super) fn of(focus: &Focus<'_>) -> Vec<Line> {
     let mut lines = faults(focus);
     lines.extend(operations(focus));
     lines.extend(tracks(focus));
-    for group in focus.groups.iter().filter(|group| !group.servers.is_empty()) {
-        let mut events = Vec::new();
-        if group.run.verdict.is_some() || focus.is_about_clients() {
-            events.extend(snapshots(focus, group));
-        }
-        // Other groups have worked as far as the check knows.
-        if group.run.verdict.is_some() {
-            lines.extend(leaders(focus, group));
-            events.extend(steps(focus, group));
-        }
-        // Several can have the same time.
-        events.sort_by_key(|event| group.run.events.element_offset(event));
-        lines.extend(events.into_iter().filter_map(|event| quote(group, event)));
-    }
     lines
 }
 
@@ -49,7 +35,7 @@ fn faults(focus: &Focus<'_>) -> Vec<Line> {
 
     let mut crashes = Vec::new();
     for group in &focus.groups {
-        let all = own(focus, group).filter(|event| event.what == EventKind::Crashed);
+        let all = focus.of_servers(group).filter(|event| event.what == EventKind::Crashed);
         let latest: BTreeMap<_, _> = all.map(|crash| (crash.server, (crash, group))).collect();
         crashes.extend(latest.into_values());
     }
@@ -57,14 +43,13 @@ fn faults(focus: &Focus<'_>) -> Vec<Line> {
     for (crash, group) in
         last(2, crashes.into_iter()).into_iter().filter(|(crash, _)| crash.at < since)
     {
-        let start = own(focus, group).find(|event| {
+        let start = focus.of_servers(group).find(|event| {
             event.what == EventKind::Started && event.server == crash.server && event.at >= crash.at
         });
         let restart = start.map(|start| format!(", and restarts at {}", seconds(start.at)));
-        lines.extend(
-            quote(group, crash)
-                .map(|line| Line { text: line.text + &restart.unwrap_or_default(), ..line }),
-        );
+        let name = crash.server.map(|server| group.peer(server)).unwrap_or_default();
+        let text = format!("{name} crashes{}", restart.unwrap_or_default());
+        lines.push(Line { at: crash.at, text });
     }
     lines
 }
@@ -123,113 +108,15 @@ fn entries(focus: &Focus<'_>, track: &Track) -> Vec<Line> {
     if track.markers.is_empty() { last(3, lines.into_iter()) } else { lines }
 }
 
-/// Returns the last servers that were seen to lead, by their views or by `get_state`.
-fn leaders(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Line> {
-    let leads = |at, server, term| Line {
-        at,
-        text: format!("{} is seen to lead T{term}", group.peer(server)),
+/// Returns the last lines that the servers of a group have logged, if the failure is theirs.
+pub(super) fn logged(focus: &Focus<'_>, group: &Group<'_>) -> Vec<Quote> {
+    if group.run.verdict.is_none() || focus.is_about_clients() {
+        return Vec::new();
+    }
+    let quote = |event: &Event| {
+        let EventKind::Log { topic, text } = &event.what else { return None };
+        let name = group.peer(event.server?);
+        Some(group.quote(event, format!("logged on {name}: [{topic}] {}", clip(text, 90))))
     };
-    let elected = group.run.elected.iter().filter(|elected| elected.at <= focus.end);
-    let mut lines: Vec<Line> = elected.map(|it| leads(it.at, it.server, it.term)).collect();
-
-    let mut terms = BTreeMap::new();
-    for event in focus.events(group.run) {
-        let Some((server, change)) = seen_change(group, event) else { continue };
-        terms.extend(change.term.map(|term| (server, term)));
-        if change.role == Some(Role::Leader) {
-            lines.extend(terms.get(&server).map(|term| leads(event.at, server, *term)));
-        }
-    }
-    last(if focus.verdict.subject.index.is_some() { 4 } else { 2 }, lines.into_iter())
-}
-
-/// Returns the last snapshot that a service has taken, and the last that one has received.
-fn snapshots<'a>(focus: &Focus<'a>, group: &Group<'a>) -> Vec<&'a Event> {
-    let events = || own(focus, group);
-    let taken = events().rfind(|event| matches!(event.what, EventKind::Snapshot { .. }));
-    let received = || events().filter(|event| matches!(event.what, EventKind::Installed { .. }));
-    let before = received().rfind(|event| Some(event.at) <= focus.earlier_end());
-    [taken, before, received().next_back()].into_iter().flatten().collect()
-}
-
-/// Returns what happened to the index or in the term of the failure, and the last steps of its servers.
-fn steps<'a>(focus: &Focus<'a>, group: &Group<'a>) -> Vec<&'a Event> {
-    let subject = &focus.verdict.subject;
-    let mut events = match (subject.index, subject.term) {
-        (Some(index), _) => at_index(focus, group, index),
-        (None, Some(term)) => votes(focus, group, term),
-        (None, None) => Vec::new(),
-    };
-    let own = || own(focus, group);
-    if !focus.is_about_clients() {
-        events.extend(own().rfind(|event| matches!(event.what, EventKind::Applied { .. })));
-        if subject.index.is_none() {
-            events.extend(own().rfind(|event| matches!(event.what, EventKind::Command { .. })));
-        }
-        events.extend(last(2, own().filter(|event| matches!(event.what, EventKind::Log { .. }))));
-    }
-    events
-}
-
-/// Returns, for each of the last entries at an index, when it was accepted and when it was first applied; and when a
-/// view first showed the index as committed.
-fn at_index<'a>(focus: &Focus<'a>, group: &Group<'a>, wanted: u64) -> Vec<&'a Event> {
-    let mut found: Vec<&Event> = Vec::new();
-    for event in focus.events(group.run) {
-        if let EventKind::Command { index, .. } | EventKind::Applied { index, .. } = event.what
-            && index == wanted
-            && !found.iter().any(|known| known.what == event.what)
-        {
-            found.push(event);
-        }
-    }
-    let commit = focus.events(group.run).find(|event| {
-        seen_change(group, event).is_some_and(|(_, change)| change.commit >= Some(wanted))
-    });
-    commit.into_iter().chain(last(4, found.into_iter())).collect()
-}
-
-/// Returns the last votes that views have shown in a term.
-fn votes<'a>(focus: &Focus<'a>, group: &Group<'a>, wanted: u64) -> Vec<&'a Event> {
-    let mut terms = BTreeMap::new();
-    let mut votes = Vec::new();
-    for event in focus.events(group.run) {
-        let Some((server, change)) = seen_change(group, event) else { continue };
-        terms.extend(change.term.map(|term| (server, term)));
-        if change.vote >= Some(0) && terms.get(&server) == Some(&wanted) {
-            votes.push(event);
-        }
-    }
-    last(5, votes.into_iter())
-}
-
-/// Returns the events of the servers that are concerned.
-fn own<'a>(focus: &Focus<'a>, group: &Group<'a>) -> impl DoubleEndedIterator<Item = &'a Event> {
-    let is_own =
-        |event: &&Event| event.server.is_some_and(|server| group.servers.contains(&server));
-    focus.events(group.run).filter(is_own)
-}
-
-/// Returns a change of state, unless it may have been inferred from messages.
-fn seen_change<'a>(group: &Group<'_>, event: &'a Event) -> Option<(usize, &'a Change)> {
-    let EventKind::State(change) = &event.what else { return None };
-    Some((event.server.filter(|server| group.run.shows(*server))?, change))
-}
-
-fn quote(group: &Group<'_>, event: &Event) -> Option<Line> {
-    let server = event.server?;
-    let name = group.peer(server);
-    let text = match &event.what {
-        EventKind::Snapshot { index } => format!("the service of {name} calls snapshot(i{index})"),
-        EventKind::Installed { index, term } => {
-            format!("{name} applies a snapshot up to T{term}:i{index}")
-        }
-        EventKind::Log { topic, text } => format!("logged on {name}: [{topic}] {}", clip(text, 90)),
-        // A view does not show in which role the server has committed.
-        EventKind::State(Change { role: Some(_), commit: Some(commit), .. }) => {
-            format!("{name} has committed up to i{commit} by now")
-        }
-        other => group.prefix() + other.describe(server)?.trim_end(),
-    };
-    Some(Line { at: event.at, text })
+    last(2, focus.of_servers(group).filter_map(quote))
 }

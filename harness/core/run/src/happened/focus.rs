@@ -3,13 +3,15 @@
 use labrecord::model::{Event, FailureReport, Mark, Micros, Operation, Run, Track};
 use labworld::names;
 
-use super::last;
+use super::{Quote, last};
 
-pub(super) struct Focus<'a> {
+/// What a failure is about.
+pub struct Focus<'a> {
     pub(super) run: &'a Run,
-    pub(super) verdict: &'a FailureReport,
+    /// The failure.
+    pub verdict: &'a FailureReport,
     /// When the failure happened. A wrong answer may be noticed much later.
-    pub(super) end: Micros,
+    pub end: Micros,
     pub(super) groups: Vec<Group<'a>>,
     /// The operations whose calls matter, the most important first.
     pub(super) operations: Vec<&'a Operation>,
@@ -18,9 +20,10 @@ pub(super) struct Focus<'a> {
 }
 
 /// The recording of one group of servers.
-pub(super) struct Group<'a> {
+pub struct Group<'a> {
     name: &'a str,
-    pub(super) run: &'a Run,
+    /// The recording. It has the verdict only if this group has broken a rule.
+    pub run: &'a Run,
     /// Its servers that are concerned.
     pub(super) servers: Vec<usize>,
 }
@@ -62,7 +65,8 @@ impl<'a> Focus<'a> {
         Some(Focus { run, verdict, end, groups, operations, callers })
     }
 
-    pub(super) fn is_about_clients(&self) -> bool {
+    /// Returns `true` if the check has named a client or an operation.
+    pub fn is_about_clients(&self) -> bool {
         !self.operations.is_empty() || !self.callers.is_empty()
     }
 
@@ -81,7 +85,7 @@ impl<'a> Focus<'a> {
     }
 
     /// Returns when the operation returned that a wrong answer contradicts. The mistake may have been made then.
-    pub(super) fn earlier_end(&self) -> Option<Micros> {
+    pub fn earlier_end(&self) -> Option<Micros> {
         self.operations.get(1).filter(|op| op.mark.is_some())?.to
     }
 
@@ -107,12 +111,15 @@ impl<'a> Focus<'a> {
     }
 
     /// Returns the events of a run up to the failure.
-    pub(super) fn events(
-        &self,
-        run: &'a Run,
-    ) -> impl DoubleEndedIterator<Item = &'a Event> + Clone {
+    pub fn events(&self, run: &'a Run) -> impl DoubleEndedIterator<Item = &'a Event> + Clone {
         let end = self.end;
         run.events.iter().filter(move |event| event.at <= end)
+    }
+
+    /// Returns those [`events`](Self::events) of a group whose servers are concerned.
+    pub fn of_servers(&self, group: &Group<'a>) -> impl DoubleEndedIterator<Item = &'a Event> {
+        let is_concerned = |server| group.servers.contains(&server);
+        self.events(group.run).filter(move |event| event.server.is_some_and(is_concerned))
     }
 }
 
@@ -134,14 +141,19 @@ impl<'a> Group<'a> {
     }
 
     /// Returns the full name of a server or client, such as `G2.S1`.
-    pub(super) fn peer(&self, peer: usize) -> String {
+    pub fn peer(&self, peer: usize) -> String {
         let prefix = if peer < self.run.servers { self.prefix() } else { String::new() };
         prefix + &self.run.peers[peer]
     }
 
     /// Returns what the names of its servers begin with.
-    pub(super) fn prefix(&self) -> String {
+    pub fn prefix(&self) -> String {
         if self.name.is_empty() { String::new() } else { format!("{}.", self.name) }
+    }
+
+    /// Quotes one of its events with these words.
+    pub fn quote(&self, event: &Event, text: String) -> Quote {
+        Quote { at: event.at, event: self.run.events.element_offset(event), text }
     }
 }
 

@@ -2,9 +2,10 @@
 //!
 //! Each line quotes the recording. Only the selection is a guess, so a line can be irrelevant, but not false.
 //!
-//! - [`focus`] finds the servers, clients, operations and tracks that the failure is about.
-//! - [`events`] quotes what happened to them, [`calls`] what they sent, and [`waits`] where their tasks wait.
-//! - [`content`] shortens messages.
+//! - `focus` finds the servers, clients, operations and tracks that the failure is about.
+//! - `events` quotes what happened to them, `calls` what they sent, and `waits` where their tasks wait.
+//! - `content` shortens messages.
+//! - A [`Kit`] quotes the steps of its protocol.
 
 mod calls;
 mod content;
@@ -14,7 +15,8 @@ mod waits;
 
 use labrecord::model::{Micros, Run, seconds};
 
-use self::focus::Focus;
+pub use self::focus::{Focus, Group};
+use crate::Kit;
 
 /// One event, in words.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,10 +25,26 @@ struct Line {
     text: String,
 }
 
+/// What a server has done, in words.
+pub struct Quote {
+    /// When it happened.
+    pub at: Micros,
+    /// The position among the events of its group, which orders those of one instant. `None` comes first.
+    pub event: Option<usize>,
+    /// The words.
+    pub text: String,
+}
+
 /// Returns the lines about the failure of a run, each with its time; `None` if there are none.
-pub(crate) fn of(run: &Run) -> Option<String> {
+pub fn of(run: &Run, kit: &dyn Kit) -> Option<String> {
     let focus = Focus::of(run)?;
     let mut lines = events::of(&focus);
+    for group in focus.groups.iter().filter(|group| !group.servers.is_empty()) {
+        let mut quotes = kit.quote(&focus, group);
+        quotes.extend(events::logged(&focus, group));
+        quotes.sort_by_key(|quote| quote.event);
+        lines.extend(quotes.into_iter().map(|Quote { at, text, .. }| Line { at, text }));
+    }
     lines.extend(calls::of(&focus));
     lines.extend(waits::of(&focus));
     lines.sort_by_key(|line| line.at);
@@ -43,7 +61,7 @@ pub(crate) fn of(run: &Run) -> Option<String> {
 }
 
 /// Returns the last `count` of these items, in their order.
-fn last<T>(count: usize, items: impl DoubleEndedIterator<Item = T>) -> Vec<T> {
+pub fn last<T>(count: usize, items: impl DoubleEndedIterator<Item = T>) -> Vec<T> {
     let mut last: Vec<T> = items.rev().take(count).collect();
     last.reverse();
     last

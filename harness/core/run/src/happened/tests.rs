@@ -1,4 +1,4 @@
-use labrecord::model::{Call, Change, Event, EventKind, FailureReport, Fate, Group, Leg, Role};
+use labrecord::model::{Call, Event, EventKind, FailureReport, Fate, Group, Leg};
 use serde_json::json;
 
 use super::*;
@@ -38,15 +38,10 @@ fn only_faults_of_the_named_server_before_the_failure_are_quoted() {
     let faults = [(1, "pause S0"), (2, "pause S1"), (3, "the network changes"), (10, "crash S1")];
     let events = faults.map(|(at, text)| event(at, None, EventKind::Fault(text.to_owned())));
     let run = Run { events: events.into(), ..failed("S1 is wrong") };
-    assert_eq!(of(&run).unwrap(), "2.000 s  test: pause S1\n3.000 s  test: the network changes");
-}
-
-#[test]
-fn a_state_that_was_inferred_is_not_quoted() {
-    let change = Change { term: Some(3), role: Some(Role::Leader), ..Change::default() };
-    let run = Run { events: vec![event(1, Some(1), EventKind::State(change))], ..failed("S1") };
-    assert_eq!(of(&run).unwrap(), "1.000 s  S1 is seen to lead T3");
-    assert_eq!(of(&Run { derived: vec![0, 1], ..run }), None);
+    assert_eq!(
+        of(&run, &()).unwrap(),
+        "2.000 s  test: pause S1\n3.000 s  test: the network changes"
+    );
 }
 
 #[test]
@@ -62,7 +57,7 @@ fn an_operation_is_quoted_with_an_old_request_that_arrives_meanwhile() {
     let expected = r#"1.000 s  C1 to S0: Put {key:"a"} (arrives again at 5.000 s); reply "Ok"
 4.000 s  C1: get a has no result
 4.000 s  C1 to S0: Put {key:"a"}; reply "Ok" (lost)"#;
-    assert_eq!(of(&run).unwrap(), expected);
+    assert_eq!(of(&run, &()).unwrap(), expected);
 }
 
 #[test]
@@ -74,7 +69,7 @@ fn equal_calls_are_counted_and_named_by_their_group() {
     run.track("shard 10").mark(2_000_000, "is installed");
     let expected = r#"2.000 s  [shard 10] is installed
 4.000 s  C12 to G2.S0: Put {key:"a"}; reply "Ok"; 4 such calls since 1.000 s"#;
-    assert_eq!(of(&run).unwrap(), expected);
+    assert_eq!(of(&run, &()).unwrap(), expected);
 }
 
 #[test]
@@ -90,17 +85,9 @@ fn a_run_without_progress_shows_where_tasks_wait() {
     let mut run = failed("S1 is silent");
     run.waiting =
         serde_json::from_value(json!([wait("a", "x.rs:1"), wait("b", "x.rs:1")])).unwrap();
-    assert_eq!(of(&run), None);
+    assert_eq!(of(&run, &()), None);
 
     run.verdict.as_mut().unwrap().kind = labrecord::Verdict::Liveness;
     let expected = "9.000 s  S1: the task 'a' is waiting for a mutex at x.rs:1; 2 tasks wait there";
-    assert_eq!(of(&run).unwrap(), expected);
-}
-
-#[test]
-fn events_of_one_instant_keep_their_order() {
-    let applied = EventKind::Applied { index: 6, term: 1, command: "x".to_owned() };
-    let events = [applied, EventKind::Snapshot { index: 6 }].map(|what| event(1, Some(1), what));
-    let lines = of(&Run { events: events.into(), ..failed("S1") }).unwrap();
-    assert_eq!(lines, "1.000 s  S1 applies T1:i6 x\n1.000 s  the service of S1 calls snapshot(i6)");
+    assert_eq!(of(&run, &()).unwrap(), expected);
 }
