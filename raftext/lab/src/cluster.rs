@@ -15,6 +15,7 @@ use labtester::cluster::{Boot, PROMPT, ServiceKind, Setup, WeakCluster};
 use labtester::service::Hooks;
 use labtester::text::{at, span};
 use labtester::{Cluster, Extension, Failure, Quorum, task, topic};
+use labworld::token::{Hold, Token};
 use labworld::{Env, World};
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
 use raftext::{Configuration, Options};
@@ -107,7 +108,9 @@ struct Requests {
 
 /// Something that is done repeatedly, until this is dropped.
 #[must_use = "it ends when it is dropped"]
-pub struct Repeated(#[expect(dead_code, reason = "its task has a weak reference")] Arc<()>);
+pub struct Repeated {
+    _goes_on: Hold,
+}
 
 impl Deref for ExtCluster {
     type Target = Cluster;
@@ -270,16 +273,16 @@ impl ExtCluster {
         interval: Duration,
         action: impl Fn(&ExtCluster) + Send + 'static,
     ) -> Repeated {
-        let token = Arc::new(());
-        let goes_on = Arc::downgrade(&token);
+        let goes_on = Token::default();
+        let repeated = Repeated { _goes_on: goes_on.hold() };
         let cluster = self.clone();
         task::start(name, move || {
-            while goes_on.strong_count() > 0 {
+            while goes_on.is_held() {
                 action(&cluster);
                 time::sleep(interval);
             }
         });
-        Repeated(token)
+        repeated
     }
 
     /// Checks the leaders that no story has looked at.

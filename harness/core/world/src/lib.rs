@@ -37,6 +37,8 @@ pub mod recording;
 pub mod report;
 pub mod task;
 pub mod text;
+#[doc(hidden)]
+pub mod token;
 pub mod topic;
 pub mod view;
 mod world;

@@ -4,7 +4,7 @@
 //! - Right after a save, before the server does anything else. Every single save must leave a state on the disk
 //!   that the server can start from.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use labdisk::ServerId;
 use labdisk::harness::Disk as _;
@@ -21,13 +21,12 @@ use crate::choices::Verb;
 use crate::fault::Fault;
 use crate::names::server;
 use crate::task;
+use crate::token::{Hold, Token};
 
-/// Crashes servers until it is dropped. The code that crashes them has a [`Weak`] reference to the contents.
+/// Crashes servers until it is dropped.
 #[must_use = "it ends when it is dropped"]
-pub struct Nemesis(Arc<()>);
-
-fn is_active(nemesis: &Weak<()>) -> bool {
-    nemesis.strong_count() > 0
+pub struct Nemesis {
+    _active: Hold,
 }
 
 impl Group {
@@ -39,15 +38,16 @@ impl Group {
         probability: f64,
         strikes: impl Fn(&NetEvent<'_>) -> bool + Send + Sync + 'static,
     ) -> Nemesis {
-        let (nemesis, victims) = self.nemesis(|group, victim| {
+        let active = Token::default();
+        let nemesis = Nemesis { _active: active.hold() };
+        let victims = self.start_restarter(|group, victim| {
             if !Fault::CrashAfterReplies.is_dead() {
                 group.restart_as(victim, Verb::Strike);
             }
         });
-        let active = Arc::downgrade(&nemesis.0);
         let fate = stream(&format!("test/crash after {what}"));
         self.strike_after_replies(victims, fate, probability, move |reply| {
-            is_active(&active) && strikes(reply)
+            active.is_held() && strikes(reply)
         });
         nemesis
     }
@@ -55,14 +55,16 @@ impl Group {
     /// Crashes servers with this probability just after they have saved something, before they do anything else.
     /// They restart immediately, and are connected again.
     pub fn crash_at_saves(&self, probability: f64) -> Nemesis {
-        let (nemesis, victims) = self.nemesis(Group::revive);
+        let active = Token::default();
+        let nemesis = Nemesis { _active: active.hold() };
+        let victims = self.start_restarter(Group::revive);
         for server in self.servers() {
-            let (active, victims) = (Arc::downgrade(&nemesis.0), victims.clone());
+            let (active, victims) = (active.clone(), victims.clone());
             let choices = Arc::clone(self.world().choices());
             let name = self.name_of(server).to_owned();
             let fate = stream(&format!("test/crash {name} at saves"));
             self.persister(server).on_save(move |disk| {
-                if is_active(&active)
+                if active.is_held()
                     && !Fault::CrashAtSaves.is_dead()
                     && fate.at(disk.saves()).random_bool(probability)
                     && choices.fault(Verb::Strike, || format!("{name}, at a save"))
@@ -97,8 +99,8 @@ impl Group {
         });
     }
 
-    /// Creates a nemesis that calls `restart` for every server that is sent to it.
-    fn nemesis(&self, restart: fn(&Group, ServerId)) -> (Nemesis, Sender<ServerId>) {
+    /// Starts a task that calls `restart` for every server that is sent to it.
+    fn start_restarter(&self, restart: fn(&Group, ServerId)) -> Sender<ServerId> {
         let (victims, next_victim) = channel::unbounded::<ServerId>();
         let group = self.clone();
         task::start("nemesis", move || {
@@ -109,7 +111,7 @@ impl Group {
                 }
             }
         });
-        (Nemesis(Arc::new(())), victims)
+        victims
     }
 
     /// Crashes a server at this instant, from code that must not wait. Calls `then` immediately afterwards,

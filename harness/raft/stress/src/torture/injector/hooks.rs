@@ -15,6 +15,7 @@ use labtester::fault::{self, Fault};
 use labtester::report::Failure;
 use labtester::service::Hooks;
 use labtester::text::at;
+use labworld::token::Token;
 use raftapi::{ApplyMsg, EntryId, LogIndex, ServerId, Term};
 use rand::RngExt as _;
 
@@ -52,7 +53,7 @@ impl Hooks for ApplyFaults {
     }
 
     fn on_message(&self, server: ServerId, message: &ApplyMsg) {
-        while self.shared.is_held(server) {
+        while self.shared.holds[server.0].is_held() {
             time::sleep(HELD);
         }
         self.maybe_dawdle(server, message);
@@ -186,10 +187,10 @@ impl ApplyFaults {
             self.shared.coverage.met(Situation::CallsBack);
             // Fails early if a call does not return, because the run would never end. (If the server dies,
             // `waiting` is dropped as well.)
-            let (waiting, called) = (Arc::new(()), sim::elapsed());
-            let still_waits = Arc::downgrade(&waiting);
+            let (call, called) = (Token::default(), sim::elapsed());
+            let waiting = call.hold();
             event::after(RETURNS, move || {
-                if still_waits.strong_count() > 0 {
+                if call.is_held() {
                     never_returned(server, called).raise();
                 }
             });

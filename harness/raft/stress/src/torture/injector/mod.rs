@@ -21,6 +21,7 @@ use labtester::coverage::{Coverage, Situation};
 use labtester::fault::Phase;
 use labtester::task;
 use labworld::group::driver::Driver;
+use labworld::token::{Hold, Token};
 use raftapi::{ServerId, Term};
 
 use self::crashes::Order;
@@ -67,8 +68,8 @@ pub(crate) struct FaultInjector {
 #[derive(Default)]
 struct Gate {
     is_closed: bool,
-    /// Each call in progress has a clone.
-    calls: Arc<()>,
+    /// Held by each call in progress.
+    calls: Token,
 }
 
 /// The state that all faults share. It does not keep the cluster alive.
@@ -87,8 +88,8 @@ pub(crate) struct Shared {
     orders: Sender<Order>,
     /// Holds a message if a leader was elected since it was last read.
     elections: (Sender<()>, Receiver<()>),
-    /// For each server, a token that is shared while its service is held up.
-    holds: Vec<Arc<()>>,
+    /// For each server, a token that is held while its service must wait.
+    holds: Vec<Token>,
 }
 
 impl Shared {
@@ -96,14 +97,10 @@ impl Shared {
         self.phase.is_over()
     }
 
-    fn is_held(&self, server: ServerId) -> bool {
-        Arc::strong_count(&self.holds[server.0]) > 1
-    }
-
     /// Begins a call to a server, which ends when the result is dropped. Returns `None` if the server is paused.
-    pub(crate) fn enter(&self, server: ServerId) -> Option<Arc<()>> {
+    pub(crate) fn enter(&self, server: ServerId) -> Option<Hold> {
         let gate = &self.gates.lock()[server.0];
-        (!gate.is_closed).then(|| Arc::clone(&gate.calls))
+        (!gate.is_closed).then(|| gate.calls.hold())
     }
 }
 
@@ -144,7 +141,7 @@ impl FaultInjector {
             turn: Mutex::new(()),
             orders,
             elections: channel::bounded(1),
-            holds: cluster.servers().map(|_| Arc::default()).collect(),
+            holds: cluster.servers().map(|_| Token::default()).collect(),
         });
         let watched = cluster.clone();
         let driver = Driver::new(cluster, &shared.phase, move || newest_leader(&watched));

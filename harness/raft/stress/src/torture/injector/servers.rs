@@ -1,7 +1,5 @@
 //! Faults of servers: crashes, pauses, stalled services, and inaccurate clocks.
 
-use std::sync::Arc;
-
 use labrt::node::Node;
 use labrt::rand::Rng;
 use labrt::time::{self, Duration};
@@ -9,6 +7,7 @@ use labtester::choices::Verb;
 use labtester::coverage::Situation;
 use labtester::fault::{self, Fault};
 use labtester::topic;
+use labworld::token::Hold;
 use raftapi::ServerId;
 
 use super::FaultInjector;
@@ -89,19 +88,19 @@ impl FaultInjector {
     /// Keeps the tester from calling a server, unless a call is in progress. Returns whether it does.
     fn close(&self, server: ServerId) -> bool {
         let gate = &mut self.shared.gates.lock()[server.0];
-        gate.is_closed = Arc::strong_count(&gate.calls) == 1;
+        gate.is_closed = !gate.calls.is_held();
         gate.is_closed
     }
 
     /// Keeps a server's service, in either lab, from handling what it receives, until the result is dropped.
-    pub(crate) fn hold_service(&self, server: ServerId) -> Option<Arc<()>> {
+    pub(crate) fn hold_service(&self, server: ServerId) -> Option<Hold> {
         let happens =
             self.cluster.choices().fault(Verb::Stall, || format!("the service of {server}"));
         if !happens || fault::is_dead("HoldService") {
             return None;
         }
         tracing::info!(target: topic::FAULT, "the service of {server} stalls");
-        Some(Arc::clone(&self.shared.holds[server.0]))
+        Some(self.shared.holds[server.0].hold())
     }
 
     pub(super) fn stall(&self, every: Every, dice: &mut Rng) {
