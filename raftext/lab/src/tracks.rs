@@ -81,10 +81,12 @@ fn draw_members(run: &mut Run, configurations: &Configurations, samples: &[Sampl
 }
 
 fn draw_role(run: &mut Run, server: ServerId, from: Duration, configuration: &Configuration) {
-    let role = match () {
-        () if configuration.is_voter(server) => "voter",
-        () if configuration.is_member(server) => "learner",
-        () => "outside",
+    let role = if configuration.is_voter(server) {
+        "voter"
+    } else if configuration.is_member(server) {
+        "learner"
+    } else {
+        "outside"
     };
     run.server_track(server.0, "member").begin(micros(from), format!("{role}: {configuration}"));
 }

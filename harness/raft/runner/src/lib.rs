@@ -10,6 +10,8 @@ mod quotes;
 mod recorder;
 
 pub use kit::RAFT;
+#[doc(hidden)]
+pub use lab::Generator;
 pub use lab::{Lab, start_cluster};
 pub use lablog::lines;
 pub use labrun::{

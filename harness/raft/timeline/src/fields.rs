@@ -40,13 +40,14 @@ impl Method {
     /// Returns the role of a method, if its name shows it.
     pub(crate) fn named(name: &str) -> Option<Method> {
         let name = plain(name.rsplit('.').next().unwrap_or(name));
-        match () {
-            () if name.contains("prevote") => Some(Method::Other), // it changes nothing
-            () if name.contains("append") => Some(Method::Append),
-            () if name.contains("install") || name.contains("snap") => Some(Method::Install),
-            () if name.contains("vote") => Some(Method::Vote),
-            () => None,
-        }
+        let words = [
+            ("prevote", Method::Other), // it changes nothing
+            ("append", Method::Append),
+            ("install", Method::Install),
+            ("snap", Method::Install),
+            ("vote", Method::Vote),
+        ];
+        words.into_iter().find(|(word, _)| name.contains(word)).map(|(_, method)| method)
     }
 
     /// Returns `true` if only leaders make this call.

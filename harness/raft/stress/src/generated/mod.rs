@@ -40,19 +40,8 @@ const TIME_LIMIT: Duration = Duration::from_mins(10);
 /// Makes a test consist of `runs` generated runs for each seed. Its story must be [`raft`] or [`kv`] with the same part.
 pub fn setup(lab: Lab, part: Part, runs: u64) -> Lab {
     let lab = lab.virtual_time_only().time_limit(TIME_LIMIT).runs_per_seed(runs);
-    match part {
-        Part::Elections => lab.setup_by_seed(|setup, seed| Part::Elections.setup(&setup, seed)),
-        Part::Log => lab.setup_by_seed(|setup, seed| Part::Log.setup(&setup, seed)),
-        Part::Persistence => lab.setup_by_seed(|setup, seed| Part::Persistence.setup(&setup, seed)),
-        Part::Votes => lab.setup_by_seed(|setup, seed| Part::Votes.setup(&setup, seed)),
-        Part::Snapshots => lab.setup_by_seed(|setup, seed| Part::Snapshots.setup(&setup, seed)),
-        Part::Service => {
-            lab.kv(None).setup_by_seed(|setup, seed| Part::Service.setup(&setup, seed))
-        }
-        Part::CompactService => {
-            lab.kv(None).setup_by_seed(|setup, seed| Part::CompactService.setup(&setup, seed))
-        }
-    }
+    let lab = if part.is_service() { lab.kv(None) } else { lab };
+    lab.generated_by(Box::new(part))
 }
 
 /// Plays one generated run of a part of Lab 3.

@@ -5,6 +5,7 @@ use std::fmt;
 use labrpc::{Conditions, DelayRange};
 use labrt::rand::Stream;
 use labrt::time::Duration;
+use labrunner::Generator;
 use labtester::cluster::{ServiceKind, Setup};
 use labtester::coverage::Situation;
 use rand::RngExt as _;
@@ -42,16 +43,18 @@ impl Part {
         !matches!(self, Part::Elections | Part::Log)
     }
 
-    fn is_service(self) -> bool {
+    pub(super) fn is_service(self) -> bool {
         matches!(self, Part::Service | Part::CompactService)
     }
+}
 
-    pub(super) fn setup(self, setup: &Setup, seed: u64) -> Setup {
-        let Environment { servers, max_raft_state, .. } = Setting::draw(seed, self).environment;
+impl Generator for Part {
+    fn setup(&self, setup: &Setup, seed: u64) -> Setup {
+        let Environment { servers, max_raft_state, .. } = Setting::draw(seed, *self).environment;
         let service = if self.is_service() {
             ServiceKind::Kv { max_raft_state }
         } else {
-            ServiceKind::Tester { snapshots: self == Part::Snapshots }
+            ServiceKind::Tester { snapshots: *self == Part::Snapshots }
         };
         Setup { servers, service, ..*setup }
     }
@@ -108,17 +111,19 @@ impl Setting {
         // A large log costs time at every save, and minutes cost heartbeats, so such runs are otherwise small.
         let is_heavy = matches!(payload, Payload::Large(_) | Payload::Many(_));
         let is_long = !is_heavy && dice.random_bool(0.04);
-        let scenes = match () {
-            () if is_heavy => vec![Scene::Comeback],
-            () if is_long => {
-                vec![Scene::Reign, pick(dice, &[(1, Scene::Idle), (2, Scene::Outage)])]
-            }
-            () => scenes(part, dice),
+        let scenes = if is_heavy {
+            vec![Scene::Comeback]
+        } else if is_long {
+            vec![Scene::Reign, pick(dice, &[(1, Scene::Idle), (2, Scene::Outage)])]
+        } else {
+            scenes(part, dice)
         };
-        let servers = match () {
-            () if is_heavy || is_long => pick(dice, &[(1, 2), (5, 3)]),
-            () if scenes.contains(&Scene::Rivals) => pick(dice, &[(4, 3), (1, 4), (5, 5), (1, 7)]),
-            () => pick(dice, &[(2, 2), (12, 3), (2, 4), (5, 5), (1, 6), (1, 7)]),
+        let servers = if is_heavy || is_long {
+            pick(dice, &[(1, 2), (5, 3)])
+        } else if scenes.contains(&Scene::Rivals) {
+            pick(dice, &[(4, 3), (1, 4), (5, 5), (1, 7)])
+        } else {
+            pick(dice, &[(2, 2), (12, 3), (2, 4), (5, 5), (1, 6), (1, 7)])
         };
 
         let mut environment = Environment::draw(seed, if part.is_service() { KV } else { RAFT });
