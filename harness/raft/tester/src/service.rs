@@ -1,7 +1,7 @@
 //! The tester's own service: receives and checks what a server applies, and takes snapshots.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use labgob::Bytes;
 use labrecord::raft::titles;
@@ -9,16 +9,13 @@ use labrt::channel::Receiver;
 use labrt::event;
 use labrt::node::Node;
 use labrt::time::Duration;
-use labworld::{Group, Measures, names};
+use labworld::names;
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId, Term};
 use raftext::Applied;
 
-use crate::checker::Checker;
-use crate::commits::Commits;
+use crate::cluster::{Cluster, ServiceKind, WeakCluster};
 use crate::premises::SNAPSHOT_INSTALLED;
-use crate::recorder::Recorder;
 use crate::report::Failure;
-use crate::stall::Stalls;
 use crate::system::RaftServer;
 use crate::text::{at, command as show, span};
 
@@ -68,42 +65,24 @@ pub trait Hooks: Send + Sync {
     }
 }
 
-/// The hooks of a cluster, if the test has set any.
-pub(crate) type SharedHooks = Arc<OnceLock<Box<dyn Hooks>>>;
-
-/// Who hears what the services of one group receive.
-#[derive(Clone)]
-struct Listeners {
-    hooks: SharedHooks,
-    recorder: Arc<dyn Recorder>,
-    measures: Arc<Measures>,
-    first_snapshots: FirstSnapshots,
-    commits: Arc<Commits>,
-}
-
-/// The snapshot that each server last started from. Some Rafts deliver that one as well.
-pub(crate) type FirstSnapshots = Arc<parking_lot::Mutex<BTreeMap<ServerId, Bytes>>>;
-
-/// The listeners of each group. A run has only one tap, so all groups share it.
+/// The cluster of each group. A run has only one tap, so all groups share it.
 #[derive(Default)]
-struct Tap(parking_lot::Mutex<BTreeMap<String, Listeners>>);
+struct Tap(parking_lot::Mutex<BTreeMap<String, WeakCluster>>);
 
 impl Tap {
     fn hear(&self, message: &ApplyMsg) {
         let node = Node::current().name();
         let (group, name) = names::split(&node);
         let Some(server) = names::server(name) else { return };
-        let Some(listeners) = self.0.lock().get(group).cloned() else { return };
-        let Listeners { hooks, recorder, measures, first_snapshots, commits } = listeners;
-
-        commits.delivered(message);
+        let Some(cluster) = self.0.lock().get(group).and_then(WeakCluster::upgrade) else { return };
+        cluster.commits().delivered(message);
         if let ApplyMsg::Snapshot { data, .. } = message
-            && first_snapshots.lock().get(&server).is_none_or(|first| first[..] != data[..])
+            && !cluster.has_started_from(server, data)
         {
-            measures.witness(SNAPSHOT_INSTALLED);
+            cluster.witness(SNAPSHOT_INSTALLED);
         }
-        recorder.delivered(message);
-        let Some(hooks) = hooks.get() else { return };
+        cluster.recorder().delivered(message);
+        let Some(hooks) = cluster.hooks() else { return };
         hooks.on_message(server, message);
         if let ApplyMsg::Command { index, term, command } = message {
             let id = EntryId { term: *term, index: *index };
@@ -114,15 +93,9 @@ impl Tap {
 
 /// Arranges for the recorder and the hooks to be called if the service is the student's. Its apply channel is private,
 /// but the harness can observe what is received from it.
-pub(crate) fn observe_student_service(
-    group: &Group,
-    hooks: &SharedHooks,
-    recorder: &Arc<dyn Recorder>,
-    first_snapshots: &FirstSnapshots,
-    commits: &Arc<Commits>,
-) {
+pub(crate) fn observe_student_service(cluster: &Cluster) {
     // The run owns the tap. The world must not, because hooks own the world.
-    let tap = group.world().singleton(|| {
+    let tap = cluster.world().singleton(|| {
         let tap = Arc::new(Tap::default());
         let weak = Arc::downgrade(&tap);
         // A service may be built on the Raft of Lab 6, whose apply channel has another type.
@@ -137,30 +110,19 @@ pub(crate) fn observe_student_service(
     });
     // There is no tap on the wall clock.
     if let Some(tap) = tap.upgrade() {
-        let listeners = Listeners {
-            hooks: Arc::clone(hooks),
-            recorder: Arc::clone(recorder),
-            measures: Arc::clone(group.world().measures()),
-            first_snapshots: Arc::clone(first_snapshots),
-            commits: Arc::clone(commits),
-        };
-        tap.0.lock().insert(group.name().to_owned(), listeners);
+        tap.0.lock().insert(cluster.name().to_owned(), cluster.downgrade());
     }
 }
 
 /// The service of one incarnation of one server.
 pub(crate) struct Service {
+    pub(crate) cluster: Cluster,
     pub(crate) server: ServerId,
     pub(crate) node: Node,
     /// The node on which the tester's own tasks run.
     pub(crate) tester: Node,
     pub(crate) raft: Arc<dyn RaftServer>,
     pub(crate) persister: Arc<Persister>,
-    pub(crate) checker: Arc<Checker>,
-    pub(crate) recorder: Arc<dyn Recorder>,
-    pub(crate) stalls: Arc<Stalls>,
-    pub(crate) takes_snapshots: bool,
-    pub(crate) hooks: SharedHooks,
 }
 
 impl Service {
@@ -168,8 +130,8 @@ impl Service {
     /// dies with the server: a dead server applies nothing more.
     pub(crate) fn run(&self, applies: &Receiver<ApplyMsg>) {
         while let Ok(message) = applies.recv() {
-            self.stalls.wait(self.server);
-            if let Some(hooks) = self.hooks.get() {
+            self.cluster.stalls().wait(self.server);
+            if let Some(hooks) = self.cluster.hooks() {
                 hooks.on_message(self.server, &message);
             }
             match message {
@@ -183,15 +145,19 @@ impl Service {
         }
     }
 
+    fn takes_snapshots(&self) -> bool {
+        self.cluster.setup().service == ServiceKind::Tester { snapshots: true }
+    }
+
     fn command(&self, id: EntryId, command: &Bytes) {
         let (server, incarnation) = (self.server, self.node.incarnation());
         tracing::debug!(target: "apply", "{id} {}", show(command));
-        self.recorder.applied(server, id, command);
-        self.checker.tell_all(|history, now| {
+        self.cluster.recorder().applied(server, id, command);
+        self.cluster.checker().tell_all(|history, now| {
             history.applied.command(server, incarnation, id, command, now)?;
-            self.checker.majorities.lock().on_applied(id, now)
+            self.cluster.checker().majorities.lock().on_applied(id, now)
         });
-        let hooks = self.hooks.get();
+        let hooks = self.cluster.hooks();
         if let Some(hooks) = hooks {
             hooks.on_apply(server, id, command);
         }
@@ -200,7 +166,7 @@ impl Service {
             |hooks| hooks.takes_snapshot_at(server, id.index),
         );
         let lag = hooks.map_or(0, |hooks| hooks.snapshot_lag(server));
-        if self.takes_snapshots && now && lag < id.index.0 {
+        if self.takes_snapshots() && now && lag < id.index.0 {
             self.take_snapshot(LogIndex(id.index.0 - lag));
         }
     }
@@ -208,8 +174,8 @@ impl Service {
     fn install(&self, id: EntryId, data: &[u8]) {
         let (server, incarnation) = (self.server, self.node.incarnation());
         tracing::debug!(target: "apply", "snapshot up to {id}");
-        self.recorder.installed(server, id);
-        if !self.takes_snapshots {
+        self.cluster.recorder().installed(server, id);
+        if !self.takes_snapshots() {
             Failure::safety("a snapshot was applied before any was taken")
                 .servers([server])
                 .index(id.index)
@@ -219,33 +185,37 @@ impl Service {
                 .always()
                 .raise();
         }
-        self.checker
+        self.cluster
+            .checker()
             .tell_all(|history, now| history.applied.installed(server, incarnation, id, data, now));
     }
 
     /// Takes a snapshot in the task that receives from the apply channel, as the Go tests do. This exposes
     /// a Raft that holds its lock while it sends on that channel.
     fn take_snapshot(&self, index: LogIndex) {
-        let snapshot = self.checker.ask(|history| {
+        let snapshot = self.cluster.checker().ask(|history| {
             let is_known = index <= history.applied.highest();
             is_known.then(|| history.applied.snapshot_at(index))
         });
         // There is none if the server has crashed in the meantime: what it applies no longer counts.
         let Some(snapshot) = snapshot else { return };
         let is_empty = snapshot.is_empty();
-        self.recorder.snapshot(self.server, index);
+        self.cluster.recorder().snapshot(self.server, index);
         self.raft.snapshot(index, snapshot);
 
-        if is_empty || self.hooks.get().is_some_and(|hooks| hooks.relaxes_deadlines()) {
+        if is_empty || self.cluster.relaxes_deadlines() {
             return;
         }
         // The server may crash at any time, and the log before the snapshot is gone. So the snapshot must
         // be saved soon, even if nothing else happens.
         let (server, node, tester) = (self.server, self.node.clone(), self.tester.clone());
-        let (persister, checker) = (Arc::clone(&self.persister), Arc::clone(&self.checker));
+        let (persister, cluster) = (Arc::clone(&self.persister), self.cluster.downgrade());
         event::after(SNAPSHOT_SAVED_WITHIN, move || {
             tester.spawn(move || {
-                if node.is_alive() {
+                if node.is_alive()
+                    && let Some(cluster) = cluster.upgrade()
+                {
+                    let checker = cluster.checker();
                     let bytes = persister.read_snapshot();
                     let saved =
                         checker.tell(|history, now| history.applied.saved(server, &bytes, now));

@@ -97,7 +97,7 @@ impl Monitor for Owner {
     fn starts(&self, server: ServerId, node: &Node, persister: &Persister) {
         let cluster = self.cluster();
         let incarnation = node.incarnation();
-        if let Some(hooks) = cluster.shared.hooks.get() {
+        if let Some(hooks) = cluster.hooks() {
             hooks.on_start(server, node);
         }
         cluster.recorder().started(server);
@@ -162,25 +162,15 @@ impl Monitor for Owner {
 impl Cluster {
     /// Starts a Raft with the tester's own service on it.
     fn boot_raft(&self, boot: &BootRaft, env: Env) -> Arc<dyn RaftServer> {
-        let shared = &self.shared;
         let server = env.me;
         let node = env.node.clone();
         let persister = Arc::clone(&env.persister);
         // Unbuffered, as in the Go tests: a Raft that holds its lock while it sends blocks.
         let (apply, applies) = channel::bounded(0);
         let raft = boot(env, apply);
-        let service = service::Service {
-            server,
-            node,
-            tester: shared.tester.clone(),
-            raft: Arc::clone(&raft),
-            persister,
-            checker: Arc::clone(&shared.checker),
-            recorder: shared.recorder.clone(),
-            stalls: Arc::clone(&shared.stalls),
-            takes_snapshots: shared.setup.service == ServiceKind::Tester { snapshots: true },
-            hooks: Arc::clone(&shared.hooks),
-        };
+        let (cluster, tester) = (self.clone(), self.shared.tester.clone());
+        let service =
+            service::Service { cluster, server, node, tester, raft: Arc::clone(&raft), persister };
         task::start("service", move || service.run(&applies));
         raft
     }
@@ -193,6 +183,11 @@ impl Cluster {
     /// Like [`running`](Self::running), but returns `None` during a pause, when a call would block.
     pub(super) fn awake(&self, server: ServerId) -> Option<Arc<Incarnation>> {
         self.running(server).filter(|_| !self.is_paused(server))
+    }
+
+    /// Returns `true` if this is the snapshot that a server last started from. Some Rafts deliver that one as well.
+    pub(crate) fn has_started_from(&self, server: ServerId, snapshot: &[u8]) -> bool {
+        self.shared.first_snapshots.lock().get(&server).is_some_and(|first| first[..] == *snapshot)
     }
 
     /// Returns `true` if a server has not sent or answered anything since it was started.

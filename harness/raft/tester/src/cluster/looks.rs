@@ -26,7 +26,7 @@ impl Cluster {
             checked.unwrap_or_else(|failure| self.checker().violated(failure));
             self.purposes().saw_leader(server);
             self.check_view(server, self.observe(server));
-            if let Some(hooks) = self.shared.hooks.get() {
+            if let Some(hooks) = self.hooks() {
                 hooks.on_leader(server, state.0);
             }
         }

@@ -8,10 +8,12 @@ mod lives;
 mod looks;
 mod members;
 
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
+use labgob::Bytes;
 use labrpc::Conditions;
 use labrt::node::Node;
 use labrt::sim;
@@ -20,6 +22,7 @@ pub use labworld::UNRELIABLE;
 use labworld::group::ServerSet;
 pub use labworld::group::{LinkConditions, Pause};
 use labworld::{Group, World};
+use raftapi::ServerId;
 
 pub use self::commands::PROMPT;
 use self::counts::Request;
@@ -34,7 +37,7 @@ use crate::following::Following;
 use crate::inspect;
 use crate::purpose::{Purpose, Purposes};
 use crate::recorder::Recorder;
-use crate::service::{self, FirstSnapshots, Hooks, SharedHooks};
+use crate::service::{self, Hooks};
 use crate::stall::Stalls;
 use crate::system::System;
 use crate::views::ViewChecks;
@@ -90,7 +93,7 @@ struct Shared {
     group: Group,
     setup: Setup,
     boot: Boot,
-    checker: Arc<Checker>,
+    checker: Checker,
     members: parking_lot::Mutex<Members>,
     view_checks: ViewChecks,
     commits: Arc<Commits>,
@@ -108,8 +111,9 @@ struct Shared {
     recorder: Arc<dyn Recorder>,
     /// Servers that were started, and have not sent or answered anything since.
     new: ServerSet,
-    hooks: SharedHooks,
-    first_snapshots: FirstSnapshots,
+    hooks: OnceLock<Box<dyn Hooks>>,
+    /// The snapshot that each server last started from.
+    first_snapshots: parking_lot::Mutex<BTreeMap<ServerId, Bytes>>,
     following: parking_lot::Mutex<Following>,
 }
 
@@ -150,7 +154,7 @@ impl Cluster {
             let group =
                 Group::new(world, name, setup.servers, Box::new(owner()), Arc::new(owner()));
             Shared {
-                checker: Arc::new(Checker::of(&group)),
+                checker: Checker::of(&group),
                 group,
                 setup: *setup,
                 boot,
@@ -167,8 +171,8 @@ impl Cluster {
                 commands: AtomicU64::new(0),
                 recorder,
                 new: ServerSet::default(),
-                hooks: Arc::default(),
-                first_snapshots: Arc::default(),
+                hooks: OnceLock::new(),
+                first_snapshots: parking_lot::Mutex::default(),
                 following: parking_lot::Mutex::new(Following::new(setup.servers)),
             }
         });
@@ -178,13 +182,7 @@ impl Cluster {
             // Not with a service under test, whose clerks may call servers one after the other.
             ServiceKind::Tester { .. } => world.set_long_delays(true),
             ServiceKind::Kv { .. } => {
-                service::observe_student_service(
-                    &cluster,
-                    &cluster.shared.hooks,
-                    &cluster.shared.recorder,
-                    &cluster.shared.first_snapshots,
-                    &cluster.shared.commits,
-                );
+                service::observe_student_service(&cluster);
                 cluster.shared.commits.watch_saves(&cluster);
             }
         }
@@ -234,7 +232,15 @@ impl Cluster {
 
     /// Returns `true` if servers may be held up, so that none has to do anything in time.
     pub fn relaxes_deadlines(&self) -> bool {
-        self.shared.hooks.get().is_some_and(|hooks| hooks.relaxes_deadlines())
+        self.hooks().is_some_and(Hooks::relaxes_deadlines)
+    }
+
+    pub(crate) fn hooks(&self) -> Option<&dyn Hooks> {
+        self.shared.hooks.get().map(Box::as_ref)
+    }
+
+    pub(crate) fn stalls(&self) -> &Stalls {
+        &self.shared.stalls
     }
 
     pub(crate) fn view_checks(&self) -> &ViewChecks {
