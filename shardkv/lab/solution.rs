@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use labrpc::Service;
-use labtester::system::{KvServer, RaftServer, System};
+use labtester::system::System;
 use raft::Raft;
 use shardcheck::Solution;
 use shardkv::{Clerk, Config, Controller, ShardServer};
@@ -27,29 +26,8 @@ pub(crate) static SOLUTION: Solution = Solution {
 
 labtester::adapt_raft!(OurRaft, Raft);
 
-/// Declares a wrapper for a server on a Raft.
-macro_rules! adapt_server {
-    ($wrapper:ident, $server:ty) => {
-        struct $wrapper($server);
-
-        impl KvServer for $wrapper {
-            fn service(&self) -> Service {
-                self.0.service()
-            }
-
-            fn raft(&self) -> Arc<dyn RaftServer> {
-                Arc::new(OurRaft(self.0.raft().clone()))
-            }
-
-            fn kill(&self) {
-                self.0.kill();
-            }
-        }
-    };
-}
-
-adapt_server!(OurShardServer, ShardServer);
-adapt_server!(OurStoreServer, kvrsm::KvServer);
+labtester::adapt_server!(OurShardServer, ShardServer, OurRaft);
+labtester::adapt_server!(OurStoreServer, kvrsm::KvServer, OurRaft);
 
 struct OurController(Controller);
 

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use labrpc::{ClientEnd, Service};
+use labrpc::ClientEnd;
 use labrt::channel::{self, Sender};
 use labtester::applied::own_entry;
-use labtester::system::{RaftServer, System};
+use labtester::system::System;
 use labtester::task;
 use raft::Raft;
-use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, Persister, RaftView, ServerId, Term};
+use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
 #[allow(unused_imports, reason = "it supplies the functions that a Raft does not have yet")]
 use raftext::Extensions as _;
 use raftext::{Applied, Change, Configuration, ExtendedView, Options, Refused};
@@ -19,8 +19,8 @@ pub(crate) const SYSTEM: System = System::of_raft(|peers, me, persister, apply| 
     Arc::new(Server::start(peers, me, persister, apply, options, |_, _| {}))
 });
 
-/// One life of a server that `Raft::with_options` has created.
-pub(crate) struct Server(Raft);
+// One life of a server that `Raft::with_options` has created.
+labtester::adapt_raft!(pub(crate) Server, Raft);
 
 impl Server {
     /// Starts a server on the current node. `on_configuration` is called for each configuration
@@ -75,30 +75,4 @@ impl Server {
 
 fn as_command(EntryId { term, index }: EntryId, description: &str) -> ApplyMsg {
     ApplyMsg::Command { index, term, command: own_entry(description) }
-}
-
-impl RaftServer for Server {
-    fn service(&self) -> Service {
-        self.0.service()
-    }
-
-    fn get_state(&self) -> (Term, bool) {
-        self.0.get_state()
-    }
-
-    fn start(&self, command: Vec<u8>) -> Result<EntryId, NotLeader> {
-        self.0.start(command)
-    }
-
-    fn snapshot(&self, index: LogIndex, snapshot: Vec<u8>) {
-        self.0.snapshot(index, snapshot);
-    }
-
-    fn view(&self) -> Option<RaftView> {
-        self.0.view()
-    }
-
-    fn kill(&self) {
-        self.0.kill();
-    }
 }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use kvraft::{Clerk, KvServer};
-use labrpc::{ClientEnd, Service};
-use labtester::system::{self, NewKvServer, RaftServer};
+use labrpc::ClientEnd;
+use labtester::system::{self, NewKvServer};
 
 use crate::OurRaft;
 
@@ -15,21 +15,7 @@ pub(crate) const SERVER: NewKvServer = |peers, me, persister, max_raft_state| {
 pub(crate) const CLERK: fn(Vec<ClientEnd>) -> Box<dyn system::Clerk> =
     |ends| Box::new(OurClerk(Clerk::new(ends)));
 
-struct OurKvServer(KvServer);
-
-impl system::KvServer for OurKvServer {
-    fn service(&self) -> Service {
-        self.0.service()
-    }
-
-    fn raft(&self) -> Arc<dyn RaftServer> {
-        Arc::new(OurRaft(self.0.raft().clone()))
-    }
-
-    fn kill(&self) {
-        self.0.kill();
-    }
-}
+labtester::adapt_server!(OurKvServer, KvServer, OurRaft);
 
 struct OurClerk(Clerk);
 

@@ -1,4 +1,4 @@
-//! How the tests of a lab connect the student's `Raft` to the tester.
+//! How the tests of a lab connect the student's `Raft` and servers to the tester.
 
 /// What the expansion of [`adapt_raft!`](crate::adapt_raft) names.
 #[doc(hidden)]
@@ -44,5 +44,28 @@ macro_rules! adapt_raft {
                 }
             }
         };
+    };
+}
+
+/// Declares a wrapper for a server on a Raft. The last argument is the wrapper of that Raft.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! adapt_server {
+    ($wrapper:ident, $server:ty, $raft:ident) => {
+        struct $wrapper($server);
+
+        impl $crate::system::KvServer for $wrapper {
+            fn service(&self) -> $crate::adapt::names::Service {
+                self.0.service()
+            }
+
+            fn raft(&self) -> std::sync::Arc<dyn $crate::system::RaftServer> {
+                std::sync::Arc::new($raft(self.0.raft().clone()))
+            }
+
+            fn kill(&self) {
+                self.0.kill();
+            }
+        }
     };
 }
