@@ -34,7 +34,7 @@ impl Case {
             if progress::has_several_tests() {
                 return self.report_among_others(seed, how, run, record, &standing);
             }
-            if how.settings.analysis().is_some() && run.is_worth_analysing() {
+            if how.settings.shrink.or(how.settings.when).is_some() && run.is_worth_analysing() {
                 log::print(&print::first_lines(&record));
             }
         }

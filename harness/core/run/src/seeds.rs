@@ -69,8 +69,8 @@ impl Case {
         {
             settings.seeds = Seeds::Derived(runs);
         }
-        if self.test.method == Method::Seeds {
-            settings.shorten_analyses(&values);
+        if self.test.method == Method::Seeds && settings.is_hurried("LAB_WHEN") {
+            settings.when = None;
         }
         view::USED.get_or_init(|| settings.view);
         view::IS_STRICT.store(values.get("LAB_VIEW") == Some("strict"), Ordering::Relaxed);

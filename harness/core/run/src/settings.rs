@@ -11,7 +11,6 @@ use labrt::time::Duration;
 use labworld::view::ViewUse;
 
 use crate::method::Guide;
-use crate::repeat::workers;
 use crate::variables::{Values, not_understood};
 
 /// How tests are run, as requested by the environment.
@@ -204,23 +203,10 @@ impl Settings {
         })
     }
 
-    /// Shortens the analyses that the environment has not set, for a test on many seeds, so that failing costs little
-    /// more than passing. The command after `rerun` has the full time.
-    pub(crate) fn shorten_analyses(&mut self, values: &Values) {
-        /// The time for shrinking, on all cores together.
-        const SHORT: Duration = Duration::from_millis(1200);
-        if matches!(self.seeds, Seeds::One(_)) {
-            return;
-        }
-        if values.get("LAB_SHRINK").is_none() {
-            self.shrink = self.shrink.map(|_| SHORT / u32::try_from(workers()).unwrap_or(1));
-        }
-        self.when.take_if(|_| values.get("LAB_WHEN").is_none());
-    }
-
-    /// Returns the time limit for all analyses of a failing run, or `None` if they are off.
-    pub(crate) fn analysis(&self) -> Option<Duration> {
-        self.shrink.into_iter().chain(self.when).reduce(|a, b| a + b)
+    /// Returns `true` if the analysis of this variable must be cheap, so that failing costs little more than passing: the
+    /// user has chosen neither its time nor a seed. The command after `rerun` has the full time.
+    pub(crate) fn is_hurried(&self, variable: &str) -> bool {
+        matches!(self.seeds, Seeds::Derived(_)) && Values::from_env().get(variable).is_none()
     }
 
     /// Returns the seeds that `test` runs on, in order.

@@ -19,8 +19,6 @@ use crate::artefacts;
 use crate::repeat::{Spent, TESTED, in_parallel, now, workers};
 use crate::replay::Replay;
 use crate::run::{Case, How, Run};
-use crate::settings::Seeds;
-use crate::variables::Values;
 
 /// The result of shrinking.
 pub(crate) struct Smaller {
@@ -55,14 +53,16 @@ pub(crate) fn shrink(case: &Case, seed: Seed, how: &How, run: &Run) -> Option<Sm
 
 /// Returns how long a run may be shrunk. Unless the user has chosen a limit or a seed, cheap tests get less time.
 fn time_limit(how: &How, spent: &Spent) -> Option<Duration> {
+    // Both are for all cores together.
     const LEAST: Duration = Duration::from_millis(400);
+    const MOST: Duration = Duration::from_millis(1200);
     let limit = how.settings.shrink?;
-    if matches!(how.settings.seeds, Seeds::One(_)) || Values::from_env().get("LAB_SHRINK").is_some()
-    {
+    if !how.settings.is_hurried("LAB_SHRINK") {
         return Some(limit);
     }
-    let allowance = (LEAST + *TESTED.lock() * 2) / u32::try_from(workers()).ok()?;
-    Some(limit.min(allowance.checked_sub(spent.so_far())?))
+    let cores = u32::try_from(workers()).ok()?;
+    let allowance = (LEAST + *TESTED.lock() * 2) / cores;
+    Some(allowance.checked_sub(spent.so_far())?.min(MOST / cores))
 }
 
 struct Search<'a> {
