@@ -87,7 +87,8 @@ fn is_testers(task: Option<&TaskInfo>, place: Option<&str>, solution: &[&str]) -
     }
 }
 
-fn is_in(solution: &[&str], place: &str) -> bool {
+/// Returns `true` if a place is in the sources of these crates.
+pub(crate) fn is_in(solution: &[&str], place: &str) -> bool {
     // A hand-out may have a working version of a crate beside the student's.
     let has_place = |folder: &Path| {
         ["src", "supplied"].iter().any(|sources| Path::new(place).starts_with(folder.join(sources)))

@@ -11,3 +11,6 @@ pub mod generated;
 pub mod real;
 pub mod search;
 pub mod torture;
+
+/// Tasks are stopped between locks in the files whose path contains this: those of `raft` and of `kvraft`.
+const PREEMPTED_SOURCES: &str = "raft/src";

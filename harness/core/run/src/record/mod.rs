@@ -16,6 +16,7 @@ use labworld::recording::Recording;
 use labworld::task::is_testers;
 
 use self::lines::Scribe;
+use crate::failures::is_in;
 use crate::run::{Case, How};
 
 const DIFFERENT: &str = "This is not the run that failed: its repetition took different steps.";
@@ -36,10 +37,10 @@ impl Case {
         let choices = Arc::new(Choices::new(how.kept.clone(), false));
         let body = self.body(seed, how, &Arc::default(), &choices);
         let recording = Arc::new(Recording::after(how.unrecorded_steps));
-        let recorded = Arc::clone(&recording);
+        let (recorded, solution) = (Arc::clone(&recording), self.test.solution);
         let outcome = sim::run(config, move || {
             let lines = tracing::subscriber::set_default(Lines(Scribe(Arc::clone(&recorded))));
-            let _stop = Stop { recording: Arc::clone(&recorded), _lines: lines };
+            let _stop = Stop { recording: Arc::clone(&recorded), solution, _lines: lines };
             body(Some(recorded));
         });
 
@@ -60,14 +61,11 @@ impl Case {
             // Some of these tasks were gone by the time the recording stopped.
             if let Some(end) = outcome.result.as_ref().err().filter(|end| !end.tasks.is_empty()) {
                 // The tester's own tasks can be part of a deadlock.
-                let counts =
-                    |task: &&LiveTask| end.kind == FailureKind::Deadlock || is_in_lab_code(task);
-                run.waiting = end
-                    .tasks
-                    .iter()
-                    .filter(counts)
-                    .filter_map(|task| waiting(group, task))
-                    .collect();
+                let counts = |task: &&LiveTask| {
+                    end.kind == FailureKind::Deadlock || is_in_lab_code(solution, task)
+                };
+                let tasks = end.tasks.iter().filter(counts);
+                run.waiting = tasks.filter_map(|task| waiting(solution, group, task)).collect();
             }
             if how.unrecorded_steps > 0 {
                 run.gaps.push(PARTIAL.to_owned());
@@ -82,6 +80,7 @@ impl Case {
 /// Stops the recording when it is dropped, at the end of the run.
 struct Stop {
     recording: Arc<Recording>,
+    solution: &'static [&'static str],
     _lines: tracing::subscriber::DefaultGuard,
 }
 
@@ -89,27 +88,32 @@ impl Drop for Stop {
     fn drop(&mut self) {
         for tape in self.recording.tapes() {
             let tasks = tape.stop();
-            let of_servers = tasks.iter().filter(|task| is_in_lab_code(task));
+            let of_servers = tasks.iter().filter(|task| is_in_lab_code(self.solution, task));
             tape.run().waiting =
-                of_servers.filter_map(|task| waiting(tape.group(), task)).collect();
+                of_servers.filter_map(|task| waiting(self.solution, tape.group(), task)).collect();
         }
     }
 }
 
+/// Returns `true` if a place is in the code under test. A test that names no solution may have its servers anywhere.
+fn is_under_test(solution: &[&str], at: &Location<'_>) -> bool {
+    if solution.is_empty() { !at.file().contains("harness/") } else { is_in(solution, at.file()) }
+}
+
 /// Returns `true` for a task of a server, and for one of the tester that waits within a call to a server.
-fn is_in_lab_code(task: &LiveTask) -> bool {
-    !is_testers(&task.info) || task.at.is_some_and(|at| !at.file().contains("harness/"))
+fn is_in_lab_code(solution: &[&str], task: &LiveTask) -> bool {
+    !is_testers(&task.info) || task.at.is_some_and(|at| is_under_test(solution, at))
 }
 
 /// Describes a task, if it works for a server of this group and waits without a timeout.
-fn waiting(group: &str, task: &LiveTask) -> Option<Waiting> {
+fn waiting(solution: &[&str], group: &str, task: &LiveTask) -> Option<Waiting> {
     let (own_group, name) = names::split(&task.info.node);
     if own_group != group || task.will_run {
         return None;
     }
     let place = |at: &Location<'_>| format!("{}:{}", at.file(), at.line());
     let what = task.waits_for?;
-    let own_locks = task.holds.iter().filter(|at| !at.file().contains("harness/"));
+    let own_locks = task.holds.iter().filter(|at| is_under_test(solution, at));
     Some(Waiting {
         server: names::server(name)?.0,
         task: task

@@ -71,7 +71,7 @@ impl Explorer {
         }
         if !matches!(explorer.scope, Scope::Search { preempts: false }) {
             let preempting = explorer.clone();
-            sim::at_gaps("raft/src", move |gap| preempting.is_at(gap)); // also matches kvraft/src
+            sim::at_gaps(crate::PREEMPTED_SOURCES, move |gap| preempting.is_at(gap));
         }
         cluster.set_hooks(Box::new(explorer.clone()));
         explorer

@@ -68,7 +68,7 @@ impl FaultInjector {
                 let _ = bell.send(());
             }
         });
-        sim::at_gaps_and_wakeups("raft/src", move |gap| stops.reach(gap)); // also matches kvraft/src
+        sim::at_gaps_and_wakeups(crate::PREEMPTED_SOURCES, move |gap| stops.reach(gap));
     }
 }
 
