@@ -211,8 +211,5 @@ fn shard_in(request: &str) -> Option<Shard> {
 /// Returns the beginning of a long text.
 pub(crate) fn clip(text: &str) -> String {
     const SHOWN: usize = 48;
-    match text.char_indices().nth(SHOWN) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text.to_owned(),
-    }
+    labrecord::words::clip(text, SHOWN)
 }

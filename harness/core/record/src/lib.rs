@@ -33,6 +33,8 @@ mod risk;
 mod shrunk;
 mod text;
 mod track;
+#[doc(hidden)]
+pub mod words;
 
 #[doc(hidden)]
 pub use explained::{DOES_NOT_REPEAT, HAPPENED};

@@ -7,9 +7,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+#[doc(inline)]
 pub use crate::raft::{Change, Elected, Extension, Restart, Role};
 pub use crate::risk::{FromFindings, Jump, Risk, Sample};
 pub use crate::track::{Marker, Span, Track};
+#[doc(inline)]
+pub use crate::words::seconds;
 
 /// Microseconds since the run began.
 pub type Micros = u64;
@@ -17,11 +20,6 @@ pub type Micros = u64;
 /// Converts a time to microseconds.
 pub fn micros(at: Duration) -> Micros {
     u64::try_from(at.as_micros()).unwrap_or(u64::MAX)
-}
-
-/// Formats a time as `3.210 s`. Like the log, it cuts off further digits.
-pub fn seconds(time: Micros) -> String {
-    format!("{}.{:03} s", time / 1_000_000, time / 1000 % 1000)
 }
 
 /// One run of one test.

@@ -216,9 +216,7 @@ fn contents(event: &NetEvent<'_>, kit: &dyn Kit) -> String {
     if let Some(summary) = kit.summary(text) {
         return summary;
     }
-    let text = shorten_numbers(text);
-    let more = if text.chars().count() > SHOWN { "..." } else { "" };
-    text.chars().take(SHOWN).chain(more.chars()).collect()
+    labrecord::words::clip(&shorten_numbers(text), SHOWN)
 }
 
 /// Cuts numbers such as the random identities of clients: the first digits are enough to tell them apart.

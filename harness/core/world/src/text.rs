@@ -29,10 +29,5 @@ pub fn span(length: Duration) -> String {
 
 /// Formats a list of servers: `S0, S2 and S4`.
 pub fn list(servers: &[ServerId]) -> String {
-    let names: Vec<String> = servers.iter().map(ToString::to_string).collect();
-    match names.split_last() {
-        None => "no server".to_owned(),
-        Some((only, [])) => only.clone(),
-        Some((last, rest)) => format!("{} and {last}", rest.join(", ")),
-    }
+    if servers.is_empty() { "no server".to_owned() } else { labrecord::words::list(servers) }
 }

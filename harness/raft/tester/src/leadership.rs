@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use labrecord::model::micros;
 use labrecord::raft::hints;
 use labrpc::{DelayRange, NetEventKind};
 use labrt::sim;
@@ -85,7 +86,6 @@ impl Cluster {
             }
         }
         let average = waited / count.max(1);
-        let micros = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         self.spends("us until a new leader is heard", micros(average), micros(HEARD_WITHIN));
         if average > HEARD_WITHIN {
             let (within, millis) = (span(HEARD_WITHIN), average.as_millis());

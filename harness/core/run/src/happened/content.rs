@@ -1,5 +1,7 @@
 //! Shortens the JSON of a message. It may have been cut off, and its fields keep their order, so it is not parsed.
 
+use labrecord::words::clip;
+
 /// The most characters that are shown of a message.
 const LONGEST: usize = 170;
 
@@ -62,11 +64,4 @@ fn first_token(json: &str) -> Option<&str> {
         }
     }
     Some(json)
-}
-
-pub(super) fn clip(text: &str, longest: usize) -> String {
-    match text.char_indices().nth(longest) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text.to_owned(),
-    }
 }

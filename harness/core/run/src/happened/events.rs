@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use labrecord::model::{Event, EventKind, Micros, Operation, Track, seconds};
+use labrecord::words::clip;
 
-use super::content::clip;
 use super::focus::{Focus, Group};
 use super::{Line, Quote, last};
 

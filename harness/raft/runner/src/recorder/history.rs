@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use labrecord::words::clip;
 use linearize::{
     Anomaly, Budget, CheckResult, Completion, History, KvOp, KvOutput, OpId, anomaly, check,
 };
@@ -55,14 +56,16 @@ pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
         run.operations.push(Operation {
             client: operation.client.to_string(),
             key: operation.op.key().to_string(),
-            call: clip(operation.op.to_string()),
+            call: clip(&operation.op.to_string(), SHOWN),
             reads: matches!(operation.op, KvOp::Get(_)),
             replaces: matches!(operation.op, KvOp::Put(..)),
             value: match &operation.op {
-                KvOp::Put(_, value) | KvOp::Append(_, value) => Some(clip(format!("{value:?}"))),
+                KvOp::Put(_, value) | KvOp::Append(_, value) => {
+                    Some(clip(&format!("{value:?}"), SHOWN))
+                }
                 KvOp::Get(_) => None,
             },
-            answer: answer.map(clip),
+            answer: answer.map(|answer| clip(&answer, SHOWN)),
             from: micros(operation.called.time),
             to: to.map(micros),
             point: points.get(&id).copied().map(micros),
@@ -178,7 +181,7 @@ fn name(history: &History, entries: &Entries, commands: &Commands, run: &mut Run
         .collect();
     for (id, entries) in entries {
         let operation = &history[*id];
-        let name = clip(format!("{}: {}", operation.client, operation.op));
+        let name = clip(&format!("{}: {}", operation.client, operation.op), SHOWN);
         names.extend(entries.iter().map(|entry| (*entry, name.clone())));
     }
     for event in &mut run.events {
@@ -202,11 +205,4 @@ fn points(history: &History, orders: &[&[OpId]]) -> BTreeMap<OpId, Duration> {
         }
     }
     points
-}
-
-fn clip(text: String) -> String {
-    match text.char_indices().nth(SHOWN) {
-        None => text,
-        Some((end, _)) => format!("{}...", &text[..end]),
-    }
 }

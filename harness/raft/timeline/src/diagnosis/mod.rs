@@ -12,7 +12,7 @@ mod replication;
 mod slow;
 
 use labrecord::Verdict;
-use raftapi::ServerId;
+use labrecord::words::list;
 
 use crate::cause::Cause;
 use crate::explanation::add_line;
@@ -105,14 +105,5 @@ fn span(time: Micros) -> String {
         format!("{} ms", time / 1_000)
     } else {
         format!("{}.{} s", time / 1_000_000, time / 100_000 % 10)
-    }
-}
-
-/// Formats servers as `S0, S2 and S4`.
-fn list(servers: impl IntoIterator<Item = ServerId>) -> String {
-    let names: Vec<String> = servers.into_iter().map(|server| server.to_string()).collect();
-    match names.split_last() {
-        Some((last, rest)) if !rest.is_empty() => format!("{} and {last}", rest.join(", ")),
-        _ => names.concat(),
     }
 }

@@ -1,0 +1,23 @@
+//! How reports write times, lists and long texts.
+
+use crate::model::Micros;
+
+/// Formats a time as `3.210 s`. Like the log, it cuts off further digits.
+pub fn seconds(time: Micros) -> String {
+    format!("{}.{:03} s", time / 1_000_000, time / 1000 % 1000)
+}
+
+/// Formats items as `S0, S2 and S4`.
+pub fn list(items: impl IntoIterator<Item: ToString>) -> String {
+    let mut names: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    let last = names.pop().unwrap_or_default();
+    if names.is_empty() { last } else { format!("{} and {last}", names.join(", ")) }
+}
+
+/// Replaces whatever follows the first `longest` characters with `...`.
+pub fn clip(text: &str, longest: usize) -> String {
+    match text.char_indices().nth(longest) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_owned(),
+    }
+}
