@@ -127,8 +127,7 @@ fn memory_after(world: &World, service: &Service, clerks: u64) -> u64 {
     service.server.crash(server);
     let freed = before - labrt::budget::heap::held();
     world.rely_on_all_faults();
-    service.server.restart(server);
-    service.server.connect(server);
+    service.server.reboot(server);
     world.settle();
     u64::try_from(freed).unwrap_or(0)
 }

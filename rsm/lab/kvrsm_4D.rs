@@ -127,7 +127,7 @@ fn one_partition() {
             let old = service.expect_settled_leader();
             let minority = [old, service.after(old, 2)];
             world.set_conditions(LOSSY);
-            service.partition(|server| usize::from(minority.contains(&server)));
+            service.split_off(&minority);
 
             let served = client_of_majority(service, &service.all_but(&minority));
             served.overwrite("k", "in the majority");
@@ -262,7 +262,7 @@ fn snapshot_rpc() {
         Service::play(world, Shape::of(3).as_in_go().snapshots(), |service| {
             let [s0, s1, s2] = [0, 1, 2].map(ServerId);
             let without = |absent: ServerId| {
-                service.partition(|server| usize::from(server == absent));
+                service.split_off(&[absent]);
                 client_of_majority(service, &service.all_but(&[absent]))
             };
             let expect_old_keys = |client: &KvClient| {

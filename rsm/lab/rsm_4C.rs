@@ -12,6 +12,7 @@ use labrun::Test;
 use labstress::generated::OtherService;
 use labtester::KvCluster;
 use labtester::kv::Workload;
+use labworld::task::poll;
 use labworld::text::at;
 use labworld::{Begun, Failure, ServerId};
 use rand::RngExt as _;
@@ -99,10 +100,7 @@ fn leader_partition() {
             expect_none_executed(counters, &stranded);
 
             counters.connect(old);
-            let deadline = Instant::now() + PATIENCE;
-            while counters.look(old) == leading && Instant::now() < deadline {
-                world.sleep(Duration::from_millis(10));
-            }
+            poll(PATIENCE, Duration::from_millis(10), || counters.look(old) != leading);
             let when = "after its server has stopped leading";
             counters.expect_returns(&stranded, Duration::from_secs(1), when, AFTER_STEPPING_DOWN);
             counters.expect_agreement();

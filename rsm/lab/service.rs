@@ -15,7 +15,6 @@ use labtester::kv::Workload;
 use labworld::{Begun, Client, Env, ServerId, World};
 use parking_lot::Mutex;
 use rand::RngExt as _;
-use rand::seq::SliceRandom as _;
 
 use crate::evidence;
 use crate::premises::RESTART_FROM_SNAPSHOT;
@@ -115,8 +114,8 @@ impl Service {
 
     /// Creates a client. Its clerk gets the servers in random order, since it must not rely on one.
     pub(crate) fn client(&self) -> KvClient {
-        let mut servers: Vec<ServerId> = self.servers().collect();
-        servers.shuffle(&mut self.dice(&format!("ends of client {}", self.world().clients())));
+        let servers =
+            self.shuffled(&mut self.dice(&format!("ends of client {}", self.world().clients())));
         self.client_with(&servers)
     }
 

@@ -165,7 +165,7 @@ fn wait_in_a_minority(kv: &KvCluster) -> Waiting {
     let old = kv.expect_settled_leader();
     let minority = [old, kv.after(old, 2)];
     let majority = kv.all_but(&minority);
-    kv.partition(|server| usize::from(minority.contains(&server)));
+    kv.split_off(&minority);
 
     let mut client = kv.client_of(&majority).with_promise(WITH_AN_ELECTION);
     client.put("1", "14");
@@ -205,7 +205,7 @@ fn a_client_finds_the_new_leader() {
             let mut client = kv.client().with_promise(WITH_AN_ELECTION);
             client.put("2", "with the leader");
             client.reach(&kv.all_but(&[leader]));
-            kv.partition(|server| usize::from(server == leader));
+            kv.split_off(&[leader]);
             client.append("2", ", and without");
             client.expect("2", "with the leader, and without");
             kv.heal();

@@ -77,7 +77,7 @@ fn lead_from_a_snapshot(kv: &KvCluster) {
     early.expect("a", "A");
 
     // Far more than fits in a server's log.
-    kv.partition(|server| usize::from(server == s2));
+    kv.split_off(&[s2]);
     let mut client = kv.client_of(&[s0, s1]).with_promise(WITH_AN_ELECTION);
     let value = |i: u32| format!("{i} {:.<100}", "");
     for i in 0..50 {
@@ -90,7 +90,7 @@ fn lead_from_a_snapshot(kv: &KvCluster) {
     // snapshot in memory, but not across a restart.
     kv.crash(s0);
     kv.start_again(s0);
-    kv.partition(|server| usize::from(server == s1));
+    kv.split_off(&[s1]);
     let mut client = kv.client_of(&[s0, s2]).with_promise(WITH_AN_ELECTION);
     client.put("c", "C");
     client.put("d", "D");
@@ -100,7 +100,7 @@ fn lead_from_a_snapshot(kv: &KvCluster) {
     kv.expect_short_logs_at_rest();
 
     // S1 lacks `c` and `d`, so S2 has to lead (Raft 5.4.1).
-    kv.partition(|server| usize::from(server == s0));
+    kv.split_off(&[s0]);
     let mut client = kv.client_of(&[s1, s2]).with_promise(WITH_AN_ELECTION);
     let all = [("a", "A"), ("b", "B"), ("c", "C"), ("d", "D"), ("1", &value(1))];
     for (key, value) in all {

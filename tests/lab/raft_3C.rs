@@ -64,7 +64,7 @@ fn persist_1() {
 }
 
 /// Restarts a server, after crashing it if it is up, and connects it.
-fn restart(cluster: &Cluster, server: ServerId) {
+pub(crate) fn restart(cluster: &Cluster, server: ServerId) {
     cluster.restart(server);
     cluster.connect(server);
 }
@@ -161,8 +161,7 @@ fn expect_recovery(cluster: &Cluster) {
 
 fn revive_all(cluster: &Cluster) {
     for server in cluster.servers() {
-        cluster.restart_if_down(server);
-        cluster.connect(server);
+        cluster.bring_up(server);
     }
 }
 
@@ -266,8 +265,7 @@ fn churn(cluster: &Cluster) {
         }
         if dice.random_bool(0.5) {
             let server = ServerId(dice.random_range(0..5));
-            cluster.restart_if_down(server);
-            cluster.connect(server);
+            cluster.bring_up(server);
         }
         if dice.random_bool(0.2) {
             cluster.crash(ServerId(dice.random_range(0..5)));

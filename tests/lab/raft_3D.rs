@@ -22,7 +22,7 @@ use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
 
 use crate::endings::{discard_entries, install_a_snapshot, survive_an_outage};
-use crate::raft_3C::LOSSY;
+use crate::raft_3C::{LOSSY, restart};
 
 /// Size of each command, in bytes: that of a number in the Go tests.
 const COMMAND: usize = 12;
@@ -176,12 +176,6 @@ fn miss_commands(
         come_back(cluster, victim);
         agree(cluster, 3);
     }
-}
-
-/// Restarts a server that is down, and connects it.
-fn restart(cluster: &Cluster, server: ServerId) {
-    cluster.restart(server);
-    cluster.connect(server);
 }
 
 fn restart_all(cluster: &Cluster) {

@@ -17,7 +17,6 @@ use labtester::premises::Premise;
 use labtester::{Cluster, Failure, titles};
 use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
-use rand::seq::SliceRandom as _;
 
 /// Time for a leader's entries to reach all servers that it can reach: messages take half a millisecond at most.
 const SETTLED: Duration = Duration::from_millis(300);
@@ -285,8 +284,7 @@ fn terms_of_one_entry_each_are_repaired() {
 fn a_former_leader_is_the_only_server_that_can_win() {
     history("the only server that can win led before").run(|cluster| {
         cluster.expect_agreement_of(5);
-        let mut servers: Vec<ServerId> = cluster.servers().collect();
-        servers.shuffle(&mut cluster.dice("who lacks it"));
+        let servers = cluster.shuffled(&mut cluster.dice("who lacks it"));
         let (lacking, having) = servers.split_at(2);
         // An entry is committed on three servers; then two of them are disconnected, and the leader restarts.
         cluster.disconnect_each(lacking);

@@ -62,7 +62,7 @@ fn replace(cluster: &ExtCluster, leader: ServerId, asked: Asked) {
         return;
     }
     let read = || {
-        if asked.read && cluster.look(leader).is_some_and(|(_, leads)| leads) {
+        if asked.read && cluster.leads(leader) {
             cluster.begin_read(leader);
             cluster.sleep(INSTANTLY);
         }

@@ -34,7 +34,7 @@ impl Drop for Drift {
 impl ExtCluster {
     /// Partitions the servers into these and the others.
     pub fn split_off(&self, side: &[ServerId]) {
-        self.partition(|server| usize::from(side.contains(&server)));
+        self.group().split_off(side);
     }
 
     /// Links these servers with each other, and no other server with any.
@@ -50,8 +50,7 @@ impl ExtCluster {
 
     /// Crashes a server if it is up, starts it, and connects it.
     pub fn reboot(&self, server: ServerId) {
-        self.restart(server);
-        self.connect(server);
+        self.group().reboot(server);
     }
 
     /// Sets the rates of these clocks, where 1.0 is accurate. A server that restarts has an

@@ -9,10 +9,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use labgob::Bytes;
 use labrt::rand::Rng;
 use labrt::sim;
-use labrt::time::{self, Duration, Instant};
+use labrt::time::{Duration, Instant};
 use labtester::expect::AGREEMENT;
 use labtester::fault::Phase;
 use labtester::kv::check_linearizable;
+use labworld::task::poll;
 use linearize::{Budget, KvOp, KvOutput, Recorder};
 use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
@@ -34,10 +35,7 @@ impl Clients {
     /// Ends the clients, and checks what they saw. A history without answers proves nothing, so they
     /// first go on until they are [served](CLIENTS_SERVED), at most for 10 s.
     pub fn expect_linearizable(self) {
-        let deadline = Instant::now() + AGREEMENT;
-        while !self.are_served.load(Ordering::Relaxed) && Instant::now() < deadline {
-            time::sleep(HEARTBEAT / 6);
-        }
+        poll(AGREEMENT, HEARTBEAT / 6, || self.are_served.load(Ordering::Relaxed));
         self.phase.end();
         check_linearizable(&self.history.history(), Budget::default(), || false);
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use labdisk::harness::Disk as _;
 use labrt::sim;
 use labworld::ServerId;
+use labworld::task::poll;
 use shardapi::{GroupId, Shard};
 
 use crate::explain;
@@ -56,10 +57,7 @@ impl Sharded {
                 return true;
             }
         }
-        let deadline = sim::elapsed() + IDLE;
-        while !have_saved() && sim::elapsed() < deadline {
-            self.world.sleep(IDLE / 20);
-        }
+        poll(IDLE, IDLE / 20, have_saved);
         have_saved()
     }
 

@@ -273,7 +273,7 @@ impl Sharded {
     pub fn isolate_leader(&self, group: GroupId) -> ServerId {
         let leader = self.leader_of(group);
         self.note(EventKind::LeaderLost, group);
-        self.group(group).partition(|server| usize::from(server == leader));
+        self.group(group).split_off(&[leader]);
         leader
     }
 
@@ -361,8 +361,7 @@ fn restart_all(cluster: &Cluster) {
         cluster.crash(server);
     }
     for server in cluster.servers() {
-        cluster.restart(server);
-        cluster.connect(server);
+        cluster.reboot(server);
     }
 }
 

@@ -72,7 +72,7 @@ fn replies_to_an_earlier_leadership_are_ignored() {
             let others = cluster.all_but(&[a, witness]);
             // The witness gets entries that A will lose. Its replies come seconds late, whatever happens to the link.
             let late_replies = cluster.delay_replies(witness, a, OVER_ELECTIONS);
-            cluster.partition(|server| usize::from(others.contains(&server)));
+            cluster.split_off(&others);
             for _ in 0..8 {
                 cluster.propose(a);
             }

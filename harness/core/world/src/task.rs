@@ -2,6 +2,7 @@
 
 use labrt::sim::TaskInfo;
 use labrt::thread::Builder;
+use labrt::time::{self, Duration, Instant};
 
 /// Starts a task of the tester, on the caller's node.
 pub fn start(name: &str, task: impl FnOnce() + Send + 'static) {
@@ -12,6 +13,15 @@ pub fn start(name: &str, task: impl FnOnce() + Send + 'static) {
 /// Returns `true` if this task was started by [`start`]. The name proves nothing: a student's task may have the same.
 pub fn is_testers(task: &TaskInfo) -> bool {
     task.spawned_at.file() == file!()
+}
+
+/// Waits until a condition holds, or `patience` is over. It is evaluated now, and after each `interval`.
+#[doc(hidden)]
+pub fn poll(patience: Duration, interval: Duration, mut holds: impl FnMut() -> bool) {
+    let deadline = Instant::now() + patience;
+    while !holds() && Instant::now() < deadline {
+        time::sleep(interval);
+    }
 }
 
 #[cfg(test)]

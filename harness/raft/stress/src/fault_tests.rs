@@ -255,7 +255,7 @@ tests! {
     Crash: expect_out_of_reach(Cluster::crash);
     Disconnect: expect_out_of_reach(Cluster::disconnect);
     Partition: expect_out_of_reach(|cluster, other| {
-        cluster.partition(|server| usize::from(server == other));
+        cluster.split_off(&[other]);
     });
     Stall: expect_out_of_reach(Cluster::stall_service);
     CrashAfterReplies: expect_strikes(|cluster| {
@@ -309,8 +309,7 @@ fn Drift() {
         let is_fast = || takes() + Duration::from_millis(200) < accurate;
         injector.begin();
         assert!(is_fast(), "the clock of {S0} is accurate");
-        cluster.restart(S0);
-        cluster.connect(S0);
+        cluster.reboot(S0);
         assert!(is_fast(), "the clock of {S0} is accurate after a restart");
     });
 }

@@ -10,6 +10,7 @@ use labrecord::raft::hints;
 use labrpc::{DelayRange, NetEventKind};
 use labrt::sim;
 use labrt::time::Duration;
+use labworld::task::poll;
 use parking_lot::Mutex;
 use raftapi::harness::elections::campaigns_too_soon;
 use raftapi::{ServerId, Term};
@@ -190,7 +191,7 @@ impl Cluster {
             (1..self.len()).map(|steps| self.after(candidate, steps)).collect();
         let (one_by_one, late) = others.split_at(self.quorum().needed() - 1);
         let _no_rivals = self.lose_requests_to(candidate);
-        self.partition(|server| usize::from(server == candidate));
+        self.split_off(&[candidate]);
         if !one_by_one.chunks(1).all(|voter| self.vote_in_a_new_term(voter, candidate)) {
             return;
         }
@@ -216,10 +217,7 @@ impl Cluster {
             return false;
         }
         self.partition(|server| usize::from(server == candidate || voters.contains(&server)));
-        let deadline = sim::elapsed() + 2 * ELECTION_TIMEOUT;
-        while term(voters[0]) < term(candidate) && sim::elapsed() < deadline {
-            self.sleep(STEP);
-        }
+        poll(2 * ELECTION_TIMEOUT, STEP, || term(voters[0]) >= term(candidate));
         self.sleep(STEP); // the votes are in flight
         self.disconnect_each(voters);
         true

@@ -23,7 +23,7 @@ mod setting;
 use labrt::rand::{Rng, seed};
 use labrt::sim;
 use labrt::time::Duration;
-use labstress::generated::Background;
+use labstress::generated::{Background, play_scenes};
 use labstress::search::hunt;
 use labtester::topic;
 use rand::RngExt as _;
@@ -43,16 +43,12 @@ pub fn play(cluster: &ExtCluster, part: Part) {
         .then(|| Background::begin(cluster, setting.scenes.contains(&Scene::Storm)));
     let clients = setting.has_clients.then(|| cluster.start_clients(3, Duration::from_millis(400)));
 
-    for (n, scene) in setting.scenes.iter().enumerate() {
-        tracing::info!(target: topic::TEST, "scene: {scene}");
-        let dice = &mut cluster.dice(&format!("generated/scene {n}"));
-        match scene {
-            Scene::Links => links::play(cluster, dice),
-            Scene::Coup => coup::play(cluster, &setting, dice),
-            Scene::Rivals => rivals::play(cluster, &setting, dice),
-            Scene::Storm => storm(cluster, part, dice),
-        }
-    }
+    play_scenes(cluster, &setting.scenes, |scene, dice| match scene {
+        Scene::Links => links::play(cluster, dice),
+        Scene::Coup => coup::play(cluster, &setting, dice),
+        Scene::Rivals => rivals::play(cluster, &setting, dice),
+        Scene::Storm => storm(cluster, part, dice),
+    });
 
     match background {
         Some(background) => background.end(),

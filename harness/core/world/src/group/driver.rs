@@ -123,10 +123,7 @@ impl Driver {
         self.repeat(every, dice, |dice| {
             let victim = Some(self.victim(aim, dice)).filter(|victim| self.group.is_up(*victim))?;
             self.group.crash(victim);
-            let restart = move || {
-                self.group.restart_if_down(victim);
-                self.group.connect(victim);
-            };
+            let restart = move || self.group.bring_up(victim);
             if dice.random_bool(IMMEDIATE_RESTARTS) {
                 restart();
                 return None;

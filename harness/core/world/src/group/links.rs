@@ -62,6 +62,12 @@ impl Group {
         }
     }
 
+    /// [Partitions](Self::partition) the servers into these and the others.
+    #[doc(hidden)]
+    pub fn split_off(&self, side: &[ServerId]) {
+        self.partition(|server| usize::from(side.contains(&server)));
+    }
+
     /// Ends a [`partition`](Self::partition).
     pub fn heal(&self) {
         self.partition(|_| 0);

@@ -169,6 +169,20 @@ impl Group {
         }
     }
 
+    /// [Restarts](Self::restart) a server, and connects it.
+    #[doc(hidden)]
+    pub fn reboot(&self, server: ServerId) {
+        self.restart(server);
+        self.connect(server);
+    }
+
+    /// Starts a server again if it is down, and connects it.
+    #[doc(hidden)]
+    pub fn bring_up(&self, server: ServerId) {
+        self.restart_if_down(server);
+        self.connect(server);
+    }
+
     /// Like [`restart`](Self::restart), after a fault that has been counted and has killed the server's node.
     pub fn revive(&self, server: ServerId) {
         self.revive_if(server, || true);

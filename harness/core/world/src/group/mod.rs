@@ -16,7 +16,9 @@ use std::sync::atomic::Ordering;
 use labdisk::{Persister, ServerId};
 use labrpc::{ClientEnd, Service};
 use labrt::node::Node;
+use labrt::rand::Rng;
 use labrt::sync::Mutex;
+use rand::seq::SliceRandom as _;
 
 pub use self::conditions::LinkConditions;
 use self::lives::{Life, Lives};
@@ -218,6 +220,14 @@ impl Group {
     /// Returns every server except these, up or not.
     pub fn all_but(&self, these: &[ServerId]) -> Vec<ServerId> {
         self.servers().filter(|server| !these.contains(server)).collect()
+    }
+
+    /// Returns every server, in random order.
+    #[doc(hidden)]
+    pub fn shuffled(&self, dice: &mut Rng) -> Vec<ServerId> {
+        let mut servers = self.all_but(&[]);
+        servers.shuffle(dice);
+        servers
     }
 
     /// Returns a function that marks a failure as one of this group's servers, if the group has a name.

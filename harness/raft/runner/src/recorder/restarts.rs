@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use labrpc::{NetEventKind, Network};
-use labrt::time::{self, Duration, Instant};
+use labrt::time::{self, Duration};
 use labtester::disk::{self, Disk};
 use labtester::system::System;
+use labworld::task::poll;
 use parking_lot::Mutex;
 use raftapi::ServerId;
 use timeline::model::{Micros, Restart};
@@ -36,10 +37,7 @@ pub(super) fn repeat(
         // Some servers read their disk in a separate task.
         time::sleep(Duration::from_millis(1));
         let (term, _) = node.run(|| raft.get_state()).ok()?;
-        let deadline = Instant::now() + PATIENCE;
-        while first.lock().is_none() && Instant::now() < deadline {
-            time::sleep(Duration::from_millis(100));
-        }
+        poll(PATIENCE, Duration::from_millis(100), || first.lock().is_some());
         node.kill();
 
         let (method, request) = first.lock().take()?;

@@ -17,7 +17,7 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
     stage.cluster.sleep(Duration::from_millis(1));
     stage.cluster.connect_all();
 
-    let (all, mut servers) = (stage.all(), stage.shuffled(dice));
+    let (all, mut servers) = (stage.all(), stage.cluster.shuffled(dice));
     if all.len() > stage.majority() && dice.random_bool(0.4) {
         only_a_majority(stage, &servers, dice);
     }
@@ -28,7 +28,7 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
         expect_recovery(stage, &all, dice);
     }
     // Whatever the scenes have left on a server matters when it leads.
-    servers = stage.shuffled(dice);
+    servers = stage.cluster.shuffled(dice);
     for &server in servers.iter().take(2) {
         if stage.crown(server) {
             expect_recovery(stage, &all, dice);

@@ -19,7 +19,9 @@ mod scenes;
 mod setting;
 mod stage;
 
-use labrt::rand::seed;
+use std::fmt::Display;
+
+use labrt::rand::{Rng, seed};
 use labrt::time::Duration;
 use labrunner::Lab;
 use labtester::{Cluster, KvCluster, topic};
@@ -74,10 +76,20 @@ fn play(cluster: &Cluster, setting: Setting, load: Box<dyn Load>) {
     injector.begin();
     let scenes = setting.scenes.clone();
     let mut stage = Stage { cluster: cluster.clone(), injector, setting, load, cut: None };
-    for (n, scene) in scenes.into_iter().enumerate() {
-        tracing::info!(target: topic::TEST, "scene: {scene}");
-        scene.play(&mut stage, &mut cluster.dice(&format!("generated/scene {n}")));
-    }
+    play_scenes(cluster, &scenes, |scene, dice| scene.play(&mut stage, dice));
     ending::play(&mut stage, &mut cluster.dice("generated/ending"));
     stage.injector.shared.coverage.count_history(cluster);
+}
+
+/// Plays scenes one after the other. Each is logged, and has random numbers of its own.
+#[doc(hidden)]
+pub fn play_scenes<S: Display>(
+    cluster: &Cluster,
+    scenes: &[S],
+    mut play: impl FnMut(&S, &mut Rng),
+) {
+    for (n, scene) in scenes.iter().enumerate() {
+        tracing::info!(target: topic::TEST, "scene: {scene}");
+        play(scene, &mut cluster.dice(&format!("generated/scene {n}")));
+    }
 }

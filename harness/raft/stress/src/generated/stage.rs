@@ -7,7 +7,6 @@ use labtester::Cluster;
 use labtester::cluster::LinkConditions;
 use raftapi::ServerId;
 use rand::RngExt as _;
-use rand::seq::SliceRandom as _;
 
 use super::setting::Setting;
 use crate::torture::injector::FaultInjector;
@@ -56,12 +55,6 @@ impl Stage {
         self.cluster.servers().collect()
     }
 
-    pub(super) fn shuffled(&self, dice: &mut Rng) -> Vec<ServerId> {
-        let mut servers = self.all();
-        servers.shuffle(dice);
-        servers
-    }
-
     pub(super) fn majority(&self) -> usize {
         self.cluster.quorum().needed()
     }
@@ -73,8 +66,7 @@ impl Stage {
 
     /// Returns every server that believes it leads.
     pub(super) fn leaders(&self) -> Vec<ServerId> {
-        let leads = |server: &ServerId| self.cluster.look(*server).is_some_and(|(_, leads)| leads);
-        self.cluster.servers().filter(leads).collect()
+        self.cluster.servers().filter(|server| self.cluster.leads(*server)).collect()
     }
 
     /// Links these servers with each other, and no other server with any.
@@ -119,8 +111,7 @@ impl Stage {
     /// Starts those of these servers that are down.
     pub(super) fn bring_up(&self, servers: &[ServerId]) {
         for &server in servers.iter().filter(|server| !self.cluster.is_up(**server)) {
-            self.cluster.restart_if_down(server);
-            self.cluster.connect(server);
+            self.cluster.bring_up(server);
         }
     }
 
@@ -128,8 +119,7 @@ impl Stage {
     pub(super) fn maybe_restart(&self, server: ServerId, probability: f64, dice: &mut Rng) -> bool {
         let restarts = dice.random_bool(probability) && self.setting.part.has_crashes();
         if restarts {
-            self.cluster.restart(server);
-            self.cluster.connect(server);
+            self.cluster.reboot(server);
         }
         restarts
     }

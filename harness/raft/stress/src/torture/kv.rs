@@ -5,10 +5,8 @@ use labrt::rand::seed;
 use labrt::time::Duration;
 use labtester::coverage::Situation;
 use labtester::kv::{Begun, KvCluster};
-use raftapi::ServerId;
 use raftapi::harness::Disk as _;
 use rand::RngExt as _;
-use rand::seq::SliceRandom as _;
 
 use super::environment::{Environment, KV};
 use super::injector::FaultInjector;
@@ -91,8 +89,7 @@ fn begin_client(kv: &KvCluster, injector: &FaultInjector, n: u64) -> Begun<()> {
 
 fn a_majority_serves(kv: &KvCluster) {
     let mut dice = kv.dice("torture/majority");
-    let mut servers: Vec<ServerId> = kv.servers().collect();
-    servers.shuffle(&mut dice);
+    let servers = kv.shuffled(&mut dice);
     let (majority, others) = servers.split_at(kv.quorum().needed());
     for server in others {
         if dice.random_bool(0.5) {

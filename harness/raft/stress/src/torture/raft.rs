@@ -95,16 +95,9 @@ fn a_majority_makes_progress(cluster: &Cluster) {
     cluster.expect_progress_of_a_majority("torture/majority");
 }
 
-fn end_faults(cluster: &Cluster) {
-    cluster.set_conditions(Conditions::reliable());
-    for server in cluster.servers() {
-        cluster.restart_if_down(server);
-        cluster.connect(server);
-    }
-}
-
 fn all_servers_make_progress(cluster: &Cluster, environment: &Environment) {
-    end_faults(cluster);
+    cluster.set_conditions(Conditions::reliable());
+    cluster.servers().for_each(|server| cluster.bring_up(server));
     let last = cluster.expect_agreement_on(&cluster.command(), cluster.len(), PROGRESS);
     cluster.expect_applied(last, cluster.len());
     time::sleep(OLD_MESSAGES);

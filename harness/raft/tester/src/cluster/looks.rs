@@ -36,6 +36,12 @@ impl Cluster {
         Some(state)
     }
 
+    /// [Looks](Self::look) at a server, and returns whether it believes that it leads.
+    #[doc(hidden)]
+    pub fn leads(&self, server: ServerId) -> bool {
+        self.look(server).is_some_and(|(_, leads)| leads)
+    }
+
     /// Checks a server's log against the history, if the server is up, shows its log, and its lock is free. This takes
     /// time in proportion to the log. It is not a step of the run, which must be the same with and without `view`.
     pub fn look_at_log(&self, server: ServerId) {

@@ -5,7 +5,6 @@ use labrecord::raft::titles;
 use labrt::sim;
 use labrt::time::{self, Duration, Instant};
 use raftapi::{EntryId, LogIndex, ServerId};
-use rand::seq::SliceRandom as _;
 
 use super::describe;
 use crate::choices::LEFT_OUT;
@@ -144,13 +143,11 @@ impl Cluster {
     ///
     /// Afterwards the network is as it was before, and these servers are still up and connected.
     pub fn expect_progress_of_a_majority(&self, name: &str) {
-        let mut servers: Vec<ServerId> = self.servers().collect();
-        servers.shuffle(&mut self.dice(name));
+        let servers = self.shuffled(&mut self.dice(name));
         let majority = &self.first_majority(&servers).expect("all servers are a majority");
         tracing::info!(target: topic::TEST, "{} must make progress", list(majority));
         for server in majority {
-            self.restart_if_down(*server);
-            self.connect(*server);
+            self.bring_up(*server);
         }
         let _reliable = self.make_reliable_among(majority);
         self.agree(&self.command(), majority.len(), true, PROGRESS + self.repairs());

@@ -69,7 +69,7 @@ impl Cluster {
         self.connect_each(&parts);
         let step = Duration::from_micros(100);
         for _ in 0..ONLY_WINNER.as_micros() / step.as_micros() {
-            if self.look(first).is_some_and(|(_, leads)| leads) {
+            if self.leads(first) {
                 return;
             }
             self.sleep(step);
@@ -133,7 +133,7 @@ impl Cluster {
         let newest = |cluster: &Cluster| cluster.checker().ask(|h| h.elections.newest_term());
         let deadline = Instant::now() + length;
         loop {
-            let now_led = self.look(leader).is_some_and(|(_, leads)| leads);
+            let now_led = self.leads(leader);
             if newest(self) > before || !now_led {
                 let (now, length) = (at(sim::elapsed()), span(length));
                 let states = describe(&self.states());

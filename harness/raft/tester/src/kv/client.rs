@@ -9,7 +9,6 @@ use labrt::time::{Duration, Instant};
 use linearize::{KvOp, KvOutput};
 use raftapi::ServerId;
 use rand::RngExt as _;
-use rand::seq::SliceRandom as _;
 
 use super::KvCluster;
 use crate::report::Failure;
@@ -31,8 +30,7 @@ impl KvCluster {
     /// clerks must not rely on their order.
     pub fn client(&self) -> Client {
         let n = self.world().clients();
-        let mut servers: Vec<ServerId> = self.servers().collect();
-        servers.shuffle(&mut self.dice(&format!("ends of client {n}")));
+        let servers = self.shuffled(&mut self.dice(&format!("ends of client {n}")));
         self.client_with(&servers)
     }
 

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use labrt::sim;
-use labrt::time::{Duration, Instant};
+use labrt::time::Duration;
 use labworld::client::PATIENCE;
+use labworld::task::poll;
 use raftapi::ServerId;
 use raftapi::harness::Disk as _;
 
@@ -71,10 +72,9 @@ impl KvCluster {
         for n in 0..OVERWRITES {
             client.put("overwritten", &format!("{n:.<VALUE_BYTES$}"));
         }
-        let deadline = Instant::now() + SNAPSHOT_WITHIN;
-        while !self.servers().all(|server| is_renewed(&server)) && Instant::now() < deadline {
-            self.sleep(Duration::from_millis(10));
-        }
+        poll(SNAPSHOT_WITHIN, Duration::from_millis(10), || {
+            self.servers().all(|server| is_renewed(&server))
+        });
 
         for server in self.servers() {
             let bytes = self.persister(server).snapshot_size();

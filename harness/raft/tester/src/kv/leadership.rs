@@ -10,6 +10,7 @@ use labrt::{event, sim};
 use labworld::Premise;
 use labworld::choices::StoryFault;
 use labworld::client::PATIENCE;
+use labworld::task::poll;
 use parking_lot::Mutex;
 use raftapi::{ApplyMsg, ServerId};
 
@@ -82,7 +83,7 @@ impl KvCluster {
         client.put("isolated", "with the leader");
         let leader = self.expect_settled_leader();
         client.get("isolated");
-        self.partition(|server| usize::from(server == leader));
+        self.split_off(&[leader]);
         let (before, deadline) = (self.requests_of_clients(), Instant::now() + WITHIN);
         let append = client.begin(|client| client.append("isolated", ", and without"));
         while !append.has_ended() && Instant::now() < deadline {
@@ -123,7 +124,7 @@ impl KvCluster {
         /// The number of entries of each leader. Those of the second one may begin at any index.
         const ENTRIES: usize = 4;
         let first = self.expect_settled_leader();
-        self.partition(|server| usize::from(server == first));
+        self.split_off(&[first]);
         let Some(second) = self.other_leader(first) else {
             self.heal();
             self.settle();
@@ -140,21 +141,18 @@ impl KvCluster {
         let mut waiting = append(first, "first");
         self.sleep(Duration::from_millis(5));
         // The second leader reaches only the first one.
-        self.partition(|server| usize::from(server == first || server == second));
+        self.split_off(&[first, second]);
         waiting.extend(append(second, "second"));
         self.sleep(Duration::from_millis(150));
         // Only the first leader can be elected here, because the others lack its entries.
         let companions = self.all_but(&[first, second]);
         let majority: Vec<ServerId> =
             [&[first], &companions[..self.quorum().needed() - 1]].concat();
-        self.partition(|server| usize::from(majority.contains(&server)));
+        self.split_off(&majority);
         let piece = format!("third.{round} ");
         pieces.push(piece.clone());
         let last = self.client_of(&majority).begin(move |client| client.append("twice", &piece));
-        let deadline = Instant::now() + ELECTED_BY_THEN;
-        while !last.has_ended() && Instant::now() < deadline {
-            self.sleep(Duration::from_millis(10));
-        }
+        poll(ELECTED_BY_THEN, Duration::from_millis(10), || last.has_ended());
         if last.has_ended() && self.leader_now().is_some_and(|(_, leader)| leader == first) {
             self.world().witness(LEADS_AGAIN);
         }
@@ -264,7 +262,7 @@ impl KvCluster {
             })
             .collect();
         self.sleep(Duration::from_secs(1));
-        self.partition(|server| usize::from(server == old));
+        self.split_off(&[old]);
         let since = Instant::now();
         let mut writer = self.client_of(&others).with_promise(WITH_AN_ELECTION);
         writer.put("late", "new");
@@ -285,11 +283,11 @@ impl KvCluster {
             let old = self.expect_settled_leader();
             self.client().put("return", &format!("old {round}"));
             let reader = self.client_at(old);
-            self.partition(|server| usize::from(server == old));
+            self.split_off(&[old]);
             let mut writer = self.client_of(&self.all_but(&[old])).with_promise(WITH_AN_ELECTION);
             writer.put("return", &format!("new {round}"));
             let new = self.leader_now().map(|(_, leader)| leader);
-            self.partition(|server| usize::from(Some(server) == new));
+            self.split_off(new.as_slice());
             let get = self.read_at(old, reader, "return");
             self.sleep(A_MOMENT);
             self.serve_all(vec![get]);
@@ -333,10 +331,7 @@ impl KvCluster {
                 dozing.pause();
             }
         });
-        let deadline = Instant::now() + WITH_AN_ELECTION;
-        while !asleep.load(Ordering::Relaxed) && Instant::now() < deadline {
-            self.sleep(Duration::from_millis(1));
-        }
+        poll(WITH_AN_ELECTION, Duration::from_millis(1), || asleep.load(Ordering::Relaxed));
 
         let mut writer = self.client_of(&others).with_promise(WITH_AN_ELECTION);
         writer.append("sleep", ", after");

@@ -137,8 +137,7 @@ impl KvCluster {
 
     /// Starts a crashed server again, and connects it.
     pub fn start_again(&self, server: ServerId) {
-        self.cluster.restart(server);
-        self.cluster.connect(server);
+        self.cluster.reboot(server);
     }
 
     /// Crashes all servers, and starts them again.

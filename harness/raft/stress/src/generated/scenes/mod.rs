@@ -33,7 +33,7 @@ pub(super) enum Scene {
 impl Scene {
     pub(super) fn play(self, stage: &mut Stage, dice: &mut Rng) {
         let minutes = Duration::from_secs(dice.random_range(65..190));
-        let anybody = stage.shuffled(dice)[0];
+        let anybody = stage.cluster.shuffled(dice)[0];
         match self {
             Scene::Storm => storm(stage, dice),
             Scene::Reign => reign::reign(stage, dice),

@@ -12,7 +12,7 @@ use crate::generated::stage::{Stage, TIMEOUT};
 
 pub(super) fn reign(stage: &mut Stage, dice: &mut Rng) {
     // Servers that still believe they lead come last, so the majority usually has to elect another.
-    let (mut servers, leaders) = (stage.shuffled(dice), stage.leaders());
+    let (mut servers, leaders) = (stage.cluster.shuffled(dice), stage.leaders());
     servers.sort_by_key(|server| leaders.contains(server));
     let size = pick(dice, &[(4, stage.majority()), (1, servers.len())]);
     let voters = &servers[..size];
@@ -53,7 +53,7 @@ fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], dice: &mut Rng) 
 
 /// Lets the leader reach some servers for a moment, perhaps with new commands.
 fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng) {
-    let mut others = stage.shuffled(dice);
+    let mut others = stage.cluster.shuffled(dice);
     others.retain(|server| *server != leader);
     let quorum = stage.majority() - 1;
     let reached = match dice.random_range(0..10) {

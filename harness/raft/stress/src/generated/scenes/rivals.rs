@@ -19,7 +19,7 @@ pub(super) fn rivals(stage: &mut Stage, dice: &mut Rng) {
     stage.heal();
     let Some(leader) = stage.wait_for_leader(&all, 2 * TIMEOUT) else { return };
     stage.cluster.sleep(Duration::from_millis(150)); // until all know its term
-    let mut voters = stage.shuffled(dice);
+    let mut voters = stage.cluster.shuffled(dice);
     voters.sort_by_key(|server| *server != leader);
     let candidates = voters.split_off(stage.majority() - 1);
 

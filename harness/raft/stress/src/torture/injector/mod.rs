@@ -222,8 +222,7 @@ impl FaultInjector {
                 }
                 _ => cluster.revive(server),
             }
-            cluster.restart_if_down(server);
-            cluster.connect(server);
+            cluster.bring_up(server);
         }
     }
 
@@ -243,10 +242,8 @@ impl FaultInjector {
         if is_raft && !self.shared.is_over() {
             self.start("a competing command", |injector, _| {
                 let cluster = &injector.cluster;
-                for server in cluster.servers() {
-                    if cluster.look(server).is_some_and(|(_, leads)| leads) {
-                        cluster.propose(server);
-                    }
+                for leader in cluster.servers().filter(|server| cluster.leads(*server)) {
+                    cluster.propose(leader);
                 }
             });
         }

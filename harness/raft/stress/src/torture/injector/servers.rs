@@ -41,8 +41,7 @@ impl FaultInjector {
             }
             Some(move || {
                 let _turn = self.shared.turn.lock();
-                self.cluster.restart_if_down(victim);
-                self.cluster.connect(victim);
+                self.cluster.bring_up(victim);
             })
         });
     }
