@@ -21,6 +21,23 @@ const MANY_KEYS: usize = 130;
 /// The groups of a run. They are few, so that shards often return to where they have been.
 const GROUPS: [GroupId; 3] = [GroupId(1), GroupId(2), GroupId(3)];
 
+// The probabilities of the hazards in each change. Each is absent from many changes, because one can hide another.
+
+/// The moving shard has [`MANY_KEYS`]. This is rare, because each key takes a write.
+const LARGE_SHARD: f64 = 0.04;
+/// A write to the moving shard loses its reply, and is retried only after the move.
+const STALLED_WRITE: f64 = 0.5;
+/// In 5C, the controller is interrupted within its first three calls, which decide who wins a number.
+const EARLY_INTERRUPTION: f64 = 0.4;
+/// The fault hits the group that gives the shard away, and not the one that gets it.
+const SOURCE_IS_HIT: f64 = 0.6;
+/// The shards that stay are used while the change stands still.
+const OTHERS_ARE_USED: f64 = 0.3;
+/// A follower of the group that was hit misses the end of the change.
+const FOLLOWER_AWAY: f64 = 0.25;
+/// Otherwise, in 5B: that whole group is down when the next controller takes over.
+const GROUP_AWAY: f64 = 0.15;
+
 /// What becomes of an interrupted controller, in each part of the lab.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
@@ -85,37 +102,38 @@ impl Story {
             self.old_clerks.push(self.service.old_clerk(step.shard));
         }
 
-        if self.dice.random_bool(0.04) {
+        if self.dice.random_bool(LARGE_SHARD) {
             self.service.run(move |service, clerk| {
                 (0..MANY_KEYS).for_each(|_| service.create(clerk, step.shard));
             });
         }
-        let stalled =
-            self.dice.random_bool(0.5).then(|| self.service.begin_stalled_write(step.shard));
+        let stalled = self
+            .dice
+            .random_bool(STALLED_WRITE)
+            .then(|| self.service.begin_stalled_write(step.shard));
 
         // About three calls for each shard, and some to read, record, publish and find leaders.
         let calls = 3 * moves.len() + 7;
-        // The first few decide who wins a number.
-        let is_early = self.fate == Fate::Superseded && self.dice.random_bool(0.4);
+        let is_early = self.fate == Fate::Superseded && self.dice.random_bool(EARLY_INTERRUPTION);
         let call = self.dice.random_range(1..=if is_early { 3 } else { calls });
         let mut change = Interrupted::at_call(&self.service, &new, call);
-        let victim = if self.dice.random_bool(0.6) { step.from } else { step.to };
+        let victim = if self.dice.random_bool(SOURCE_IS_HIT) { step.from } else { step.to };
         self.strike(victim);
 
         let mut challengers = self.old_clerks.split_off(self.old_clerks.len() - 2);
         challengers.extend(self.take_clerk_that_expects(step.shard, step.to));
         change.challenge(step, challengers);
         self.service.heal(victim);
-        if self.dice.random_bool(0.3) {
+        if self.dice.random_bool(OTHERS_ARE_USED) {
             change.expect_others_served();
         }
         if self.fate == Fate::Superseded {
             self.exchange_sleepers();
         }
-        if self.dice.random_bool(0.25) {
+        if self.dice.random_bool(FOLLOWER_AWAY) {
             self.end_without_a_follower(change, &old, victim);
         } else {
-            let away = Some(victim).filter(|_| self.dice.random_bool(0.15));
+            let away = Some(victim).filter(|_| self.dice.random_bool(GROUP_AWAY));
             self.end(change, &old, away);
         }
         if let Some(write) = stalled {
@@ -227,6 +245,7 @@ impl Story {
             }
         }
 
+        // A group has to know from its snapshot alone which requests are old.
         if self.dice.random_bool(0.3) {
             let group = *config.groups.keys().choose(&mut self.dice).expect("there is a group");
             self.service.force_snapshot(group);
@@ -241,6 +260,7 @@ impl Story {
             self.service.query();
         }
 
+        // A change that moves nothing.
         if self.dice.random_bool(0.15) {
             self.service.change_to(&self.service.with_moved(&[], GroupId::FIRST));
         }
