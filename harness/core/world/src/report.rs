@@ -45,6 +45,7 @@ pub struct Attachment {
     pub text: String,
 }
 
+// Hundreds of checks call these, and a run fails at most once. Optimizing them into each check only slows the build.
 impl Failure {
     /// Creates a failure with a verdict and a title. The methods below fill in the rest.
     pub fn new(verdict: Verdict, title: &str) -> Failure {
@@ -61,21 +62,25 @@ impl Failure {
     }
 
     /// Creates a failure for something that must never happen.
+    #[cold]
     pub fn safety(title: &str) -> Failure {
         Failure::new(Verdict::Safety, title)
     }
 
     /// Creates a failure for something that did not happen in time.
+    #[cold]
     pub fn liveness(title: &str) -> Failure {
         Failure::new(Verdict::Liveness, title)
     }
 
     /// Creates a failure for a budget that was exceeded.
+    #[cold]
     pub fn budget(title: &str) -> Failure {
         Failure::new(Verdict::Budget, title)
     }
 
     /// Sets the servers that the failure is about.
+    #[inline(never)]
     pub fn servers(mut self, servers: impl IntoIterator<Item = ServerId>) -> Failure {
         self.subject.servers = servers.into_iter().map(|server| server.0).collect();
         self
@@ -100,11 +105,13 @@ impl Failure {
     }
 
     /// Sets the rule that was broken.
+    #[inline(never)]
     pub fn expected(self, expected: impl Into<String>) -> Failure {
         Failure { expected: expected.into(), ..self }
     }
 
     /// Sets what was seen.
+    #[inline(never)]
     pub fn observed(self, observed: impl fmt::Display) -> Failure {
         Failure { observed: observed.to_string(), ..self }
     }
@@ -120,6 +127,7 @@ impl Failure {
     }
 
     /// Sets where to look.
+    #[inline(never)]
     pub fn hint(self, hint: impl Into<String>) -> Failure {
         Failure { hint: hint.into(), ..self }
     }

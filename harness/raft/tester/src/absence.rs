@@ -73,8 +73,8 @@ impl Cluster {
             return Vec::new();
         }
         let leader = self.leader_now().map(|(_, leader)| leader);
-        let mut servers: Vec<ServerId> = self.servers().collect();
-        servers.sort_by_key(|server| Some(*server) == leader);
+        let mut servers = self.all_but(leader.as_slice());
+        servers.extend(leader);
         servers.chunks(size).map(<[ServerId]>::to_vec).collect()
     }
 

@@ -450,11 +450,11 @@ impl Applied {
         self.promises.keys().filter(|id| id.term == term).map(|id| id.index).max()
     }
 
-    /// Returns the lengths of the commands that were accepted in this term, and that no server has applied.
-    pub(crate) fn unapplied_sizes(&self, term: Term) -> BTreeMap<LogIndex, usize> {
-        let is_unapplied = |id: &EntryId| id.term == term && id.index > self.highest();
-        let unapplied = self.promises.iter().filter(|(id, _)| is_unapplied(id));
-        unapplied.map(|(id, (command, _))| (id.index, command.len())).collect()
+    /// Returns the index and the length of each command that was accepted in this term, and that no server has applied.
+    pub(crate) fn unapplied_sizes(&self, term: Term) -> impl Iterator<Item = (LogIndex, usize)> {
+        let is_unapplied = move |id: &EntryId| id.term == term && id.index > self.highest();
+        let unapplied = self.promises.iter().filter(move |(id, _)| is_unapplied(id));
+        unapplied.map(|(id, (command, _))| (id.index, command.len()))
     }
 
     /// Returns the total size of the commands that this server has applied, or got in a snapshot.
