@@ -91,7 +91,8 @@ fn mem_put_many_clients_reliable() {
                      {FEW} clerks, and {with_more} bytes after {}",
                     FEW + MORE
                 ))
-                .hint("what the server keeps besides each key's current value; versions make a table of clerks unnecessary")
+                .hint("what the server keeps besides each key's current value; versions make a \
+                     table of clerks unnecessary")
                 .raise();
         }
     });

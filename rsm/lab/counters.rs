@@ -301,8 +301,17 @@ impl Counters {
         let own = self.ledger.lock().count_of(server);
         Failure::liveness("a server does not execute committed operations")
             .servers([server])
-            .expected(format!("every connected server executes a committed operation within {}", span(PATIENCE)))
-            .observed(format!("the leader's counter reached {count}, but that of {server} is {own}, {}", at(sim::elapsed())))
-            .hint("that the apply loop executes operations and restores snapshots even if no caller waits, and never blocks")
+            .expected(format!(
+                "every connected server executes a committed operation within {}",
+                span(PATIENCE)
+            ))
+            .observed(format!(
+                "the leader's counter reached {count}, but that of {server} is {own}, {}",
+                at(sim::elapsed())
+            ))
+            .hint(
+                "that the apply loop executes operations and restores snapshots even if no caller \
+                 waits, and never blocks",
+            )
     }
 }

@@ -188,9 +188,19 @@ impl StateMachine for Counter {
         let Some(count) = count.filter(|count| *count <= ledger.order.len()) else {
             Failure::safety("restore got bytes that are no snapshot")
                 .servers([self.server])
-                .expected("restore gets exactly the bytes that the snapshot of a state machine returned")
-                .observed(format!("{} restored {} other bytes, {}", self.server, snapshot.len(), at(sim::elapsed())))
-                .hint("that an empty snapshot in the persister means that there is none, and what is added to a snapshot's bytes")
+                .expected(
+                    "restore gets exactly the bytes that the snapshot of a state machine returned",
+                )
+                .observed(format!(
+                    "{} restored {} other bytes, {}",
+                    self.server,
+                    snapshot.len(),
+                    at(sim::elapsed())
+                ))
+                .hint(
+                    "that an empty snapshot in the persister means that there is none, and what \
+                     is added to a snapshot's bytes",
+                )
                 .always()
                 .raise()
         };

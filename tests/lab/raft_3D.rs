@@ -235,7 +235,9 @@ fn expect_small_states(cluster: &Cluster) {
                     span(MOMENT)
                 ))
                 .observed(format!("{server} has saved {size} bytes, {}", at(labrt::sim::elapsed())))
-                .hint("what snapshot() drops, and what is saved then; and that InstallSnapshot keeps later entries only if the entry at its index has its term (Figure 13, rules 6 and 7)")
+                .hint("what snapshot() drops, and what is saved then; and that InstallSnapshot \
+                     keeps later entries only if the entry at its index has its term (Figure 13, \
+                     rules 6 and 7)")
                 .raise();
         }
         cluster.sleep(MOMENT / 10);

@@ -120,7 +120,10 @@ impl Configurations {
 
     /// Returns `true` if no log can ever have named this server as a voter.
     pub(crate) fn was_never_a_voter(&self, server: ServerId) -> bool {
-        let promotes = |request: &Request| matches!(&request.change, Change::SetVoters(voters) if voters.contains(&server));
+        let promotes = |request: &Request| match &request.change {
+            Change::SetVoters(voters) => voters.contains(&server),
+            _ => false,
+        };
         !self.at(LogIndex(0)).configuration.is_voter(server) && !self.requests().any(promotes)
     }
 
@@ -240,8 +243,10 @@ fn is_explained(
 ) -> bool {
     let votes = new.voters.contains(&server);
     if votes != old.voters.contains(&server) {
-        let sets_it = |change: &&Change| matches!(change, Change::SetVoters(voters) if voters.contains(&server) == votes);
-        return asked.iter().any(sets_it);
+        return asked.iter().any(|change| match change {
+            Change::SetVoters(voters) => voters.contains(&server) == votes,
+            _ => false,
+        });
     }
     // An old voter only stays for as long as the joint configuration does.
     if new.is_voter(server) {

@@ -56,8 +56,10 @@ impl Request {
         let contacts = journal.contacts_since(client, began).iter();
         let replies = contacts.filter(|it| it.kind == MessageKind::Reply && it.group.is_some());
         if replies.count() >= REPLIES {
-            let failure = explain::stuck_clerk(&journal, client, PATIENCE)
-                .hint("that the clerk asks the next server after any error: an isolated leader never learns that it was replaced");
+            let failure = explain::stuck_clerk(&journal, client, PATIENCE).hint(
+                "that the clerk asks the next server after any error: an isolated leader \
+                     never learns that it was replaced",
+            );
             drop(journal);
             self.service.world.fail(failure);
         }

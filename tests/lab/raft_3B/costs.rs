@@ -11,7 +11,8 @@ use rand::RngExt as _;
 #[test]
 fn a_command_is_sent_immediately() {
     const COMMANDS: u32 = 20;
-    lab("3B", "one command takes one round trip").worth(1, &[COMMAND_APPLIED]).virtual_time_only().run(|cluster| {
+    let lab = lab("3B", "one command takes one round trip").worth(1, &[COMMAND_APPLIED]);
+    lab.virtual_time_only().run(|cluster| {
         cluster.expect_agreement_of(3);
         let leader = cluster.expect_one_leader();
         let mut dice = cluster.dice("pauses");
@@ -30,7 +31,9 @@ fn a_command_is_sent_immediately() {
             // A round trip takes 1 ms at most; the rest allows for servers that batch commands for a while.
             limit: Duration::from_millis(15),
             why: "a message takes half a millisecond here",
-            hint: "what a new entry waits for: start() should send it immediately to each follower that has nothing in flight, and a reply should send what has gathered meanwhile",
+            hint: "what a new entry waits for: start() should send it immediately to each \
+                   follower that has nothing in flight, and a reply should send what has \
+                   gathered meanwhile",
         }
         .expect(cluster, total / COMMANDS);
     });
@@ -56,7 +59,8 @@ fn a_command_waits_for_one_round_trip_at_most() {
             budget: "us to agree in a stream",
             limit: 2 * (2 * DELAY),
             why: "a round trip takes half of that here",
-            hint: "what is sent when a reply arrives: everything from nextIndex on, including commands that were started in the meantime",
+            hint: "what is sent when a reply arrives: everything from nextIndex on, including \
+                   commands that were started in the meantime",
         }
         .expect(cluster, mean);
     });
@@ -155,8 +159,10 @@ fn entries_in_flight_are_not_sent_again() {
             bytes.into_iter().max().unwrap_or_default(),
             // A leader whose timer often resends everything unacknowledged needs up to 4.7 MB.
             5_000_000,
-            "each of a hundred commands of 1000 bytes goes to each follower once, which is 100 kB; a leader that resends everything unacknowledged with each start() sends 5.2 MB",
-            "what start() sends: send only to followers that have nothing in flight, and send what has gathered when a reply arrives; heartbeats go out regardless",
+            "each of a hundred commands of 1000 bytes goes to each follower once, which is 100 \
+             kB; a leader that resends everything unacknowledged with each start() sends 5.2 MB",
+            "what start() sends: send only to followers that have nothing in flight, and send \
+             what has gathered when a reply arrives; heartbeats go out regardless",
         );
     });
 }

@@ -123,10 +123,14 @@ fn accepted_by_one_of(
     Failure::liveness(titles::NO_AGREEMENT)
         .servers(servers.iter().copied())
         .expected(format!(
-            "{appliers} servers that can reach each other elect a leader, and apply a command, within {} s (Raft 5.2, 5.3)",
+            "{appliers} servers that can reach each other elect a leader, and apply a command, \
+             within {} s (Raft 5.2, 5.3)",
             AGREEMENT_LIMIT.as_secs()
         ))
-        .observed(format!("no command given to {} was applied by all of them in time", labtester::text::list(servers)))
+        .observed(format!(
+            "no command given to {} was applied by all of them in time",
+            labtester::text::list(servers)
+        ))
         .hint("how a leader that is gone is replaced, and how entries reach the others")
         .raise()
 }

@@ -133,7 +133,8 @@ const LARGE: usize = 50_000;
 /// be megabytes long. It sends again after a timeout, or when the call has returned (Raft 7).
 #[test]
 fn one_snapshot_is_in_flight_at_a_time() {
-    with_install("snapshots to a follower that does not reply").worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED]).run(|cluster| {
+    let lab = with_install("snapshots to a follower that does not reply");
+    lab.worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED]).run(|cluster| {
         cluster.set_conditions_without_long_delays(Conditions::reliable());
         cluster.expect_agreement_on(&cluster.command_of(LARGE), 3, AGREEMENT);
         take_snapshots(cluster);
@@ -144,8 +145,8 @@ fn one_snapshot_is_in_flight_at_a_time() {
             sent.unwrap_or_default(),
             3, // One, and occasionally another.
             &format!("no reply arrives for {}, and a snapshot may be large", span(WITHOUT_REPLY)),
-            "when a snapshot is sent again: remember when the last one left, and send only heartbeats \
-             until its reply arrives or 300 ms have passed",
+            "when a snapshot is sent again: remember when the last one left, and send only \
+             heartbeats until its reply arrives or 300 ms have passed",
         );
     });
 }

@@ -23,7 +23,10 @@ pub(crate) fn unforeseen(end: &sim::Failure, test: &Test) -> Failure {
         FailureKind::Deadlock if task.is_some() => Failure::new(Verdict::Deadlock, "deadlock")
             .expected("every lock that a task waits for is eventually released")
             .observed(format!("{}, {} {message}", at(when), of(task)))
-            .hint("these lines: never take a lock that you hold, and take several locks in the same order everywhere")
+            .hint(
+                "these lines: never take a lock that you hold, and take several locks in the same \
+                 order everywhere",
+            )
             .always(),
         FailureKind::Deadlock => Failure::new(Verdict::Deadlock, "deadlock")
             .expected("at least one task can always make progress")
@@ -31,17 +34,30 @@ pub(crate) fn unforeseen(end: &sim::Failure, test: &Test) -> Failure {
             .hint("what should wake each of these tasks, and which locks they hold while they wait")
             .always(),
         FailureKind::Livelock => Failure::new(Verdict::Stuck, "a loop polls without waiting")
-            .expected("a task that waits for something sleeps, or waits on a condition variable or channel")
+            .expected(
+                "a task that waits for something sleeps, or waits on a condition variable or \
+                 channel",
+            )
             .observed(format!("{}, {} {message}", at(when), of(task)))
-            .hint("the loop around that line: time passes only while tasks wait, so what it polls for never happens"),
+            .hint(
+                "the loop around that line: time passes only while tasks wait, so what it polls \
+                 for never happens",
+            ),
         FailureKind::TimeLimit => Failure::liveness(labpage::TOO_LONG)
             .expected(format!("the test ends within {} of virtual time", span(test.time_limit)))
             .observed(format!("the test was still running {}", at(when)))
-            .hint("whether tasks of a server wait for each other, so that a call of the test never returns\ncheck what makes each step slow: elections, retries, or how long it takes a server to catch up after it was away"),
+            .hint(
+                "whether tasks of a server wait for each other, so that a call of the test never \
+                 returns\ncheck what makes each step slow: elections, retries, or how long it \
+                 takes a server to catch up after it was away",
+            ),
         FailureKind::Stuck => Failure::new(Verdict::Stuck, "a task is stuck")
             .expected("tasks block only in labrt calls, and no loop runs forever without one")
             .observed(format!("{} {message}", of(task)))
-            .hint("what the task has done since then: no virtual time passes in std::thread::sleep, in std's locks, or in a loop without labrt calls"),
+            .hint(
+                "what the task has done since then: no virtual time passes in std::thread::sleep, \
+                 in std's locks, or in a loop without labrt calls",
+            ),
         FailureKind::ForeignThread => {
             Failure::new(Verdict::Nondeterministic, "a thread is not part of the simulation")
                 .expected("servers start threads with labrt::thread::spawn")
@@ -51,7 +67,10 @@ pub(crate) fn unforeseen(end: &sim::Failure, test: &Test) -> Failure {
         FailureKind::TooManyTasks => Failure::budget(budget::TOO_MANY_TASKS)
             .expected("tasks end when their work is done, even while the network is down")
             .observed(format!("{}: {message}", at(when)))
-            .hint("why these tasks do not end: they may wait for a task that is blocked, or retry forever"),
+            .hint(
+                "why these tasks do not end: they may wait for a task that is blocked, or retry \
+                 forever",
+            ),
     }
 }
 
@@ -137,7 +156,10 @@ pub(crate) fn nondeterministic(message: &str) -> Failure {
     Failure::new(Verdict::Nondeterministic, NONDETERMINISTIC)
         .expected("all time, randomness and concurrency of a server come from labrt")
         .observed(message)
-        .hint("for std's clock, threads and HashMap (labrt has its own), other sources of randomness, and statics that keep state from an earlier run")
+        .hint(
+            "for std's clock, threads and HashMap (labrt has its own), other sources of \
+             randomness, and statics that keep state from an earlier run",
+        )
 }
 
 #[cfg(test)]

@@ -18,7 +18,9 @@ pub(crate) fn print(record: &Record, rerun: impl Fn(&str) -> String) {
             if is_new(title) {
                 let lines = [
                     format!("WARNING: {title}"),
-                    "  This is a bug in your server or in view(). It costs no points, since only view() shows it.".to_owned(),
+                    "  This is a bug in your server or in view(). It costs no points, since only \
+                     view() shows it."
+                        .to_owned(),
                     labelled_line("observed", details),
                     command_line("rerun", &rerun(&format!("LAB_SEED={}", record.seed))),
                 ];

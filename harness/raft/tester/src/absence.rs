@@ -82,15 +82,22 @@ impl Cluster {
     fn limit_turn(&self, absent: &[ServerId]) -> Sender<()> {
         let failure = Failure::liveness("the service stops when a minority is away")
             .servers(absent.iter().copied())
-            .expected(format!("any connected majority serves a client within {} (Raft 2, 8)", span(PATIENCE)))
+            .expected(format!(
+                "any connected majority serves a client within {} (Raft 2, 8)",
+                span(PATIENCE)
+            ))
             .observed(format!(
-                "the tester disconnected {} {}, at the end of the test; {} later, the client of {} was still waiting",
+                "the tester disconnected {} {}, at the end of the test; {} later, the client of \
+                 {} was still waiting",
                 list(absent),
                 at(sim::elapsed()),
                 span(PATIENCE),
                 list(&self.all_but(absent))
             ))
-            .hint("that whichever server leads answers requests, and which server the clerk tries after a call without a reply");
+            .hint(
+                "that whichever server leads answers requests, and which server the clerk tries \
+                 after a call without a reply",
+            );
         let (serving, served) = channel::bounded(0);
         let cluster = self.clone();
         task::start("patience", move || {

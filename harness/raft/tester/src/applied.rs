@@ -132,9 +132,18 @@ impl Applied {
             return Err(Failure::safety("start() returned one entry for two commands")
                 .servers([*server, by])
                 .index(id.index)
-                .expected("a leader creates at most one entry with a given index in its term (Raft 5.3, Log Matching)")
-                .observed(format!("start() returned {id} for {earlier} on {server} and for {command} on {by}"))
-                .hint("how start() chooses the index, and whether a leader ever drops entries of its own (Leader Append-Only): it steps down before it handles entries or a snapshot of a newer term"));
+                .expected(
+                    "a leader creates at most one entry with a given index in its term (Raft 5.3, \
+                     Log Matching)",
+                )
+                .observed(format!(
+                    "start() returned {id} for {earlier} on {server} and for {command} on {by}"
+                ))
+                .hint(
+                    "how start() chooses the index, and whether a leader ever drops entries of \
+                     its own (Leader Append-Only): it steps down before it handles entries or a \
+                     snapshot of a newer term",
+                ));
         }
         if let Some(entry) = self.entry(id.index)
             && entry.term == id.term
@@ -249,8 +258,15 @@ impl Applied {
                 return Err(Failure::safety(title)
                     .servers([*by, server])
                     .index(id.index)
-                    .expected("all servers apply the same entry at each index (Raft 5.4.3, State Machine Safety)")
-                    .observed(format!("at {index} {by} applied {first} of {term}, {when}; {server} applied {second} of {}, {now}", id.term))
+                    .expected(
+                        "all servers apply the same entry at each index (Raft 5.4.3, State \
+                         Machine Safety)",
+                    )
+                    .observed(format!(
+                        "at {index} {by} applied {first} of {term}, {when}; {server} applied \
+                         {second} of {}, {now}",
+                        id.term
+                    ))
                     .hint(hint));
             }
             None => {
@@ -543,7 +559,10 @@ fn promise_broken(id: EntryId, promised: &Bytes, by: ServerId, entry: &Entry) ->
     Failure::safety("the entry that start() returned holds another command")
         .servers([by, entry.by])
         .index(id.index)
-        .expected("the entry at the index and term that start() returned holds the command passed to start(), in every log (Raft 5.3, Log Matching)")
+        .expected(
+            "the entry at the index and term that start() returned holds the command passed to \
+             start(), in every log (Raft 5.3, Log Matching)",
+        )
         .observed(format!(
             "{by} returned {id} for {}; {} applied {} there {}",
             show(promised),
@@ -551,7 +570,10 @@ fn promise_broken(id: EntryId, promised: &Bytes, by: ServerId, entry: &Entry) ->
             show(&entry.command),
             at(entry.first),
         ))
-        .hint("that start() reads index and term under the same lock as the append, and at which index each entry is stored after a snapshot")
+        .hint(
+            "that start() reads index and term under the same lock as the append, and at which \
+             index each entry is stored after a snapshot",
+        )
 }
 
 fn bad_snapshot(server: ServerId, what: &str, now: Duration) -> Failure {

@@ -84,8 +84,16 @@ impl Cluster {
     pub fn expect_committed_since(&self, called: Duration, success: impl FnOnce() -> String) {
         let Some(Missing { what, hint }) = self.missing_commit(called) else { return };
         let failure = Failure::safety("an operation took effect before Raft had committed it")
-            .expected("a write takes effect only after a majority has saved it, and Raft has delivered it (Raft 5.3, 8)")
-            .observed(format!("{} {}. It was called {}; since then, {what}", success(), at(sim::elapsed()), at(called)))
+            .expected(
+                "a write takes effect only after a majority has saved it, and Raft has delivered \
+                 it (Raft 5.3, 8)",
+            )
+            .observed(format!(
+                "{} {}. It was called {}; since then, {what}",
+                success(),
+                at(sim::elapsed()),
+                at(called)
+            ))
             .hint(hint);
         self.world().fail(self.accuser()(failure).always());
     }

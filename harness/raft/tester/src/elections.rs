@@ -82,9 +82,15 @@ impl Elections {
             return Err(Failure::safety("a leader in term 0")
                 .servers([server])
                 .term(term)
-                .expected("a candidate increments its term before it asks for votes, so the first leader's is at least 1 (Raft 5.2, Figure 2)")
+                .expected(
+                    "a candidate increments its term before it asks for votes, so the first \
+                     leader's is at least 1 (Raft 5.2, Figure 2)",
+                )
                 .observed(format!("{server} leads {term} {}", at(now)))
-                .hint("that a server starts as a follower, and increments currentTerm when it becomes a candidate"));
+                .hint(
+                    "that a server starts as a follower, and increments currentTerm when it \
+                     becomes a candidate",
+                ));
         }
         let is_new_leader = leads && self.leaders.record(term, server, now);
         if leads {
@@ -210,7 +216,13 @@ fn not_its_term((server, id, when): (ServerId, EntryId, Duration), why: &str) ->
     Failure::safety("start() returned a term that the server does not lead")
         .servers([server])
         .index(id.index)
-        .expected("start() returns the term that the server led when it appended the command (Raft API, 5.3)")
+        .expected(
+            "start() returns the term that the server led when it appended the command (Raft API, \
+             5.3)",
+        )
         .observed(format!("{server} accepted a command as {id} {}; {why}", at(when)))
-        .hint("that start() holds its lock from the leadership check until it has appended the command and read the term")
+        .hint(
+            "that start() holds its lock from the leadership check until it has appended the \
+             command and read the term",
+        )
 }

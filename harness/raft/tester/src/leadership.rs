@@ -80,8 +80,14 @@ impl Cluster {
                     .servers([leader])
                     .term(term)
                     .resource(Resource::Requests)
-                    .expected(format!("a new leader of {servers} servers makes at most {limit} calls in its first {time}, not counting RequestVote: three for each follower, where one heartbeat is enough"))
-                    .observed(format!("{leader} became leader of {term} {since}, and made {at_once} calls"))
+                    .expected(format!(
+                        "a new leader of {servers} servers makes at most {limit} calls in its \
+                         first {time}, not counting RequestVote: three for each follower, where \
+                         one heartbeat is enough"
+                    ))
+                    .observed(format!(
+                        "{leader} became leader of {term} {since}, and made {at_once} calls"
+                    ))
                     .hint("what happens when a vote arrives after the election is won")
                     .raise();
             }
@@ -108,7 +114,10 @@ impl Cluster {
             };
             Failure::liveness("new leaders send their first heartbeat too late")
                 .servers(silent.map(|(_, leader, _)| leader))
-                .expected(format!("a new leader sends heartbeats immediately, within {within} on average, so that no other server campaigns (Raft 5.2, Figure 2)"))
+                .expected(format!(
+                    "a new leader sends heartbeats immediately, within {within} on average, so \
+                     that no other server campaigns (Raft 5.2, Figure 2)"
+                ))
                 .observed(observed)
                 .hint(hints::FIRST_HEARTBEAT)
                 .raise();
@@ -124,9 +133,18 @@ impl Cluster {
             Failure::liveness("a leader stepped down in its own term")
                 .servers([who])
                 .term(term)
-                .expected("a leader that reaches a majority leads until it learns of a newer term (Raft 5.1, Figure 4)")
-                .observed(format!("{who} led {term}; {} it was still in {term}, but was no longer the leader", at(when)))
-                .hint("what a leader does when it is asked for a vote in its own term, or when a follower rejects a request")
+                .expected(
+                    "a leader that reaches a majority leads until it learns of a newer term (Raft \
+                     5.1, Figure 4)",
+                )
+                .observed(format!(
+                    "{who} led {term}; {} it was still in {term}, but was no longer the leader",
+                    at(when)
+                ))
+                .hint(
+                    "what a leader does when it is asked for a vote in its own term, or when a \
+                     follower rejects a request",
+                )
                 .raise();
         }
     }
@@ -144,10 +162,15 @@ impl Cluster {
                 Failure::liveness("a leader ignored a newer term")
                     .servers([old])
                     .term(term)
-                    .expected("a server that learns of a newer term is a follower from then on; every reply contains the sender's term (Raft 5.1)")
+                    .expected(
+                        "a server that learns of a newer term is a follower from then on; every \
+                         reply contains the sender's term (Raft 5.1)",
+                    )
                     .observed(format!("{old} still leads {term} {}", at(sim::elapsed())))
-                    .hint("that a leader steps down for a newer term in any reply, and that a \
-                        rejection has its sender's term (Figure 2)")
+                    .hint(
+                        "that a leader steps down for a newer term in any reply, and that a \
+                        rejection has its sender's term (Figure 2)",
+                    )
                     .raise();
             }
             self.sleep(Duration::from_millis(20));
@@ -168,14 +191,18 @@ impl Cluster {
                 Failure::liveness("no new leader while an old one keeps sending")
                     .servers([old])
                     .expected(format!(
-                        "{others} of {} servers know of {than} and can reach each other, so they elect \
-                         a leader within {} (Raft 5.2)",
+                        "{others} of {} servers know of {than} and can reach each other, so they \
+                         elect a leader within {} (Raft 5.2)",
                         self.len(),
                         span(ELECTED_WITHIN)
                     ))
-                    .observed(format!("{now}, no server leads a term after {than}; {old} receives \
-                        no messages"))
-                    .hint("what resets the election timer: a heartbeat from an old term must not (Figure 2, AppendEntries rule 1)")
+                    .observed(format!(
+                        "{now}, no server leads a term after {than}; {old} receives no messages"
+                    ))
+                    .hint(
+                        "what resets the election timer: a heartbeat from an old term must not \
+                         (Figure 2, AppendEntries rule 1)",
+                    )
                     .raise();
             }
             self.sleep(Duration::from_millis(50));

@@ -80,9 +80,18 @@ impl Logs {
                 return Err(Failure::safety("two logs share an entry but not the one before it")
                     .servers([by, server])
                     .index(entry.index)
-                    .expected("logs that hold an entry with the same index and term are identical up to that entry (Raft 5.3, Log Matching)")
-                    .observed(format!("{entry} follows {other} on {by}, {when}, and {previous} on {server}, {now}"))
-                    .hint("the consistency check of AppendEntries, and what is kept of the log when a snapshot is installed (Figure 13, steps 6 and 7)"));
+                    .expected(
+                        "logs that hold an entry with the same index and term are identical up to \
+                         that entry (Raft 5.3, Log Matching)",
+                    )
+                    .observed(format!(
+                        "{entry} follows {other} on {by}, {when}, and {previous} on {server}, \
+                         {now}"
+                    ))
+                    .hint(
+                        "the consistency check of AppendEntries, and what is kept of the log when \
+                         a snapshot is installed (Figure 13, steps 6 and 7)",
+                    ));
             }
             previous = entry;
         }
@@ -92,9 +101,14 @@ impl Logs {
                 .servers([server])
                 .index(commit)
                 .expected("lastApplied <= commitIndex <= the log's last index (Raft Figure 2)")
-                .observed(format!("{server}'s view() has lastApplied {applied}, commitIndex {commit} and the last entry {previous}, {now}"))
-                .hint("that a follower deletes entries only from a conflict on, and commits no \
-                    further than the request reaches; and that a snapshot raises commitIndex"));
+                .observed(format!(
+                    "{server}'s view() has lastApplied {applied}, commitIndex {commit} and the \
+                     last entry {previous}, {now}"
+                ))
+                .hint(
+                    "that a follower deletes entries only from a conflict on, and commits no \
+                    further than the request reaches; and that a snapshot raises commitIndex",
+                ));
         }
         Ok(())
     }
@@ -151,10 +165,18 @@ impl Logs {
         Err(Failure::safety("a leader lacks a committed entry")
             .servers([by, server])
             .index(index)
-            .expected("the leader of a term has every entry committed in earlier terms (Raft 5.4, Leader Completeness)")
-            .observed(format!("{by} shows {entry} as committed, {when}; {server} leads {current} {now}, and has {found}"))
-            .hint("how a voter compares logs (5.4.1): by the last term first, and then by \
-                length\ncheck that only what a majority has saved is committed (5.3, 5.4.2)"))
+            .expected(
+                "the leader of a term has every entry committed in earlier terms (Raft 5.4, \
+                 Leader Completeness)",
+            )
+            .observed(format!(
+                "{by} shows {entry} as committed, {when}; {server} leads {current} {now}, and has \
+                 {found}"
+            ))
+            .hint(
+                "how a voter compares logs (5.4.1): by the last term first, and then by \
+                length\ncheck that only what a majority has saved is committed (5.3, 5.4.2)",
+            ))
     }
 }
 
@@ -176,13 +198,22 @@ fn agrees_with_services(seen: &Seen, known: LogIndex, applied: &Applied) -> Resu
     let failure = if applied.progress(server) >= Some(index) {
         Failure::safety("what view() shows is not what was applied")
             .expected("an applied entry never changes, and view() shows it (Raft 5.4.3)")
-            .observed(format!("{server} has applied an entry of {term} at {index}; {now} its view() shows {entry} there"))
+            .observed(format!(
+                "{server} has applied an entry of {term} at {index}; {now} its view() shows \
+                 {entry} there"
+            ))
             .hint("what deletes or replaces entries that are committed")
     } else {
         Failure::safety("a server committed an entry that differs from the one applied there")
             .expected("all servers commit and apply the same entry at each index (Raft 5.4.3)")
-            .observed(format!("{server} has committed up to {commit} and holds {entry}, {now}; the entry applied there is of {term}"))
-            .hint("the consistency check of AppendEntries (5.3), and how far a follower advances commitIndex (Figure 2)")
+            .observed(format!(
+                "{server} has committed up to {commit} and holds {entry}, {now}; the entry \
+                 applied there is of {term}"
+            ))
+            .hint(
+                "the consistency check of AppendEntries (5.3), and how far a follower advances \
+                 commitIndex (Figure 2)",
+            )
     };
     Err(failure.servers([server]).index(index))
 }

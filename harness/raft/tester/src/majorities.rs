@@ -78,11 +78,15 @@ impl Majorities {
             .index(id.index)
             .expected("a command is applied only after a majority has stored it (Raft 5.3)")
             .observed(format!(
-                "{leader} accepted {id} {}, and it had been applied {}; of the other servers, {others} had received a message in between",
+                "{leader} accepted {id} {}, and it had been applied {}; of the other servers, \
+                 {others} had received a message in between",
                 at(called_at),
                 at(now)
             ))
-            .hint("how many servers must hold an entry before it is committed, and how they are counted"))
+            .hint(
+                "how many servers must hold an entry before it is committed, and how they are \
+                 counted",
+            ))
     }
 
     /// Names the other servers that have taken part, unless they and the leader are a majority.

@@ -266,8 +266,13 @@ fn check_change(before: &Seen, seen: &Seen) -> Result<(), Failure> {
         return Err(Failure::safety("a leader changed its own log")
             .servers([server])
             .index(index)
-            .expected("a leader never overwrites or deletes entries of its log, it only appends (Raft 5.3, Leader Append-Only)")
-            .observed(format!("{server} leads {term}; it held {held}, {when}, and holds {holds}, {now}"))
+            .expected(
+                "a leader never overwrites or deletes entries of its log, it only appends (Raft \
+                 5.3, Leader Append-Only)",
+            )
+            .observed(format!(
+                "{server} leads {term}; it held {held}, {when}, and holds {holds}, {now}"
+            ))
             .hint("how a leader handles AppendEntries and InstallSnapshot from other leaders"));
     }
     // Entries of earlier terms are committed only indirectly, together with one of the leader's own term.
@@ -276,12 +281,19 @@ fn check_change(before: &Seen, seen: &Seen) -> Result<(), Failure> {
         && let Some(entry) = view.term_at(index).map(|term| EntryId { term, index })
         && entry.term < term
     {
-        return Err(Failure::safety("a leader committed an entry of an earlier term by counting replicas")
-            .servers([server])
-            .index(index)
-            .expected("only entries of the leader's own term are committed by counting replicas; earlier ones are committed with them (Raft 5.4.2, Figure 8)")
-            .observed(format!("{server} leads {term}; its commit index went from {old}, {when}, to {entry}, {now}"))
-            .hint("that a leader raises its commit index only to an entry of its current term"));
+        return Err(Failure::safety(
+            "a leader committed an entry of an earlier term by counting replicas",
+        )
+        .servers([server])
+        .index(index)
+        .expected(
+            "only entries of the leader's own term are committed by counting replicas; earlier \
+             ones are committed with them (Raft 5.4.2, Figure 8)",
+        )
+        .observed(format!(
+            "{server} leads {term}; its commit index went from {old}, {when}, to {entry}, {now}"
+        ))
+        .hint("that a leader raises its commit index only to an entry of its current term"));
     }
     Ok(())
 }

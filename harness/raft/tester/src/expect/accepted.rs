@@ -47,7 +47,10 @@ impl Cluster {
         if index != expected {
             Failure::safety("a command got a wrong index")
                 .index(index)
-                .expected(format!("the command gets {expected}: indexes count commands from 1, without a gap (Raft API)"))
+                .expected(format!(
+                    "the command gets {expected}: indexes count commands from 1, without a gap \
+                     (Raft API)"
+                ))
                 .observed(format!("it got {index}, {}", at(sim::elapsed())))
                 .hint("that only commands use up an index, and that none is appended twice")
                 .raise();
@@ -81,7 +84,8 @@ impl Cluster {
                 .term(term)
                 .expected("the leader accepts every command passed to start() (Raft 5.3)")
                 .observed(format!(
-                    "{leader} has led {term} since {} s; until {} s, start() reported {times} times that it is not the leader{earlier}",
+                    "{leader} has led {term} since {} s; until {} s, start() reported {times} \
+                     times that it is not the leader{earlier}",
                     seconds(since),
                     seconds(sim::elapsed()),
                 ))

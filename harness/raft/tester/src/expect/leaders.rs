@@ -78,7 +78,8 @@ impl Cluster {
             Failure::liveness(titles::ONLY_CANDIDATE_LOSES)
             .servers([first])
             .expected(
-                "only a server whose log is at least as up-to-date as a majority's can win, and it must eventually do so (Raft 5.4.1, 5.2)",
+                "only a server whose log is at least as up-to-date as a majority's can win, and \
+                 it must eventually do so (Raft 5.4.1, 5.2)",
             )
             .observed(format!(
                 "{first}, {second} and {third} were connected for {} s, and {first} has entries that the \
@@ -142,7 +143,10 @@ impl Cluster {
                     .term(before.next())
                     .expected(format!("a leader stays for {length} while nothing fails (Raft 5.2)"))
                     .observed(format!("{leader} led {before}; {now} the servers are: {states}"))
-                    .hint("that the election timeout is several heartbeat intervals long, what resets the timer, and how soon a new leader sends heartbeats")
+                    .hint(
+                        "that the election timeout is several heartbeat intervals long, what \
+                         resets the timer, and how soon a new leader sends heartbeats",
+                    )
                     .raise();
             }
             if Instant::now() >= deadline {

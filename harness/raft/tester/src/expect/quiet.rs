@@ -89,26 +89,55 @@ impl Cluster {
         let (now, states) = (at(sim::elapsed()), describe(states));
         match *unrest {
             Unrest::NoLeader => Failure::liveness(titles::NO_LEADER)
-                .expected(format!("one of {connected} leads within {patience} after the faults (Raft 5.2)"))
+                .expected(format!(
+                    "one of {connected} leads within {patience} after the faults (Raft 5.2)"
+                ))
                 .observed(format!("{since}; {now}: {states}"))
                 .hint(super::ELECTIONS),
             Unrest::OtherTerm { server, leader } => Failure::liveness(titles::TERMS_DIFFER)
                 .servers([server, leader])
-                .expected(format!("all connected servers are in the leader's term within {patience} after the faults (Raft 5.1)"))
+                .expected(format!(
+                    "all connected servers are in the leader's term within {patience} after the \
+                     faults (Raft 5.1)"
+                ))
                 .observed(format!("{since}; {now}: {states}"))
-                .hint("what a server does with a newer term in a request or a reply, and that a leader sends heartbeats to every follower"),
+                .hint(
+                    "what a server does with a newer term in a request or a reply, and that a \
+                     leader sends heartbeats to every follower",
+                ),
             Unrest::Uncommitted { leader, term, index } => Failure::liveness(titles::NOT_APPLIED)
                 .servers([leader])
                 .index(index)
-                .expected(format!("a leader that reaches a majority commits what it accepted in its term within {patience}, without a further command (Raft 5.3)"))
-                .observed(format!("{since}; {leader} leads {term} and accepted a command{} at {index}, but has not applied it {now}", self.if_unusual(term, index)))
-                .hint("that entries of any size are sent, and sent again until they are acknowledged; what commits them; and what wakes the task that applies"),
-            Unrest::Behind { server, has, leader, index } => Failure::liveness(titles::FOLLOWER_BEHIND)
-                .servers([server, leader])
-                .index(has.next())
-                .expected(format!("a connected follower applies what its leader has applied within {patience}, without a further command (Raft 5.3, 7)"))
-                .observed(format!("{since}; {now} the leader {leader} has applied everything up to {index}, and {server} only up to {has}"))
-                .hint("that an idle leader keeps sending what a follower lacks, be it entries, a snapshot or the commit index; and what wakes the task that applies"),
+                .expected(format!(
+                    "a leader that reaches a majority commits what it accepted in its term within \
+                     {patience}, without a further command (Raft 5.3)"
+                ))
+                .observed(format!(
+                    "{since}; {leader} leads {term} and accepted a command{} at {index}, but has \
+                     not applied it {now}",
+                    self.if_unusual(term, index)
+                ))
+                .hint(
+                    "that entries of any size are sent, and sent again until they are \
+                     acknowledged; what commits them; and what wakes the task that applies",
+                ),
+            Unrest::Behind { server, has, leader, index } => {
+                Failure::liveness(titles::FOLLOWER_BEHIND)
+                    .servers([server, leader])
+                    .index(has.next())
+                    .expected(format!(
+                        "a connected follower applies what its leader has applied within \
+                         {patience}, without a further command (Raft 5.3, 7)"
+                    ))
+                    .observed(format!(
+                        "{since}; {now} the leader {leader} has applied everything up to {index}, \
+                         and {server} only up to {has}"
+                    ))
+                    .hint(
+                        "that an idle leader keeps sending what a follower lacks, be it entries, \
+                         a snapshot or the commit index; and what wakes the task that applies",
+                    )
+            }
         }
     }
 

@@ -155,8 +155,15 @@ impl Client {
             let client = self.name();
             let failure = Failure::safety("a get returned a wrong value")
                 .expected(format!("the value of {key:?} is {}", shorten(value, &found)))
-                .observed(format!("{client} got {} for {key:?}, {}", shorten(&found, value), at(sim::elapsed())))
-                .hint("that a get sees every operation completed before it was called, even after a retry, a restart or a snapshot");
+                .observed(format!(
+                    "{client} got {} for {key:?}, {}",
+                    shorten(&found, value),
+                    at(sim::elapsed())
+                ))
+                .hint(
+                    "that a get sees every operation completed before it was called, even after a \
+                     retry, a restart or a snapshot",
+                );
             self.kv.fail(failure);
         }
     }

@@ -93,13 +93,21 @@ impl KvCluster {
         if !append.has_ended() && calls >= CALLS && self.all_faults_applied() {
             let failure = Failure::liveness("a clerk does not find the new leader")
                 .servers([leader])
-                .expected(format!("a clerk whose server gives no result asks the others, and is served within {} (Raft 8)", span(WITHIN)))
+                .expected(format!(
+                    "a clerk whose server gives no result asks the others, and is served within \
+                     {} (Raft 8)",
+                    span(WITHIN)
+                ))
                 .observed(format!(
-                    "{} reaches all servers, and only the old leader {leader} is isolated from them; {} it had sent {calls} requests for one append",
+                    "{} reaches all servers, and only the old leader {leader} is isolated from \
+                     them; {} it had sent {calls} requests for one append",
                     append.client(),
                     at(sim::elapsed())
                 ))
-                .hint("which server the clerk asks after each kind of failure, especially after a timeout");
+                .hint(
+                    "which server the clerk asks after each kind of failure, especially after a \
+                     timeout",
+                );
             self.fail(failure);
         }
         self.serve_all(vec![append]);

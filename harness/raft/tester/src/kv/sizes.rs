@@ -107,7 +107,8 @@ impl KvCluster {
                 Peak { bytes, server, when: sim::elapsed() }
                     .log_too_large()
                     .expected(format!(
-                        "while clients are idle, the saved Raft state has at most {} bytes, {TIMES_LIMIT} times its limit (Raft 7)",
+                        "while clients are idle, the saved Raft state has at most {} bytes, \
+                         {TIMES_LIMIT} times its limit (Raft 7)",
                         TIMES_LIMIT * limit
                     ))
                     .observed(format!("{server} holds {bytes} bytes, {}", at(sim::elapsed())))
@@ -164,7 +165,10 @@ impl KvCluster {
                 .servers([server])
                 .expected(format!("{server} holds a snapshot: {why}"))
                 .observed(format!("its persister holds none, {}", at(sim::elapsed())))
-                .hint("when a server takes a snapshot; how the leader updates a follower that needs entries it has already discarded (Raft 7)")
+                .hint(
+                    "when a server takes a snapshot; how the leader updates a follower that needs \
+                     entries it has already discarded (Raft 7)",
+                )
                 .raise();
         }
     }

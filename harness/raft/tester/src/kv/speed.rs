@@ -87,7 +87,8 @@ impl KvCluster {
                     span(mean)
                 ))
                 .observed(format!("those of {} took {}, and ended {}", client.name(), span(took), at(sim::elapsed())))
-                .hint("that start() sends the entry immediately, and that requests are woken instead of polling or waiting for a heartbeat")
+                .hint("that start() sends the entry immediately, and that requests are woken \
+                     instead of polling or waiting for a heartbeat")
                 .raise();
         }
         if self.world().has_deadlines_of_go() {
@@ -96,12 +97,18 @@ impl KvCluster {
         let more = sim::waitables().zip(waitables).map(|(now, before)| now.saturating_sub(before));
         if let Some(more) = more.filter(|more| *more > operations as usize * LEFT_BY_TEN / 10) {
             Failure::budget("channels or condition variables pile up")
-                .expected("the channel or condition variable of a request is freed once it is answered")
+                .expected(
+                    "the channel or condition variable of a request is freed once it is answered",
+                )
                 .observed(format!(
-                    "after {operations} operations there are {more} more channels and condition variables than before, {}",
+                    "after {operations} operations there are {more} more channels and condition \
+                     variables than before, {}",
                     at(sim::elapsed())
                 ))
-                .hint("that a request is removed from the table of waiting requests when its entry is applied or abandoned")
+                .hint(
+                    "that a request is removed from the table of waiting requests when its entry \
+                     is applied or abandoned",
+                )
                 .raise();
         }
         let operations = u64::from(operations);
