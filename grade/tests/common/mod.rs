@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use grade::grade::Grade;
-use grade::labs::Labs;
 use grade::workspace::{self, Files, is_source_of};
 
 pub(crate) fn root() -> &'static Path {
@@ -42,13 +41,6 @@ pub(crate) fn sources(workspace: &Path, crates: &[&str]) -> Files {
     let mut files = workspace::read(workspace).unwrap();
     files.retain(|path, _| crates.iter().any(|lab| is_source_of(lab, path)));
     files
-}
-
-/// Returns the option for a hand-out in which the references of `raft` and `kvraft` compile.
-pub(crate) fn labs_of_the_reference() -> String {
-    let labs = Labs::read(root()).unwrap();
-    let solved = labs.all().iter().filter(|lab| lab.crates == ["raft"] || lab.crates == ["kvraft"]);
-    format!("--labs={}", solved.map(|lab| &*lab.name).collect::<Vec<_>>().join(","))
 }
 
 /// Returns the paths of the files that contain one of these texts.

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::common::{build_folder, clone, containing, graded, labs_of_the_reference, sources};
+use crate::common::{build_folder, clone, containing, graded, sources};
 use grade::handout::{self, Reader};
 use grade::outputs;
 use grade::submit::PRISTINE;
@@ -48,7 +48,8 @@ const TELLING: [&str; 2] = ["known_to_nobody", "mod raft_3B_hidden;"];
 #[test]
 fn graders_get_hidden_tests_and_students_do_not() {
     let staff = staff_with_a_hidden_test("hidden");
-    graded(&staff, &["handout", "--no-build", "--out", "out", &labs_of_the_reference()]);
+    // A grader gets all labs that are written in its crates.
+    graded(&staff, &["handout", "--no-build", "--out", "out", "--labs=3,4,6"]);
     let students = workspace::read(&staff.join("out")).unwrap();
     assert_eq!(containing(&students, &TELLING), [""; 0]);
 

@@ -6,8 +6,9 @@
 use std::fs;
 use std::path::Path;
 
-use crate::common::{clone, graded, labs_of_the_reference, root, sources};
+use crate::common::{clone, graded, root, scratch, sources, text};
 use grade::cargo::Build;
+use grade::handout::{self, Reader};
 use grade::workspace::{self, Files};
 use grade::{archive, suite::crate_and_part, trial::run_graded};
 use labrecord::Verdict;
@@ -41,12 +42,24 @@ fn solved(part: &str) -> Files {
     files
 }
 
+/// The reference also solves Lab 6, but needs nothing that a hand-out without that lab lacks.
+#[test]
+fn the_reference_fits_into_the_default_hand_out() {
+    let staff = handout::staff(root()).unwrap();
+    let folder = scratch("reference-in-default");
+    let tree = handout::write(&staff, Reader::Student, &folder).unwrap();
+    assert!(!tree.contains_key("raftext/lab.toml"));
+    assert!(text(&tree["raft/Cargo.toml"]).contains("raftext"));
+    workspace::write(&workspace::overlay(&tree, &solved("4B")), &folder).unwrap();
+    graded(&folder, &["scan"]);
+}
+
 /// After each part, its tests and the earlier ones pass, and those of the next part report that it is missing.
 #[test]
 #[ignore = "builds the labs seven times: some minutes"]
 fn a_student_can_write_one_part_after_the_other() {
     let clone = clone("newcomer", |_| {});
-    graded(&clone, &["handout", "--no-build", "--out", "out", &labs_of_the_reference()]);
+    graded(&clone, &["handout", "--no-build", "--out", "out"]);
     let tree = clone.join("out");
     let skeleton = workspace::read(&tree).unwrap();
     let build = Build { root: tree.clone() };
