@@ -17,14 +17,29 @@ pub(crate) const ELECTION_TIMEOUT_MAX: Duration = Duration::from_millis(800);
 impl State {
     /// When [`State::on_timer`] next has something to do.
     pub(crate) fn deadline(&self) -> Time {
+        // lab 6: from here
+        if self.is_election_due() {
+            return Time::ZERO;
+        }
+        // lab 6: to here
         let Role::Leader { followers } = &self.role else { return self.election_deadline };
-        followers.values().map(|follower| follower.next_send).min().unwrap_or(Time::MAX)
+        let due = followers.values().map(|follower| follower.next_send);
+        // lab 6: from here
+        let due = due.chain([self.quorum_deadline(), self.transfer_deadline()]);
+        // lab 6: to here
+        due.min().unwrap_or(Time::MAX)
     }
 
     /// A leader sends what is due. Followers and candidates: "If election timeout elapses without receiving
     /// AppendEntries RPC from current leader or granting vote to candidate: convert to candidate"
     /// (Figure 2). Returns the requests to send.
     pub(crate) fn on_timer(&mut self, now: Time) -> Vec<Call> {
+        // lab 6: from here
+        self.begin_round(now); // a leader without a quorum steps down
+        if self.extensions.are_on && !self.is_leader() {
+            return self.seek_election(now); // holds a pre-vote before it calls `campaign`
+        }
+        // lab 6: to here
         if self.is_leader() {
             self.send_due(now)
         } else if now >= self.election_deadline {
@@ -46,17 +61,21 @@ impl State {
     /// "To begin an election, a follower increments its current term and transitions to candidate
     /// state. It then votes for itself and issues RequestVote RPCs in parallel to each of the
     /// other servers" (§5.2).
-    fn campaign(&mut self, now: Time) -> Vec<Call> {
+    pub(crate) fn campaign(&mut self, now: Time) -> Vec<Call> {
         self.become_candidate(now);
         self.persist(); // the vote for itself must also survive a crash
-        if self.quorum() == 1 {
+        if self.has_won() {
             self.become_leader(now);
-            return Vec::new();
+            return Vec::new(); // there is no other voter
         }
-        let last_log = self.log.last_entry();
-        let args = RequestVoteArgs { term: self.current_term, candidate_id: self.me, last_log };
-        let call = |&to: &ServerId| Call { to, request: Request::Vote(args.clone()) };
-        self.peers.iter().map(call).collect()
+        self.request_votes(self.current_term)
+    }
+
+    /// Returns a RequestVote for each other voter.
+    pub(crate) fn request_votes(&self, term: Term) -> Vec<Call> {
+        let args = RequestVoteArgs { term, candidate_id: self.me, last_log: self.log.last_entry() };
+        let voters = self.peers.iter().filter(|&&peer| self.configuration.is_voter(peer));
+        voters.map(|&to| Call { to, request: Request::Vote(args.clone()) }).collect()
     }
 
     /// Answers RequestVote (Figure 2): "1. Reply false if term < currentTerm. 2. If votedFor is null
@@ -96,14 +115,19 @@ impl State {
         if asked != self.current_term || !reply.vote_granted {
             return; // votes of an earlier election do not count
         }
-        let quorum = self.quorum();
         let Role::Candidate { votes } = &mut self.role else {
             return; // the election is decided
         };
         votes.insert(from); // a set, so a vote that comes twice counts once
-        if votes.len() >= quorum {
+        if self.has_won() {
             self.become_leader(now);
         }
+    }
+
+    /// "A candidate wins an election if it receives votes from a majority of the servers in the full
+    /// cluster for the same term" (§5.2).
+    fn has_won(&self) -> bool {
+        matches!(&self.role, Role::Candidate { votes, .. } if self.is_majority(votes))
     }
 }
 

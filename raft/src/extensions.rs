@@ -6,13 +6,14 @@
 //! | `pre_vote.rs` | pre-vote, protection of a working leader, check-quorum | 9.6, 4.2.3, 6.2 |
 //! | `transfer.rs` | leadership transfer | 3.10 |
 //! | `reads.rs` | reads outside the log, and leases | 6.4 |
-//! | `membership.rs` | majorities, learners, joint consensus | 4 |
+//! | `membership.rs` | configurations, learners, joint consensus | 4 |
 //! | `entry.rs` | entries that are not commands | |
-//! | `handle.rs` | the public methods and the tasks | |
+//! | `handle.rs` | the public methods, and the handlers of the RPCs | |
 //!
-//! The extensions are a layer around the rules of Figure 2. They decide when an election starts and
-//! what a majority is, and leave votes, logs and snapshots to the other files. After every event,
-//! [`Extended::settle`] draws the consequences. None of this runs in a server of `Raft::new`.
+//! Elections, replication and commitment are those of Figure 2. The extensions decide when an election
+//! starts and which configuration applies, and add to the requests. The other files call them between
+//! `lab 6` comments, without effect on a server of `Raft::new`. After every event, [`State::settle`]
+//! draws the consequences.
 
 mod entry;
 mod handle;
@@ -22,19 +23,20 @@ mod reads;
 mod transfer;
 
 use std::collections::VecDeque;
-use std::ops::{Deref, DerefMut};
 
 use raftapi::{LogIndex, ServerId, Term};
-use raftext::{Configuration, ExtendedView, Options};
+use raftext::{ExtendedView, Options};
 use tracing::debug;
 
 use self::entry::Payload;
-pub(crate) use self::handle::Hooks;
 use self::membership::Membership;
-use self::pre_vote::{Poll, VoteArgs};
+pub(crate) use self::membership::SnapshotArgs;
+use self::pre_vote::Poll;
+pub(crate) use self::pre_vote::VoteArgs;
 use self::reads::Read;
-use self::transfer::{TimeoutNowArgs, Transfer};
-use crate::message::Request;
+pub(crate) use self::transfer::TimeoutNowArgs;
+use self::transfer::Transfer;
+use crate::message::{AppendEntriesArgs, AppendEntriesReply, Call, InstallSnapshotReply, Request};
 use crate::state::{Role, State, Time};
 
 /// The state of the extensions. Only the configuration in the snapshot is persistent.
@@ -56,35 +58,10 @@ pub(crate) struct Extensions {
     leadership: Leadership,
 }
 
-/// A server's state, with the methods of the extensions.
-///
-/// Since it is generic, these are compiled only into programs that call `Raft::with_options`. As
-/// methods of [`State`], they would double the time of every build of Lab 3.
-struct Extended<S>(S);
-
-/// Access to a server's state, such as the guard of its lock.
-trait Locked: DerefMut<Target = State> {}
-
-impl<S: DerefMut<Target = State>> Locked for S {}
-
-impl<S: Locked> Deref for Extended<S> {
-    type Target = State;
-
-    fn deref(&self) -> &State {
-        &self.0
-    }
-}
-
-impl<S: Locked> DerefMut for Extended<S> {
-    fn deref_mut(&mut self) -> &mut State {
-        &mut self.0
-    }
-}
-
 /// What only a leader has. It is reset when the leader steps down.
 #[derive(Default)]
 struct Leadership {
-    /// One for each server of the pool, by its id.
+    /// One for each server, member or not, by its id.
     contacts: Vec<Contact>,
     transfer: Option<Transfer>,
     has_sent_timeout_now: bool,
@@ -105,38 +82,22 @@ struct Contact {
     caught_up_at: Option<Time>,
 }
 
-/// The moment at which a leader sent a request.
-#[derive(Clone, Copy)]
-struct Stamp {
+/// The moment at which a request was sent. It stays with the sender, which needs it to interpret the reply.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Stamp {
     term: Term,
     round: u64,
     at: Time,
     last_index: LogIndex,
 }
 
-/// A request to send to another server.
-enum Errand {
-    /// With the round in which it is sent.
-    Vote(VoteArgs, u64),
-    /// AppendEntries; or InstallSnapshot, with the configuration in the snapshot.
-    Replicate(Request, Stamp, Option<Configuration>),
-    TimeoutNow(TimeoutNowArgs),
-}
-
 impl State {
-    /// Turns the extensions on if there are options, in a server that has just restored its state.
-    ///
-    /// # Panics
-    ///
-    /// Panics if the options are not valid, or if the saved state needs the extensions.
-    pub(crate) fn extend(&mut self, options: Option<Options>) {
-        let Some(Options { max_clock_ratio, initial, .. }) = options else {
-            assert!(!self.extensions.are_on, "only `Raft::with_options` opens what it has saved");
-            return;
-        };
+    /// Turns the extensions on, in a server that has just restored its state. Panics if the options are not valid.
+    fn extend(&mut self, Options { max_clock_ratio, initial, .. }: Options) {
         assert!(max_clock_ratio.is_none_or(|ratio| ratio >= 1.0), "a clock ratio is at least 1");
-        let highest = initial.members().pop_last().unwrap_or(self.me);
-        assert!(highest.0 <= self.peers.len(), "{highest} is a member, but not among the peers");
+        for member in initial.members() {
+            assert!(self.is_known(member), "{member} is a member, but not among the peers");
+        }
 
         self.extensions.are_on = true;
         self.extensions.max_clock_ratio = max_clock_ratio;
@@ -144,17 +105,18 @@ impl State {
         self.update_membership();
     }
 
-    fn update_membership(&mut self) {
-        self.extensions.membership.update(&self.log);
+    /// Panics if the restored state was saved with the extensions: its log has more than commands.
+    pub(crate) fn assert_not_extended(&self) {
+        assert!(!self.extensions.are_on, "only `Raft::with_options` opens what it has saved");
     }
-}
 
-impl<S: Locked> Extended<S> {
     /// Does what follows from an event, whichever it was.
-    fn settle(&mut self, now: Time) {
+    pub(crate) fn settle(&mut self, now: Time) {
+        if !self.extensions.are_on {
+            return;
+        }
         self.update_membership();
         if self.is_leader() {
-            self.commit_by_majority(now);
             self.continue_change(now); // may step down
         }
         if self.is_leader() {
@@ -164,51 +126,61 @@ impl<S: Locked> Extended<S> {
         }
     }
 
-    /// When [`Extended::on_extended_timer`] next has something to do.
-    fn extended_deadline(&self) -> Time {
-        if self.is_leader() {
-            self.deadline().min(self.quorum_deadline()).min(self.transfer_deadline())
-        } else if self.is_told_to_campaign() || self.has_won_poll() {
-            Time::ZERO
-        } else {
-            self.election_deadline
-        }
-    }
-
-    /// Takes the place of [`State::on_timer`]. Returns the requests to send, with their receivers.
-    fn on_extended_timer(&mut self, now: Time) -> Vec<(ServerId, Errand)> {
+    /// Counts a run of the timer task, and checks a leader's quorum (§6.2).
+    pub(crate) fn begin_round(&mut self, now: Time) {
         self.extensions.round += 1;
-        if self.is_leader() && now >= self.quorum_deadline() {
+        if now >= self.quorum_deadline() {
             self.step_down("no majority answers", now);
         }
-        if !self.is_leader() {
-            return self.seek_election(now);
-        }
-        let mut errands = self.replicate(now);
-        errands.extend(self.continue_transfer(now));
-        errands
     }
 
-    /// Returns the entries, snapshots and heartbeats that are due.
-    fn replicate(&mut self, now: Time) -> Vec<(ServerId, Errand)> {
+    /// Turns requests of Figures 2 and 13 into those of the extensions.
+    pub(crate) fn extend_calls(&mut self, calls: Vec<Call>, now: Time) -> Vec<Call> {
         let stamp = Stamp {
             term: self.current_term,
             round: self.extensions.round,
             at: now,
             last_index: self.log.last_entry().index,
         };
-        let mut errands = Vec::new();
-        for call in self.send_due(now) {
-            self.extensions.leadership.contacts[call.to.0].asked_in = stamp.round;
-            let configuration = match &call.request {
-                Request::Install(args) => {
-                    Some(self.extensions.membership.as_of(args.last_included.index).clone())
-                }
-                _ => None,
+        let extend = |Call { to, request }| {
+            if self.is_leader() {
+                self.extensions.leadership.contacts[to.0].asked_in = stamp.round;
+            }
+            let request = match request {
+                Request::Vote(args) => Request::ExtendedVote(self.vote_args(&args), stamp),
+                Request::Append(args) => Request::ExtendedAppend(args, stamp),
+                Request::Install(args) => Request::ExtendedInstall(self.snapshot_args(args), stamp),
+                extended => extended,
             };
-            errands.push((call.to, Errand::Replicate(call.request, stamp, configuration)));
-        }
-        errands
+            Call { to, request }
+        };
+        calls.into_iter().map(extend).collect()
+    }
+
+    /// Handles a reply as in Figure 2, and records it for reads, leases and learners.
+    pub(crate) fn on_append_answer(
+        &mut self,
+        from: ServerId,
+        asked: &AppendEntriesArgs,
+        sent: Stamp,
+        reply: &AppendEntriesReply,
+        now: Time,
+    ) {
+        self.on_append_reply(from, asked, reply, now);
+        self.record_answer(from, sent);
+    }
+
+    /// Like [`State::on_append_answer`], for InstallSnapshot.
+    pub(crate) fn on_install_answer(
+        &mut self,
+        from: ServerId,
+        asked: &SnapshotArgs,
+        sent: Stamp,
+        reply: &InstallSnapshotReply,
+        now: Time,
+    ) {
+        self.on_install_reply(from, &asked.without_configuration(), reply, now);
+        self.record_answer(from, sent);
     }
 
     /// Records that a follower has answered the request of `sent`, after the reply was handled.
@@ -230,10 +202,12 @@ impl<S: Locked> Extended<S> {
         self.extensions.leadership.contacts[follower.0]
     }
 
-    /// Becomes leader, and appends a no-op: reads (§6.4) and changes of membership wait until an
-    /// entry of this term is committed.
-    fn take_office(&mut self, now: Time) {
-        self.become_leader(now);
+    /// Prepares a server that has just become leader, and appends a no-op: reads (§6.4) and changes of
+    /// membership wait until an entry of this term is committed.
+    pub(crate) fn begin_leadership(&mut self, now: Time) {
+        if !self.extensions.are_on {
+            return;
+        }
         self.extensions.poll = None;
         self.extensions.leadership.contacts = vec![Contact::default(); self.peers.len() + 1];
         self.follow_configuration(now);
@@ -254,7 +228,7 @@ impl<S: Locked> Extended<S> {
     }
 
     fn extended_view(&self, now: Time) -> ExtendedView {
-        ExtendedView { configuration: self.configuration().clone(), lease: self.lease_left(now) }
+        ExtendedView { configuration: self.configuration.clone(), lease: self.lease_left(now) }
     }
 }
 

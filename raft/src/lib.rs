@@ -25,15 +25,20 @@
 //! ```
 //!
 //! Read it with the [extended Raft paper](https://raft.github.io/raft.pdf) beside it. Most files begin with the
-//! sections that they implement. Read the files in this order: `state.rs`, `message.rs`, `election.rs`, `log.rs`,
-//! `replication.rs`, `progress.rs`, `persist.rs`, `snapshot.rs`, and `raft.rs` with the public [`Raft`].
+//! sections that they implement. Read the files in this order: `state.rs`, `message.rs`, `election.rs`, `majority.rs`,
+//! `log.rs`, `replication.rs`, `progress.rs`, `persist.rs`, `snapshot.rs`, and `raft.rs` with the public [`Raft`].
+//! Client sessions (§8) are in kvraft.
+// lab 6: from here
 //!
-//! Skip `extensions.rs` and its folder, which are Lab 6: pre-vote, leadership transfer, reads outside the log (§8)
-//! and membership changes (§6). Only [`Raft::with_options`] turns them on. Client sessions (§8) are in kvraft.
+//! Lab 6 adds pre-vote, leadership transfer, reads outside the log (§8) and membership changes (§6), which only
+//! [`Raft::with_options`] turns on. Skip `extensions.rs`, its folder, and the lines between two `lab 6` comments:
+//! what remains is a complete Raft, and compiles without them.
+// lab 6: to here
 
 mod election;
 mod extensions;
 mod log;
+mod majority;
 mod message;
 mod persist;
 mod progress;

@@ -24,7 +24,7 @@ struct Header {
 #[derive(Default)]
 pub(crate) struct Saved {
     header: Header,
-    /// The size of the encoded header in bytes; 0 before the first save.
+    /// The size of [`State::head`] in bytes; 0 before the first save.
     header_size: usize,
 }
 
@@ -48,7 +48,7 @@ impl State {
     /// Saves the state and the snapshot in a single step: if they were saved separately, a crash in
     /// between could lose entries.
     pub(crate) fn save(&mut self) {
-        let head = self.head(&self.header());
+        let head = self.head();
         let entries = encode(self.log.entries_from(self.log.last_included().index.next()));
         self.saved = Saved { header: self.header(), header_size: head.len() };
         self.persister.save_shared([head, entries].concat(), &self.snapshot);
@@ -56,15 +56,20 @@ impl State {
 
     /// Has the same result as [`State::save`] if the log has only grown, but takes no longer if the log is long.
     fn save_new_entries(&mut self) {
-        let head = self.head(&self.header());
+        let head = self.head();
         let entries = encode(self.log.entries_from(self.saved.header.last_entry.index.next()));
         self.persister.save_appended(self.saved.header_size, &head, &entries);
         self.saved = Saved { header: self.header(), header_size: head.len() };
     }
 
-    /// The encoded header. In Lab 6, the configuration in the snapshot precedes it.
-    fn head(&self, header: &Header) -> Vec<u8> {
-        self.after_configuration(labgob::to_bytes(header))
+    /// The bytes before the entries.
+    fn head(&self) -> Vec<u8> {
+        let mut encoder = Encoder::new();
+        // lab 6: from here
+        self.save_configuration(&mut encoder);
+        // lab 6: to here
+        encoder.encode(&self.header());
+        encoder.finish()
     }
 
     fn header(&self) -> Header {
@@ -79,17 +84,19 @@ impl State {
     /// Restores what [`State::save`] saved, when a server restarts.
     pub(crate) fn restore(&mut self, saved: &[u8]) -> Result<(), DecodeError> {
         let mut decoder = Decoder::new(saved);
+        // lab 6: from here
         self.restore_configuration(saved, &mut decoder)?;
+        // lab 6: to here
         let header: Header = decoder.decode()?;
         let Header { current_term, voted_for, last_included, last_entry } = header;
         let entries = last_included.index.0..last_entry.index.0;
         let entries = entries.map(|_| decoder.decode()).collect::<Result<Vec<Entry>, _>>()?;
         decoder.finish()?;
-        self.saved = Saved { header, header_size: self.head(&header).len() };
         (self.current_term, self.voted_for) = (current_term, voted_for);
         self.log = Log::new(last_included, entries);
         // A snapshot includes only committed entries, and the service has loaded it (§7).
         (self.commit_index, self.last_applied) = (last_included.index, last_included.index);
+        self.saved = Saved { header, header_size: self.head().len() };
         Ok(())
     }
 }

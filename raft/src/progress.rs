@@ -41,6 +41,7 @@ pub(crate) struct Progress {
     pub(crate) next_index: LogIndex,
     /// The last request with entries or a snapshot, until it is acknowledged or its call has ended.
     pub(crate) in_flight: Option<InFlight>,
+    /// When the next request is due.
     pub(crate) next_send: Time,
     /// When the follower last replied; at first, when the leader was elected.
     pub(crate) last_reply: Time,
@@ -116,7 +117,17 @@ impl State {
         if !due.is_empty() {
             self.persist(); // before entries are sent, since the leader counts its own copy
         }
-        due.into_iter().map(|to| Call { to, request: self.next_request(to, now) }).collect()
+        let mut calls = Vec::new();
+        for to in due {
+            calls.push(Call { to, request: self.next_request(to, now) });
+        }
+        // lab 6: from here
+        if self.extensions.are_on {
+            calls = self.extend_calls(calls, now);
+            calls.extend(self.continue_transfer(now));
+        }
+        // lab 6: to here
+        calls
     }
 
     /// The next request for a follower: the entries or the snapshot that it lacks, or a heartbeat.
@@ -170,11 +181,19 @@ impl State {
     }
 
     /// Handles the loss of a request or its reply. A lost RequestVote is repeated by the next election.
+    // lab 6: from here
+    #[expect(clippy::match_same_arms, reason = "the lines of Lab 6 stand apart")]
+    // lab 6: to here
     pub(crate) fn on_no_reply(&mut self, to: ServerId, asked: &Request, now: Time) {
         let (term, first) = match asked {
             Request::Vote(_) => return,
             Request::Append(args) => (args.term, args.first_index()),
             Request::Install(args) => (args.term, Some(args.last_included.index)),
+            // lab 6: from here
+            Request::ExtendedVote(..) | Request::TimeoutNow(_) => return,
+            Request::ExtendedAppend(args, _) => (args.term, args.first_index()),
+            Request::ExtendedInstall(args, _) => (args.term, Some(args.last_included.index)),
+            // lab 6: to here
         };
         if term != self.current_term {
             return;

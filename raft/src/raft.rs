@@ -1,5 +1,8 @@
 //! The public handle, the lock around all mutable state, and the server's tasks. No other file of Lab 3 locks
 //! or spawns, or waits for anything but the disk.
+//!
+//! Every request, reply, command and timeout is an *event*: [`Shared::event`] takes the lock, and calls a method of
+//! [`State`]. The timer task then sends the requests that are due, and the applier delivers what is committed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,10 +14,9 @@ use labrt::channel::Sender;
 use labrt::sync::{Condvar, Mutex};
 use labrt::{thread, time::Instant};
 use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, Persister, RaftView, ServerId, Term};
-use raftext::{ApplySender, Options};
+use raftext::ApplySender;
 use rand::RngExt;
 
-use crate::extensions::Hooks;
 use crate::message::{Call, InstallSnapshotArgs, Request};
 use crate::state::{State, Time};
 
@@ -42,26 +44,18 @@ impl Raft {
         persister: Arc<Persister>,
         apply: Sender<ApplyMsg>,
     ) -> Raft {
-        Raft::launch(peers, me, persister, apply.into(), None, None)
+        let state = State::new(ServerId(me), peers.len(), persister, labrt::rand::rng().random());
+        // lab 6: from here
+        state.assert_not_extended();
+        // lab 6: to here
+        Raft::launch(state, peers, apply.into())
     }
 
-    /// Starts a server; with `options` and `hooks`, one that has the extensions of Lab 6.
-    pub(crate) fn launch(
-        peers: Vec<ClientEnd>,
-        me: usize,
-        persister: Arc<Persister>,
-        apply: ApplySender,
-        options: Option<Options>,
-        hooks: Option<Hooks>,
-    ) -> Raft {
-        assert!(me < peers.len(), "server {me} is not among the {} peers", peers.len());
-        let seed = labrt::rand::rng().random();
-        let mut state = State::new(ServerId(me), peers.len(), Arc::clone(&persister), seed);
-        state.extend(options);
+    /// Starts the tasks of a server.
+    pub(crate) fn launch(state: State, peers: Vec<ClientEnd>, apply: ApplySender) -> Raft {
         let shared = Arc::new(Shared {
-            hooks,
             peers,
-            persister,
+            persister: Arc::clone(&state.persister),
             apply,
             started_at: Instant::now(),
             killed: AtomicBool::new(false),
@@ -69,29 +63,27 @@ impl Raft {
             timer: Condvar::new(),
             committed: Condvar::new(),
         });
-        match &shared.hooks {
-            Some(hooks) => shared.spawn("timer", hooks.run_timer),
-            None => shared.spawn("timer", Shared::run_timer),
-        }
+        shared.spawn("timer", Shared::run_timer);
         shared.spawn("applier", |shared| shared.run_applier());
         Raft { shared }
     }
 
     /// Returns the handlers of this server's RPCs. Each request runs in its own task.
     pub fn service(&self) -> Service {
-        if let Some(hooks) = &self.shared.hooks {
-            return (hooks.service)(&self.shared);
+        let [appends, votes, installs] = std::array::from_fn(|_| Arc::clone(&self.shared));
+        let service = Service::new()
+            .on(move |args| appends.event(|state, now| state.on_append_entries(args, now)));
+        // lab 6: from here
+        if self.shared.is_extended() {
+            return service.and(self.extended_service()); // the other two requests have more fields
         }
-        let votes = Arc::clone(&self.shared);
-        let appends = Arc::clone(&self.shared);
-        let installs = Arc::clone(&self.shared);
-        Service::new()
-            .on(move |args| votes.event(|state, now| state.on_request_vote(&args, now)))
-            .on(move |args| appends.event(|state, now| state.on_append_entries(args, now)))
-            .on(move |args: InstallSnapshotArgs| {
-                installs.persister.prepare_snapshot(&args.data);
-                installs.event(|state, now| state.on_install_snapshot(&args, now))
-            })
+        // lab 6: to here
+        let service =
+            service.on(move |args| votes.event(|state, now| state.on_request_vote(&args, now)));
+        service.on(move |args: InstallSnapshotArgs| {
+            installs.persister.prepare_snapshot(&args.data);
+            installs.event(|state, now| state.on_install_snapshot(&args, now))
+        })
     }
 
     /// Appends a command to the log and returns immediately, before it is committed. A command can be any bytes.
@@ -103,9 +95,6 @@ impl Raft {
     ///
     /// [`NotLeader`] if this server does not believe it is the leader. The command is then not in any log.
     pub fn start(&self, command: Vec<u8>) -> Result<EntryId, NotLeader> {
-        if let Some(hooks) = &self.shared.hooks {
-            return (hooks.start)(&self.shared, command);
-        }
         let command = Bytes::from(command);
         self.shared.event(|state, now| state.start(command, now))
     }
@@ -151,44 +140,45 @@ impl fmt::Debug for Raft {
     }
 }
 
+/// What the handles and the tasks of a server share.
 pub(crate) struct Shared {
-    pub(crate) hooks: Option<Hooks>,
     pub(crate) peers: Vec<ClientEnd>,
     /// For writing a snapshot before the lock is taken: a large one would hold up heartbeats.
     pub(crate) persister: Arc<Persister>,
-    apply: ApplySender,
+    /// The channel to the service.
+    pub(crate) apply: ApplySender,
     /// The instant at which [`Time`] is zero.
     pub(crate) started_at: Instant,
     killed: AtomicBool,
     /// All mutable state, behind the only lock.
     pub(crate) state: Mutex<State>,
     /// Notified when something is due before `timer_deadline`.
-    pub(crate) timer: Condvar,
+    timer: Condvar,
     /// Notified when there is something to apply.
-    pub(crate) committed: Condvar,
+    committed: Condvar,
 }
 
 impl Shared {
-    pub(crate) fn spawn(
-        self: &Arc<Self>,
-        name: &str,
-        run: impl FnOnce(&Arc<Shared>) + Send + 'static,
-    ) {
+    fn spawn(self: &Arc<Self>, name: &str, run: impl FnOnce(&Arc<Shared>) + Send + 'static) {
         let shared = Arc::clone(self);
         let spawned = thread::Builder::new().name(name.to_owned()).spawn(move || run(&shared));
         spawned.expect("the system can start another thread");
     }
 
-    pub(crate) fn is_killed(&self) -> bool {
+    fn is_killed(&self) -> bool {
         self.killed.load(Ordering::Relaxed)
     }
 
     /// Runs `event` with the lock held, so it must not wait for another server; then wakes the tasks
     /// that have something to do.
     #[inline(never)] // a task with a small frame is quicker to unwind when its server crashes
-    fn event<T>(&self, event: impl FnOnce(&mut State, Time) -> T) -> T {
+    pub(crate) fn event<T>(&self, event: impl FnOnce(&mut State, Time) -> T) -> T {
         let mut state = self.state.lock();
-        let result = event(&mut state, self.started_at.elapsed());
+        let now = self.started_at.elapsed();
+        let result = event(&mut state, now);
+        // lab 6: from here
+        state.settle(now);
+        // lab 6: to here
         let deliver = state.has_committed();
         let send = state.deadline() < state.timer_deadline;
         drop(state); // released first, so that the woken tasks do not block on it
@@ -220,7 +210,7 @@ impl Shared {
         }
     }
 
-    /// Calls another server, without the lock, and handles the reply.
+    /// Makes a call to another server, without the lock, and handles the reply or its loss.
     fn make(&self, Call { to, request }: &Call) {
         let (to, end) = (*to, &self.peers[to.0]);
         let replied = match request {
@@ -233,6 +223,20 @@ impl Shared {
             Request::Install(args) => end.call(args).map(|reply| {
                 self.event(|state, now| state.on_install_reply(to, args, &reply, now));
             }),
+            // lab 6: from here
+            Request::ExtendedVote(args, sent) => {
+                let Ok(reply) = end.call(args) else { return };
+                return self.event(|state, now| state.on_vote_answer(to, args, *sent, &reply, now));
+            }
+            Request::ExtendedAppend(args, sent) => end.call(args).map(|reply| {
+                self.event(|state, now| state.on_append_answer(to, args, *sent, &reply, now));
+            }),
+            Request::ExtendedInstall(args, sent) => end.call(args).map(|reply| {
+                self.event(|state, now| state.on_install_answer(to, args, *sent, &reply, now));
+            }),
+            // Its loss changes nothing: the timer repeats it anyway.
+            Request::TimeoutNow(args) => end.call(args).or(Ok(())),
+            // lab 6: to here
         };
         if replied.is_err() {
             self.event(|state, now| state.on_no_reply(to, request, now));
@@ -249,7 +253,10 @@ impl Shared {
             let messages = state.take_committed();
             drop(state); // sending may block, and the service may call this server in the meantime
             for message in messages {
-                if self.is_killed() || self.apply.send(self.interpret(message)).is_err() {
+                // lab 6: from here
+                let message = self.interpret(message);
+                // lab 6: to here
+                if self.is_killed() || self.apply.send(message).is_err() {
                     return;
                 }
             }

@@ -9,19 +9,27 @@ use crate::message::{AppendEntriesArgs, AppendEntriesReply};
 use crate::state::{Role, State, Time};
 
 impl State {
-    /// "If command received from client: append entry to local log" (Figure 2). The timer task sends it.
+    /// "If command received from client: append entry to local log" (Figure 2).
     pub(crate) fn start(&mut self, command: Bytes, now: Time) -> Result<EntryId, NotLeader> {
         if !self.is_leader() {
             return Err(NotLeader { leader: self.leader() });
         }
+        // lab 6: from here
+        let command = self.admit(command)?;
+        // lab 6: to here
+        Ok(self.append(command, now))
+    }
+
+    /// Appends an entry to this leader's log. The timer task saves and sends it.
+    pub(crate) fn append(&mut self, command: Bytes, now: Time) -> EntryId {
         let id = self.log.append(Entry { term: self.current_term, command });
         debug!(target: "log", "starts {id}");
-        if self.peers.is_empty() {
+        if self.is_only_voter() {
             self.persist();
             self.advance_commit(); // this server alone is a majority
         }
         self.schedule_sends(now);
-        Ok(id)
+        id
     }
 
     /// Answers AppendEntries (Figure 2): "1. Reply false if term < currentTerm. 2. Reply false if log
@@ -71,6 +79,7 @@ impl State {
         hint
     }
 
+    /// Handles the reply to `asked` (Figure 2, "Leaders").
     pub(crate) fn on_append_reply(
         &mut self,
         from: ServerId,
@@ -106,7 +115,7 @@ impl State {
         if asked != self.current_term {
             return false;
         }
-        // This server sent the request as leader of the current term, and still leads it unless it was killed.
+        // This server sent the request as leader of the current term, but may have stepped down since.
         let Some(follower) = self.follower(from) else { return false };
         follower.last_reply = now;
         follower.on_call_end(first);
@@ -151,16 +160,10 @@ impl State {
     /// "Raft never commits log entries from previous terms by counting replicas" (§5.4.2): in Figure 8(c) such an entry
     /// is stored on a majority, yet overwritten in (d). Such entries are committed only indirectly, with a newer one.
     pub(crate) fn advance_commit(&mut self) {
-        if self.extensions.are_on {
-            return; // they have their own majorities
-        }
         let Role::Leader { followers } = &self.role else { return };
         // The end of this log may not be saved yet, but what a follower has stored was saved here first.
         let own = self.log.last_entry().index;
-        let mut stored: Vec<LogIndex> =
-            followers.values().map(|follower| follower.match_index).chain([own]).collect();
-        stored.sort_unstable();
-        let on_majority = stored[stored.len() - self.quorum()];
+        let on_majority = self.reached_by_majority(own, |voter| followers[&voter].match_index);
         if self.log.term_at(on_majority) == Some(self.current_term) {
             self.commit_up_to(on_majority);
         }

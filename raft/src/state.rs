@@ -8,10 +8,11 @@ use std::{sync::Arc, time::Duration};
 
 use labgob::Bytes;
 use raftapi::{FollowerView, LogIndex, Persister, RaftView, RoleView, ServerId, Term};
+use raftext::Configuration;
 use rand::SeedableRng;
 use tracing::debug;
 
-use crate::{extensions::Extensions, log::Log, persist::Saved, progress::Progress};
+use crate::{log::Log, persist::Saved, progress::Progress};
 
 /// A time on this server's clock, counted from its start.
 pub(crate) type Time = Duration;
@@ -33,6 +34,8 @@ pub(crate) struct State {
     pub(crate) me: ServerId,
     /// All servers but this one.
     pub(crate) peers: Vec<ServerId>,
+    /// Its `voters` are the servers whose majority decides. For `Raft::new`, these are always all servers.
+    pub(crate) configuration: Configuration,
 
     // Persistent
     pub(crate) current_term: Term,
@@ -46,6 +49,7 @@ pub(crate) struct State {
 
     // Volatile
     pub(crate) role: Role,
+    /// Index of the highest log entry known to be committed.
     pub(crate) commit_index: LogIndex,
     /// Index of the highest log entry handed to the service by [`State::take_committed`].
     pub(crate) last_applied: LogIndex,
@@ -56,16 +60,20 @@ pub(crate) struct State {
     /// When the timer task will wake if it is not notified.
     pub(crate) timer_deadline: Time,
     pub(crate) rng: labrt::rand::Rng,
-    pub(crate) extensions: Extensions,
+    // lab 6: from here
+    pub(crate) extensions: crate::extensions::Extensions,
+    // lab 6: to here
 }
 
 impl State {
     /// Creates a follower from the saved state, if there is any. `seed` determines the election timeouts.
     pub(crate) fn new(me: ServerId, servers: usize, persister: Arc<Persister>, seed: u64) -> State {
+        assert!(me.0 < servers, "server {} is not among the {servers} peers", me.0);
         let saved = persister.read_raft_state();
         let mut state = State {
             me,
             peers: (0..servers).map(ServerId).filter(|&server| server != me).collect(),
+            configuration: Configuration::of_voters((0..servers).map(ServerId)),
             current_term: Term(0),
             voted_for: None,
             log: Log::default(),
@@ -79,7 +87,9 @@ impl State {
             election_deadline: Time::ZERO,
             timer_deadline: Time::ZERO,
             rng: labrt::rand::Rng::seed_from_u64(seed),
-            extensions: Extensions::default(),
+            // lab 6: from here
+            extensions: crate::extensions::Extensions::default(),
+            // lab 6: to here
         };
         if !saved.is_empty() {
             state.restore(&saved).expect("a saved Raft state is readable");
@@ -115,6 +125,9 @@ impl State {
         assert!(!self.is_leader(), "{leader} and {} both lead {term}", self.me);
         self.role = Role::Follower { leader: Some(leader) };
         self.reset_election_timer(now);
+        // lab 6: from here
+        self.hear_from_leader(now);
+        // lab 6: to here
     }
 
     /// "On conversion to candidate, start election: increment currentTerm, vote for self, reset
@@ -134,6 +147,9 @@ impl State {
         let followers = self.peers.iter().map(|&peer| (peer, Progress::new(next, now))).collect();
         self.role = Role::Leader { followers };
         debug!(target: "elect", "leads {} with {}", self.current_term, self.log.last_entry());
+        // lab 6: from here
+        self.begin_leadership(now);
+        // lab 6: to here
     }
 
     /// Steps down and starts no more elections, since the server is shut down.
@@ -142,16 +158,11 @@ impl State {
         self.election_deadline = Time::MAX;
     }
 
-    /// The smallest number of servers that is a majority.
-    pub(crate) fn quorum(&self) -> usize {
-        let servers = self.peers.len() + 1;
-        servers / 2 + 1
-    }
-
     pub(crate) fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader { .. })
     }
 
+    /// The leader that this server follows, if it knows one.
     pub(crate) fn leader(&self) -> Option<ServerId> {
         if let Role::Follower { leader } = self.role { leader } else { None }
     }

@@ -66,7 +66,9 @@ pub(super) fn not_supplied(
 ) -> BTreeMap<String, String> {
     let mut others = staff.clone();
     others.retain(|path, contents| {
-        let is_supplied = supplied.get(path).is_some_and(|own| own.ends_with(contents));
+        let is_supplied = supplied.get(path).is_some_and(|own| {
+            labs.without_additions(path, contents).is_ok_and(|rest| own.ends_with(&rest))
+        });
         !is_supplied && !labs.all().iter().any(|lab| path.starts_with(&lab.mutants))
     });
     let mut secrets = secrets(&others, labs, reader);

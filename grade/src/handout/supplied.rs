@@ -50,7 +50,7 @@ fn extended(mut supplied: Files, tree: &Files, staff: &Files, labs: &Labs, name:
     for (file, _) in later.flat_map(|lab| workspace::below(staff, &lab.skeleton[name])) {
         let path = format!("{name}/src/{file}");
         let mut contents = tree.get(&path).cloned().unwrap_or_default();
-        // The other files still call what stands in for this one.
+        // The other files may still call what stands in for this one.
         if let Some(stand_in) = supplied.get(&path) {
             contents.extend(without_summary(stand_in));
         }

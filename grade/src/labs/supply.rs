@@ -4,6 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
 
 use super::{Lab, Labs, MANIFEST, crates_of};
+use crate::sections;
 use crate::workspace::{self, Files};
 
 /// The folder, beside a crate's `src`, with its supplied version.
@@ -162,6 +163,9 @@ impl Labs {
             let modules = format!("{}/", path.trim_end_matches(".rs"));
             sources.retain(|path, _| !path.starts_with(&modules));
         }
+        for (path, contents) in &mut sources {
+            *contents = self.without_additions(path, contents)?;
+        }
         sources.extend(stand_ins);
         let root = format!("{name}/src/lib.rs");
         sources
@@ -169,6 +173,16 @@ impl Labs {
             .with_context(|| format!("there is no {root}"))?
             .splice(..0, HEADER.bytes());
         Ok(sources)
+    }
+
+    /// Returns a source file without the sections of the labs that add to its crate.
+    pub(crate) fn without_additions(&self, path: &str, contents: &[u8]) -> Result<Vec<u8>> {
+        let name = path.split('/').next().unwrap_or(path);
+        let mut contents = contents.to_vec();
+        for lab in self.writing(name).into_iter().skip(1) {
+            contents = sections::without(&format!("lab {}", lab.name), path, &contents)?;
+        }
+        Ok(contents)
     }
 
     /// Returns the files that replace the solutions of the labs that add to a crate.

@@ -166,6 +166,8 @@ fn a_supplied_raft_gives_away_no_other_lab() {
     assert!(
         !tree.keys().any(|path| path.starts_with("raft/src/extensions/") || path.contains("_6A"))
     );
+    let remains = containing(&tree, &["lab 6: ", ".extensions", "old_voters"]);
+    assert!(!remains.iter().any(|path| workspace::is_source_of("raft", path)), "{remains:?}");
     let readme = text(&tree["README.md"]);
     assert!(readme.contains("| `raft` | Lab 5 | supplied in `raft/src`"), "{readme}");
     assert!(readme.contains("| `kvsrv` | Lab 5 | only yours"), "{readme}");

@@ -9,8 +9,7 @@ use raftapi::{ApplyMsg, EntryId};
 use raftext::{Applied, Configuration};
 use serde::{Deserialize, Serialize};
 
-use super::{Extended, Locked};
-use crate::state::Time;
+use crate::state::{State, Time};
 
 /// No text begins with the first byte, and no number of labgob but a `u8`.
 pub(super) const MARK: [u8; 8] = *b"\xFFraftext";
@@ -54,9 +53,9 @@ pub(super) fn interpret(message: ApplyMsg) -> Applied {
     }
 }
 
-impl<S: Locked> Extended<S> {
+impl State {
     /// Appends an entry of the leader's own.
     pub(super) fn append_payload(&mut self, payload: &Payload, now: Time) {
-        self.start(payload.encode(), now).expect("only a leader appends");
+        self.append(payload.encode(), now);
     }
 }

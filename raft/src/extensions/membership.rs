@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 
-use labgob::{Bytes, DecodeError, Decoder};
+use labgob::{Bytes, DecodeError, Decoder, Encoder};
 use labrpc::Rpc;
 use raftapi::{EntryId, LogIndex, NotLeader, ServerId, Term};
 use raftext::{Change, Configuration, Refused};
@@ -17,7 +17,6 @@ use serde::{Deserialize, Serialize};
 use tracing::debug;
 
 use super::entry::{MARK, Payload};
-use super::{Extended, Locked};
 use crate::election::ELECTION_TIMEOUT_MIN;
 use crate::log::Log;
 use crate::message::{InstallSnapshotArgs, InstallSnapshotReply};
@@ -25,22 +24,19 @@ use crate::progress::Progress;
 use crate::state::{Role, State, Time};
 
 /// InstallSnapshot, with the configuration as of the snapshot's last entry.
-#[derive(Serialize, Deserialize)]
-pub(super) struct SnapshotArgs {
-    term: Term,
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SnapshotArgs {
+    pub(crate) term: Term,
     leader_id: ServerId,
-    last_included: EntryId,
+    pub(crate) last_included: EntryId,
     configuration: Configuration,
     pub(super) data: Bytes,
 }
 
 impl SnapshotArgs {
-    pub(super) fn new(
-        snapshot: &InstallSnapshotArgs,
-        configuration: Configuration,
-    ) -> SnapshotArgs {
-        let InstallSnapshotArgs { term, leader_id, last_included, data } = snapshot.clone();
-        SnapshotArgs { term, leader_id, last_included, configuration, data }
+    pub(super) fn without_configuration(&self) -> InstallSnapshotArgs {
+        let SnapshotArgs { term, leader_id, last_included, .. } = *self;
+        InstallSnapshotArgs { term, leader_id, last_included, data: self.data.clone() }
     }
 }
 
@@ -73,7 +69,7 @@ impl Membership {
     }
 
     /// Follows the changes of the log since the last call.
-    pub(super) fn update(&mut self, log: &Log) {
+    fn update(&mut self, log: &Log) {
         let included = log.last_included();
         // If entries were replaced, their configurations are void, and earlier ones apply again.
         if self.scanned.index < included.index || !log.contains(self.scanned) {
@@ -96,12 +92,12 @@ impl Membership {
     }
 
     /// The configuration after the entry at `index`, which is not before the end of the snapshot.
-    pub(super) fn as_of(&self, index: LogIndex) -> &Configuration {
+    fn as_of(&self, index: LogIndex) -> &Configuration {
         let step = self.history.iter().rfind(|step| step.index <= index);
         &step.expect("the history begins with the snapshot").configuration
     }
 
-    pub(super) fn latest(&self) -> &Configuration {
+    fn latest(&self) -> &Configuration {
         &self.history.last().expect("the history is never empty").configuration
     }
 
@@ -110,67 +106,25 @@ impl Membership {
     }
 }
 
-/// Returns the highest value that more than half of `voters` have reached.
-fn median<T: Ord + Copy + Default>(
-    voters: &BTreeSet<ServerId>,
-    value: impl Fn(ServerId) -> T,
-) -> T {
-    let is_reached = |&wanted: &T| {
-        let reached = voters.iter().filter(|&&voter| value(voter) >= wanted);
-        reached.count() > voters.len() / 2
-    };
-    voters.iter().map(|&voter| value(voter)).filter(is_reached).max().unwrap_or_default()
-}
-
-impl<S: Locked> Extended<S> {
-    /// The configuration that this server acts on.
-    pub(super) fn configuration(&self) -> &Configuration {
-        self.extensions.membership.latest()
+impl State {
+    /// Makes the latest configuration in the log the one that this server acts on.
+    pub(super) fn update_membership(&mut self) {
+        let membership = &mut self.extensions.membership;
+        membership.update(&self.log);
+        if self.configuration != *membership.latest() {
+            self.configuration = membership.latest().clone();
+        }
     }
 
-    /// Returns the highest value that a majority has reached, given this server's and the others'.
-    ///
-    /// Every decision by a majority goes through here. Only voters count, which a leader that is
-    /// being removed is not (§4.2.2). During joint consensus, each set needs its own majority.
-    pub(super) fn reached_by_majority<T: Ord + Copy + Default>(
-        &self,
-        own: T,
-        of_other: impl Fn(ServerId) -> T,
-    ) -> T {
-        let value = |voter| if voter == self.me { own } else { of_other(voter) };
-        let configuration = self.configuration();
-        let among_new = median(&configuration.voters, value);
-        if configuration.is_joint() {
-            return among_new.min(median(&configuration.old_voters, value));
-        }
-        among_new
-    }
-
-    /// Returns `true` if `servers`, which include this one, are a majority.
-    pub(super) fn is_majority(&self, servers: &BTreeSet<ServerId>) -> bool {
-        self.reached_by_majority(true, |voter| servers.contains(&voter))
-    }
-
-    /// Takes the place of `State::advance_commit`, with the same rule.
-    pub(super) fn commit_by_majority(&mut self, now: Time) {
-        let Role::Leader { followers } = &self.role else { return };
-        let own = self.log.last_entry().index;
-        let stored = self.reached_by_majority(own, |voter| followers[&voter].match_index);
-        if stored <= self.commit_index || self.log.term_at(stored) != Some(self.current_term) {
-            return;
-        }
-        // What a follower has stored was saved here first. But the only voter waits for no follower.
-        if self.is_majority(&BTreeSet::new()) {
-            self.persist();
-        }
-        self.commit_up_to(stored);
-        self.schedule_sends(now);
+    /// Returns `true` if `server` is this one or a peer. No other can become a member.
+    pub(super) fn is_known(&self, server: ServerId) -> bool {
+        server == self.me || self.peers.contains(&server)
     }
 
     /// Voters campaign. So does a server whose removal is not known to be committed: it may be the
     /// only one whose log is long enough to win (§4.2.2).
     pub(super) fn may_campaign(&self) -> bool {
-        if self.configuration().is_voter(self.me) {
+        if self.configuration.is_voter(self.me) {
             return true;
         }
         let membership = &self.extensions.membership;
@@ -181,7 +135,7 @@ impl<S: Locked> Extended<S> {
     /// Returns `true` until a configuration that is not joint is the latest, and is committed.
     pub(super) fn is_changing(&self) -> bool {
         self.extensions.membership.latest_index() > self.commit_index
-            || self.configuration().is_joint()
+            || self.configuration.is_joint()
     }
 
     /// Appends the first configuration of a change.
@@ -195,17 +149,17 @@ impl<S: Locked> Extended<S> {
             return Err(Refused::Busy);
         }
         let next = self.configuration_after(change, now)?;
-        if next != *self.configuration() {
+        if next != self.configuration {
             self.append_configuration(next, now);
         }
         Ok(())
     }
 
     fn configuration_after(&self, change: Change, now: Time) -> Result<Configuration, Refused> {
-        let mut next = self.configuration().clone();
+        let mut next = self.configuration.clone();
         match change {
             Change::AddLearner { server, address } => {
-                if server.0 > self.peers.len() {
+                if !self.is_known(server) {
                     return Err(Refused::Invalid("the server is not among the peers"));
                 }
                 if !next.is_voter(server) {
@@ -235,7 +189,7 @@ impl<S: Locked> Extended<S> {
     /// A learner has caught up if it has all that the leader had less than an election timeout
     /// ago. That is the short last round of §4.2.1, which a learner reaches also under load.
     fn check_voters(&self, voters: &BTreeSet<ServerId>, now: Time) -> Result<(), Refused> {
-        let current = self.configuration();
+        let current = &self.configuration;
         if voters.is_empty() {
             return Err(Refused::Invalid("a cluster needs at least one voter"));
         }
@@ -256,11 +210,10 @@ impl<S: Locked> Extended<S> {
         if self.extensions.membership.latest_index() > self.commit_index {
             return;
         }
-        if self.configuration().is_joint() {
-            let next =
-                Configuration { old_voters: BTreeSet::new(), ..self.configuration().clone() };
+        if self.configuration.is_joint() {
+            let next = Configuration { old_voters: BTreeSet::new(), ..self.configuration.clone() };
             self.append_configuration(next, now);
-        } else if !self.configuration().is_voter(self.me) {
+        } else if !self.configuration.is_voter(self.me) {
             self.step_down("it was removed", now); // §4.2.2
         }
     }
@@ -268,15 +221,17 @@ impl<S: Locked> Extended<S> {
     fn append_configuration(&mut self, mut configuration: Configuration, now: Time) {
         let members = configuration.members();
         configuration.addresses.retain(|server, _| members.contains(server));
+        self.configuration = configuration.clone(); // first, since it decides on its own entry
         self.append_payload(&Payload::Configuration(configuration), now);
         self.update_membership();
         self.follow_configuration(now);
-        self.commit_by_majority(now);
+        self.advance_commit(); // earlier entries may have waited only for the old voters
+        self.schedule_sends(now);
     }
 
     /// Makes the other members this leader's followers.
     pub(super) fn follow_configuration(&mut self, now: Time) {
-        let mut members = self.configuration().members();
+        let mut members = self.configuration.members();
         members.remove(&self.me);
         let next_index = self.log.last_entry().index.next();
         let Role::Leader { followers } = &mut self.role else { return };
@@ -286,10 +241,16 @@ impl<S: Locked> Extended<S> {
         }
     }
 
+    /// Adds the configuration in the snapshot to a request.
+    pub(super) fn snapshot_args(&self, args: InstallSnapshotArgs) -> SnapshotArgs {
+        let InstallSnapshotArgs { term, leader_id, last_included, data } = args;
+        let configuration = self.extensions.membership.as_of(last_included.index).clone();
+        SnapshotArgs { term, leader_id, last_included, configuration, data }
+    }
+
     /// Answers InstallSnapshot, and adopts the configuration if the snapshot is installed.
     pub(super) fn on_snapshot(&mut self, args: SnapshotArgs, now: Time) -> InstallSnapshotReply {
         let SnapshotArgs { term, leader_id, last_included, configuration, data } = args;
-        self.hear_from_leader(term, now);
         // First, since the snapshot and its configuration are saved together.
         if term >= self.current_term && last_included.index > self.commit_index {
             let history = vec![Step { index: last_included.index, configuration }];
@@ -297,16 +258,13 @@ impl<S: Locked> Extended<S> {
         }
         self.on_install_snapshot(&InstallSnapshotArgs { term, leader_id, last_included, data }, now)
     }
-}
 
-impl State {
-    /// Puts the configuration in the snapshot before the header of the saved state.
-    pub(crate) fn after_configuration(&self, header: Vec<u8>) -> Vec<u8> {
-        if !self.extensions.are_on {
-            return header;
+    /// Encodes the configuration in the snapshot, with which the saved state begins.
+    pub(crate) fn save_configuration(&self, encoder: &mut Encoder) {
+        if self.extensions.are_on {
+            let configuration = self.extensions.membership.as_of(self.log.last_included().index);
+            encoder.encode(&(MARK, configuration));
         }
-        let configuration = self.extensions.membership.as_of(self.log.last_included().index);
-        [labgob::to_bytes(&(MARK, configuration)), header].concat()
     }
 
     /// Decodes the configuration at the beginning of `saved`, if there is one.

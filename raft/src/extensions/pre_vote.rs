@@ -11,14 +11,14 @@ use raftapi::{EntryId, ServerId, Term};
 use serde::{Deserialize, Serialize};
 use tracing::debug;
 
-use super::{Errand, Extended, Locked};
+use super::Stamp;
 use crate::election::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
-use crate::message::{RequestVoteArgs, RequestVoteReply};
-use crate::state::{Role, Time};
+use crate::message::{Call, RequestVoteArgs, RequestVoteReply};
+use crate::state::{Role, State, Time};
 
 /// RequestVote, with two more fields.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct VoteArgs {
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct VoteArgs {
     /// In a pre-vote, the term in which the sender would campaign: one more than its own.
     term: Term,
     candidate_id: ServerId,
@@ -43,22 +43,26 @@ pub(super) struct Poll {
     granted: BTreeSet<ServerId>,
 }
 
-impl<S: Locked> Extended<S> {
+impl State {
     /// Takes the next step towards the leadership, if one is due. Returns the requests to send.
-    pub(super) fn seek_election(&mut self, now: Time) -> Vec<(ServerId, Errand)> {
-        if self.is_told_to_campaign() {
-            self.start_election(true, now)
-        } else if self.has_won_poll() {
-            self.start_election(false, now)
+    pub(crate) fn seek_election(&mut self, now: Time) -> Vec<Call> {
+        let calls = if self.is_election_due() {
+            self.campaign(now)
         } else if now >= self.election_deadline {
             self.start_poll(now)
         } else {
             Vec::new()
-        }
+        };
+        self.extend_calls(calls, now)
+    }
+
+    /// Returns `true` if this server should campaign now, without waiting for its election timeout.
+    pub(crate) fn is_election_due(&self) -> bool {
+        !self.is_leader() && (self.is_told_to_campaign() || self.has_won_poll())
     }
 
     /// Asks the voters whether they would elect this server. Its term and its vote stay as they are.
-    fn start_poll(&mut self, now: Time) -> Vec<(ServerId, Errand)> {
+    fn start_poll(&mut self, now: Time) -> Vec<Call> {
         self.reset_election_timer(now);
         if let Role::Follower { leader } = &mut self.role {
             *leader = None;
@@ -70,35 +74,20 @@ impl<S: Locked> Extended<S> {
         let granted = BTreeSet::from([self.me]);
         self.extensions.poll = Some(Poll { term, round: self.extensions.round, granted });
         debug!(target: "elect", "polls for {term} with {}", self.log.last_entry());
-        self.ask_voters(VoteArgs { term, pre_vote: true, ..self.vote_args() })
+        self.request_votes(term)
     }
 
-    pub(super) fn has_won_poll(&self) -> bool {
+    fn has_won_poll(&self) -> bool {
         let Some(poll) = &self.extensions.poll else { return false };
         poll.term == self.current_term.next() && self.is_majority(&poll.granted)
     }
 
-    /// Starts an election as in Figure 2.
-    fn start_election(&mut self, transfer: bool, now: Time) -> Vec<(ServerId, Errand)> {
-        self.become_candidate(now);
-        self.persist();
-        self.count_vote(self.me, now);
-        self.ask_voters(VoteArgs { transfer, ..self.vote_args() })
-    }
-
-    fn vote_args(&self) -> VoteArgs {
-        VoteArgs {
-            term: self.current_term,
-            candidate_id: self.me,
-            last_log: self.log.last_entry(),
-            pre_vote: false,
-            transfer: false,
-        }
-    }
-
-    fn ask_voters(&self, args: VoteArgs) -> Vec<(ServerId, Errand)> {
-        let voters = self.peers.iter().filter(|&&peer| self.configuration().is_voter(peer));
-        voters.map(|&voter| (voter, Errand::Vote(args, self.extensions.round))).collect()
+    /// Adds the two fields to a request that this server is about to send.
+    pub(super) fn vote_args(&self, args: &RequestVoteArgs) -> VoteArgs {
+        let RequestVoteArgs { term, candidate_id, last_log, .. } = *args;
+        let pre_vote = term > self.current_term;
+        let transfer = self.extensions.told_to_campaign.is_some_and(|told| told.next() == term);
+        VoteArgs { term, candidate_id, last_log, pre_vote, transfer }
     }
 
     /// Answers a request for a vote or a pre-vote. This does not depend on the configuration: the
@@ -123,54 +112,43 @@ impl<S: Locked> Extended<S> {
         self.is_leader() || now < self.extensions.heard_from_leader + ELECTION_TIMEOUT_MIN
     }
 
-    /// Records a request from the leader of `term`, before it is handled.
-    pub(super) fn hear_from_leader(&mut self, term: Term, now: Time) {
-        if term >= self.current_term {
-            self.extensions.heard_from_leader = now;
-            self.extensions.poll = None;
-        }
+    /// Records a request from the current leader.
+    pub(crate) fn hear_from_leader(&mut self, now: Time) {
+        self.extensions.heard_from_leader = now;
+        self.extensions.poll = None;
     }
 
-    /// Counts the reply to `asked`, which was sent in `round`.
-    pub(super) fn on_vote_answer(
+    /// Counts a vote or a pre-vote.
+    pub(crate) fn on_vote_answer(
         &mut self,
         from: ServerId,
         asked: &VoteArgs,
-        round: u64,
+        sent: Stamp,
         reply: &RequestVoteReply,
         now: Time,
     ) {
+        if !asked.pre_vote {
+            return self.on_vote_reply(from, asked.term, reply, now);
+        }
         // A refusal must bring the asker up to date as well. Otherwise, of two survivors, one could
         // have the higher term and the other the longer log, and neither would ever win.
         if self.adopt_newer_term(reply.term, now) {
             return self.persist();
         }
-        if !reply.vote_granted {
-            return;
-        }
-        if !asked.pre_vote {
-            if asked.term == self.current_term {
-                self.count_vote(from, now);
-            }
-        } else if let Some(poll) = &mut self.extensions.poll
-            && poll.round == round
+        if reply.vote_granted
+            && let Some(poll) = &mut self.extensions.poll
+            && poll.round == sent.round
         {
             poll.granted.insert(from);
         }
     }
 
-    fn count_vote(&mut self, from: ServerId, now: Time) {
-        let Role::Candidate { votes, .. } = &mut self.role else { return };
-        votes.insert(from);
-        let votes = votes.clone();
-        if self.is_majority(&votes) {
-            self.take_office(now);
-        }
-    }
-
     /// When a leader steps down, unless more voters answer: an election timeout after a majority
     /// last did (§6.2). The longest timeout is used, so that a few lost messages do no harm.
-    pub(super) fn quorum_deadline(&self) -> Time {
+    pub(crate) fn quorum_deadline(&self) -> Time {
+        if !self.extensions.are_on {
+            return Time::MAX;
+        }
         let Role::Leader { followers } = &self.role else { return Time::MAX };
         let answered = self.reached_by_majority(Time::MAX, |voter| followers[&voter].last_reply);
         answered.saturating_add(ELECTION_TIMEOUT_MAX)

@@ -11,7 +11,6 @@ use labrt::channel::{self, Receiver, Sender};
 use raftapi::{LogIndex, NotLeader};
 use serde::{Deserialize, Serialize};
 
-use super::{Extended, Locked};
 use crate::election::ELECTION_TIMEOUT_MIN;
 use crate::state::{Role, State, Time};
 
@@ -33,7 +32,7 @@ pub(super) struct Read {
     answer: Sender<LogIndex>,
 }
 
-impl<S: Locked> Extended<S> {
+impl State {
     /// Queues a read. Its index comes on the returned channel, which closes if the leader steps down.
     pub(super) fn begin_read(&mut self) -> Result<Receiver<LogIndex>, NotLeader> {
         if !self.is_leader() {
@@ -68,12 +67,10 @@ impl<S: Locked> Extended<S> {
 
     /// Makes a request due for each voter that was not sent one in `round` or later.
     fn hasten_heartbeats(&mut self, round: u64, now: Time) {
-        let State { role: Role::Leader { followers }, extensions, .. } = &mut *self.0 else {
-            return;
-        };
+        let Role::Leader { followers } = &mut self.role else { return };
         for (&id, follower) in followers {
-            let is_asked = extensions.leadership.contacts[id.0].asked_in >= round;
-            if !is_asked && extensions.membership.latest().is_voter(id) {
+            let is_asked = self.extensions.leadership.contacts[id.0].asked_in >= round;
+            if !is_asked && self.configuration.is_voter(id) {
                 follower.next_send = follower.next_send.min(now);
             }
         }

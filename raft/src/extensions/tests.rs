@@ -13,18 +13,18 @@ use crate::testing::{NOW, S0, S1, S2, follower, id, terms};
 /// S0 of three servers, of which only it votes, started on a copy of `disk` and just elected.
 fn sole_voter(disk: &Persister) -> State {
     let mut state = State::new(S0, 3, Arc::new(disk.copy()), 0);
-    state.extend(Some(Options::new(1)));
+    state.extend(Options::new(1));
     for _step in ["pre-vote", "election"] {
-        Extended(&mut state).on_extended_timer(NOW);
-        Extended(&mut state).settle(NOW);
+        state.on_timer(NOW);
+        state.settle(NOW);
     }
     assert!(state.is_leader());
     state
 }
 
 fn change(state: &mut State, change: Change) -> Result<(), Refused> {
-    let result = Extended(&mut *state).begin_change(change, NOW);
-    Extended(state).settle(NOW);
+    let result = state.begin_change(change, NOW);
+    state.settle(NOW);
     result
 }
 
@@ -43,15 +43,15 @@ fn a_server_can_begin_to_use_the_extensions_with_the_log_that_it_has() {
 #[should_panic(expected = "only `Raft::with_options` opens what it has saved")]
 fn a_server_cannot_stop_using_them() {
     let disk = sole_voter(&Persister::new()).persister;
-    State::new(S0, 3, disk, 0).extend(None);
+    State::new(S0, 3, disk, 0).assert_not_extended();
 }
 
 #[test]
 fn a_command_that_looks_like_a_no_op_is_delivered_as_it_is() {
     let mut state = sole_voter(&Persister::new());
     let no_op = state.log.entries_from(LogIndex(1))[0].command.clone();
-    Extended(&mut state).start_command(no_op.clone(), NOW).expect("it leads");
-    Extended(&mut state).settle(NOW);
+    state.start(no_op.clone(), NOW).expect("it leads");
+    state.settle(NOW);
 
     let applied: Vec<Applied> = state.take_committed().into_iter().map(entry::interpret).collect();
     let command = ApplyMsg::Command { index: LogIndex(2), term: Term(1), command: no_op.to_vec() };
@@ -67,9 +67,9 @@ fn addresses_survive_snapshots_and_restarts_until_their_servers_leave() -> Resul
     state.take_snapshot(state.commit_index, Bytes::from(b"state"));
 
     let mut state = sole_voter(&state.persister);
-    assert_eq!(state.extensions.membership.latest().to_string(), "{S0} with learners {S1, S2}");
+    assert_eq!(state.configuration.to_string(), "{S0} with learners {S1, S2}");
     change(&mut state, Change::RemoveLearner(S1))?;
-    assert_eq!(state.extensions.membership.latest().addresses, [(S2, "two".to_owned())].into());
+    assert_eq!(state.configuration.addresses, [(S2, "two".to_owned())].into());
     Ok(())
 }
 
@@ -84,4 +84,14 @@ fn a_request_that_is_invalid_or_changes_nothing_appends_nothing() {
         assert_eq!(change(&mut state, needless), Ok(()));
     }
     assert_eq!(terms(&state), [1]);
+}
+
+#[test]
+fn the_only_voter_does_not_commit_a_joint_configuration_alone() -> Result<(), Refused> {
+    let mut state = sole_voter(&Persister::new());
+    change(&mut state, add(S1, ""))?;
+    state.extensions.leadership.contacts[S1.0].caught_up_at = Some(NOW);
+    change(&mut state, Change::SetVoters([S0, S1].into()))?;
+    assert_eq!((state.commit_index, state.log.last_entry().index), (LogIndex(2), LogIndex(3)));
+    Ok(())
 }

@@ -5,19 +5,20 @@
 
 use labgob::Bytes;
 use labrpc::Rpc;
-use raftapi::{EntryId, NotLeader, ServerId, Term};
+use raftapi::{NotLeader, ServerId, Term};
 use raftext::Refused;
 use serde::{Deserialize, Serialize};
 use tracing::debug;
 
-use super::{Errand, Extended, Locked, entry};
+use super::entry;
 use crate::election::ELECTION_TIMEOUT_MAX;
+use crate::message::{Call, Request};
 use crate::progress::HEARTBEAT_INTERVAL;
-use crate::state::{Role, Time};
+use crate::state::{Role, State, Time};
 
 /// Invoked by the leader of `term` to make a follower start an election.
-#[derive(Serialize, Deserialize)]
-pub(super) struct TimeoutNowArgs {
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TimeoutNowArgs {
     term: Term,
 }
 
@@ -36,13 +37,13 @@ pub(super) struct Transfer {
     ends_at: Time,
 }
 
-impl<S: Locked> Extended<S> {
+impl State {
     /// Begins a transfer. The timer task continues it.
     pub(super) fn begin_transfer(&mut self, target: ServerId, now: Time) -> Result<(), Refused> {
         if !self.is_leader() {
             return Err(NotLeader { leader: self.leader() }.into());
         }
-        if !self.configuration().is_voter(target) {
+        if !self.configuration.is_voter(target) {
             return Err(Refused::Invalid("only a voter can become the leader"));
         }
         // A change appends entries of its own accord, and may remove the target.
@@ -62,20 +63,17 @@ impl<S: Locked> Extended<S> {
         self.extensions.leadership.transfer.is_some()
     }
 
-    /// Appends a command, except during a transfer: without the new entry, the target would lose.
-    pub(super) fn start_command(
-        &mut self,
-        command: Bytes,
-        now: Time,
-    ) -> Result<EntryId, NotLeader> {
+    /// Returns the bytes to append for a command. Refuses it during a transfer: without the new entry, the
+    /// target would lose.
+    pub(crate) fn admit(&self, command: Bytes) -> Result<Bytes, NotLeader> {
         if let Some(transfer) = &self.extensions.leadership.transfer {
             return Err(NotLeader { leader: Some(transfer.target) });
         }
-        self.start(entry::escape(command), now)
+        Ok(if self.extensions.are_on { entry::escape(command) } else { command })
     }
 
-    /// When [`Extended::continue_transfer`] next has something to do.
-    pub(super) fn transfer_deadline(&self) -> Time {
+    /// When [`State::continue_transfer`] next has something to do.
+    pub(crate) fn transfer_deadline(&self) -> Time {
         let Some(transfer) = &self.extensions.leadership.transfer else { return Time::MAX };
         let Role::Leader { followers } = &self.role else { return Time::MAX };
         if followers[&transfer.target].match_index < self.log.last_entry().index {
@@ -85,7 +83,7 @@ impl<S: Locked> Extended<S> {
     }
 
     /// Gives up a transfer that takes too long, or returns TimeoutNow if it is due.
-    pub(super) fn continue_transfer(&mut self, now: Time) -> Option<(ServerId, Errand)> {
+    pub(crate) fn continue_transfer(&mut self, now: Time) -> Option<Call> {
         if now < self.transfer_deadline() {
             return None;
         }
@@ -99,12 +97,12 @@ impl<S: Locked> Extended<S> {
         }
         transfer.next_send = now + HEARTBEAT_INTERVAL;
         leadership.has_sent_timeout_now = true;
-        Some((transfer.target, Errand::TimeoutNow(TimeoutNowArgs { term })))
+        Some(Call { to: transfer.target, request: Request::TimeoutNow(TimeoutNowArgs { term }) })
     }
 
     /// Answers TimeoutNow. The timer task starts the election.
     pub(super) fn on_timeout_now(&mut self, args: &TimeoutNowArgs) {
-        if args.term == self.current_term && self.configuration().is_voter(self.me) {
+        if args.term == self.current_term && self.configuration.is_voter(self.me) {
             self.extensions.told_to_campaign = Some(args.term);
         }
     }
