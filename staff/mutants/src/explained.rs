@@ -1,12 +1,12 @@
 //! The output of `make explain`.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use anyhow::Result;
 use labrecord::{Record, labelled_line};
 
-use crate::mutant::{Mutant, lab_names};
-use crate::summary::percentile;
+use crate::mutant::Mutant;
 
 /// An explained failure, or why there is none.
 pub(crate) type Explanation = Result<(Record, Judgement)>;
@@ -89,7 +89,8 @@ pub(crate) fn sums(rows: &[Row]) -> String {
         "| | points at the bug | without view | not explained, with and without view | shrunk completely | seconds: median | 90th percentile | maximum |\n\
          | --- | --- | --- | --- | --- | --- | --- | --- |\n",
     );
-    for lab in lab_names(rows.iter().map(|row| row.mutant)).into_iter().map(Some).chain([None]) {
+    let labs: BTreeSet<&str> = rows.iter().map(|row| &*row.mutant.lab.name).collect();
+    for lab in labs.into_iter().map(Some).chain([None]) {
         let name = lab.map_or("all".to_owned(), |lab| format!("Lab {lab}"));
         let in_lab = |row: &&Row| lab.is_none_or(|lab| row.mutant.lab.name == lab);
         let rows: Vec<&Row> = rows.iter().filter(in_lab).collect();
@@ -127,4 +128,22 @@ pub(crate) fn sums(rows: &[Row]) -> String {
          elsewhere in {elsewhere}. In {none} runs there is no jump, and {unmeasured} were too long to measure in time."
     );
     text
+}
+
+/// Formats a percentile of sorted values.
+fn percentile(sorted: &[f64], percent: usize, digits: usize) -> String {
+    let place = (sorted.len() * percent / 100).min(sorted.len().saturating_sub(1));
+    sorted.get(place).map_or("-".to_owned(), |value| format!("{value:.digits$}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn percentiles() {
+        assert_eq!(percentile(&[1.0, 2.0, 9.0], 50, 0), "2");
+        assert_eq!(percentile(&[1.0, 2.0, 9.0], 100, 1), "9.0");
+        assert_eq!(percentile(&[], 50, 0), "-");
+    }
 }

@@ -3,13 +3,10 @@
 //! It must fail every test about what it lacks, and get at most a quarter of each part whose subject it lacks.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use grade::suite::crate_and_part;
 use serde::{Deserialize, Serialize};
 
-use crate::mutant::Mutant;
-use crate::outcome::PatchResult;
 use crate::table;
 
 /// What a hollow solution lacks, from the header of its patch.
@@ -90,23 +87,6 @@ pub(crate) fn describe(lack: &Lack, scores: &[Score]) -> String {
     }
     clauses.extend(lack.complaints(scores).iter().map(|complaint| format!("**{complaint}**")));
     clauses.join("; ")
-}
-
-/// Formats the table of the hollow solutions among these rows.
-pub(crate) fn markdown(rows: &[(&Mutant, &PatchResult)]) -> String {
-    let mut text = String::from(
-        "| number | name | what it does | points of the tests that concern it |\n| --- | --- | --- | --- |\n",
-    );
-    for (mutant, outcome) in rows {
-        let Mutant { number, name, what, lack: Some(lack), .. } = mutant else { continue };
-        let result = match outcome {
-            PatchResult::Scored { scores } => describe(lack, scores),
-            other => format!("**{}**", other.word(mutant)),
-        };
-        let id = mutant.id();
-        let _ = writeln!(text, "| {number} | [{name}](hollow/{id}.patch) | {what} | {result} |");
-    }
-    text
 }
 
 #[cfg(test)]

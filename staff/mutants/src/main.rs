@@ -3,7 +3,7 @@
 //! ```text
 //!  wrong/*.patch ─┐   target/mutants/job1/                        target/mutants/results/*.json
 //!  hollow/*.patch ┼─▶ a copy of the workspace ─build─▶ tests ──▶ which tests fail, after how many seeds
-//!  right/*.patch ─┘   with one patch applied         of its lab   ──▶ TABLE.md, MATRIX.csv
+//!  right/*.patch ─┘   with one patch applied         of its lab   ──▶ MATRIX.csv ──▶ TABLE.md
 //! ```
 //!
 //! A patch is a header and a unified diff against the reference, or against another design that replaces it; see
@@ -33,7 +33,6 @@ mod runs;
 mod search;
 mod sources;
 mod spec;
-mod summary;
 mod switches;
 mod table;
 mod third_party;
@@ -287,14 +286,11 @@ fn run_folder(
         // A server that was not run has no line to compare.
         return Ok(worse.is_empty() && now.len() == rows.len());
     }
-    if options.tests.is_none() && options.patches.is_none() {
-        // Its seeds are those of `cargo test`.
-        if options.fresh.is_none() {
-            write(&file, &matrix::csv(&before, all, &rows)?)?;
-        }
-        if rows.len() == all.len() {
-            write(&home.join("TABLE.md"), &table::markdown(&rows, options.wrong_runs))?;
-        }
+    // The matrix is about all graded tests, on the seeds of `cargo test`.
+    if options.tests.is_none() && options.patches.is_none() && options.fresh.is_none() {
+        let matrix = matrix::csv(&before, all, &rows)?;
+        write(&file, &matrix)?;
+        write(&home.join("TABLE.md"), &table::markdown(all, &matrix)?)?;
     }
     Ok(rows.iter().all(|(mutant, outcome)| outcome.is_expected(mutant)))
 }

@@ -72,18 +72,26 @@ pub(crate) fn parse(text: &str) -> Result<Matrix> {
     Ok(matrix)
 }
 
+/// Returns the lines of a buggy server, in their order.
+pub(crate) fn lines_of(text: &str, mutant: &Mutant) -> Result<Vec<Failed>> {
+    let columns: StringRecord = COLUMNS.split(',').collect();
+    let patch = mutant.id();
+    let mut found = Vec::new();
+    for line in csv::Reader::from_reader(text.as_bytes()).records() {
+        let line = line?;
+        if line[0] == patch && !line[2].is_empty() {
+            found.push(line.deserialize(Some(&columns))?);
+        }
+    }
+    Ok(found)
+}
+
 /// Returns the tests that fail a buggy server, each with a seed. Those that need the fewest seeds come first, and of
 /// these the shortest.
 pub(crate) fn failures(text: &str, mutant: &Mutant) -> Result<Vec<(String, String)>> {
-    let mut found: Vec<(u64, f64, StringRecord)> = Vec::new();
-    for line in csv::Reader::from_reader(text.as_bytes()).records() {
-        let line = line?;
-        if line[0] == mutant.id() && !line[2].is_empty() {
-            found.push((line[2].parse()?, line[9].parse()?, line));
-        }
-    }
-    found.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
-    Ok(found.iter().map(|(_, _, line)| (line[1].to_owned(), line[5].to_owned())).collect())
+    let mut found = lines_of(text, mutant)?;
+    found.sort_by(|a, b| a.seeds.cmp(&b.seeds).then(a.wall_seconds.total_cmp(&b.wall_seconds)));
+    Ok(found.into_iter().map(|failed| (failed.test, failed.seed)).collect())
 }
 
 /// Compares the patches that are in both. Returns the buggy servers that are found later, or not at all, and other

@@ -193,6 +193,16 @@ impl Mutant {
         !self.is_correct() && !self.is_hollow()
     }
 
+    /// Returns `true` if it is buggy, but no graded test has to fail it.
+    pub(crate) fn loses_no_points(&self) -> bool {
+        self.ungraded.is_some() || self.only_view.is_some()
+    }
+
+    /// Returns `true` if the tests of the original course rarely or never fail it.
+    pub(crate) fn is_missed_by_go(&self) -> bool {
+        matches!(self.go.as_str(), "rarely" | "never")
+    }
+
     pub(crate) fn is_correct(&self) -> bool {
         self.number.starts_with('C')
     }
@@ -222,11 +232,6 @@ impl Mutant {
         }
         Ok(changed)
     }
-}
-
-/// Returns the names of the labs of these servers, each once.
-pub(crate) fn lab_names<'a>(mutants: impl IntoIterator<Item = &'a Mutant>) -> BTreeSet<&'a str> {
-    mutants.into_iter().map(|mutant| &*mutant.lab.name).collect()
 }
 
 #[cfg(test)]

@@ -29,6 +29,7 @@ pub(crate) struct Failed {
     /// Path of the test, such as `raft_3A::re_election`.
     pub(crate) test: String,
     /// Number of seeds up to the first failure.
+    #[serde(alias = "first")] // its column in MATRIX.csv
     pub(crate) seeds: u64,
     /// Number of failures in `runs` runs.
     pub(crate) failures: u64,
