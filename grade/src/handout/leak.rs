@@ -39,7 +39,10 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
     let in_skeletons = lines_in(&skeletons);
 
     let mut secrets = BTreeMap::new();
-    for (path, contents) in staff {
+    // Patches come last, so that a line that they quote keeps its place in the solution.
+    let mut files = Vec::from_iter(staff);
+    files.sort_by_key(|(path, _)| labs.all().iter().any(|lab| path.starts_with(&lab.mutants)));
+    for (path, contents) in files {
         let is_hidden = is_in(&hidden, path) && reader == Reader::Student;
         if !is_hidden && !is_in(&secret, path) {
             continue;
@@ -48,7 +51,6 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
             // A hidden test may be similar to a visible one.
             let is_public = in_skeletons.contains(&line) || (is_hidden && in_tests.contains(&line));
             if !is_public {
-                // If a line of the solution is also in a patch, the first place is kept.
                 secrets.entry(line).or_insert_with(|| format!("{path}:{number}"));
             }
         }
