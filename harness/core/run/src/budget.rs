@@ -25,8 +25,8 @@ const STEPS_PER_OPERATION: u64 = 500;
 /// How far a run may get ahead of these rates before its end.
 const STEPS_IN_ADVANCE: u64 = 1_000_000;
 
-/// Bytes of all messages.
-const TRAFFIC: u64 = 2 << 30;
+/// Bytes of all messages. A correct server that eagerly resends commands of 1 MB can need a tenth of this.
+const TRAFFIC: u64 = 32 << 30;
 
 /// Bytes on the heap, those of the tester included. This is half of what a graded process has.
 const MEMORY: u64 = 512 << 20;
