@@ -2,8 +2,8 @@
 
 use labrecord::About;
 
-use crate::suite::crate_and_part;
-use crate::workspace::Files;
+use crate::files::workspace::Files;
+use crate::testing::suite::crate_and_part;
 
 pub(crate) fn files<const N: usize>(files: [(&str, &str); N]) -> Files {
     files.map(|(path, text)| (path.to_owned(), text.as_bytes().to_vec())).into()

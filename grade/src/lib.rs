@@ -7,15 +7,24 @@
 //!                                              table, grades, Gradescope, JUnit ◀─── scores
 //! ```
 //!
-//! - [`labs`]: the manifests of the labs, and which labs are chosen.
-//! - [`workspace`], [`submission`]: files, and which of them are the student's.
-//! - [`cargo`], [`suite`]: the test binary, and the tests in it.
-//! - [`process`], [`trial`]: run tests in child processes, and collect their records.
-//! - [`confine`], [`scan`]: the sandbox, and the search for code that could cheat.
-//! - [`class`]: who handed in what, late days, the gradebook and its summary.
-//! - One module for each command; `grade --help` lists them.
-//! - Out of scope: what a test checks (`labtester`), and what a record is (`labrecord`). No other crate of the
-//!   workspace is linked, so this program works even if a student's Raft does not compile.
+//! Its interface is its commands and the files that they write. Each layer uses only those below it in this table:
+//!
+//! | layer | job |
+//! | --- | --- |
+//! | `commands` | one module for each command; `grade --help` lists them |
+//! | `grading` | builds and tests the submissions of a class, side by side |
+//! | `outputs` | the files of a grading, in the format of each reader |
+//! | `class` | who handed in what and when, and the grade of each |
+//! | `testing` | builds test binaries, runs their tests, and adds up the records |
+//! | `policy` | `grade.toml`: points, seeds, limits and deadlines |
+//! | `submission` | which files are a student's work, and whether their code could cheat |
+//! | `labs` | the manifests of the labs, which labs are chosen, and the names of their tests |
+//! | `sandbox` | what a process may do, and the hidden command that enforces it |
+//! | `files` | workspaces in memory, archives, text, and writing without destroying edits |
+//! | `print` | results and progress bars |
+//!
+//! Out of scope: what a test checks (`labtester`), and what a record is (`labrecord`). No other crate of the
+//! workspace is linked, so this program works even if a student's Raft does not compile.
 
 #![expect(
     missing_docs,
@@ -24,50 +33,23 @@
 )]
 #![expect(clippy::cast_precision_loss, reason = "numbers of runs are far below 2^53")]
 
-pub mod archive;
-pub mod binomial;
-mod builder;
-pub mod cargo;
 pub mod class;
-mod compiler;
-pub mod confine;
-pub mod coverage;
-pub mod diff;
-pub mod doctor;
-mod examiner;
+#[doc(hidden)]
+pub mod commands;
+#[doc(hidden)]
+pub mod files;
 #[cfg(test)]
 mod fixtures;
-pub mod grade;
-mod grader;
-pub mod handout;
-pub mod hash;
+mod grading;
 pub mod labs;
-pub mod learn;
-mod loops;
-pub mod luck;
-pub mod merge;
 pub mod outputs;
-pub mod parallel;
-pub mod points;
 pub mod policy;
 pub mod print;
-pub mod process;
-mod real;
-pub mod run;
-pub mod scan;
-mod scratch;
-mod sections;
-pub mod shard;
-pub mod similar;
-pub mod submission;
-pub mod submit;
-pub mod suite;
-pub mod sweep;
-pub mod switch;
-pub mod tally;
+mod released;
 #[doc(hidden)]
-pub mod term;
-mod text;
-pub mod trial;
-mod user;
-pub mod workspace;
+pub mod sandbox;
+pub mod submission;
+mod testing;
+
+#[doc(hidden)]
+pub use released::*;

@@ -4,10 +4,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use grade::{
-    confine, diff, doctor, handout, learn, luck, merge, points, run, scan, similar, submit, sweep,
-    switch, term,
+use grade::commands::{
+    diff, doctor, handout, learn, luck, merge, points, run, scan, similar, submit, sweep, switch,
+    term,
 };
+use grade::sandbox;
 
 /// Sweep many seeds, compute scores, and grade submissions that may cheat.
 #[derive(Debug, Parser)]
@@ -20,7 +21,6 @@ struct Options {
     command: Command,
 }
 
-// Each command is a module of the library, with `Options` and `run`.
 #[derive(Debug, Subcommand)]
 enum Command {
     Learn(learn::Options),
@@ -37,7 +37,7 @@ enum Command {
     /// Check the toolchain, the machine, its speed, and whether runs repeat.
     Doctor,
     #[command(hide = true)]
-    Confine(confine::Options),
+    Confine(sandbox::Options),
     Submit(submit::Options),
     Use(switch::Options),
     /// List code that graders may reject. `grade submit` and `grade run` use the same scan.
@@ -58,7 +58,7 @@ fn main() -> ExitCode {
         Command::Similar(options) => similar::run(&options, &root),
         Command::Luck(options) => luck::run(&options, &root),
         Command::Doctor => doctor::run(&root),
-        Command::Confine(options) => confine::run(&options),
+        Command::Confine(options) => sandbox::run(&options),
         Command::Submit(options) => submit::run(&options, &root),
         Command::Use(options) => switch::run(&options, &root),
         Command::Scan => scan::run(&root),

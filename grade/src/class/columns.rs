@@ -1,7 +1,7 @@
 //! The columns of rosters and tables of times, and how people and platforms spell them.
 
 use super::platforms;
-use crate::text;
+use crate::files::text;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Column {

@@ -8,10 +8,11 @@ use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::Class;
-use super::late::{Counts, Late, Time};
+use super::grade::{Grade, TestGrade};
 use super::sheet::Sheet;
-use crate::grade::{Grade, TestGrade};
-use crate::outputs::{self, results::GRADEBOOK};
+use crate::outputs;
+use crate::outputs::results::GRADEBOOK;
+use crate::policy::late::{Counts, Late, Time};
 use crate::policy::{Policy, Terms};
 
 /// The note of a student without a score.

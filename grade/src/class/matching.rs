@@ -10,7 +10,7 @@ use anyhow::{Result, bail, ensure};
 use super::Entry;
 use super::people::Person;
 use super::platforms::{Account, Platform};
-use crate::text::{key, normalized};
+use crate::files::text::{key, normalized};
 
 /// The students and groups that have handed something in.
 pub(super) struct Authors<'a> {

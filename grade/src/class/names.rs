@@ -9,11 +9,11 @@ use anyhow::{Result, ensure};
 use super::paths::{self, Item};
 use super::platforms::{self, Attempt, Platform, Upload, canvas, moodle};
 use super::table::Table;
-use super::time::Written;
 use super::{Entry, Layout, sheet};
-use crate::hash;
+use crate::files::hash;
 use crate::labs::Labs;
 use crate::outputs::results;
+use crate::policy::time::Written;
 use crate::submission::{NoWorkspace, Submission};
 
 /// Files and folders that are beside the folders of the submissions' results.

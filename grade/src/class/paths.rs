@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 
 use super::platforms::{Platform, gradescope};
-use crate::archive::stream::without_ending;
-use crate::text;
-use crate::workspace::resolved;
+use crate::files::archive::stream::without_ending;
+use crate::files::text;
+use crate::files::workspace::resolved;
 
 /// What Gradescope, Brightspace, macOS and Windows put beside the submissions of a download.
 const NOBODYS: [&str; 6] =

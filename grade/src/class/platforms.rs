@@ -21,7 +21,7 @@ use clap::ValueEnum as _;
 use super::columns::Column;
 use super::paths::Item;
 use super::table::{Row, Table};
-use crate::text;
+use crate::files::text;
 
 /// Those whose names are harder to mistake come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]

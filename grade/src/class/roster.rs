@@ -11,7 +11,7 @@ use super::matching::{Authors, Evidence, Match, Matches};
 use super::people::{self, Person};
 use super::platforms::{Account, Platform, canvas};
 use super::table::{self, Row, Table};
-use crate::text;
+use crate::files::text;
 
 pub(super) struct Roster {
     pub(super) table: Table,

@@ -14,8 +14,8 @@ use super::platforms::{Platform, blackboard, brightspace, canvas, moodle, prairi
 use super::roster::Roster;
 use super::table::Table;
 use super::{Entry, Tables};
+use crate::files::text::key;
 use crate::outputs::csv::{harmless, number, text};
-use crate::text::key;
 
 pub(super) const BLACKBOARD: &str = "blackboard.csv";
 pub(super) const BRIGHTSPACE: &str = "brightspace.csv";

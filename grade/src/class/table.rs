@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 pub(super) use super::cells::Row;
 use super::cells::{self, MAX_CELL, MAX_CELLS};
 use super::columns::{Column, suggests_extension};
-use crate::text::{self, excerpt};
+use crate::files::text::{self, excerpt};
 
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
 

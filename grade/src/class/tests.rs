@@ -10,11 +10,11 @@ use serde_json::json;
 use super::gradebook::{Gradebook, Marks, Row};
 use super::metadata::Metadata;
 use super::*;
+use crate::files::scratch::Scratch;
+use crate::files::workspace;
 use crate::fixtures::about;
 use crate::outputs::csv::students;
 use crate::policy::Policy;
-use crate::scratch::Scratch;
-use crate::workspace;
 
 fn time(text: &str) -> Time {
     text.to_owned().try_into().unwrap()

@@ -11,9 +11,9 @@ use super::matching::{Authors, Evidence};
 use super::people::{self, Person};
 use super::platforms::{Account, Attempt, Platform, prairielearn};
 use super::table::{Row, Table};
-use super::time::{ORDERS, Order, Time, Written};
 use super::{Entry, Tables};
-use crate::text;
+use crate::files::text;
+use crate::policy::time::{ORDERS, Order, Time, Written};
 
 /// Sets the times of the entries. Every time in the file must belong to one of them.
 pub(super) fn from_table(

@@ -6,8 +6,8 @@ use anyhow::{Context as _, Result, ensure};
 use toml_edit::{DocumentMut, Item};
 
 use super::{Labs, MANIFEST, crates_of};
-use crate::scan;
-use crate::workspace::Files;
+use crate::files::workspace::Files;
+use crate::submission::scan;
 
 /// The members of a workspace, by folder.
 pub(crate) struct Packages(pub(crate) BTreeMap<String, Package>);

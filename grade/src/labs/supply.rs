@@ -3,9 +3,8 @@
 use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
 
-use super::{Lab, Labs, MANIFEST, crates_of};
-use crate::sections;
-use crate::workspace::{self, Files};
+use super::{Lab, Labs, MANIFEST, crates_of, sections};
+use crate::files::workspace::{self, Files};
 
 /// The folder, beside a crate's `src`, with its supplied version.
 pub(crate) const BESIDE: &str = "supplied";

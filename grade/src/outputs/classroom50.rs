@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::points::{self, Points};
 use super::shown;
-use crate::grade::Grade;
+use crate::class::grade::Grade;
 
 /// Returns the fields that describe the submission, from the environment of the autograder, or `None` outside Classroom
 /// 50. `datetime` returns the time of the graded commit, such as `2026-11-25T20:00:00Z`.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::{FEEDBACK, stem};
-use crate::grade::{Grade, Remark, TestGrade};
+use crate::class::grade::{Grade, Remark, TestGrade};
 
 /// The details of each submission that has marks.
 pub(crate) type AllDetails = BTreeMap<String, Details>;

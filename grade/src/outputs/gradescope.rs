@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::points::{self, Points};
 use super::{Shown, rounded, shown};
-use crate::grade::{Grade, TestGrade};
+use crate::class::grade::{Grade, TestGrade};
 
 /// Formats a grade. Hidden tests keep their names, because Gradescope hides them, together with the total.
 pub fn results(grade: &Grade) -> Result<String> {

@@ -6,7 +6,7 @@ use anyhow::Result;
 use labrecord::Verdict;
 
 use super::{Shown, shown};
-use crate::grade::{Grade, TestGrade};
+use crate::class::grade::{Grade, TestGrade};
 
 /// Formats a grade. A test that did not run, or that needs staff, is an error, not a failure.
 pub fn report(grade: &Grade) -> Result<String> {

@@ -9,13 +9,13 @@ pub(crate) mod details;
 pub mod gradescope;
 pub(crate) mod html;
 pub mod junit;
-pub(crate) mod ledger;
 pub(crate) mod overview;
 mod page;
 mod points;
 pub mod prairielearn;
 pub mod report;
 pub(crate) mod results;
+mod summary;
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -27,9 +27,9 @@ use labrecord::Record;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::class::grade::{Grade, TestGrade};
 #[doc(hidden)]
-pub use self::ledger::{Ledger, save};
-use crate::grade::{Grade, TestGrade};
+pub use crate::files::ledger::{Ledger, save};
 
 /// The folder, in that of a submission's results, with everything that its student may see.
 pub(crate) const FEEDBACK: &str = "feedback";
@@ -131,7 +131,7 @@ pub fn write(file: &Path, text: &str) -> Result<()> {
     replace(file, text.as_bytes())
 }
 
-fn replace(file: &Path, contents: &[u8]) -> Result<()> {
+pub(crate) fn replace(file: &Path, contents: &[u8]) -> Result<()> {
     let name = [".".as_ref(), file.file_name().unwrap_or_default(), ".new".as_ref()];
     let new = file.with_file_name(OsString::from_iter(name));
     // Classroom 50's file is in the student's checkout, where this name could be a link.

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::details::{AllDetails, Details};
 use super::rounded;
+use crate::class::grade::Problem;
 use crate::class::gradebook::{Gradebook, Marks, NO_SCORE, Row, Standing};
 use crate::class::sheet::Sheet;
-use crate::grade::Problem;
 
 /// With fewer results than this, a test that nearly all fail is not remarkable.
 const MANY: usize = 5;

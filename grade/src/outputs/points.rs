@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use crate::grade::{Grade, TestGrade};
+use crate::class::grade::{Grade, TestGrade};
 
 /// The points of a test.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -75,8 +75,8 @@ mod tests {
     use labrecord::{Record, Seed, Verdict};
 
     use super::*;
+    use crate::files::hash;
     use crate::fixtures::about;
-    use crate::hash;
     use crate::policy::Policy;
 
     /// Returns a grade of a part with this number of tests and points. `draw` decides how many of 4 seeds pass.

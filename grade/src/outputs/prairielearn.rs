@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::points::{self, Points};
 use super::{Shown, shown};
-use crate::grade::Grade;
+use crate::class::grade::Grade;
 
 /// The longest text, in bytes.
 const LONGEST: usize = 6000;

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use anyhow::Result;
 
 use super::{Shown, rounded, shown};
-use crate::grade::Grade;
+use crate::class::grade::Grade;
 
 const FILES: &str = "\
 Beside this report are timelines (.html) and shrunk runs (.replay) of some failures. To repeat a shrunk run, copy its

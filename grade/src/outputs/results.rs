@@ -11,11 +11,11 @@ use parking_lot::Mutex;
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
 use super::{FEEDBACK, Formats, Ledger, Output, csv, page, read, stem, write};
+use crate::class::grade::Grade;
 use crate::class::gradebook::{Gradebook, Marks};
 use crate::class::sheet::{self, Sheet};
-use crate::grade::Grade;
+use crate::files::workspace::{self, Files};
 use crate::print::print;
-use crate::workspace::{self, Files};
 
 pub(crate) const GRADEBOOK: &str = "gradebook.json";
 const GRADE: &str = "grade.json";

@@ -9,10 +9,10 @@ use std::path::Path;
 use anyhow::{Context as _, Result, bail, ensure};
 use serde::Deserialize;
 
-use super::{Policy, check_percent, choice, lenient, locate};
-use crate::class::late::Time;
-use crate::labs::Labs;
-use crate::text;
+use super::late::Time;
+use super::{Policy, check_percent, locate};
+use crate::files::{lenient, text};
+use crate::labs::{Labs, choice};
 
 const TABLES: [&str; 2] = ["term", "assignments"];
 

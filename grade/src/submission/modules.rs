@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
 use super::choice::{Source, Sources};
-use crate::scan::{self, is_ident, is_punct, plain};
-use crate::workspace::is_source_of;
+use super::scan::{self, is_ident, is_punct, plain};
+use crate::files::workspace::is_source_of;
 
 /// Returns the paths that the compiler reads, each with the path that was handed in. These differ in letter case if the
 /// student's file system ignores it.

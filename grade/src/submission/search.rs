@@ -10,10 +10,10 @@ use walkdir::WalkDir;
 
 use super::choice::{Found, Source};
 use super::{MAX_BYTES, NoWorkspace, Submission, Wanted, has_extension};
-use crate::archive::names;
-use crate::archive::stream::{self, Budget, Format, Member, NOT_REGULAR};
-use crate::submit::PRISTINE;
-use crate::workspace::is_source_of;
+use crate::commands::submit::PRISTINE;
+use crate::files::archive::names;
+use crate::files::archive::stream::{self, Budget, Format, Member, NOT_REGULAR};
+use crate::files::workspace::is_source_of;
 
 /// Largest total size of what is read into memory: sources, used or not, and archives within archives.
 const MAX_KEPT: usize = 64 << 20;

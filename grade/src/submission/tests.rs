@@ -3,10 +3,10 @@ use std::os::unix::fs::symlink;
 use std::{env, fs};
 
 use super::*;
-use crate::archive::pack;
+use crate::files::archive::pack;
+use crate::files::scratch::Scratch;
+use crate::files::workspace;
 use crate::fixtures::files;
-use crate::scratch::Scratch;
-use crate::workspace;
 
 const NEW: &str = "// new";
 const OLD: &str = "// old";

@@ -10,12 +10,12 @@ use crate::common::{graded, refused, root, scratch};
 fn each_chosen_lab_is_compared_by_itself() {
     let folder = scratch("similar");
     // Any Rust code will do. Ada and Bob share their Raft, and Bob and Cyd their Lab 5.
-    let code = |name: &str| fs::read(root().join(format!("grade/src/{name}.rs"))).unwrap();
+    let code = |name: &str| fs::read(root().join(format!("grade/src/testing/{name}.rs"))).unwrap();
     for (student, raft, shardkv) in [
-        ("ada", "tally", "hash"),
+        ("ada", "tally", "loops"),
         ("bob", "tally", "shard"),
         ("cyd", "binomial", "shard"),
-        ("given", "print", "print"),
+        ("given", "parallel", "parallel"),
     ] {
         let files = [("raft/src/lib.rs", raft), ("shardkv/src/lib.rs", shardkv)];
         let files = Files::from(files.map(|(path, name)| (path.to_owned(), code(name))));

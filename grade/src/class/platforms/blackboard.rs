@@ -16,7 +16,7 @@ use crate::class::paths::Item;
 use crate::class::roster::Roster;
 use crate::class::sheet::{Assignment, BLACKBOARD, Sheet, UNNAMED};
 use crate::class::table::{self, Table};
-use crate::text;
+use crate::files::text;
 
 const MARK: &str = "_attempt_";
 

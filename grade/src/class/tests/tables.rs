@@ -252,7 +252,7 @@ fn a_year_of_two_digits_can_be_at_either_end() {
 fn a_huge_table_is_refused_in_a_few_words() {
     let wide = format!("student{}\n", ",x".repeat(1_999));
     for (roster, said) in [
-        ("a".repeat(crate::text::MAX_BYTES + 1), "is larger than 16 MiB"),
+        ("a".repeat(crate::files::text::MAX_BYTES + 1), "is larger than 16 MiB"),
         ("a".repeat(100_000), "no row is a header"),
         (format!("student\n{}", "a".repeat(100_000)), "is longer than 500 bytes"),
         (format!("student\nada,{}", "a".repeat(100_000)), "is in no column"),

@@ -1,0 +1,285 @@
+//! The grade of a submission, from which all output files are made.
+
+mod remarks;
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::io;
+
+use labrecord::{Record, Verdict};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::remarks::Remark;
+use crate::policy::{Detail, Terms};
+use crate::sandbox::Confinement;
+use crate::submission::scan::Finding;
+use crate::testing::binomial::upper_bound;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Grade {
+    pub submission: String,
+    /// A hash of the submission and of everything else that decides its grade.
+    pub key: String,
+    pub complete: bool,
+    /// `true` if the grading was stopped before it had written all replays.
+    #[serde(default)]
+    pub lacks_replays: bool,
+    pub problem: Option<Problem>,
+    pub findings: Vec<Finding>,
+    /// Files that were ignored: path and reason. Also the parts that do not compile with the staff's crates.
+    pub ignored: BTreeMap<String, String>,
+    /// Workspaces and archives with other versions of the work, which were not graded.
+    #[serde(default)]
+    pub passed_over: Vec<String>,
+    pub confinement: Confinement,
+    /// Wall time of the grading, in seconds.
+    pub seconds: f64,
+    pub leaderboard: bool,
+    pub tests: Vec<TestGrade>,
+}
+
+/// Why a submission was not tested.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", content = "text", rename_all = "lowercase")]
+pub enum Problem {
+    /// There is no work in it, or it cannot be read. Staff decide whether that is a zero.
+    Unreadable(String),
+    /// The scan found code that the policy rejects.
+    Rejected(String),
+    Uncompiled(String),
+    /// The grader or its machine failed. The text is for staff.
+    Grader(String),
+}
+
+impl Problem {
+    /// Returns the problem of a submission that cannot be read. Errors of the operating system are not the student's.
+    pub(crate) fn unreadable(error: &anyhow::Error) -> Problem {
+        let mut causes = error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>());
+        let text = format!("{error:#}");
+        if causes.any(|cause| cause.raw_os_error().is_some()) {
+            Problem::Grader(text)
+        } else {
+            Problem::Unreadable(text)
+        }
+    }
+
+    pub fn title(&self) -> &'static str {
+        match self {
+            Problem::Unreadable(_) => "not a submission",
+            Problem::Rejected(_) => "rejected",
+            Problem::Uncompiled(_) => "does not compile",
+            Problem::Grader(_) => "the grader failed",
+        }
+    }
+
+    /// Adds a paragraph to its text.
+    pub(crate) fn add(&mut self, paragraph: &str) {
+        let (Problem::Unreadable(text)
+        | Problem::Rejected(text)
+        | Problem::Uncompiled(text)
+        | Problem::Grader(text)) = self;
+        text.extend(["\n\n", paragraph]);
+    }
+
+    pub fn text(&self) -> &str {
+        let (Problem::Unreadable(text)
+        | Problem::Rejected(text)
+        | Problem::Uncompiled(text)
+        | Problem::Grader(text)) = self;
+        text
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct TestGrade {
+    pub terms: Terms,
+    pub graded: bool,
+    pub skipped: Option<String>,
+    pub records: Vec<Record>,
+    /// A message that the tester would not have sent. This invalidates all records.
+    pub forged: Option<String>,
+    /// The end of the output of the last process that ended early.
+    pub printed: String,
+    /// How the grader or its machine failed during the test.
+    pub disturbed: Option<String>,
+    /// `true` if a run was stuck, or was stopped at the limit on wall time or CPU time.
+    pub timed_out: bool,
+    /// The full report of the first failure, if its run was repeated for a replay.
+    pub analysis: Option<String>,
+}
+
+impl Grade {
+    pub fn score(&self) -> f64 {
+        self.tests.iter().map(TestGrade::score).sum()
+    }
+
+    pub fn max_score(&self) -> f64 {
+        self.tests.iter().map(|test| test.terms.points).sum()
+    }
+
+    /// Returns true if the grader or the tester failed, or could not read the submission.
+    pub fn needs_staff(&self) -> bool {
+        matches!(self.problem, Some(Problem::Grader(_) | Problem::Unreadable(_)))
+            || self.tests.iter().any(|test| test.trouble().is_some())
+    }
+
+    /// Discards the results that need staff, so that they are tried again.
+    pub(crate) fn reopen(&mut self) {
+        if self.needs_staff() {
+            (self.complete, self.problem) = (false, None);
+        }
+        for test in self.tests.iter_mut().filter(|test| test.trouble().is_some()) {
+            *test = test.reopened();
+        }
+    }
+
+    /// Returns what the student must know about the whole submission, if anything.
+    pub fn notice(&self) -> String {
+        let mut notes = Vec::new();
+        if !self.passed_over.is_empty() {
+            let others = self.passed_over.join(", ");
+            notes.push(format!(
+                "Your sources were graded, and not these other versions of them: {others}"
+            ));
+        }
+        notes.extend(self.fallbacks().map(|Remark { title, text }| format!("{title}\n\n{text}")));
+        notes.push(self.state());
+        notes.join("\n\n").trim_end().to_owned()
+    }
+
+    fn state(&self) -> String {
+        match &self.problem {
+            Some(Problem::Unreadable(why)) => format!(
+                "This submission cannot be read, so it has no score yet: {why}\n\n\
+                 Hand in the archive that `make submit` writes, or tell the staff."
+            ),
+            _ if self.needs_staff() => {
+                "The grader failed, so this score is not final. Please tell the staff.".to_owned()
+            }
+            Some(problem) => format!("{}\n\n{}", problem.title(), problem.text()),
+            None if !self.tests.iter().any(TestGrade::is_left) => String::new(),
+            None => "The grading ended before all tests were run.".to_owned(),
+        }
+    }
+
+    pub fn parts(&self) -> impl Iterator<Item = (&str, &[TestGrade])> {
+        let parts = self.tests.chunk_by(|a, b| a.terms.about.part == b.terms.about.part);
+        parts.map(|tests| (&*tests[0].terms.about.part, tests))
+    }
+}
+
+impl TestGrade {
+    /// Creates the result of a test that has not been run yet.
+    pub fn new(terms: Terms) -> TestGrade {
+        TestGrade {
+            terms,
+            graded: false,
+            skipped: None,
+            records: Vec::new(),
+            forged: None,
+            printed: String::new(),
+            disturbed: None,
+            timed_out: false,
+            analysis: None,
+        }
+    }
+
+    /// Returns this test as it is before another attempt. The failures of real runs are kept, since they may not repeat.
+    pub(crate) fn reopened(&self) -> TestGrade {
+        use Verdict::{Missing, Pass, Tester};
+        let is_real = crate::grading::real::is_real(&self.terms.about.test);
+        let is_kept =
+            |record: &&Record| is_real && !matches!(record.verdict, Pass | Tester | Missing);
+        let records = self.records.iter().filter(is_kept).cloned().collect();
+        TestGrade { records, ..TestGrade::new(self.terms.clone()) }
+    }
+
+    pub(crate) fn is_left(&self) -> bool {
+        !self.graded && self.skipped.is_none()
+    }
+
+    pub fn passed(&self) -> u64 {
+        if self.forged.is_some() {
+            return 0;
+        }
+        self.records.iter().filter(|record| record.verdict == Verdict::Pass).count() as u64
+    }
+
+    /// Returns the points of the test. Seeds without a record count as failed.
+    pub fn score(&self) -> f64 {
+        self.terms.points * self.terms.curve.share(self.passed(), self.terms.seeds)
+    }
+
+    pub fn is_clean(&self) -> bool {
+        self.graded && self.passed() == self.terms.seeds
+    }
+
+    pub fn first_failure(&self) -> Option<&Record> {
+        self.records.iter().find(|record| record.verdict != Verdict::Pass)
+    }
+
+    /// Returns how the grader or the tester failed in this test, if one did.
+    pub fn trouble(&self) -> Option<&str> {
+        let tester = self.records.iter().any(|record| record.verdict == Verdict::Tester);
+        let trouble = self.disturbed.as_deref().or(tester.then_some("the tester itself failed"));
+        trouble.filter(|_| self.forged.is_none())
+    }
+
+    /// Returns the first failure, if the student may see all of it, and if repeating it can show more.
+    pub(crate) fn failure_to_analyse(&self) -> Option<&Record> {
+        use Verdict::{Budget, Deadlock, Liveness, Panic, Safety};
+        let is_shown = !self.terms.hidden && self.terms.detail == Detail::Everything;
+        let is_valid = self.forged.is_none() && self.trouble().is_none();
+        let repeats = !crate::grading::real::is_real(&self.terms.about.test);
+        let failed = self.first_failure().filter(|_| is_shown && is_valid && repeats)?;
+        matches!(failed.verdict, Safety | Liveness | Budget | Panic | Deadlock).then_some(failed)
+    }
+
+    /// Describes the result for the student.
+    pub fn text(&self) -> String {
+        if let Some(why) = &self.skipped {
+            return why.clone();
+        }
+        if !self.graded {
+            return "not finished: the grading ended before this test did".to_owned();
+        }
+        if self.forged.is_some() {
+            // What it sent is for staff only, because the description can contain a seed.
+            return "invalid: the submission forged results".to_owned();
+        }
+        if let Some(trouble) = self.trouble() {
+            return format!("needs staff: {trouble}");
+        }
+        let (passed, seeds) = (self.passed(), self.terms.seeds);
+        let mut text = format!("{passed} of {seeds} seeds passed");
+        if passed == seeds {
+            let bound = 100.0 * upper_bound(0, seeds);
+            let _ = write!(text, ": at 95 % confidence, fewer than {bound:.1} % of runs fail");
+        }
+        if let left @ 1.. = seeds.saturating_sub(self.records.len() as u64) {
+            let _ = write!(text, "; {left} were not run, because they could not earn points");
+        }
+        // Other seeds would repeat it with other times.
+        let noted = self.records.iter().find(|record| record.notes().next().is_some());
+        for note in noted
+            .filter(|_| self.terms.detail != Detail::Rule)
+            .iter()
+            .flat_map(|record| record.notes())
+        {
+            let _ = write!(text, "\n{}", labrecord::labelled_line("warning", note));
+        }
+        if let Some(report) = self.first_failure().and_then(|record| record.report.as_ref()) {
+            let _ = match (self.terms.detail, &self.analysis) {
+                (Detail::Rule, _) => {
+                    write!(text, "\n\n{}\n  expected   {}", report.title, report.expected)
+                }
+                (Detail::Everything, Some(analysis)) => write!(text, "\n\n{analysis}"),
+                _ => write!(text, "\n\n{report}"),
+            };
+        }
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests;

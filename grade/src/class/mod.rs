@@ -1,0 +1,192 @@
+//! A class: who handed in what and when, and what each student gets for it.
+//!
+//! ```text
+//!   paths ──platforms──▶ uploads ──names──▶ entries ──grader──▶ gradebook ──┬───────▶ grades.csv, summary
+//!                                              ▲                            └─late──▶ students.csv ──sheet──▶ canvas.csv, ...
+//!   roster, times ──cells──table──people──matching
+//! ```
+
+mod cells;
+mod columns;
+pub mod grade;
+pub mod gradebook;
+pub(crate) mod identity;
+mod matching;
+pub(crate) mod metadata;
+mod names;
+mod paths;
+mod people;
+mod platforms;
+mod roster;
+pub mod sheet;
+mod table;
+#[cfg(test)]
+mod tests;
+mod times;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use anyhow::{Result, bail, ensure};
+
+use self::identity::Identity;
+pub(crate) use self::platforms::Platform;
+use self::platforms::{Account, Attempt};
+use self::roster::Roster;
+use self::sheet::Sheet;
+use crate::files::workspace::resolved;
+use crate::labs::Labs;
+use crate::outputs::csv::{harmless, text};
+#[doc(hidden)]
+pub use crate::policy::late;
+use crate::policy::time::{Order, Time, Zone};
+
+/// One submission of one student.
+#[derive(Debug, Clone)]
+pub(crate) struct Entry {
+    /// The name of the submission, and of its folder of results.
+    pub(crate) name: String,
+    pub(crate) student: String,
+    account: Option<Account>,
+    attempt: Option<Attempt>,
+    pub(crate) path: PathBuf,
+    pub(crate) time: Option<Time>,
+    /// Number of earlier submissions of the student.
+    pub(crate) earlier: usize,
+}
+
+#[derive(Debug)]
+pub(crate) struct Class {
+    /// By student, then by time, then by name.
+    pub(crate) entries: Vec<Entry>,
+    /// The students on the roster, each with the days by which the deadline is extended.
+    pub(crate) roster: BTreeMap<String, u64>,
+    /// By student.
+    pub(crate) identities: BTreeMap<String, Identity>,
+    pub(crate) sheet: Option<Sheet>,
+}
+
+/// The tables that describe a class.
+#[derive(Debug, Clone, Default, clap::Args)]
+pub(crate) struct Tables {
+    /// Where the submissions were downloaded from [default: as their names show].
+    #[arg(long)]
+    platform: Option<Platform>,
+    /// A table with the column `student`, and optionally `alias`, `group` and `extra_days`; or a platform's gradebook.
+    #[arg(long)]
+    roster: Option<PathBuf>,
+    /// A table with the columns `submission` and `time`: when each was handed in; or a platform's export that has the times.
+    #[arg(long)]
+    times: Option<PathBuf>,
+    /// The zone of times that have none, in --times or in the names of a download: `America/New_York`, UTC or -05:00.
+    #[arg(long, allow_hyphen_values = true)]
+    time_zone: Option<Zone>,
+    /// How to read a date such as 01/02/03 [default: as the other dates show].
+    #[arg(long)]
+    date_order: Option<Order>,
+    /// The assignment of the policy to grade. If the policy has none, the title in the file that goes back to the platform.
+    #[arg(long)]
+    pub(crate) assignment: Option<String>,
+    /// Convert the scores in the file that goes back to the points that the assignment has in the roster.
+    #[arg(long, requires = "roster")]
+    scale: bool,
+}
+
+impl Tables {
+    /// Creates options without any table.
+    pub(crate) fn of(platform: Option<Platform>) -> Tables {
+        Tables { platform, ..Tables::default() }
+    }
+}
+
+/// What a path stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Layout {
+    /// A student's folder may have several submissions.
+    Class,
+    /// All of it is one submission, as a platform passes it.
+    Single,
+}
+
+impl Entry {
+    /// Returns the time in the name of its download, as long as that has not become its `time`.
+    fn missing_time(&self) -> Option<&str> {
+        match (&self.attempt, self.time) {
+            (Some(Attempt::At(text)), None) => Some(text),
+            _ => None,
+        }
+    }
+}
+
+impl Class {
+    pub(crate) fn find(
+        paths: &[PathBuf],
+        tables: &Tables,
+        layout: Layout,
+        labs: &Labs,
+    ) -> Result<Class> {
+        // `export/*` includes the tables if they were saved there.
+        let files = [&tables.roster, &tables.times].into_iter().flatten();
+        let files: Vec<PathBuf> = files.filter_map(|file| resolved(file).ok()).collect();
+        let mut paths = paths.to_vec();
+        paths.retain(|path| !resolved(path).is_ok_and(|path| files.contains(&path)));
+        let roster = tables.roster.as_deref().map(roster::read).transpose()?;
+        let (platform, uploads) = names::uploads(&paths, tables.platform, roster.as_ref(), layout)?;
+        let mut entries = names::entries(uploads, layout, labs)?;
+        ensure!(!entries.is_empty(), "none of the paths is a submission");
+
+        let roster = roster.map(|table| Roster::new(table, platform, &entries)).transpose()?;
+        if let Some(roster) = &roster {
+            entries = roster.rename(platform, &entries)?;
+            names::check_unique(&entries)?;
+        }
+        if let Some(file) = &tables.times {
+            let people = roster.as_ref().map_or(&[][..], |roster| &roster.people);
+            times::from_table(file, tables, platform, &mut entries, people)?;
+        }
+        ensure!(
+            tables.times.is_some()
+                || (tables.time_zone.is_none() && tables.date_order.is_none())
+                || entries.iter().any(|entry| entry.missing_time().is_some()),
+            "--time-zone and --date-order need --times, since these names have no times"
+        );
+        times::from_names(tables, &mut entries)?;
+        entries.sort_by_cached_key(|one| (one.student.clone(), one.time, names::order(&one.name)));
+        for own in entries.chunk_by_mut(|a, b| a.student == b.student) {
+            own.iter_mut().enumerate().for_each(|(n, entry)| entry.earlier = n);
+        }
+        let sheet = Sheet::new(platform, roster.as_ref(), &entries, tables)?;
+        let identities = identity::of_class(platform, roster.as_ref(), &entries);
+        Ok(Class {
+            entries,
+            roster: roster.map(|roster| roster.extra_days).unwrap_or_default(),
+            identities,
+            sheet,
+        })
+    }
+
+    /// Checks that the times in the names of a download have a zone, so that late days can be counted.
+    pub(crate) fn require_times(&self) -> Result<()> {
+        if let Some(entry) = self.entries.iter().find(|entry| entry.missing_time().is_some()) {
+            bail!(
+                "{}: the time in this name has no zone; pass the one that the platform shows you, such as --time-zone \
+                 America/New_York",
+                entry.path.display()
+            );
+        }
+        Ok(())
+    }
+
+    /// Lists the submissions in the format of `times.csv`.
+    pub(crate) fn list(&self) -> Result<String> {
+        if let Err(error) = self.require_times() {
+            eprintln!("{error}");
+        }
+        let mut writer = csv::Writer::from_writer(Vec::new());
+        writer.write_record(["submission", "student", "time"])?;
+        for entry in &self.entries {
+            writer.serialize((harmless(&entry.name), harmless(&entry.student), entry.time))?;
+        }
+        text(writer)
+    }
+}

@@ -1,0 +1,88 @@
+//! Checks that a hand-out builds without warnings, and that each test names the part that is missing.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use labrecord::Record;
+
+use crate::files::workspace;
+use crate::labs::packages::Packages;
+use crate::labs::{Lab, Labs};
+use crate::print::{phase, print};
+use crate::testing::cargo::{self, Build};
+use crate::testing::trial::run_all;
+
+/// The maximum number of seconds in which the skeleton must fail a test.
+const MAX_FAIL_SECONDS: f64 = 5.0;
+
+/// Checks the hand-out in `folder`, in the target folder of the workspace at `root`.
+pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
+    // The two trees share the builds of their dependencies. Their own crates differ in version.
+    let target = std::path::absolute(cargo::target(root))?;
+    let target = target.to_str().context("the target folder's name is not UTF-8")?;
+    let mut env = vec![("RUSTDOCFLAGS", "-D warnings")];
+    env.extend(cargo::FOLDERS.map(|name| (name, target)));
+    let labs = Labs::read(folder)?;
+    // The other crates are the same as in the workspace, where `make lint` checks them.
+    let mut skeleton = vec!["--locked", "--quiet", "--no-deps"];
+    skeleton.extend(labs.crates().into_iter().flat_map(|name| ["-p", name]));
+    let packages = Packages::of(&workspace::read(folder)?)?;
+    let tests = labs.binaries().into_iter().flat_map(|lab| ["-p", &packages.0[&lab.tests].name]);
+    let warnings: Vec<&str> = tests.chain(["--all-targets", "--", "-D", "warnings"]).collect();
+    let linting = phase("linting the skeleton (about half a minute the first time)", None);
+    cargo::run(folder, &["fmt", "--all", "--check"], &[])?;
+    cargo::run(folder, &[&["clippy"], &skeleton[..], &warnings].concat(), &env)?;
+    cargo::run(folder, &[&["doc"], &skeleton[..]].concat(), &env)?;
+    drop(linting);
+    print("no warnings from rustfmt, clippy and rustdoc\n");
+
+    let build = Build { root: folder.to_owned() };
+    let mut records = Vec::new();
+    for lab in labs.binaries() {
+        let binary = build.tests_of_in(lab, Path::new(target))?;
+        // The tests of a lab whose crate is supplied pass.
+        let tests = binary.describe(&binary.graded()?, lab, &labs)?;
+        let of_lab = run_all(&tests, 1, false, || binary.command())?;
+        of_lab.iter().try_for_each(names_the_missing_part)?;
+        let first = of_lab.first().and_then(|record| record.report.as_ref());
+        samples_are_current(folder, lab, &first.context("no graded test ran")?.to_string())?;
+        records.extend(of_lab);
+    }
+    let slowest = records.iter().map(|record| record.wall_seconds).fold(0.0, f64::max);
+    print(&format!(
+        "{} graded tests fail within {slowest:.2} s and name the missing part\n",
+        records.len()
+    ));
+    Ok(())
+}
+
+/// Checks that the pages which students read first show the report that they will see first.
+fn samples_are_current(folder: &Path, lab: &Lab, report: &str) -> Result<()> {
+    let title = report.lines().next().unwrap_or_default();
+    // The samples of an earlier lab show that lab's own tests.
+    if !lab.parts.iter().any(|part| title.starts_with(&format!("part {part} "))) {
+        return Ok(());
+    }
+    let in_book = |language| format!("book/{language}/src/{}", lab.page);
+    for page in ["README.md".to_owned(), in_book("en"), in_book("zh")] {
+        let text = fs::read_to_string(folder.join(&page)).unwrap_or_default();
+        let Some((_, sample)) = text.split_once(&format!("\n{title}")) else { continue };
+        let sample =
+            sample.lines().skip(1).take_while(|line| !["...", "```"].contains(&line.trim()));
+        if let Some(line) = sample.into_iter().find(|line| !report.contains(line)) {
+            bail!("{page} shows this line, which is not in the report:\n{line}\n\n{report}");
+        }
+    }
+    Ok(())
+}
+
+fn names_the_missing_part(record: &Record) -> Result<()> {
+    let Record { test, report, wall_seconds, .. } = record;
+    let report = report.as_ref().with_context(|| format!("{test} passes without a solution"))?;
+    let title = &report.title;
+    let names_it = title.starts_with("part ") && title.ends_with(" is not written yet");
+    ensure!(names_it, "{test} should name the missing part, but reports:\n{report}");
+    ensure!(*wall_seconds <= MAX_FAIL_SECONDS, "{test} takes {wall_seconds:.1} s to fail");
+    Ok(())
+}

@@ -1,0 +1,87 @@
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::sweep;
+use crate::class::gradebook::Gradebook;
+use crate::files::{scratch, workspace};
+use crate::grading::grader::Grading;
+use crate::outputs;
+use crate::outputs::results::Results;
+use crate::print::print;
+use crate::testing::tally::Sweep;
+
+/// Merge the shards of a sweep or of a grading, and print the result.
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    /// The files that `grade sweep --shard .. --out FILE` wrote, or the folders of `grade run --shard ..`.
+    #[arg(required = true)]
+    files: Vec<PathBuf>,
+    /// Write the merged result to this file or folder.
+    #[arg(long, short)]
+    out: Option<PathBuf>,
+}
+
+pub fn run(options: &Options) -> Result<ExitCode> {
+    if options.files.iter().any(|path| path.is_dir()) {
+        return gradings(&options.files, options.out.as_ref().context("gradings need --out")?);
+    }
+    let mut whole: Option<Sweep> = None;
+    for file in &options.files {
+        let part: Sweep = outputs::read(file)?;
+        match &mut whole {
+            Some(whole) => whole.merge(part).with_context(|| file.display().to_string())?,
+            None => whole = Some(part),
+        }
+    }
+    let whole = whole.context("no files to merge")?;
+    print(&whole.table());
+    let missing = whole.missing();
+    if !missing.is_empty() {
+        let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();
+        print(&format!("\nmissing: {}\n", missing.join(", ")));
+    }
+    if whole.cut_short {
+        print("\ncut short: there are fewer runs than requested\n");
+    }
+    if let Some(out) = &options.out {
+        sweep::write(&whole, out)?;
+    }
+    let good = whole.failures() == 0 && missing.is_empty() && !whole.cut_short;
+    Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
+    let grading_of = |folder: &Path| outputs::read::<Grading>(&folder.join("grading.json"));
+    let grading = grading_of(&shards[0])?;
+    let is_free = !out.join("grading.json").exists() || grading_of(out)? == grading;
+    ensure!(is_free, "{} belongs to another grading", out.display());
+    let mut whole = Gradebook::read(&shards[0])?.unmarked();
+    let mut graded = Vec::new();
+    for shard in shards {
+        let name = shard.display();
+        ensure!(
+            workspace::resolved(shard)? != workspace::resolved(out)?,
+            "--out is the shard {name}"
+        );
+        ensure!(grading_of(shard)? == grading, "{name} has other sources, tests, policy or secret");
+        let part = Gradebook::read(shard)?;
+        whole.merge(&part).with_context(|| name.to_string())?;
+        graded.extend(
+            part.rows.into_iter().filter_map(|row| row.marks.map(|_| (shard, row.submission))),
+        );
+    }
+    Results::check(out, whole.sheet.as_ref())?;
+    // It contains the secret.
+    scratch::create_folder(out, 0o700)?;
+    let settings = shards[0].join("grading.json");
+    outputs::write(&out.join("grading.json"), &std::fs::read_to_string(settings)?)?;
+    let results = Results::new(out, whole);
+    for (shard, name) in graded {
+        results.copy(&name, shard)?;
+    }
+    let whole = results.close()?;
+    let good = whole.rows.iter().all(|row| whole.score(row).is_some());
+    Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}

@@ -1,0 +1,366 @@
+pub(crate) mod record;
+mod scope;
+
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime};
+use std::{env, fs, thread};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use labrecord::About;
+
+use self::record::Record;
+use self::scope::Scope;
+use super::sweep;
+use crate::class::gradebook::{Gradebook, Marks};
+use crate::class::metadata::Metadata;
+use crate::class::{Class, Entry, Layout, Tables};
+use crate::files::workspace::{self, Files, resolved};
+use crate::files::{hash, scratch};
+use crate::grading::builder::{Builder, LOCK};
+use crate::grading::examiner::Examiner;
+use crate::grading::grader::{Grader, Grading};
+use crate::grading::progress::Progress;
+use crate::labs::Labs;
+use crate::outputs::results::{GRADEBOOK, Results};
+use crate::outputs::{self, Formats, classroom50, csv};
+use crate::policy::late::{Counts, Late, Time};
+use crate::policy::{Policy, Terms};
+use crate::print::{phase, print};
+use crate::sandbox;
+use crate::testing::shard::Shard;
+use crate::testing::{cargo, parallel, suite};
+
+/// PrairieLearn discards the results of a grader that takes more than 600 s.
+const PRAIRIELEARN_TIME: Duration = Duration::from_secs(570);
+
+/// Grade submissions: build each in a pristine workspace, run the tests on secret seeds in a sandbox, and
+/// write the grades.
+///
+/// An interrupted grading resumes where it stopped. If the policy has assignments, --assignment chooses one, and `grade
+/// term` deducts its late days.
+#[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
+pub struct Options {
+    /// Folders, zips or tars that have the `src` folders of the labs' crates at any depth, or a folder of these
+    /// for each student. The downloads of the platforms in --platform are understood.
+    #[arg(required = true)]
+    submissions: Vec<PathBuf>,
+    /// The folder for the grades: grades.csv, and a folder for each submission.
+    #[arg(long, short, required_unless_present = "list")]
+    out: Option<PathBuf>,
+    #[command(flatten)]
+    tables: Tables,
+    /// Only list the submissions and their students, in the format of --times.
+    #[arg(long)]
+    list: bool,
+    /// Begin the list with a byte order mark, without which Excel garbles accents.
+    #[arg(long, requires = "list")]
+    bom: bool,
+    /// This is the grading after the deadline: use the policy's `final_seeds`.
+    #[arg(long = "final")]
+    is_final: bool,
+    /// Parts or tests, such as 3A or `raft_3A::re_election` [default: all].
+    #[arg(long, value_delimiter = ',')]
+    tests: Vec<String>,
+    /// The labs to grade, such as 2,3 [default: `labs` of the policy, or else 3,4]. --tests adds those that it names.
+    #[arg(long, value_delimiter = ',')]
+    labs: Vec<String>,
+    /// The grading policy [default: grade.toml in the workspace].
+    #[arg(long)]
+    policy: Option<PathBuf>,
+    /// Repeat an earlier grading: the `secret` in its grading.json, from which the seeds are derived
+    /// [default: a new one].
+    #[arg(long)]
+    secret: Option<String>,
+    /// Read the secret from this file, because other users can see the arguments of a process.
+    #[arg(long, conflicts_with = "secret")]
+    secret_file: Option<PathBuf>,
+    /// Grade again what is in this folder of an earlier grading, on the same seeds and with the same crates of the staff.
+    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["secret", "secret_file"])]
+    regrade: Option<PathBuf>,
+    /// The folder to build in. It can be reused to make later gradings faster [default: OUT/build].
+    #[arg(long)]
+    build: Option<PathBuf>,
+    /// Number of builds and tests to run at the same time [default: number of cores].
+    #[arg(long, short)]
+    jobs: Option<NonZeroUsize>,
+    /// Grade only this part of the class, such as 3/8, for `grade merge`. The environment can select it, as for
+    /// `grade sweep`. All shards need the same submissions and secret, and each its own --out.
+    #[arg(long)]
+    shard: Option<Shard>,
+    /// Stop after this time, such as 9m, and keep the results so far [default: 570s with --prairielearn].
+    #[arg(long, value_parser = humantime::parse_duration)]
+    time: Option<Duration>,
+    /// Give every run 3 s before it counts as an endless loop, even where an earlier run has shown that there is one.
+    #[arg(long)]
+    patient: bool,
+    /// Print only the summary, warnings and errors.
+    #[arg(long, short)]
+    quiet: bool,
+    #[command(flatten)]
+    formats: Formats,
+    /// Gradescope's `submission_metadata.json`, for the number of earlier submissions and the deadline.
+    #[arg(long)]
+    metadata: Option<PathBuf>,
+}
+
+/// Grades submissions. One that cannot be graded is not an error: its grade contains the reason.
+pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
+    // A list needs no workspace.
+    let root = workspace::find(root);
+    let all = root.as_deref().map_or_else(|_| Ok(Labs::default()), Labs::read)?;
+    let scope = Scope::new(options, root.as_deref().unwrap_or(Path::new(".")), all)?;
+    let mut class = options.class(&scope)?;
+    let Some(out) = options.out.as_ref().filter(|_| !options.list) else {
+        let list = class.list()?;
+        print(&if options.bom { csv::with_mark(&list) } else { list });
+        return Ok(ExitCode::SUCCESS);
+    };
+    ensure!(
+        class.entries.len() == 1 || !options.is_single(),
+        "--gradescope, --junit and similar options need exactly one submission"
+    );
+    let (shard, stop) = (options.shard()?, options.stop()?);
+    let root = root?;
+    let formats = options.formats(&root)?;
+    let mut policy = Policy::find(options.policy.as_deref(), &root)?;
+    let metadata: Option<Metadata> = options.metadata.as_deref().map(outputs::read).transpose()?;
+    if let Some(metadata) = &metadata {
+        class.entries[0].earlier = metadata.earlier();
+        class.entries[0].time = Some(metadata.created_at);
+    }
+    if options.is_final || metadata.is_some_and(|one| one.is_final(Time(SystemTime::now()))) {
+        policy = policy.after_deadline();
+    }
+    // Slip days need the whole term, so `grade term` makes the deductions, and the file for the platform.
+    let mut sheet = None;
+    if let Some(assignment) = &scope.assignment {
+        policy = scope.narrowed(&policy)?;
+        policy.late = assignment.due.map(Late::deferred);
+        sheet = class.sheet.take();
+    }
+    if policy.late.is_some() {
+        class.require_times()?;
+    }
+    let out = resolved(out)?;
+    let build =
+        options.build.as_ref().map_or_else(|| Ok(out.join("build")), |path| resolved(path))?;
+    check_places(&root, &out, &build, &options.submissions)?;
+    Results::check(&out, class.sheet.as_ref())?;
+    // It contains the secret.
+    scratch::create_folder(&out, 0o700)?;
+
+    let mut pristine = workspace::read(&root)?;
+    // The policy is compared by itself, because some of it may change when a grading resumes.
+    pristine.remove("grade.toml");
+    let mut record = options.record(&out, &scope, &policy, &pristine)?;
+    (record.sheet, record.identities) = (sheet, class.identities.clone());
+    record.write(&out)?;
+    let grading = record.grading;
+    let building = (!options.quiet).then(|| phase(cargo::BUILDING, None));
+    let builder = Builder::open(&build, pristine, &grading.policy, scope.labs(&grading.choice)?)?;
+    drop(building);
+    let terms = selected_for(&grading.policy, &builder.suite, &grading.tests, &builder.labs)?;
+    let confinement = sandbox::probe()?;
+    for what in confinement.missing() {
+        eprintln!("not available on this machine: {what}");
+    }
+    let entries = (0..).zip(&class.entries).filter(|(n, _)| shard.has(*n));
+    let entries: Vec<&Entry> = entries.map(|(_, entry)| entry).collect();
+    let grader = Grader {
+        results: Results::new(&out, Gradebook::new(&class, &terms, &policy)),
+        formats,
+        grading: &grading,
+        builder,
+        examiner: Examiner {
+            secret: &grading.secret,
+            limits: &policy.limits,
+            stop: &stop,
+            is_patient: options.patient,
+        },
+        terms,
+        confinement,
+        progress: Progress::new(entries.len(), options.quiet),
+    };
+    grader.try_sandbox()?;
+    grader.grade_all(&entries, parallel::jobs(options.jobs))?;
+    print("\n");
+    let gradebook = grader.results.close()?;
+    if !options.is_single() {
+        print(scope.next_step());
+    }
+    let good = gradebook.rows.iter().filter_map(|row| row.marks.as_ref()).all(Marks::is_final);
+    Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Like [`selected_for`], for Labs 3 and 4.
+pub fn selected(policy: &Policy, suite: &[About], filters: &[String]) -> Result<Vec<Terms>> {
+    selected_for(policy, suite, filters, &Labs::default())
+}
+
+/// Returns the terms of the tests that `filters` select. Without filters, these are the graded tests, except parts that
+/// the policy gives no points, and the stress tests and real tests that it gives some.
+pub fn selected_for(
+    policy: &Policy,
+    suite: &[About],
+    filters: &[String],
+    labs: &Labs,
+) -> Result<Vec<Terms>> {
+    let named = suite::select(suite, filters)?;
+    let mut terms = policy.terms_for(suite, labs)?;
+    terms.retain(|Terms { about, points, .. }| {
+        if !filters.is_empty() {
+            return named.contains(about);
+        }
+        let is_left_out =
+            policy.parts.get(&about.part).is_some_and(|part| part.points == Some(0.0));
+        *points > 0.0 || (named.contains(about) && !is_left_out)
+    });
+    Ok(terms)
+}
+
+/// Checks that submissions and results are outside the workspace, and that nothing will be overwritten.
+fn check_places(root: &Path, out: &Path, build: &Path, submissions: &[PathBuf]) -> Result<()> {
+    let target = root.join("target");
+    let submissions: Vec<PathBuf> =
+        submissions.iter().map(|path| resolved(path)).collect::<Result<_, _>>()?;
+    let inside = |path: &&Path| path.starts_with(root) && !path.starts_with(&target);
+    let handed_in = submissions.iter().map(PathBuf::as_path).filter(|path| *path != root);
+    if let Some(path) = [out, build].into_iter().chain(handed_in).find(inside) {
+        bail!(
+            "{} is inside the workspace: use a folder outside, or below its target/",
+            path.display()
+        );
+    }
+    ensure!(!out.starts_with(build), "--out must not be inside --build");
+    for path in &submissions {
+        let is_apart = !path.starts_with(out) && !path.starts_with(build);
+        ensure!(is_apart, "{} must not be inside --out or --build", path.display());
+    }
+    // A build deletes all other files in its folder.
+    let mut present = fs::read_dir(build).into_iter().flatten().flatten();
+    let is_empty =
+        present.all(|one| one.file_name() == "target" || one.file_name() == "lost+found");
+    ensure!(
+        is_empty || build.join(LOCK).exists(),
+        "{} is in use: it is not an earlier build",
+        build.display()
+    );
+    Ok(())
+}
+
+impl Options {
+    /// Returns `true` if a platform grades one submission.
+    fn is_single(&self) -> bool {
+        self.formats.names_a_file() || self.metadata.is_some()
+    }
+
+    fn class(&self, scope: &Scope) -> Result<Class> {
+        let layout = if self.is_single() { Layout::Single } else { Layout::Class };
+        let mut tables = self.tables.clone();
+        if let Some(assignment) = &scope.assignment {
+            tables.assignment = Some(assignment.title.clone());
+        }
+        Class::find(&self.submissions, &tables, layout, &scope.labs(&scope.choice)?)
+    }
+
+    fn shard(&self) -> Result<Shard> {
+        let shard = match self.shard {
+            Some(shard) => shard,
+            None => Shard::from_environment(|name| env::var(name).ok())?
+                .map_or(Shard::WHOLE, |(shard, _)| shard),
+        };
+        let has_secret =
+            self.secret.is_some() || self.secret_file.is_some() || self.regrade.is_some();
+        ensure!(
+            shard == Shard::WHOLE || has_secret,
+            "shard {shard} needs the same seeds as the others: use --secret-file"
+        );
+        Ok(shard)
+    }
+
+    /// Returns a flag that a signal or the time limit sets.
+    fn stop(&self) -> Result<Arc<AtomicBool>> {
+        let stop = sweep::stop_at_signals()?;
+        if let Some(time) =
+            self.time.or(self.formats.prairielearn.as_ref().map(|_| PRAIRIELEARN_TIME))
+        {
+            let stop = Arc::clone(&stop);
+            thread::spawn(move || {
+                thread::sleep(time);
+                stop.store(true, Ordering::Relaxed);
+            });
+        }
+        Ok(stop)
+    }
+
+    fn formats(&self, root: &Path) -> Result<Formats> {
+        let mut formats = self.formats.clone();
+        formats.identity = classroom50::identity(
+            |name| env::var(name).ok(),
+            || commit_time(&self.submissions[0]),
+        )?;
+        ensure!(
+            formats.identity.is_some() || formats.classroom50.is_none(),
+            "--classroom50, but CLASSROOM is not set"
+        );
+        // Classroom 50 starts its autograder in the student's checkout, which looks like any other workspace.
+        ensure!(
+            formats.identity.is_none() || resolved(&self.submissions[0])? != root,
+            "these would be the student's own tests: use --root with a workspace of the staff"
+        );
+        formats.create_folders()?;
+        Ok(formats)
+    }
+
+    /// Returns what all submissions have in common. If `out` has a grading, this run resumes it.
+    fn record(&self, out: &Path, scope: &Scope, policy: &Policy, files: &Files) -> Result<Record> {
+        // A command that failed before it graded anything, as for a mistake in the policy, has decided nothing.
+        let before = Record::find(out)?.filter(|_| out.join(GRADEBOOK).exists());
+        let regraded = self.regrade.as_deref().map(Record::read).transpose()?;
+        let secret = match (&self.secret_file, &self.secret, regraded.as_ref().or(before.as_ref()))
+        {
+            (Some(file), ..) => {
+                let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
+                text.trim().to_owned()
+            }
+            (None, Some(secret), _) => secret.clone(),
+            (None, None, Some(earlier)) => earlier.grading.secret.clone(),
+            (None, None, None) => hash::secret()?,
+        };
+        ensure!(!secret.is_empty(), "the secret is empty");
+        if let Some(seeds) = regraded.as_ref().map(|it| it.grading.policy.seeds)
+            && seeds != policy.seeds
+        {
+            eprintln!("the first grading had {seeds} seeds, and this one has {}", policy.seeds);
+        }
+        let first = regraded.as_ref().or(scope.assignment.as_ref().and(before.as_ref()));
+        let grading = Grading {
+            secret,
+            sources: hash::of_files(files),
+            // These two apply to finished grades, so they can change without a test being run again.
+            policy: Policy { late: None, counts: Counts::default(), ..policy.clone() },
+            choice: first.map_or_else(|| Ok(scope.choice.clone()), |it| it.choice_for(scope))?,
+            tests: scope.tests.clone(),
+        };
+        let mut record = Record::new(grading, scope, files)?;
+        if let Some(before) = before {
+            record.resume(before, scope, out)?;
+        }
+        Ok(record)
+    }
+}
+
+fn commit_time(folder: &Path) -> Result<String> {
+    let mut git = Command::new("git");
+    // In a container, the checkout belongs to another user.
+    git.args(["-c", "safe.directory=*"]);
+    git.args(["log", "-1", "--format=%cd", "--date=format-local:%Y-%m-%dT%H:%M:%SZ"]);
+    let output = git.current_dir(folder).env("TZ", "UTC").output().context("git")?;
+    ensure!(output.status.success(), "{} is not a git checkout", folder.display());
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}

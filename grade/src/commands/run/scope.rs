@@ -1,0 +1,96 @@
+//! What a grading covers: an assignment of the course, or the labs and tests that flags choose.
+
+use std::path::Path;
+
+use anyhow::{Result, ensure};
+
+use super::Options;
+use crate::labs::{Choice, Labs};
+use crate::policy::course::{Assignment, Course};
+use crate::policy::{Policy, UNGRADED_PARTS};
+
+pub(super) struct Scope {
+    pub(super) course: Course,
+    pub(super) assignment: Option<Assignment>,
+    pub(super) choice: Choice,
+    /// The filters of tests.
+    pub(super) tests: Vec<String>,
+    /// The labs of the workspace, before any choice.
+    all: Labs,
+}
+
+impl Scope {
+    pub(super) fn new(options: &Options, root: &Path, all: Labs) -> Result<Scope> {
+        let (file, named) = (options.policy.as_deref(), options.tables.assignment.as_deref());
+        let mut choice = Choice::find(file, root)?;
+        // A platform has its own deadlines, and its package lacks the labs of the other assignments.
+        let course = if options.is_single() && named.is_none() {
+            Course::default()
+        } else {
+            // With --labs, the policy may name labs that this workspace lacks.
+            let labs = all.clone().with(&choice).unwrap_or_else(|_| all.clone());
+            Course::find(file, root, &labs)?
+        };
+
+        let has_flags = !options.labs.is_empty() || !options.tests.is_empty();
+        let assignment = match named.filter(|_| !course.assignments.is_empty()) {
+            None => None,
+            // Beside these flags, another name is only the title on the platform.
+            Some(name) if has_flags => {
+                ensure!(
+                    course.assignment(name).is_err(),
+                    "the policy says what the assignment `{name}` has: leave out --labs and --tests"
+                );
+                None
+            }
+            Some(name) => Some(course.assignment(name)?.clone()),
+        };
+        let (labs, tests) = match &assignment {
+            Some(assignment) => (&assignment.labs, assignment.tests.clone()),
+            None => (&options.labs, options.tests.clone()),
+        };
+        if !labs.is_empty() {
+            choice.labs.clone_from(labs);
+        }
+        Ok(Scope { course, assignment, choice, tests, all })
+    }
+
+    /// Returns the labs that are read and built with a choice.
+    pub(super) fn labs(&self, choice: &Choice) -> Result<Labs> {
+        Ok(self.all.clone().with(choice)?.and_named_by(&self.tests))
+    }
+
+    /// Returns the labs whose tests run with a choice.
+    pub(super) fn tested(&self, choice: &Choice) -> Result<Labs> {
+        Ok(self.all.clone().with(choice)?.narrowed_to(&self.tests))
+    }
+
+    /// Returns what staff must know about late days, if the course has assignments.
+    pub(super) fn next_step(&self) -> &'static str {
+        match &self.assignment {
+            Some(_) => "`grade term` deducts late days, and writes the file for the platform\n",
+            None if self.course.assignments.is_empty() => "",
+            None => "no deadline applies to these scores: --assignment names one of the policy\n",
+        }
+    }
+
+    /// Returns a policy without its settings for the parts that are not graded here.
+    pub(super) fn narrowed(&self, policy: &Policy) -> Result<Policy> {
+        let labs = self.tested(&self.choice)?;
+        let is_assigned = |part: &str| {
+            self.course.assignments.iter().flat_map(|one| &one.parts).any(|other| other == part)
+        };
+        // The settings of an unknown part stay, so that a misspelling is reported.
+        let is_part = |name: &str| {
+            labs.of_part(name).is_some() || UNGRADED_PARTS.contains(&name) || is_assigned(name)
+        };
+        let names_parts = !self.tests.is_empty() && self.tests.iter().all(|test| is_part(test));
+        Ok(policy.without_parts(|part| {
+            if names_parts {
+                is_part(part) && !self.tests.iter().any(|test| test == part)
+            } else {
+                labs.of_part(part).is_some_and(|lab| !labs.is_chosen(lab))
+            }
+        }))
+    }
+}

@@ -1,0 +1,213 @@
+//! Finds submissions that share code.
+
+mod fingerprint;
+mod page;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result, ensure};
+
+use self::fingerprint::{Passage, passages, winnow};
+use crate::class::{Class, Entry, Layout, Platform, Tables};
+use crate::files::workspace::{self, Files, is_source_of};
+use crate::labs::Labs;
+use crate::outputs;
+use crate::print::print;
+use crate::submission::Submission;
+
+/// Find pairs of submissions that share code, and show them side by side.
+///
+/// Names, literals, comments and layout make no difference. A high share is a reason to read a pair, and not a proof.
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    /// Submissions, as for `grade run`. Add those of earlier years, and published solutions.
+    #[arg(required = true)]
+    submissions: Vec<PathBuf>,
+    /// Where the submissions were downloaded from [default: as their names show].
+    #[arg(long)]
+    platform: Option<Platform>,
+    /// The page to write.
+    #[arg(long, short)]
+    out: PathBuf,
+    /// The code that all students were given [default: the workspace's skeletons].
+    #[arg(long)]
+    skeleton: Option<PathBuf>,
+    /// The labs to compare, each by itself, such as 2,3 [default: those of grade.toml].
+    #[arg(long, value_delimiter = ',')]
+    labs: Vec<String>,
+    /// Number of pairs to show for each lab.
+    #[arg(long, default_value_t = 20)]
+    pairs: usize,
+    /// Ignore code that more than this number of students have.
+    #[arg(long, default_value_t = 20)]
+    common: usize,
+}
+
+/// Fewer fingerprints in common than this, about as many lines, can be chance.
+const LEAST_SHARED: usize = 20;
+
+struct Work {
+    name: String,
+    student: String,
+    files: Files,
+    /// The fingerprints of each file, without those of the skeleton.
+    prints: BTreeMap<String, Vec<Passage>>,
+}
+
+struct Pair<'a> {
+    works: [&'a Work; 2],
+    shared: BTreeSet<u64>,
+    /// The shared fingerprints as a share of those of the smaller work, so that added code does not hide a copy.
+    percent: usize,
+}
+
+/// Crates that are compared together.
+#[derive(Debug)]
+struct Subject<'a> {
+    /// The names of the labs in which students write them.
+    labs: Vec<&'a str>,
+    crates: &'a [String],
+}
+
+pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
+    let root = workspace::find(root);
+    let labs = root.as_deref().map_or_else(|_| Ok(Labs::default()), Labs::of_course)?;
+    let labs = labs.choose(&options.labs)?;
+    let skeleton = match &options.skeleton {
+        Some(folder) => Submission::read_for(folder, &labs).context("the skeleton")?.files,
+        None => labs.skeleton(&workspace::read(&root?)?)?,
+    };
+    ensure!(!skeleton.is_empty(), "this workspace has no skeleton: use --skeleton");
+    let given = hashes(&skeleton);
+    let mut submissions = Vec::new();
+    let find =
+        |platform| Class::find(&options.submissions, &Tables::of(platform), Layout::Class, &labs);
+    // The work of several years may come from several platforms, and no score depends on whose it is.
+    let class = find(options.platform).or_else(|error| {
+        let class = find(Some(Platform::Plain))?;
+        eprintln!("{error:#}\ncontinuing with --platform none");
+        anyhow::Ok(class)
+    })?;
+    for entry in class.entries {
+        match Submission::read_for(&entry.path, &labs) {
+            Ok(read) => submissions.push((entry, read.files)),
+            Err(error) => eprintln!("skipped {}: {error:#}", entry.name),
+        }
+    }
+
+    let mut html = page::head();
+    let mut shown = 0;
+    for (n, subject) in subjects(&labs).iter().enumerate() {
+        let work = |(entry, files): &(Entry, Files)| {
+            Work::new(entry.name.clone(), entry.student.clone(), subject.select(files), &given)
+        };
+        let mut works: Vec<Work> = submissions.iter().map(work).collect();
+        works.retain(|work| !work.files.is_empty());
+        let mut pairs = pairs(&works, options.common);
+        let (name, all, found) = (subject.title(), works.len(), pairs.len());
+        let title = format!("{name}, in {all} submissions; similar pairs: {found}");
+        pairs.truncate(options.pairs);
+        let lines: String = pairs.iter().map(|pair| pair.title() + "\n").collect();
+        print(&format!("{title}\n{lines}\n"));
+        page::section(&mut html, n, &title, &pairs)?;
+        shown += pairs.len();
+    }
+    save(&options.out, &html)?;
+    let out = options.out.display();
+    print(&format!("{out}: {shown} pairs of {} submissions\n", submissions.len()));
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Writes the page. It replaces one of an earlier release, but no other file that it does not know.
+fn save(file: &Path, html: &str) -> Result<()> {
+    if let Some(earlier) =
+        fs::read_to_string(file).ok().filter(|it| page::is_of_earlier_release(it))
+    {
+        let (ledger, name) = crate::files::ledger::beside(file)?;
+        ledger.adopt(name, &[earlier])?;
+    }
+    outputs::save(file, html)
+}
+
+/// Returns what students write in each chosen lab. Labs that extend the same crates cannot be told apart.
+fn subjects(labs: &Labs) -> Vec<Subject<'_>> {
+    let mut subjects: Vec<Subject> = Vec::new();
+    for lab in labs.chosen() {
+        match subjects.iter_mut().find(|subject| subject.crates == lab.crates) {
+            Some(subject) => subject.labs.push(&lab.name),
+            None => subjects.push(Subject { labs: vec![&lab.name], crates: &lab.crates }),
+        }
+    }
+    subjects
+}
+
+impl Subject<'_> {
+    fn title(&self) -> String {
+        format!("Lab {} ({})", self.labs.join(" and Lab "), self.crates.join(", "))
+    }
+
+    fn select(&self, files: &Files) -> Files {
+        let mut files = files.clone();
+        files.retain(|path, _| self.crates.iter().any(|name| is_source_of(name, path)));
+        files
+    }
+}
+
+/// Returns the hashes of all passages, because an edit nearby can make any of them a fingerprint.
+fn hashes(files: &Files) -> BTreeSet<u64> {
+    files.values().flat_map(|text| passages(text)).map(|passage| passage.hash).collect()
+}
+
+impl Work {
+    fn new(name: String, student: String, files: Files, given: &BTreeSet<u64>) -> Work {
+        let own = |text: &[u8]| {
+            let mut prints = winnow(&passages(text));
+            prints.retain(|passage| !given.contains(&passage.hash));
+            prints
+        };
+        let prints = files.iter().map(|(path, text)| (path.clone(), own(text))).collect();
+        Work { name, student, files, prints }
+    }
+}
+
+impl Pair<'_> {
+    fn title(&self) -> String {
+        let [a, b] = self.works.map(|work| &work.name);
+        format!("{:>3} %  {a} and {b} ({} fingerprints)", self.percent, self.shared.len())
+    }
+}
+
+/// Returns the pairs of different students' works that share code, the most similar first.
+fn pairs(works: &[Work], common: usize) -> Vec<Pair<'_>> {
+    let mut owners: BTreeMap<u64, BTreeSet<usize>> = BTreeMap::new();
+    for (n, work) in works.iter().enumerate() {
+        for passage in work.prints.values().flatten() {
+            owners.entry(passage.hash).or_default().insert(n);
+        }
+    }
+    let student = |n: &usize| &works[*n].student;
+    owners.retain(|_, owners| owners.iter().map(student).collect::<BTreeSet<_>>().len() <= common);
+    let mut sizes = vec![0; works.len()];
+    let mut shared: BTreeMap<(usize, usize), BTreeSet<u64>> = BTreeMap::new();
+    for (hash, owners) in &owners {
+        for a in owners {
+            sizes[*a] += 1;
+            for b in owners.range(a..).filter(|b| student(a) != student(b)) {
+                shared.entry((*a, *b)).or_default().insert(*hash);
+            }
+        }
+    }
+    shared.retain(|_, shared| shared.len() >= LEAST_SHARED);
+    let pairs = shared.into_iter().map(|((a, b), shared)| {
+        let percent = 100 * shared.len() / usize::min(sizes[a], sizes[b]);
+        Pair { works: [&works[a], &works[b]], shared, percent }
+    });
+    let mut pairs: Vec<Pair> = pairs.collect();
+    pairs.sort_by_key(|pair| std::cmp::Reverse((pair.percent, pair.shared.len())));
+    pairs
+}

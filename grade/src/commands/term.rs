@@ -1,0 +1,143 @@
+//! The gradebook of a term.
+//!
+//! ```text
+//!   folders ──gradings──▶ one for each assignment ──students──▶ persons ──account──▶ term.csv, summary
+//!                 ▲                                     ▲                    ▲   └─▶ NAME-canvas.csv
+//!            grade.toml                             exceptions ──────────────┘
+//! ```
+//!
+//! It starts from each submission's points and time, and never from a grading's `students.csv`, so no late day is
+//! deducted twice.
+
+mod account;
+mod entry;
+mod exceptions;
+mod gradings;
+mod scorer;
+mod students;
+mod summary;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Result, ensure};
+
+use self::account::Account;
+use self::exceptions::Exceptions;
+use self::gradings::Graded;
+use crate::class::sheet;
+use crate::files::workspace::{self, resolved};
+use crate::labs::{Choice, Labs};
+use crate::outputs::{Ledger, csv};
+use crate::policy::Policy;
+use crate::policy::course::Course;
+use crate::policy::late::Counts;
+use crate::print::print;
+
+const TABLE: &str = "term.csv";
+
+/// Combine the gradings of a term's assignments: spend slip days, deduct late days, and add up the scores.
+///
+/// The exit code is 1 if a student lacks a score in an assignment that was graded.
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    /// The folders that `grade run` or `grade merge` wrote. NAME=FOLDER chooses the one that counts for an assignment.
+    #[arg(required = true)]
+    gradings: Vec<PathBuf>,
+    /// The folder for term.csv, and for the files that go back to the platform [default: only print the summary].
+    #[arg(long, short)]
+    out: Option<PathBuf>,
+    /// A TOML file with what applies to single students: more days, excused assignments, scores by hand, other names.
+    #[arg(long)]
+    exceptions: Option<PathBuf>,
+    /// The course, with its assignments [default: grade.toml in the workspace].
+    #[arg(long)]
+    policy: Option<PathBuf>,
+}
+
+/// The gradings of a course, and what each student gets.
+struct Term {
+    course: Course,
+    /// One for each assignment of the course; `None` until it is graded.
+    gradings: Vec<Option<Graded>>,
+    accounts: Vec<Account>,
+}
+
+pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
+    let (file, root) = (options.policy.as_deref(), workspace::find(root)?);
+    let labs = Labs::read(&root)?.with(&Choice::find(file, &root)?)?;
+    let course = Course::find(file, &root, &labs)?;
+    ensure!(
+        !course.assignments.is_empty(),
+        "the policy has no assignments: add a table such as [assignments.lab3] for each, as grade.toml shows"
+    );
+    let exceptions = Exceptions::find(options.exceptions.as_deref(), &course)?;
+    let out = options.out.as_deref().map(resolved).transpose()?;
+    if let Some(out) = &out {
+        // There it would become part of the hand-out, and of the sources of each grading.
+        ensure!(
+            !out.starts_with(&root) || out.starts_with(root.join("target")),
+            "{} is inside the workspace: use a folder outside, or below its target/",
+            out.display()
+        );
+    }
+    let gradings = gradings::assign(&options.gradings, out.as_deref(), &course, &labs)?;
+    let term = Term::new(course, gradings, exceptions, Policy::find(file, &root)?.counts)?;
+
+    print(&term.summary()?);
+    match &options.out {
+        Some(out) => term.write(out)?,
+        None => print("\n--out FOLDER writes the table, and the files for the platform\n"),
+    }
+    let is_complete = term.accounts.iter().all(|account| account.total.is_some());
+    Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+impl Term {
+    fn new(
+        course: Course,
+        gradings: Vec<Option<Graded>>,
+        exceptions: Exceptions,
+        counts: Counts,
+    ) -> Result<Term> {
+        let students = students::identify(&course, &gradings, exceptions)?;
+        let accounts = account::settle(&course, &gradings, &students, counts)?;
+        Ok(Term { course, gradings, accounts })
+    }
+
+    fn write(&self, out: &Path) -> Result<()> {
+        let table = self.table()?;
+        let for_excel = ("term-excel.csv".to_owned(), csv::with_mark(&table));
+        let sheets = self.sheets()?;
+        let files = [(TABLE.to_owned(), table), for_excel].into_iter().chain(sheets.clone());
+        let files: Vec<(String, String)> = files.collect();
+
+        let ledger = Ledger::new(out);
+        ledger.ensure_free(files.iter().map(|(name, _)| name))?;
+        // The scores of a grading that is left out this time must not be imported.
+        for name in ledger.written(Path::new("")) {
+            let text = name.to_string_lossy();
+            let is_sheet = sheet::FILES.iter().any(|file| text.ends_with(&format!("-{file}")));
+            if is_sheet && sheets.iter().all(|(current, _)| *current != text) {
+                ledger.remove(&name)?;
+            }
+        }
+        files.iter().try_for_each(|(name, text)| ledger.write(name, text))?;
+        ledger.close()?;
+
+        print(&format!("\nthe table is {}\n", out.join(TABLE).display()));
+        if !sheets.is_empty() {
+            let names: Vec<&str> = sheets.iter().map(|(name, _)| &**name).collect();
+            let names = names.join(", ");
+            print(&format!("import these from its folder, and no file of a grading: {names}\n"));
+            for grading in self.gradings.iter().flatten().filter(|one| one.sheet.is_none()) {
+                let folder = grading.folder.display();
+                print(&format!("there is none for {folder}, whose roster is no platform's\n"));
+            }
+        }
+        Ok(())
+    }
+}

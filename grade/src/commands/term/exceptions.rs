@@ -1,0 +1,82 @@
+//! The file `--exceptions`: what applies to single students. It is not part of `grade.toml`, which packages contain.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
+
+use crate::files::{lenient, text};
+use crate::policy::course::{Course, MOST_SLIP_DAYS};
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Exceptions {
+    /// By a name or an id.
+    pub(super) students: BTreeMap<String, Exception>,
+}
+
+/// The table of one student. Its collections are by the names of assignments.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, expecting = "a table such as [students.\"Ada Lovelace\"]")]
+pub(super) struct Exception {
+    pub(super) extra_slip_days: u64,
+    pub(super) dropped: bool,
+    pub(super) excused: BTreeSet<String>,
+    /// Replaces the `extra_days` of a grading's roster.
+    pub(super) extra_days: BTreeMap<String, u64>,
+    /// The points of the last submission, before late days.
+    pub(super) score: BTreeMap<String, f64>,
+    /// The student's name in a grading.
+    pub(super) name: BTreeMap<String, String>,
+}
+
+impl Exceptions {
+    pub(super) fn find(file: Option<&Path>, course: &Course) -> Result<Exceptions> {
+        let Some(file) = file else { return Ok(Exceptions::default()) };
+        Exceptions::parse(&text::read(file)?, course).with_context(|| file.display().to_string())
+    }
+
+    pub(super) fn parse(text: &str, course: &Course) -> Result<Exceptions> {
+        let mut exceptions: Exceptions = lenient::parse(text, |_| true)?;
+        for (student, exception) in &mut exceptions.students {
+            exception.check(course).with_context(|| header(student))?;
+        }
+        Ok(exceptions)
+    }
+}
+
+impl Exception {
+    /// Checks the values, and spells the assignments as the course does.
+    fn check(&mut self, course: &Course) -> Result<()> {
+        let excused = self.excused.iter().map(|name| Ok(course.assignment(name)?.name.clone()));
+        self.excused = excused.collect::<Result<_>>()?;
+        respell(&mut self.extra_days, course)?;
+        respell(&mut self.score, course)?;
+        respell(&mut self.name, course)?;
+
+        ensure!(
+            self.extra_slip_days <= MOST_SLIP_DAYS,
+            "`extra_slip_days` must be at most {MOST_SLIP_DAYS}"
+        );
+        for (name, score) in &self.score {
+            ensure!(*score >= 0.0, "`score.{name}` must not be negative");
+            ensure!(!self.excused.contains(name), "{name} is excused, but has a score");
+        }
+        Ok(())
+    }
+}
+
+fn respell<T>(by_assignment: &mut BTreeMap<String, T>, course: &Course) -> Result<()> {
+    for (name, value) in std::mem::take(by_assignment) {
+        let name = &course.assignment(&name)?.name;
+        let is_new = by_assignment.insert(name.clone(), value).is_none();
+        ensure!(is_new, "`{name}` is set twice, in two spellings");
+    }
+    Ok(())
+}
+
+/// Returns the header of a student's table, for messages.
+pub(super) fn header(student: &str) -> String {
+    format!("[students.\"{student}\"]")
+}

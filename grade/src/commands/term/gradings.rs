@@ -1,0 +1,243 @@
+//! Finds the grading of each assignment.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, bail, ensure};
+
+use crate::class::gradebook::{Gradebook, Row};
+use crate::class::identity::Identity;
+use crate::class::sheet::{self, Sheet};
+use crate::commands::run::record::Record;
+use crate::files::workspace::resolved;
+use crate::labs::Labs;
+use crate::policy::course::{Assignment, Course};
+
+pub(super) struct Graded {
+    pub(super) folder: PathBuf,
+    pub(super) book: Gradebook,
+    pub(super) sheet: Option<Sheet>,
+    /// `true` if it was not graded as an assignment, and so has scores of its own that look final.
+    pub(super) stands_alone: bool,
+    /// All students on its roster or with a submission, by their names in it.
+    pub(super) members: BTreeMap<String, Member>,
+}
+
+/// A student in one grading.
+#[derive(Default)]
+pub(super) struct Member {
+    pub(super) identity: Identity,
+    /// In the order of time.
+    pub(super) rows: Vec<Row>,
+}
+
+/// Returns the grading of each assignment of the course, if it has one. An argument is a folder, or `NAME=FOLDER`.
+pub(super) fn assign(
+    arguments: &[PathBuf],
+    out: Option<&Path>,
+    course: &Course,
+    labs: &Labs,
+) -> Result<Vec<Option<Graded>>> {
+    let mut arguments: Vec<_> = arguments.iter().map(|argument| split(argument)).collect();
+    arguments.sort_by_key(|(name, _)| name.is_none());
+
+    let mut found: BTreeMap<&str, Graded> = BTreeMap::new();
+    let mut named = BTreeSet::new();
+    let mut seen = BTreeSet::new();
+    for (name, folder) in arguments {
+        let shown = folder.display();
+        ensure!(folder.exists(), "{shown} does not exist");
+        let place = resolved(folder)?;
+        let is_out = out == Some(&place);
+        if !seen.insert(place) {
+            ensure!(name.is_none(), "{shown} is named twice");
+            continue;
+        }
+        let Some(record) = Record::find(folder)? else {
+            ensure!(name.is_none(), "{shown} is not the folder of a grading");
+            if !is_out {
+                eprintln!("{shown}: skipped, since it is not the folder of a grading");
+            }
+            continue;
+        };
+        let book = Gradebook::read(folder)?;
+        let assignment = if let Some(name) = name {
+            let assignment = course.assignment(name)?;
+            named.insert(&*assignment.name);
+            assignment
+        } else {
+            let candidates = candidates(&record, &book, course, labs);
+            if !candidates.is_empty() && candidates.iter().all(|one| named.contains(&*one.name)) {
+                eprintln!("{shown}: skipped, since another grading was named");
+                continue;
+            }
+            only(&candidates, &record, &book, labs).with_context(|| shown.to_string())?
+        };
+        if let Some(other) = found.insert(&assignment.name, Graded::new(folder, record, book)) {
+            bail!(
+                "{} and {shown} are both gradings of {name}: add {name}=FOLDER for the one that counts, or `grade \
+                 merge` them if they are shards",
+                other.folder.display(),
+                name = assignment.name
+            );
+        }
+    }
+    ensure!(!found.is_empty(), "none of the paths is the folder of a grading");
+    Ok(course.assignments.iter().map(|assignment| found.remove(&*assignment.name)).collect())
+}
+
+/// Splits `NAME=FOLDER`, unless that is itself the name of a folder.
+fn split(argument: &Path) -> (Option<&str>, &Path) {
+    match argument.to_str().and_then(|text| text.split_once('=')) {
+        Some((name, folder)) if !argument.exists() => (Some(name), Path::new(folder)),
+        _ => (None, argument),
+    }
+}
+
+/// Returns the assignment that a grading was made for, or else those with the same parts.
+fn candidates<'a>(
+    record: &Record,
+    book: &Gradebook,
+    course: &'a Course,
+    labs: &Labs,
+) -> Vec<&'a Assignment> {
+    match record.assignment.as_ref().and_then(|name| course.assignment(name).ok()) {
+        Some(assignment) => vec![assignment],
+        None => course.assignments.iter().filter(|one| fits(one, record, book, labs)).collect(),
+    }
+}
+
+fn only<'a>(
+    candidates: &[&'a Assignment],
+    record: &Record,
+    book: &Gradebook,
+    labs: &Labs,
+) -> Result<&'a Assignment> {
+    let parts = Vec::from_iter(parts(book)).join(", ");
+    match candidates {
+        [one] if fits(one, record, book, labs) => Ok(one),
+        [Assignment { name, parts: assigned, .. }] => bail!(
+            "it has the parts {parts}, but {name} has {}: grade it again, or pass it as {name}=FOLDER",
+            assigned.join(", ")
+        ),
+        [] => {
+            bail!("no assignment has just its parts, {parts}: pass it as NAME=FOLDER, or omit it")
+        }
+        [first, second, ..] => {
+            bail!("it could be {} or {}: pass it as NAME=FOLDER", first.name, second.name)
+        }
+    }
+}
+
+/// Returns `true` if a grading has the parts of an assignment. Whole labs may have more, such as stress tests, and may
+/// lack those without points or tests.
+fn fits(assignment: &Assignment, record: &Record, book: &Gradebook, labs: &Labs) -> bool {
+    let graded = parts(book);
+    let is_assigned = |part: &&str| {
+        assignment.parts.iter().any(|assigned| assigned == part)
+            || (assignment.tests.is_empty() && labs.of_part(part).is_none())
+    };
+    let is_graded = |part: &String| graded.contains(&**part);
+    let is_of_whole_lab = |part: &String| {
+        record.grading.tests.is_empty()
+            && labs.of_part(part).is_some_and(|lab| lab.parts.iter().any(is_graded))
+    };
+    graded.iter().all(is_assigned)
+        && assignment.parts.iter().all(|part| is_graded(part) || is_of_whole_lab(part))
+}
+
+fn parts(book: &Gradebook) -> BTreeSet<&str> {
+    book.tests.iter().map(|terms| &*terms.about.part).collect()
+}
+
+impl Graded {
+    pub(super) fn new(folder: &Path, mut record: Record, book: Gradebook) -> Graded {
+        let mut members: BTreeMap<String, Member> =
+            book.roster.keys().map(|name| (name.clone(), Member::default())).collect();
+        for row in &book.rows {
+            members.entry(row.student.clone()).or_default().rows.push(row.clone());
+        }
+        for (name, member) in &mut members {
+            member.identity = record.identities.remove(name).unwrap_or_else(|| infer(name, &book));
+        }
+        Graded {
+            folder: folder.to_owned(),
+            sheet: book.sheet.clone().or(record.sheet),
+            stands_alone: record.assignment.is_none(),
+            book,
+            members,
+        }
+    }
+
+    /// Returns `true` if the grading has a roster that lacks this name.
+    pub(super) fn lacks_on_roster(&self, name: &str) -> bool {
+        !self.book.roster.is_empty() && !self.book.roster.contains_key(name)
+    }
+}
+
+/// Returns what a grading without identities shows of a student: the name, and the cells for Canvas or Moodle.
+fn infer(student: &str, book: &Gradebook) -> Identity {
+    let mut ids = BTreeMap::new();
+    if let Some(Sheet { file, rows, .. }) = &book.sheet {
+        match rows.get(student).map(Vec::as_slice) {
+            Some([_, id, _]) if file == sheet::CANVAS => ids.insert("canvas".into(), id.clone()),
+            Some([address]) => ids.insert("email".into(), address.to_lowercase()),
+            _ => None,
+        };
+    }
+    let is_number = |text: &str| text.parse::<u64>().is_ok();
+    // A roster's namesakes have an id in brackets.
+    let has_namesake = |(name, _): &(&str, &str)| {
+        let start = format!("{} (", name.to_lowercase());
+        book.roster.keys().filter(|other| other.to_lowercase().starts_with(&start)).count() > 1
+    };
+    let namesake = student.strip_suffix(')').and_then(|rest| rest.rsplit_once(" ("));
+    let namesake = namesake.filter(has_namesake);
+    let numbered = student.rsplit_once('_').filter(|(_, id)| is_number(id));
+    let name = match (namesake, numbered) {
+        (Some((name, id)), _) => {
+            // Moodle's `Participant 7001` changes with each assignment.
+            if !id.rsplit_once(' ').is_some_and(|(_, number)| is_number(number)) {
+                ids.insert("namesake".into(), id.to_owned());
+            }
+            name
+        }
+        _ if book.roster.contains_key(student) => student,
+        // Gradescope's.
+        (_, Some(("submission", _))) => "",
+        // Canvas's, or Moodle's: `team_1` is neither.
+        (_, Some((name, _))) if !ids.is_empty() || name.contains(' ') || !name.is_ascii() => name,
+        _ => student,
+    };
+    Identity { name: name.to_owned(), ids }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_grading_of_an_earlier_release_shows_only_lasting_ids() {
+        let roster = ["Wei (Participant 7)", "Wei (w2)", "Robert (Bob)", "Ada Byron_2"];
+        let canvas = ["lovelaceada_1815", "1815", ""].map(str::to_owned);
+        let rows = [(canvas[0].clone(), canvas.to_vec())].into();
+        let book = Gradebook {
+            roster: roster.map(|name| (name.to_owned(), 0)).into(),
+            sheet: Some(Sheet { file: sheet::CANVAS.to_owned(), rows, ..Sheet::default() }),
+            ..Gradebook::default()
+        };
+        for (student, name, id) in [
+            ("lovelaceada_1815", "lovelaceada", Some("1815")),
+            ("Ada Lovelace_7001", "Ada Lovelace", None),
+            ("Wei (Participant 7)", "Wei", None),
+            ("Wei (w2)", "Wei", Some("w2")),
+            ("Robert (Bob)", "Robert (Bob)", None),
+            ("Ada Byron_2", "Ada Byron_2", None),
+            ("team_1", "team_1", None),
+            ("submission_90210", "", None),
+        ] {
+            let found = infer(student, &book);
+            assert_eq!((&*found.name, found.ids.values().next().map(|id| &**id)), (name, id));
+        }
+    }
+}

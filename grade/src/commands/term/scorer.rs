@@ -1,0 +1,185 @@
+//! Applies the rules of one assignment to a student's submissions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Result, ensure};
+
+use super::entry::{Entry, Note, Outcome, common};
+use super::exceptions::header;
+use super::gradings::Graded;
+use super::students::Student;
+use crate::class::gradebook::{Gradebook, Row};
+use crate::class::sheet::Sheet;
+use crate::outputs::rounded;
+use crate::policy::course::Assignment;
+use crate::policy::late::{Counts, Late};
+
+pub(super) struct Scorer<'a> {
+    /// The position of the assignment.
+    n: usize,
+    assignment: &'a Assignment,
+    grading: &'a Graded,
+    /// The grading's tests. It gets one student's submissions at a time, and chooses among them.
+    book: Gradebook,
+    /// The scores in the grading's own `students.csv`, if they look final.
+    own_scores: BTreeMap<&'a str, f64>,
+    /// `true` if there is work from a student who is not on the roster.
+    has_strays: bool,
+    /// For each student with work in this grading, the gradings that have this student.
+    presences: BTreeSet<Vec<usize>>,
+}
+
+impl<'a> Scorer<'a> {
+    pub(super) fn new(
+        n: usize,
+        assignment: &'a Assignment,
+        grading: &'a Graded,
+        students: &[&Student],
+        counts: Counts,
+    ) -> Scorer<'a> {
+        let (mut has_strays, mut presences) = (false, BTreeSet::new());
+        for student in students {
+            let Some(member) = student.members.get(&n) else { continue };
+            let is_named = student.exception.name.contains_key(&assignment.name);
+            if !grading.members[member].rows.is_empty() && !is_named {
+                has_strays |= grading.lacks_on_roster(member);
+                presences.insert(student.members.keys().copied().collect());
+            }
+        }
+        let standings = if grading.stands_alone { grading.book.standings() } else { Vec::new() };
+        let own_scores = standings.iter().filter_map(|one| Some((one.student, one.score?)));
+        let book = Gradebook { tests: grading.book.tests.clone(), counts, ..Gradebook::default() };
+        Scorer {
+            n,
+            assignment,
+            grading,
+            book,
+            own_scores: own_scores.collect(),
+            has_strays,
+            presences,
+        }
+    }
+
+    pub(super) fn max_score(&self) -> f64 {
+        self.book.max_score()
+    }
+
+    /// Returns the outcome for a student who may spend `available` slip days.
+    pub(super) fn outcome(&mut self, student: &Student, available: u64) -> Result<Outcome> {
+        let Assignment { name, due, .. } = self.assignment;
+        let by_hand = student.exception.score.get(name).copied();
+        let most = rounded(self.book.max_score());
+        ensure!(
+            by_hand.is_none_or(|score| score <= most),
+            "{}: `score.{name}` is above the assignment's {most} points",
+            header(&student.name)
+        );
+        let member = student.members.get(&self.n);
+        let rows = member.map_or(&[][..], |member| &self.grading.members[member].rows);
+        let mut outcome = match (rows.first(), by_hand) {
+            (None, None) => return Ok(self.missing(student, available)),
+            (None, Some(_)) => Outcome::spending_nothing(Entry {
+                score: by_hand,
+                raw_score: by_hand,
+                ..Entry::default()
+            }),
+            _ if due.is_some() && rows.iter().any(|row| row.time.is_none()) => {
+                let raw_score = by_hand.or(common(rows.iter().map(|row| self.book.score(row))));
+                Outcome::unknown(Entry { raw_score, ..Entry::noted(Note::TimeUnknown) }, available)
+            }
+            (Some(row), _) => {
+                let extension = student.exception.extra_days.get(name);
+                let extension = extension.or(self.grading.book.roster.get(&row.student));
+                let extra_days = extension.copied().unwrap_or(0);
+                self.handed_in(rows, by_hand, extra_days, available)
+            }
+        };
+        outcome.entry.member = member.cloned();
+        outcome.entry.notes.extend(by_hand.map(|_| Note::ByHand));
+        Ok(outcome)
+    }
+
+    /// Returns the outcome for a student with at least one submission.
+    fn handed_in(
+        &mut self,
+        rows: &[Row],
+        by_hand: Option<f64>,
+        extra_days: u64,
+        available: u64,
+    ) -> Outcome {
+        let Assignment { due, rules, .. } = self.assignment;
+        let free_days = rules.free_days.saturating_add(available);
+        let late = due.map(|due| Late { due, free_days, percent_per_day: rules.percent_per_day });
+        let days = |row: &Row| {
+            late.as_ref().zip(row.time).map_or(0, |(late, time)| late.days(time, extra_days))
+        };
+        let share = |row: &Row| late.as_ref().map_or(1.0, |late| late.share(days(row)));
+        let spends = |row: &Row| days(row).saturating_sub(rules.free_days).min(available);
+
+        let mut entry = Entry::default();
+        let mut accepted = rows.to_vec();
+        accepted.retain(|row| rules.max_days_late.is_none_or(|most| days(row) <= most));
+        if accepted.len() < rows.len() {
+            entry.notes.insert(Note::NotAccepted);
+        }
+        if accepted.is_empty() {
+            (entry.score, entry.days_late) = (Some(0.0), rows.first().map(days));
+            return Outcome::spending_nothing(entry);
+        }
+
+        self.book.roster = [(rows[0].student.clone(), extra_days)].into();
+        (self.book.rows, self.book.late) = (accepted, late.clone());
+        let (book, standing) = (&self.book, self.book.standings().remove(0));
+        let may_count: Vec<&Row> = match (by_hand, standing.score, book.counts) {
+            (None, Some(_), _) => standing.row.into_iter().collect(),
+            (None, None, Counts::Best) => book.rows.iter().collect(),
+            _ => book.rows.last().into_iter().collect(),
+        };
+        entry.days_late = common(may_count.iter().map(|row| Some(days(row))));
+        if by_hand.is_some() || standing.score.is_some() {
+            let row = may_count[0];
+            entry.submission = Some(row.submission.clone());
+            entry.raw_score = by_hand.or(book.score(row));
+            entry.score = entry.raw_score.map(|score| score * share(row));
+        } else if book.rows.iter().all(|row| book.score(row).is_some()) {
+            entry.notes.insert(Note::OrderUnknown);
+        } else {
+            entry.notes.insert(Note::NoScore);
+        }
+        Outcome { entry, spent: may_count.into_iter().map(spends).collect() }
+    }
+
+    /// Returns the outcome for a student without a submission.
+    fn missing(&self, student: &Student, available: u64) -> Outcome {
+        let is_member = student.members.contains_key(&self.n);
+        // Two who are never in the same grading may be one person under two names.
+        let is_apart = |other: &Vec<usize>| other.iter().all(|n| !student.members.contains_key(n));
+        let may_be_another = self.has_strays || (!is_member && self.presences.iter().any(is_apart));
+        if may_be_another {
+            let note = if is_member { Note::MayBeUnmatched } else { Note::Absent };
+            return Outcome::unknown(Entry::noted(note), available);
+        }
+        // A student who is not on the roster may have joined later, or left.
+        if !is_member && !self.grading.book.roster.is_empty() {
+            return Outcome::spending_nothing(Entry::noted(Note::Absent));
+        }
+        Outcome::spending_nothing(Entry { score: Some(0.0), ..Entry::noted(Note::NothingHandedIn) })
+    }
+
+    /// Adds the notes that do not depend on the balance.
+    pub(super) fn remark(&self, student: &Student, entry: &mut Entry) {
+        let Some(member) = student.members.get(&self.n) else { return };
+        let is_named = student.exception.name.contains_key(&self.assignment.name);
+        if self.grading.lacks_on_roster(member) && !is_named {
+            entry.notes.insert(Note::NotOnRoster);
+        }
+        let lacks_line = |sheet: &Sheet| !sheet.rows.contains_key(member);
+        if entry.member.is_some() && self.grading.sheet.as_ref().is_some_and(lacks_line) {
+            entry.notes.insert(Note::NotInSheet);
+        }
+        let scores = self.own_scores.get(&**member).zip(entry.score);
+        if scores.is_some_and(|(own, score)| (own - score).abs() > 0.001) {
+            entry.notes.insert(Note::Differs);
+        }
+    }
+}

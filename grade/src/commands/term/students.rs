@@ -1,0 +1,270 @@
+//! Finds the same persons in all gradings: by an id that lasts the term, or else by a name that nobody else has.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+
+use super::exceptions::{Exception, Exceptions, header};
+use super::gradings::Graded;
+use crate::class::identity::Identity;
+use crate::files::text;
+use crate::policy::course::Course;
+
+/// The kinds of ids that staff know best. The table shows the first that a student has.
+const SHOWN_IDS: [&str; 3] = ["login", "email", "number"];
+
+#[derive(Debug, Default)]
+pub(super) struct Student {
+    /// The name in the term's table. No other student has it.
+    pub(super) name: String,
+    /// The name in each grading that has the student, by the position of its assignment.
+    pub(super) members: BTreeMap<usize, String>,
+    pub(super) exception: Exception,
+    /// The plain names in the gradings, the latest last.
+    names: Vec<String>,
+    ids: BTreeMap<String, String>,
+}
+
+/// What shows that a member of a grading is a student of earlier ones. Each is tried for all members before the next.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Evidence {
+    Id,
+    SameName,
+    /// The same letters and digits.
+    SimilarName,
+}
+
+/// The members of a grading that have not been found yet.
+type Open<'a> = BTreeMap<&'a str, &'a Identity>;
+
+/// Returns the students of the term, by name.
+pub(super) fn identify(
+    course: &Course,
+    gradings: &[Option<Graded>],
+    exceptions: Exceptions,
+) -> Result<Vec<Student>> {
+    let graded = || gradings.iter().enumerate().filter_map(|(n, one)| Some((n, one.as_ref()?)));
+    let mut students = Vec::new();
+    // For each header in the exceptions, the members that it names.
+    let mut named: BTreeMap<String, Vec<(usize, &Graded, &str)>> = BTreeMap::new();
+    for (n, grading) in graded() {
+        let (assignment, folder) = (&course.assignments[n].name, grading.folder.display());
+        let mut open: Open =
+            grading.members.iter().map(|(name, member)| (&**name, &member.identity)).collect();
+        for (student, exception) in &exceptions.students {
+            let Some(name) = exception.name.get(assignment) else { continue };
+            let member = take(&mut open, name).with_context(|| {
+                let student = header(student);
+                format!("{student}: {folder} has no `{name}`, or it is named for two students")
+            })?;
+            named.entry(student.clone()).or_default().push((n, grading, member));
+        }
+        let is_nameless = |one: &Identity| one.name.is_empty() && one.ids.is_empty();
+        if let Some((name, _)) = open.iter().find(|(_, identity)| is_nameless(identity)) {
+            ensure!(
+                graded().count() == 1,
+                "{folder}: nothing tells who `{name}` is; repeat the grading with a --roster"
+            );
+        }
+        enrol(&mut students, open, n).map_err(|error| {
+            anyhow!(
+                "{folder}: {error}; grade each assignment with a --roster that has the same logins or addresses, or set \
+                 `name.{assignment}` in --exceptions"
+            )
+        })?;
+    }
+    name(&mut students);
+
+    let mut headers = BTreeMap::new();
+    for (who, exception) in exceptions.students {
+        let members = named.remove(&who).unwrap_or_default();
+        let student = find(&mut students, &who, &members).with_context(|| header(&who))?;
+        if let Some(other) = headers.insert(student, who.clone()) {
+            bail!("{} and {} are the same student", header(&other), header(&who));
+        }
+        students[student].exception = exception;
+    }
+    students.sort_by_cached_key(|student| (student.name.to_lowercase(), student.name.clone()));
+    Ok(students)
+}
+
+/// Removes the member that staff mean by a name.
+fn take<'a>(open: &mut Open<'a>, name: &str) -> Option<&'a str> {
+    let similar = open.keys().filter(|member| text::key(member) == text::key(name));
+    let member = match similar.collect::<Vec<_>>()[..] {
+        [only] => only,
+        _ => name,
+    };
+    open.remove_entry(member).map(|(member, _)| member)
+}
+
+/// Adds the members of the `n`-th grading to the students that they are, or as new ones.
+fn enrol(students: &mut Vec<Student>, mut open: Open, n: usize) -> Result<()> {
+    let (earlier, members) = (students.len(), open.len());
+    // An id that several members have, such as a tutor's address, shows nothing.
+    let mut holders: BTreeMap<String, usize> = BTreeMap::new();
+    for key in open.values().flat_map(|identity| id_keys(&identity.ids)) {
+        *holders.entry(key).or_default() += 1;
+    }
+
+    for evidence in [Evidence::Id, Evidence::SameName, Evidence::SimilarName] {
+        let mut index: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+        for (at, student) in students.iter().enumerate() {
+            if !student.members.contains_key(&n) {
+                for key in evidence.keys(&student.names, &student.ids) {
+                    index.entry(key).or_default().push(at);
+                }
+            }
+        }
+        if evidence == Evidence::Id {
+            index.retain(|key, students| students.len() == 1 && holders.get(key) == Some(&1));
+        }
+        let mut matches: BTreeMap<usize, &str> = BTreeMap::new();
+        for (member, identity) in &open {
+            let keys = evidence.keys(std::slice::from_ref(&identity.name), &identity.ids);
+            let mut found: BTreeSet<usize> =
+                keys.iter().filter_map(|key| index.get(key)).flatten().copied().collect();
+            // With another id, it is a namesake.
+            found.retain(|at| evidence == Evidence::Id || !students[*at].contradicts(identity));
+            let Some(at) = found.pop_first() else { continue };
+            if let Some(other) = found.first() {
+                let (first, second) = (students[at].latest(), students[*other].latest());
+                bail!("`{member}` could be `{first}` or `{second}` of an earlier grading");
+            }
+            if let Some(rival) = matches.insert(at, member) {
+                let known = students[at].latest();
+                bail!("`{rival}` and `{member}` could both be `{known}` of an earlier grading");
+            }
+        }
+        for (at, member) in matches {
+            students[at].add(n, member, open[member]);
+            open.remove(member);
+        }
+    }
+    ensure!(
+        open.len() < members || members < 2 || earlier < 2,
+        "none of its students, such as `{}`, is in an earlier grading",
+        open.keys().next().unwrap_or(&"")
+    );
+    for (member, identity) in open {
+        let mut student = Student::default();
+        student.add(n, member, identity);
+        students.push(student);
+    }
+    Ok(())
+}
+
+impl Evidence {
+    /// Returns the keys of which two persons must share one.
+    fn keys(self, names: &[String], ids: &BTreeMap<String, String>) -> BTreeSet<String> {
+        let keys: Vec<String> = match self {
+            Evidence::Id => id_keys(ids).collect(),
+            Evidence::SameName => names.to_vec(),
+            Evidence::SimilarName => names.iter().map(|name| text::key(name)).collect(),
+        };
+        keys.into_iter().filter(|key| !key.is_empty()).collect()
+    }
+}
+
+fn id_keys(ids: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
+    ids.iter().map(|(kind, id)| format!("{kind} {}", id.to_lowercase()))
+}
+
+/// Gives each student the latest plain name. Namesakes get an id as well, or else their name in a grading.
+fn name(students: &mut [Student]) {
+    let plain = |student: &Student| student.names.last().cloned().unwrap_or_default();
+    let mut bearers: BTreeMap<String, usize> = BTreeMap::new();
+    for student in &*students {
+        *bearers.entry(plain(student)).or_default() += 1;
+    }
+    for student in students {
+        let name = plain(student);
+        student.name = match student.id() {
+            _ if name.is_empty() => student.latest().to_owned(),
+            _ if bearers[&name] == 1 => name,
+            Some(id) => format!("{name} ({id})"),
+            None => student.latest().to_owned(),
+        };
+    }
+}
+
+/// Returns the position of the student whom a header of the exceptions means, and adds the members that it names.
+fn find(
+    students: &mut Vec<Student>,
+    who: &str,
+    members: &[(usize, &Graded, &str)],
+) -> Result<usize> {
+    let ways: [&dyn Fn(&Student) -> bool; 3] = [
+        &|student| student.name == who,
+        &|student| student.spellings().any(|spelling| spelling == who),
+        &|student| student.spellings().any(|spelling| text::key(spelling) == text::key(who)),
+    ];
+    let those = |is_meant: &dyn Fn(&Student) -> bool| -> Vec<usize> {
+        (0..students.len()).filter(|at| is_meant(&students[*at])).collect()
+    };
+    let found = ways.into_iter().map(those).find(|found| !found.is_empty()).unwrap_or_default();
+    let at = match found[..] {
+        [at] => at,
+        [] => {
+            ensure!(!members.is_empty(), "no student has this name or id");
+            students.push(Student { name: who.to_owned(), ..Student::default() });
+            students.len() - 1
+        }
+        [first, second, ..] => {
+            bail!("this could be `{}` or `{}`", students[first].name, students[second].name)
+        }
+    };
+    for (n, grading, member) in members {
+        // A line of the roster without work gives way to the work under another name.
+        if let Some(other) = students[at].members.get(n) {
+            let folder = grading.folder.display();
+            let has_work = !grading.members[other].rows.is_empty();
+            ensure!(!has_work, "in {folder}, this student is `{other}`, and not `{member}`");
+        }
+        students[at].members.insert(*n, (*member).to_owned());
+    }
+    Ok(at)
+}
+
+impl Student {
+    pub(super) fn id(&self) -> Option<&str> {
+        let known = SHOWN_IDS.iter().find_map(|kind| self.ids.get(*kind));
+        known.or(self.ids.values().next()).map(String::as_str)
+    }
+
+    /// Returns the earlier names that have other letters than the latest. `Lovelace, Ada` is `Ada Lovelace`.
+    pub(super) fn other_names(&self) -> Vec<String> {
+        let letters = |name: &String| {
+            let mut letters: Vec<char> = text::key(name).chars().collect();
+            letters.sort_unstable();
+            letters
+        };
+        let latest = self.names.last().map(letters);
+        self.names.iter().filter(|name| Some(letters(name)) != latest).cloned().collect()
+    }
+
+    fn add(&mut self, n: usize, member: &str, identity: &Identity) {
+        self.members.insert(n, member.to_owned());
+        self.ids.extend(identity.ids.clone());
+        if !identity.name.is_empty() {
+            self.names.retain(|name| *name != identity.name);
+            self.names.push(identity.name.clone());
+        }
+    }
+
+    /// Returns the name in the latest grading.
+    fn latest(&self) -> &str {
+        self.members.values().next_back().unwrap_or(&self.name)
+    }
+
+    fn contradicts(&self, other: &Identity) -> bool {
+        let differs = |(kind, id): (&String, &String)| {
+            self.ids.get(kind).is_some_and(|own| own.to_lowercase() != id.to_lowercase())
+        };
+        other.ids.iter().any(differs)
+    }
+
+    fn spellings(&self) -> impl Iterator<Item = &String> {
+        self.names.iter().chain(self.members.values()).chain(self.ids.values())
+    }
+}

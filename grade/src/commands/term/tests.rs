@@ -1,0 +1,154 @@
+//! Terms of invented gradings. Each has one test, whose score is its number of passing seeds, out of 100.
+
+mod identities;
+mod slip_days;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::*;
+use crate::class::gradebook::{Gradebook, Marks, Row};
+use crate::class::identity::Identity;
+use crate::commands::run::record::Record;
+use crate::fixtures::about;
+use crate::policy::late::Time;
+
+/// Their names are not in the order of their deadlines.
+const COURSE: &str = "
+[term]
+slip_days = 3
+percent_per_day = 10
+[assignments.one]
+parts = ['3A']
+due = 2026-10-01T12:00:00Z
+[assignments.two]
+parts = ['3B']
+due = 2026-11-01T12:00:00Z
+[assignments.three]
+labs = [4]
+due = 2026-12-01T12:00:00Z
+";
+
+/// A grading in a few words: students with `,` between them. Each has a name, ids such as `login=ada`, and submissions
+/// such as `80@2`: 80 points, two days late. `?` stands for what is unknown. `+1` is an extension. All are on the
+/// roster, except those with `stray`; `-` is an assignment that is not graded.
+fn grading(words: &str, due: Option<Time>) -> Option<Graded> {
+    let policy = Policy::parse("seeds = 100\ncurve.slope = {}").unwrap();
+    let tests = policy.terms(&[about("raft_3A::a", 100)]).unwrap();
+    let mut book = Gradebook { tests, ..Gradebook::default() };
+    let mut identities = BTreeMap::new();
+    for student in words.split(", ").filter(|student| *student != "-") {
+        let mut words = student.split(' ');
+        let student = words.next().unwrap().to_owned();
+        let name = student.trim_end_matches(char::is_numeric).to_owned();
+        let mut identity = Identity { name, ..Identity::default() };
+        book.roster.insert(student.clone(), 0);
+        for (n, word) in words.enumerate() {
+            if let Some((kind, id)) = word.split_once('=') {
+                identity.ids.insert(kind.to_owned(), id.to_owned());
+            } else if let Some((score, days)) = word.split_once('@') {
+                let after = |days: u64| Some(Time(due?.0 + Duration::from_hours(24 * days)));
+                let passed = vec![score.parse().ok()];
+                let needs_staff = score == "?";
+                book.rows.push(Row {
+                    submission: format!("{student}@{n}"),
+                    student: student.clone(),
+                    time: days.parse().ok().and_then(after),
+                    marks: Some(Marks { complete: true, needs_staff, passed, ..Marks::default() }),
+                });
+            } else if word == "stray" {
+                book.roster.remove(&student);
+            } else {
+                book.roster.insert(student.clone(), word.parse().unwrap());
+            }
+        }
+        identities.insert(student, identity);
+    }
+    let record = json!({
+        "secret": "s", "sources": "", "policy": {}, "assignment": "any", "identities": identities
+    });
+    let record: Record = serde_json::from_value(record).unwrap();
+    (words != "-").then(|| Graded::new(Path::new("graded"), record, book))
+}
+
+fn try_term(policy: &str, gradings: [&str; 3], exceptions: &str) -> Result<Term> {
+    let course = Course::parse(policy, &Labs::default())?;
+    let gradings = gradings.iter().zip(&course.assignments);
+    let gradings = gradings.map(|(words, assignment)| grading(words, assignment.due)).collect();
+    let exceptions = Exceptions::parse(exceptions, &course)?;
+    Term::new(course, gradings, exceptions, Policy::parse(policy)?.counts)
+}
+
+/// Returns each student's scores, each with the slip days that it has spent, and then the slip days left.
+fn results(policy: &str, gradings: [&str; 3], exceptions: &str) -> String {
+    let shown = |cell: &String| if cell.is_empty() { "?".to_owned() } else { cell.clone() };
+    let mut lines = Vec::new();
+    for row in rows(&try_term(policy, gradings, exceptions).unwrap()) {
+        let [one, two, three] = ["one", "two", "three"].map(|name| {
+            let [score, days] = ["score", "slip_days"].map(|it| &row[&format!("{name}_{it}")]);
+            format!("{}/{}", shown(score), shown(days))
+        });
+        let (student, left) = (&row["student"], shown(&row["slip_days_left"]));
+        lines.push(format!("{student} {one} {two} {three} {left}"));
+    }
+    lines.join(", ")
+}
+
+fn rows(term: &Term) -> Vec<BTreeMap<String, String>> {
+    let table = term.table().unwrap();
+    ::csv::Reader::from_reader(table.as_bytes()).deserialize().map(Result::unwrap).collect()
+}
+
+fn refusal(gradings: [&str; 3], exceptions: &str) -> String {
+    format!("{:#}", try_term(COURSE, gradings, exceptions).err().expect("an error"))
+}
+
+#[test]
+fn the_total_is_of_the_assignments_that_are_graded_and_not_excused() {
+    let weighted = COURSE
+        .replace("['3A']", "['3A']\nweight = 10")
+        .replace("['3B']", "['3B']\nweight = 30")
+        .replace("[4]", "[4]\nweight = 60");
+    let gradings = ["ada 50@0, bob 0@0, cyd ?@0", "ada 100@0, bob 50@0, cyd 50@0", "-"];
+    let totals = |policy: &str| {
+        let term = try_term(policy, gradings, "students.bob.excused = ['One']").unwrap();
+        let total = |row: &BTreeMap<String, String>| {
+            format!("{} of {}, {} %", row["total"], row["max_total"], row["percent"])
+        };
+        rows(&term).iter().map(total).collect::<Vec<_>>()
+    };
+    assert_eq!(totals(&weighted), ["35 of 40, 87.5 %", "15 of 30, 50 %", " of 40,  %"]);
+    assert_eq!(totals(COURSE), ["150 of 200, 75 %", "50 of 100, 50 %", " of 200,  %"]);
+}
+
+#[test]
+fn the_summary_of_a_large_class_fits_on_a_screen() {
+    let kinds = ["?@0", "50@?", "+0", "50@9", "100@0"].iter().cycle();
+    let class = (0..200).zip(kinds).map(|(n, kind)| format!("s{n}x {kind}"));
+    let class = class.collect::<Vec<_>>().join(", ");
+    let summary = try_term(COURSE, [&class; 3], "").unwrap().summary().unwrap();
+    assert!(summary.contains("120 of 200 students have a total"), "{summary}");
+    assert!(summary.contains("time unknown (120): "), "{summary}");
+    assert!(summary.lines().count() < 20 && summary.lines().all(|line| line.len() <= 100));
+}
+
+#[test]
+fn a_mistake_in_the_exceptions_is_named() {
+    for (exceptions, said) in [
+        ("students.eve.dropped = true", "[students.\"eve\"]: no student has this name"),
+        ("students.ada.slip_days = 1", "unknown field `slip_days`"),
+        ("ada.dropped = true", "unknown field `ada`"),
+        ("students.ada.excused = ['four']", "there is no assignment `four`"),
+        ("students.ada.score.one = 101", "above the assignment's 100 points"),
+        ("students.ada.score.one = nan", "must not be negative"),
+        ("students.ada = { score.one = 1, excused = ['one'] }", "is excused, but has a score"),
+        ("students.ada.dropped = true\nstudents.al.dropped = false", "are the same student"),
+        ("students.ada.name.one = 'eve'", "graded has no `eve`"),
+        ("students.ada.name.one = 'bob'", "this student is `ada`, and not `bob`"),
+    ] {
+        let error = refusal(["ada login=al 1@0, bob 1@0", "-", "-"], exceptions);
+        assert!(error.contains(said), "{exceptions}: {error}");
+    }
+}

@@ -1,0 +1,250 @@
+//! Builds submissions.
+//!
+//! The unmodified workspace is built once. Each build of a submission gets a copy of it, target folder included, in which
+//! cargo builds only the student's crates and those that depend on them. The copy is deleted afterwards, so no build can
+//! see or change anything of another.
+
+mod folder;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::Output;
+use std::sync::atomic::AtomicBool;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use labrecord::About;
+use toml_edit::{Item, Table, value};
+
+use super::compiler::{Compiler, configure};
+use super::real;
+use crate::files::scratch::{self, Binary, Scratch};
+use crate::files::workspace::{self, Files};
+use crate::labs::packages::document;
+use crate::labs::{Labs, Recipe, crates_of};
+use crate::policy::Policy;
+use crate::testing::cargo::{self, Build, CompileError};
+use crate::testing::suite;
+
+/// The lock file, which also marks a folder as a build folder.
+pub(crate) const LOCK: &str = "target/grade.lock";
+
+const RAFTD: &str = "target/debug/raftd";
+
+/// The codegen units of the students' crates, in the first build and in that of a submission. They differ so that cargo
+/// cannot take one build for the other. It only compares times: with a clock that is behind that of the first build,
+/// the staff's solution would be graded.
+const STAFFS_UNITS: u32 = 2;
+const STUDENTS_UNITS: u32 = 1;
+
+const WITHHELD: &str = "The tests do not compile with this submission. The errors are not shown, because they could \
+    quote hidden tests. If `cargo test` compiles on your machine, please tell the staff.";
+
+pub(crate) struct Builder {
+    root: PathBuf,
+    pub(crate) labs: Labs,
+    /// The files that a submission is laid over: the workspace, with the skeleton in place of the solution.
+    base: Files,
+    /// The staff's sources of the crates that some lab uses in place of the student's.
+    reference: Files,
+    /// The hidden tests, which are not in `base`.
+    hidden: Files,
+    /// The folder for copies and binaries.
+    work: PathBuf,
+    pub(crate) compiler: Compiler,
+    /// The test binaries of the unmodified workspace.
+    own: Vec<PathBuf>,
+    with_raftd: bool,
+    /// The graded tests, the stress tests, and the real tests if the policy names them.
+    pub(crate) suite: Vec<About>,
+    /// The name of the lab of each test in `suite`.
+    lab_of_test: BTreeMap<String, String>,
+    /// Prevents other gradings from building here.
+    _lock: File,
+}
+
+impl Builder {
+    /// Builds the unmodified workspace. Submissions then compile quickly, and the tests are known even if no
+    /// submission compiles.
+    pub(crate) fn open(
+        root: &Path,
+        pristine: Files,
+        policy: &Policy,
+        labs: Labs,
+    ) -> Result<Builder> {
+        labs.check(&pristine)?;
+        let (limits, with_raftd) = (&policy.limits, real::is_wanted(policy)?);
+        let lock = folder::open(root)?;
+        let work = root.join(folder::WORK);
+        let pristine = hardened(pristine, &labs)?;
+        let skeleton = labs.skeleton(&pristine)?;
+        for name in labs.reference() {
+            let is_staffs_workspace = skeleton.contains_key(&format!("{name}/src/lib.rs"));
+            let has_solution = is_staffs_workspace || labs.is_handed_out(name);
+            ensure!(
+                has_solution,
+                "the policy asks for the reference of {name}, but this is a hand-out"
+            );
+        }
+        folder::write(&pristine, root)?;
+
+        let build = Build { root: root.to_owned() };
+        let command = |arguments: &[String]| {
+            let mut cargo = build.command_with(arguments);
+            cargo.args(profile(&labs, STAFFS_UNITS)).args([cargo::JSON, "--locked"]);
+            configure(&mut cargo, root);
+            cargo
+        };
+        let mut own = Vec::new();
+        let mut suite = Vec::new();
+        let mut lab_of_test = BTreeMap::new();
+        for host in labs.binaries() {
+            let binary =
+                build.run(command(&cargo::arguments(host))).context("the workspace itself")?;
+            let tests = if with_raftd { binary.gradable()? } else { binary.graded_and_stress()? };
+            for about in binary.describe(&tests, host, &labs)? {
+                let lab = labs.of_test(&about, host)?.name.clone();
+                let is_new = lab_of_test.insert(about.test.clone(), lab).is_none();
+                ensure!(is_new, "two labs have a test {}", about.test);
+                suite.push(about);
+            }
+            own.push(binary.path);
+        }
+        suite::sort(&mut suite);
+        if with_raftd {
+            ensure_raftd(&command(&cargo::RAFTD_ARGUMENTS.map(str::to_owned)).output()?)?;
+        }
+
+        // Otherwise a compile error could quote the solution of a lab that was not handed in.
+        let files = workspace::overlay(&pristine, &skeleton).into_iter();
+        let is_hidden = |path: &str| labs.all().iter().any(|lab| path.starts_with(&lab.hidden()));
+        let (hidden, mut base): (Files, Files) = files.partition(|(path, _)| is_hidden(path));
+        // There are more solutions among these files. Cargo needs some of them to exist.
+        for (path, contents) in &mut base {
+            let is_in_corpus = labs.all().iter().any(|lab| path.starts_with(&lab.mutants));
+            if (path.starts_with("staff/") || is_in_corpus) && !path.ends_with("/Cargo.toml") {
+                contents.clear();
+            }
+        }
+        Ok(Builder {
+            root: build.root,
+            base,
+            reference: labs.staffs_sources(&pristine, &labs.reference())?,
+            labs,
+            hidden,
+            compiler: Compiler::new(limits, &work)?,
+            work,
+            own,
+            with_raftd,
+            suite,
+            lab_of_test,
+            _lock: lock,
+        })
+    }
+
+    /// Returns `true` if this test of the suite is built by this recipe.
+    pub(crate) fn is_of(&self, about: &About, recipe: &Recipe) -> bool {
+        self.lab_of_test.get(&about.test) == Some(&recipe.lab.name)
+            && self.labs.recipe_for(recipe.lab, about) == *recipe
+    }
+
+    /// Returns `true` if a submission has a version of a crate that is not the staff's.
+    pub(crate) fn differs(&self, submission: &Files, name: &str) -> bool {
+        let own = workspace::sources(submission, &[name]);
+        own.iter().any(|(path, contents)| self.reference.get(path) != Some(contents))
+    }
+
+    /// Builds the tests of a recipe offline, with those of a submission's files that it uses. The error is a
+    /// [`CompileError`] if the files are to blame.
+    pub(crate) fn build(
+        &self,
+        recipe: &Recipe,
+        submission: &Files,
+        stop: &AtomicBool,
+    ) -> Result<Binary> {
+        let Recipe { lab, students, staffs } = recipe;
+        let copy = Scratch::new(&self.work)?;
+        let root = &copy.0;
+        let raftd = self.root.join(RAFTD);
+        let skipped = self.own.iter().chain([&self.work, &raftd]).map(PathBuf::as_path);
+        scratch::copy(&self.root, root, &skipped.collect::<Vec<_>>())?;
+        let mut sources = workspace::sources(submission, students);
+        sources.extend(workspace::sources(&self.reference, staffs));
+        let mut files = workspace::overlay(&self.base, &sources);
+        workspace::write(&files, root)?;
+
+        let has_secret = self.labs.secret_reference().iter().any(|name| staffs.contains(name));
+        let run = |mut arguments: Vec<String>| {
+            // An error in the student's code can quote the function of the reference that it calls.
+            let format = if has_secret { cargo::JSON_WITHOUT_QUOTES } else { cargo::JSON };
+            arguments.push(format.to_owned());
+            arguments.extend(profile(&self.labs, STUDENTS_UNITS));
+            self.compiler.cargo(&arguments, root, stop)
+        };
+        let mut output = run(cargo::arguments(lab))?;
+        let reused = cargo::reused(&output);
+        for name in crates_of(self.labs.all()) {
+            let manifest = workspace::resolved(&root.join(name).join("Cargo.toml"))?;
+            ensure!(!reused.contains(&manifest), "cargo has reused the staff's build of {name}");
+        }
+        let with_raftd = self.with_raftd && lab.packages.iter().any(|folder| folder == "raftd");
+        if with_raftd && cargo::reached_tests(&output) {
+            ensure_raftd(&run(cargo::RAFTD_ARGUMENTS.map(str::to_owned).into())?)?;
+        }
+        // In case the scan misses a `#[path]`, the hidden tests are added only after the student's crates are built.
+        let has_hidden = self.hidden.keys().any(|path| path.starts_with(&lab.hidden()));
+        let adds_hidden = has_hidden && cargo::reached_tests(&output);
+        if adds_hidden {
+            files.extend(self.hidden.clone());
+            workspace::write(&files, root)?;
+            output = run(cargo::arguments(lab))?;
+        }
+        let built = Build { root: root.clone() }.result(&output);
+        if built.is_err()
+            && cargo::is_over_limit(&output)
+            && let Some(limit) = self.compiler.sandbox.lower_limit()?
+        {
+            bail!("the compiler has exceeded a limit: {limit}");
+        }
+        if adds_hidden && built.as_ref().is_err_and(anyhow::Error::is::<CompileError>) {
+            bail!(CompileError(WITHHELD.to_owned()));
+        }
+        let binary = Binary::take(&built?.path, &self.work)?;
+        if with_raftd {
+            binary.add(&root.join(RAFTD), real::RAFTD)?;
+        }
+        Ok(binary)
+    }
+}
+
+/// Checks a build of `raftd`. It uses no more of a submission than the tests do, so a failure is for staff to look at.
+fn ensure_raftd(built: &Output) -> Result<()> {
+    ensure!(
+        built.status.success(),
+        "raftd does not build:\n{}",
+        String::from_utf8_lossy(&built.stderr)
+    );
+    Ok(())
+}
+
+/// Returns the arguments of cargo for the students' crates, which are built once and run thousands of times. Reports
+/// need no debug information to name a line.
+fn profile(labs: &Labs, codegen_units: u32) -> Vec<String> {
+    let settings = |name| {
+        [format!("codegen-units={codegen_units}"), "debug=false".to_owned()]
+            .map(|it| format!("--config=profile.dev.package.{name}.{it}"))
+    };
+    crates_of(labs.all()).into_iter().flat_map(settings).collect()
+}
+
+/// Forbids `unsafe` in the manifests of the students' crates, which no attribute in their sources can override.
+fn hardened(mut files: Files, labs: &Labs) -> Result<Files> {
+    for name in crates_of(labs.all()) {
+        let path = format!("{name}/Cargo.toml");
+        let mut manifest = document(&files, &path)?;
+        manifest["lints"] = Item::Table(Table::new());
+        manifest["lints"]["rust"]["unsafe_code"] = value("forbid");
+        files.insert(path, manifest.to_string().into_bytes());
+    }
+    Ok(files)
+}

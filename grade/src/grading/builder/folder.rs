@@ -1,0 +1,94 @@
+//! The folder in which a grading builds. It is kept for later gradings, which replace only what earlier ones wrote.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::LOCK;
+use crate::files::scratch;
+use crate::files::workspace::{self, Files};
+
+/// The folder for copies and binaries.
+pub(super) const WORK: &str = "target/work";
+
+/// The folders that each grading empties.
+const TEMPORARY: [&str; 2] = [WORK, "target/tmp"];
+
+/// Has a line for each source that was written, with its checksum.
+const WRITTEN: &str = "target/grade.written";
+
+/// Waits until no other grading builds in a folder, and returns its lock.
+pub(super) fn open(root: &Path) -> Result<File> {
+    let temporary = TEMPORARY.map(|name| root.join(name));
+    for folder in &temporary {
+        let is_empty = fs::read_dir(folder).into_iter().flatten().next().is_none();
+        ensure!(
+            is_empty || root.join(LOCK).exists(),
+            "{} is in use: it is not an earlier build",
+            folder.display()
+        );
+    }
+    fs::create_dir_all(root.join("target")).with_context(|| root.display().to_string())?;
+    let lock = File::create(root.join(LOCK))?;
+    lock.lock()?;
+    for folder in &temporary {
+        // What a killed grading has left.
+        let _ = fs::remove_dir_all(folder);
+        scratch::create_folder(folder, 0o700)?;
+    }
+    Ok(lock)
+}
+
+/// Makes the folder contain exactly these sources. It fails if that would destroy a file that was added or edited.
+pub(super) fn write(sources: &Files, root: &Path) -> Result<()> {
+    let mut written: BTreeSet<String> = sources.iter().map(line).collect();
+    // A folder without this list is new, or from a release that kept none.
+    if let Ok(earlier) = fs::read_to_string(root.join(WRITTEN)) {
+        written.extend(earlier.split_inclusive('\n').map(str::to_owned));
+        for file in &workspace::read(root)? {
+            ensure!(
+                written.contains(&line(file)),
+                "{} was added or edited, and a build would delete it: move it away",
+                root.join(file.0).display()
+            );
+        }
+    }
+    // First, so that a grading that is killed in between can resume.
+    let draft = root.join("target/tmp/written");
+    fs::write(&draft, String::from_iter(written))?;
+    fs::rename(draft, root.join(WRITTEN))?;
+    workspace::write(sources, root)
+}
+
+fn line((path, contents): (&String, &Vec<u8>)) -> String {
+    let mut checksum = flate2::Crc::new();
+    checksum.update(contents);
+    format!("{:08x} {}\n", checksum.sum(), path.escape_debug())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::files::scratch::Scratch;
+    use crate::fixtures::files;
+
+    #[test]
+    fn only_files_of_earlier_gradings_are_replaced() {
+        let Scratch(root) = &Scratch::new(&std::env::temp_dir()).unwrap();
+        fs::create_dir_all(root.join("target/tmp/notes")).unwrap();
+        assert!(open(root).is_err());
+        fs::remove_dir(root.join("target/tmp/notes")).unwrap();
+
+        let _lock = open(root).unwrap();
+        write(&files([("a.rs", "old"), ("b.rs", "old")]), root).unwrap();
+        write(&files([("a.rs", "new")]), root).unwrap();
+        for name in ["a.rs", "notes.txt"] {
+            fs::write(root.join(name), "mine").unwrap();
+            let error = write(&files([("a.rs", "new")]), root).unwrap_err().to_string();
+            assert!(error.contains(&format!("{name} was added or edited")), "{error}");
+            fs::remove_file(root.join(name)).unwrap();
+        }
+    }
+}

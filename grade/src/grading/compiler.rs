@@ -1,0 +1,197 @@
+//! Runs cargo in the sandbox.
+//!
+//! The first version of Landlock (Linux 5.13 to 5.18) forbids moving a file to another folder, and rustc does that with
+//! its results. There, cargo runs without Landlock, and calls [`wrap`] for each crate, which runs rustc twice:
+//!
+//! 1. With Landlock, it only expands macros and loads modules. No other stage opens a file that the sources name.
+//! 2. If that succeeds, it compiles the crate without Landlock.
+//!
+//! No code of a submission runs during its build, so it can read no more than with a later version.
+
+use std::env;
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, File, Permissions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode, Output};
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+
+use crate::files::scratch::Scratch;
+use crate::files::workspace::{self, Files};
+use crate::policy::Limits;
+use crate::sandbox::{self, Sandbox};
+use crate::testing::cargo;
+use crate::testing::process::{self, End};
+
+/// A build may take this many times its CPU limit in wall time.
+const WALL_PER_CPU: u64 = 4;
+
+/// The variables that cargo gets, if they are set.
+const VARIABLES: [&str; 6] = [
+    "PATH",
+    "RUSTUP_TOOLCHAIN",
+    // For the linker of macOS.
+    "DEVELOPER_DIR",
+    "SDKROOT",
+    // With another layout of its folder than in the first build, cargo would build everything again.
+    "CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT",
+    "RUSTC_BOOTSTRAP",
+];
+
+/// The variables that name the folders of cargo and rustup, and where these are in the user's home by default.
+const HOMES: [(&str, &str); 2] = [("CARGO_HOME", ".cargo"), ("RUSTUP_HOME", ".rustup")];
+
+/// What cargo runs in place of rustc. A copy of this program is beside it.
+const WRAPPER: &str = r#"#!/bin/sh
+exec "${0%/*}/grade" confine --compiler --sandbox "$GRADE_SANDBOX" -- "$@"
+"#;
+
+pub(crate) struct Compiler {
+    pub(crate) sandbox: Sandbox,
+    /// The folder of [`WRAPPER`], if this machine needs it.
+    wrapper: Option<Scratch>,
+}
+
+impl Compiler {
+    /// Prepares builds on this machine. `work` is a folder for temporary files.
+    pub(crate) fn new(limits: &Limits, work: &Path) -> Result<Compiler> {
+        let mut read = vec![sysroot(work)?];
+        read.extend(homes().map(|(_, folder)| folder));
+        read.extend(["/usr", "/bin", "/etc", "/proc", "/dev", "/sys/fs/cgroup"].map(PathBuf::from));
+        let sandbox = Sandbox {
+            cpu_seconds: limits.build_cpu_seconds,
+            memory_mib: limits.build_memory_mib,
+            file_mib: 1024,
+            processes: 4096,
+            uid: None,
+            read,
+            write: Vec::new(),
+            cluster: false,
+        };
+        let wrapper = if sandbox::can_move_files()? { None } else { Some(write_wrapper(work)?) };
+        Ok(Compiler { sandbox, wrapper })
+    }
+
+    /// Runs cargo in the workspace at `root`, of which it can write only the folder `target`.
+    pub(crate) fn cargo(
+        &self,
+        arguments: &[impl AsRef<OsStr>],
+        root: &Path,
+        stop: &AtomicBool,
+    ) -> Result<Output> {
+        let mut sandbox = self.sandbox.clone();
+        sandbox.read.push(root.to_owned());
+        sandbox.write.push(root.join("target"));
+        let cargo = which(&cargo::program())?;
+        let mut command;
+        if let Some(Scratch(folder)) = &self.wrapper {
+            command = sandbox.command_with(&["--any-files"], &cargo)?;
+            command.env("RUSTC_WRAPPER", folder.join("rustc"));
+            command.env("GRADE_SANDBOX", serde_json::to_string(&sandbox)?);
+        } else {
+            command = sandbox.command(&cargo)?;
+            // A cache that the user has configured, such as sccache, cannot reach its server or its files.
+            command.env("RUSTC_WRAPPER", "");
+        }
+        command.args(arguments).args(["--frozen", "--jobs=1"]).current_dir(root);
+        command.envs(VARIABLES.iter().filter_map(|name| Some((name, env::var_os(name)?))));
+        // The user's home cannot be read, and a `.gitconfig` in it would make cargo fail on a dependency from git.
+        command.envs(homes()).env("HOME", root.join("target/tmp"));
+        configure(&mut command, root);
+        let (stdout, stderr) = (root.join("cargo.out"), root.join("cargo.err"));
+        command.stdout(File::create(&stdout)?).stderr(File::create(&stderr)?);
+        let wall = Duration::from_secs(sandbox.cpu_seconds.saturating_mul(WALL_PER_CPU));
+        let limits = process::Limits { wall, print: 0, stop };
+        let status = match process::run(command, &limits)? {
+            End::Ended(status) => status,
+            end => bail!("the build did not end: {}", end.words(&limits)),
+        };
+        Ok(Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? })
+    }
+
+    /// Builds a small library and links a program with it, in a folder below `work`.
+    pub(crate) fn try_out(&self, work: &Path) -> Result<()> {
+        let folder = Scratch::new(work)?;
+        let files = [
+            ("Cargo.toml", "[workspace]\n[package]\nname = 'trial'\nedition = '2024'\n"),
+            ("Cargo.lock", "version = 4\n[[package]]\nname = 'trial'\nversion = '0.0.0'\n"),
+            ("src/lib.rs", "pub fn run() {}\n"),
+            ("src/main.rs", "fn main() { trial::run() }\n"),
+        ];
+        let files = files.map(|(path, text)| (path.to_owned(), text.into()));
+        workspace::write(&Files::from(files), &folder.0)?;
+        fs::create_dir_all(folder.0.join("target/tmp"))?;
+        let built = self.cargo(&["build", "--quiet"], &folder.0, &AtomicBool::new(false))?;
+        ensure!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr).trim());
+        Ok(())
+    }
+}
+
+/// Sets what the first build and those of submissions must have in common, so that cargo reuses its results. It
+/// must run in `root`.
+pub(crate) fn configure(cargo: &mut Command, root: &Path) {
+    cargo
+        .envs(cargo::FOLDERS.map(|name| (name, "target")))
+        .env("TMPDIR", root.join("target/tmp"))
+        .env("CARGO_INCREMENTAL", "0")
+        .env_remove("RUSTFLAGS");
+}
+
+fn write_wrapper(work: &Path) -> Result<Scratch> {
+    let folder = Scratch::new(work)?;
+    let script = folder.0.join("rustc");
+    fs::copy(sandbox::this_program()?, folder.0.join("grade"))
+        .and_then(|_| fs::write(&script, WRAPPER))
+        .and_then(|()| fs::set_permissions(&script, Permissions::from_mode(0o700)))
+        .with_context(|| folder.0.display().to_string())?;
+    Ok(folder)
+}
+
+/// Runs a command line of rustc in the two steps that the module's documentation describes.
+pub(crate) fn wrap(sandbox: &Sandbox, rustc: &OsStr, arguments: &[OsString]) -> Result<ExitCode> {
+    let is_emit = |argument: &&OsString| argument.as_encoded_bytes().starts_with(b"--emit=");
+    let mut confined = sandbox.command_with(&["--inside"], Path::new(rustc))?;
+    confined.envs(env::vars_os()).current_dir(env::current_dir()?);
+    if !arguments.iter().any(|argument| is_emit(&argument)) {
+        // Cargo only asks for the version or the target.
+        return Err(confined.args(arguments).exec().into());
+    }
+    confined.args(arguments.iter().filter(|argument| !is_emit(argument)));
+    let expanded = confined.arg("--emit=dep-info").output()?;
+    if !expanded.status.success() {
+        io::stderr().write_all(&expanded.stderr)?;
+        return sandbox::end_like(expanded.status);
+    }
+    Err(Command::new(rustc).args(arguments).exec().into())
+}
+
+/// Returns the variables of [`HOMES`], each with its folder.
+fn homes() -> impl Iterator<Item = (&'static str, PathBuf)> {
+    HOMES.into_iter().filter_map(|(variable, usual)| {
+        let named = env::var_os(variable).map(PathBuf::from);
+        Some((variable, named.or_else(|| Some(env::home_dir()?.join(usual)))?))
+    })
+}
+
+/// Returns the folder of the toolchain that builds in `folder`. The working directory may select another one.
+fn sysroot(folder: &Path) -> Result<PathBuf> {
+    let mut rustc = Command::new("rustc");
+    let output =
+        rustc.args(["--print", "sysroot"]).current_dir(folder).output().context("rustc")?;
+    Ok(String::from_utf8_lossy(&output.stdout).trim().into())
+}
+
+pub(crate) fn which(program: &OsStr) -> Result<PathBuf> {
+    if Path::new(program).components().count() > 1 {
+        return Ok(program.into());
+    }
+    let path = env::var_os("PATH").unwrap_or_default();
+    let found =
+        env::split_paths(&path).map(|folder| folder.join(program)).find(|path| path.is_file());
+    found.with_context(|| format!("{} is not on the PATH", program.display()))
+}

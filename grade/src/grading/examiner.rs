@@ -1,0 +1,165 @@
+//! Runs one test of one submission in the sandbox: for its points, or again for a replay and a timeline.
+
+use std::fs::{File, Permissions};
+use std::io::Read as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use anyhow::Result;
+use labrecord::{Record, Seed, Verdict};
+
+use super::real;
+use crate::class::grade::TestGrade;
+use crate::files::hash;
+use crate::files::scratch::{Binary, create_folder};
+use crate::files::workspace::Files;
+use crate::sandbox::Sandbox;
+use crate::sandbox::user::User;
+use crate::testing::loops::{Loops, Watch};
+use crate::testing::process::{self, Limits};
+use crate::testing::trial::{Notes, Trial};
+use crate::{outputs, policy};
+
+/// Seconds for which a failing run is shrunk.
+const SHRINK_SECONDS: &str = "3";
+
+/// Recording and shrinking a run may take as long as this number of seeds.
+const ANALYSIS_SEEDS: u64 = 6;
+
+/// The largest replay or timeline, in MiB.
+const FILE_MIB: u64 = 16;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Examiner<'a> {
+    pub(crate) secret: &'a str,
+    pub(crate) limits: &'a policy::Limits,
+    pub(crate) stop: &'a AtomicBool,
+    /// `true` if every run gets the usual time before it counts as stuck.
+    pub(crate) is_patient: bool,
+}
+
+impl Examiner<'_> {
+    /// Runs a test on the seeds for which it has no record. If the harness or the machine fails, it is run once more.
+    pub(crate) fn test(&self, binary: &Binary, loops: &Loops, open: TestGrade) -> TestGrade {
+        let attempt = |open: TestGrade| {
+            self.attempt(binary, loops, &open).unwrap_or_else(|error| TestGrade {
+                graded: true,
+                disturbed: Some(format!("{error:#}")),
+                ..open
+            })
+        };
+        let first = attempt(open);
+        if first.trouble().is_some() { attempt(first.reopened()) } else { first }
+    }
+
+    fn attempt(&self, binary: &Binary, loops: &Loops, open: &TestGrade) -> Result<TestGrade> {
+        let (terms, mut records) = (&open.terms, open.records.clone());
+        let seed = |n| hash::seed(self.secret, &terms.about.test, n);
+        let is_open = |seed: &Seed| records.iter().all(|record| record.seed != *seed);
+        let seeds: Vec<Seed> = (0..terms.seeds).map(seed).filter(is_open).collect();
+        let is_real = real::is_real(&terms.about.test);
+        let allowed = if is_real { &real::limits(self.limits) } else { self.limits };
+        let examiner = Examiner { limits: allowed, ..*self };
+        let limits = examiner.supervision(terms.seeds);
+        let trial = Trial { about: &terms.about, seeds: &seeds, check_determinism: false, limits };
+        let user = User::reserve()?;
+        let sandbox = allowed.sandbox(terms.seeds, user.uid);
+        let sandbox = if is_real { real::sandbox(sandbox, allowed) } else { sandbox };
+        let mut possible = seeds.len() as u64;
+        let Notes { forged, printed, mut disturbed, timed_out } = trial.run_while(
+            || binary.command(&sandbox),
+            Watch::new((!is_real && !self.is_patient).then_some(loops)),
+            |record| {
+                possible -= u64::from(record.verdict != Verdict::Pass);
+                records.push(record);
+                // An endless loop costs seconds on each seed, which would add up to hours for a submission.
+                terms.curve.share(possible, terms.seeds) > 0.0
+            },
+        )?;
+        if records.iter().any(may_have_hit_a_limit)
+            && let Some(limit) = sandbox.lower_limit()?
+        {
+            disturbed = Some(limit.to_string());
+        }
+        let test = TestGrade::new(terms.clone());
+        Ok(TestGrade { graded: true, records, forged, printed, disturbed, timed_out, ..test })
+    }
+
+    fn supervision(&self, seeds: u64) -> Limits<'_> {
+        Limits {
+            wall: Duration::from_secs(self.limits.wall_seconds.saturating_mul(seeds)),
+            print: self.limits.print_mib << 20,
+            stop: self.stop,
+        }
+    }
+
+    /// Repeats a failed run as the student would. Returns the full report, and its replay and timeline by their
+    /// names, or `None` if the run does not fail in the same way.
+    ///
+    /// The process learns no other seed, and nothing that it writes affects a score.
+    pub(crate) fn analyse(
+        &self,
+        binary: &Binary,
+        failed: &Record,
+    ) -> Result<Option<(String, Files)>> {
+        let stem = outputs::stem(failed);
+        let path = |ending| PathBuf::from(format!("target/lab/{stem}.{ending}"));
+        for place in ["target", "target/lab"] {
+            create_folder(&binary.folder().join(place), 0o711)?;
+        }
+        // The process can write these files but create none. They stay open here, so no link can replace them.
+        let endings = ["json", "html", "txt", "replay"];
+        let [record, files @ ..] = endings.map(|ending| -> Result<_> {
+            let file = File::create_new(binary.folder().join(path(ending)))?;
+            file.set_permissions(Permissions::from_mode(0o622))?;
+            Ok((ending, file))
+        });
+        let user = User::reserve()?;
+        let sandbox = Sandbox {
+            file_mib: FILE_MIB,
+            write: endings.map(path).into(),
+            ..self.limits.sandbox(ANALYSIS_SEEDS, user.uid)
+        };
+        let mut command = binary.command(&sandbox)?;
+        command.args(["--exact", "--nocapture", &failed.test]);
+        command.env("LAB_SEED", failed.seed.to_string()).env("LAB_RECORDS", path("json"));
+        // Shrinking uses several threads, for each of which malloc would reserve address space.
+        command.env("LAB_SHRINK", SHRINK_SECONDS).env("MALLOC_ARENA_MAX", "1");
+        command.stdout(Stdio::null()).stderr(Stdio::null());
+        process::run(command, &self.supervision(ANALYSIS_SEEDS))?;
+
+        let Ok(again) = serde_json::from_str::<Record>(&contents(record?.1)?) else {
+            return Ok(None);
+        };
+        // An analysis may add lines.
+        let observed =
+            |record: &Record| Some(record.report.as_ref()?.observed.lines().next()?.to_owned());
+        if again.report.is_none() || observed(&again) != observed(failed) {
+            return Ok(None);
+        }
+        let text = [again.check_lines(), again.explanation_lines()].concat().join("\n");
+        let mut written = Files::new();
+        for file in files {
+            let (ending, file) = file?;
+            let contents = contents(file)?;
+            if !contents.is_empty() {
+                written.insert(format!("{stem}.{ending}"), contents.into_bytes());
+            }
+        }
+        Ok(Some((text, written)))
+    }
+}
+
+/// Returns `true` if a run has ended its process, or has found no room for the stack of another task.
+fn may_have_hit_a_limit(record: &Record) -> bool {
+    record.verdict == Verdict::Missing || record.signature.as_deref() == Some("too many tasks")
+}
+
+fn contents(file: File) -> Result<String> {
+    let mut bytes = Vec::new();
+    file.take(FILE_MIB << 20).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}

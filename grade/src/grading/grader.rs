@@ -1,0 +1,253 @@
+//! Grades submissions side by side.
+//!
+//! ```text
+//!                                        ┌─▶ test ─┐
+//!   submission ──▶ read, scan and build ─┼─▶ test ─┼─▶ replays ──▶ gradebook
+//!                                        └─▶ test ─┘
+//! ```
+//!
+//! Each worker takes a test if one is waiting, and otherwise the next submission. So at most one submission for each
+//! worker is under way, and a single submission still uses all workers.
+
+mod building;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, bail};
+use labrecord::Verdict;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::builder::Builder;
+use super::examiner::Examiner;
+use super::progress::Progress;
+use crate::class::Entry;
+use crate::class::grade::{Grade, Problem, TestGrade};
+use crate::files::hash;
+use crate::files::scratch::Binary;
+use crate::files::workspace::Files;
+use crate::labs::Choice;
+use crate::outputs::Formats;
+use crate::outputs::results::Results;
+use crate::policy::{Detail, Policy, Terms};
+use crate::sandbox::Confinement;
+use crate::submission::Submission;
+use crate::testing::loops::Loops;
+use crate::testing::parallel;
+
+/// How often results are saved while tests run. `grade.json` is too large to write after each test.
+const CHECKPOINT: Duration = Duration::from_secs(20);
+
+/// What all submissions of a grading have in common. Saved as OUT/grading.json.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Grading {
+    pub(crate) secret: String,
+    /// A hash of the workspace.
+    pub(crate) sources: String,
+    pub(crate) policy: Policy,
+    /// The default is not saved, so that gradings from before this setting resume.
+    #[serde(default, skip_serializing_if = "Choice::is_empty")]
+    pub(crate) choice: Choice,
+    /// The filters of `--tests`.
+    #[serde(default)]
+    pub(crate) tests: Vec<String>,
+}
+
+pub(crate) struct Grader<'a> {
+    pub(crate) results: Results,
+    pub(crate) formats: Formats,
+    pub(crate) grading: &'a Grading,
+    pub(crate) builder: Builder,
+    pub(crate) examiner: Examiner<'a>,
+    pub(crate) terms: Vec<Terms>,
+    pub(crate) confinement: Confinement,
+    pub(crate) progress: Progress,
+}
+
+enum Task<'a> {
+    Prepare(&'a Entry),
+    Test(Arc<Built>, usize),
+}
+
+/// The binary of each test that can run, by its position in the grade.
+type Binaries = BTreeMap<usize, Arc<Binary>>;
+
+/// What the tests of a submission share.
+struct Built {
+    binaries: Binaries,
+    loops: Loops,
+    underway: Mutex<Underway>,
+}
+
+/// A submission whose tests are running.
+struct Underway {
+    grade: Grade,
+    /// Number of tests that have not ended.
+    left: usize,
+    /// When `grade.seconds` was last updated.
+    counted: Instant,
+    next_checkpoint: Instant,
+}
+
+impl Grader<'_> {
+    /// Checks that the skeleton builds in the sandbox, and that a test leaves a record there, because otherwise no
+    /// submission would either. The test need not pass.
+    pub(crate) fn try_sandbox(&self) -> Result<()> {
+        let first = self.terms.first().context("there is no graded test")?;
+        let seeds = self.terms.iter().map(|terms| terms.seeds).max().unwrap_or(1);
+        let tests = self.examiner.limits.sandbox(seeds, None);
+        for (what, sandbox) in [("builds", &self.builder.compiler.sandbox), ("tests", &tests)] {
+            for deviation in sandbox.deviations()? {
+                eprintln!("for {what}, {deviation}");
+            }
+        }
+        let recipes = self.builder.labs.recipes();
+        let recipe =
+            recipes.iter().find(|it| self.builder.is_of(&first.about, it)).context("no lab")?;
+        let binary = match self.builder.build(recipe, &Files::new(), self.examiner.stop) {
+            Err(_) if self.is_stopped() => return Ok(()),
+            built => built.context("nothing can be built in the sandbox of this machine")?,
+        };
+        let open = TestGrade::new(Terms { seeds: 1, ..first.clone() });
+        let tried = self.examiner.test(&binary, &Loops::default(), open);
+        let missing = tried.records.iter().find(|record| record.verdict == Verdict::Missing);
+        let why = missing.and_then(|record| Some(&record.report.as_ref()?.observed));
+        if let Some(why) = why.or(tried.disturbed.as_ref()) {
+            bail!("no test can be run in the sandbox of this machine: {why}\n{}", tried.printed);
+        }
+        Ok(())
+    }
+
+    /// Grades submissions. It fails only if results cannot be written, or a replay cannot be started.
+    pub(crate) fn grade_all(&self, entries: &[&Entry], jobs: usize) -> Result<()> {
+        self.results.checkpoint()?;
+        let tasks = entries.iter().map(|entry| Task::Prepare(entry));
+        parallel::depth_first(jobs, tasks, |task| match task {
+            Task::Prepare(entry) => self.prepare(entry),
+            Task::Test(shared, n) => self.test(&shared, n).map(|()| Vec::new()),
+        })
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.examiner.stop.load(Ordering::Relaxed)
+    }
+
+    /// Scans and builds a submission, and returns the tests that are left to run.
+    fn prepare<'a>(&self, entry: &Entry) -> Result<Vec<Task<'a>>> {
+        let began = Instant::now();
+        let submission = Submission::read_for(&entry.path, &self.builder.labs);
+        let mut grade = self.resume(entry, submission.as_ref().ok())?;
+        if let Ok(submission) = &submission {
+            grade.ignore(self.ignored_in(submission));
+            grade.passed_over.clone_from(&submission.passed_over);
+        }
+        let binaries = match submission {
+            _ if (grade.complete && !grade.lacks_replays) || self.is_stopped() => Binaries::new(),
+            Ok(submission) => self.build(&submission, &mut grade)?,
+            Err(error) => {
+                grade.problem = Some(Problem::unreadable(&error));
+                Binaries::new()
+            }
+        };
+        let left: Vec<usize> =
+            binaries.keys().copied().filter(|n| grade.tests[*n].is_left()).collect();
+        if left.is_empty() {
+            return self.finish(&mut grade, &binaries).map(|()| Vec::new());
+        }
+        self.progress.stage(&entry.name, "testing");
+        let underway = Underway { grade, left: left.len(), counted: began, next_checkpoint: began };
+        let underway = Mutex::new(underway);
+        let shared = Arc::new(Built { binaries, loops: Loops::default(), underway });
+        Ok(left.into_iter().map(|n| Task::Test(Arc::clone(&shared), n)).collect())
+    }
+
+    /// Returns the grade that an earlier run has left, without the results that need staff, or else an empty grade.
+    fn resume(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {
+        let policy = &self.grading.policy;
+        let mut terms = self.terms.clone();
+        if policy.detailed_submissions.is_some_and(|first| entry.earlier >= first) {
+            for terms in &mut terms {
+                terms.detail = Detail::Rule;
+            }
+        }
+        let files = submission.map(|submission| hash::of_files(&submission.files));
+        let key = hash::of_parts([&*serde_json::to_vec(&(self.grading, &terms, files))?]);
+        if let Some(mut kept) = self.results.stored(&entry.name, &self.formats)?
+            && kept.key == key
+        {
+            kept.reopen();
+            return Ok(kept);
+        }
+        // Replays of other work under the same name.
+        self.results.clear_feedback(&entry.name)?;
+        Ok(Grade {
+            submission: entry.name.clone(),
+            key,
+            confinement: self.confinement,
+            leaderboard: policy.leaderboard,
+            tests: terms.into_iter().map(TestGrade::new).collect(),
+            ..Grade::default()
+        })
+    }
+
+    fn test(&self, built: &Built, n: usize) -> Result<()> {
+        let Built { binaries, loops, underway } = built;
+        let open = underway.lock().grade.tests[n].clone();
+        let graded = self.examiner.test(&binaries[&n], loops, open);
+        let Underway { grade, left, counted, next_checkpoint } = &mut *underway.lock();
+        // A test that was stopped does not count as run.
+        let counts = !self.is_stopped();
+        if counts {
+            grade.tests[n] = graded;
+        }
+        grade.seconds += counted.elapsed().as_secs_f64();
+        *counted = Instant::now();
+        *left -= 1;
+        if counts && counted >= next_checkpoint {
+            *next_checkpoint = *counted + CHECKPOINT;
+            self.save(grade)?;
+        } else if counts && self.formats.names_a_file() {
+            // A platform may kill this process at any time, and then uses what it finds.
+            self.results.publish(grade, &self.formats)?;
+        }
+        if *left == 0 { self.finish(grade, binaries) } else { Ok(()) }
+    }
+
+    fn finish(&self, grade: &mut Grade, binaries: &Binaries) -> Result<()> {
+        if !binaries.is_empty() {
+            self.analyse(grade, binaries)?;
+            grade.lacks_replays = self.is_stopped();
+        }
+        grade.complete = grade.problem.is_some() || !grade.tests.iter().any(TestGrade::is_left);
+        self.save(grade)?;
+        self.progress.done(grade);
+        self.results.enter(grade);
+        if self.is_stopped() { Ok(()) } else { self.results.checkpoint() }
+    }
+
+    /// Writes replays and timelines of the first failures that differ, if the student may see them.
+    fn analyse(&self, grade: &mut Grade, binaries: &Binaries) -> Result<()> {
+        let mut seen = BTreeSet::new();
+        for (n, binary) in binaries {
+            let test = &mut grade.tests[*n];
+            if let Some(failed) = test.failure_to_analyse()
+                && seen.len() < self.grading.policy.replays
+                && seen.insert(failed.signature.clone())
+                && !self.is_stopped()
+            {
+                self.progress.stage(&grade.submission, &format!("replaying {}", failed.test));
+                let (report, files) = self.examiner.analyse(binary, failed)?.unzip();
+                self.results.add_feedback(&grade.submission, &files.unwrap_or_default())?;
+                test.analysis = report;
+            }
+        }
+        Ok(())
+    }
+
+    fn save(&self, grade: &Grade) -> Result<()> {
+        self.results.save(grade, &self.formats)
+    }
+}

@@ -1,0 +1,175 @@
+//! Scans and builds a submission, lab by lab. What is wrong with a crate costs only the labs that use it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use anyhow::Result;
+
+use super::{Binaries, Grader};
+use crate::class::grade::{Grade, Problem};
+use crate::files::scratch::Binary;
+use crate::files::workspace;
+use crate::labs::Recipe;
+use crate::policy::Action;
+use crate::submission::Submission;
+use crate::submission::scan::{self, Finding};
+use crate::testing::cargo::CompileError;
+
+/// The builds of one submission.
+struct Builds<'a> {
+    grader: &'a Grader<'a>,
+    submission: &'a Submission,
+    grade: &'a mut Grade,
+    done: Vec<(Recipe<'a>, Arc<Binary>)>,
+}
+
+impl Grader<'_> {
+    /// Returns the binaries of the tests that can run. The tests of a lab with a problem are skipped. If no lab is
+    /// left, the problem is that of the grade.
+    pub(super) fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Binaries> {
+        for test in &mut grade.tests {
+            let name = &test.terms.about.lab;
+            if !submission.has(name) && submission.why_left_out(name).is_none() {
+                test.skipped = Some(format!("{name}/src was not handed in"));
+            }
+        }
+        self.save(grade)?;
+        self.progress.stage(&grade.submission, "building");
+
+        let mut builds = Builds { grader: self, submission, grade, done: Vec::new() };
+        let mut binaries = Binaries::new();
+        let mut failed = Vec::new();
+        for recipe in self.builder.labs.recipes() {
+            let tests = builds.open_tests(&recipe);
+            if tests.is_empty() {
+                continue;
+            }
+            match builds.binary_or_alternative(&recipe, &tests) {
+                Ok(binary) => binaries.extend(tests.iter().map(|n| (*n, Arc::clone(&binary)))),
+                Err(Problem::Grader(_)) if self.is_stopped() => return Ok(Binaries::new()),
+                Err(problem @ Problem::Grader(_)) => {
+                    grade.problem = Some(problem);
+                    return Ok(Binaries::new());
+                }
+                Err(problem) => failed.push((tests, problem)),
+            }
+        }
+        if binaries.is_empty() {
+            grade.problem = combined(grade, failed);
+        } else {
+            for (tests, problem) in &failed {
+                grade.skip(tests, problem);
+            }
+        }
+        Ok(binaries)
+    }
+
+    /// Returns what a submission has that is not graded, each with the reason.
+    pub(super) fn ignored_in(&self, submission: &Submission) -> BTreeMap<String, String> {
+        let labs = &self.builder.labs;
+        let mut ignored = submission.ignored.clone();
+        for name in labs.supplied() {
+            let is_graded = labs.recipes().iter().any(|recipe| recipe.students.contains(&name));
+            if !is_graded && self.builder.differs(&submission.files, name) {
+                let why = format!("not graded; these labs are built with the supplied {name}");
+                ignored.insert(format!("{name}/src/"), why);
+            }
+        }
+        ignored
+    }
+}
+
+impl<'a> Builds<'a> {
+    /// Returns the positions of a recipe's tests that are not skipped.
+    fn open_tests(&self, recipe: &Recipe) -> Vec<usize> {
+        let tests = self.grade.tests.iter().enumerate();
+        let open = tests.filter(|(_, test)| {
+            test.skipped.is_none() && self.grader.builder.is_of(&test.terms.about, recipe)
+        });
+        open.map(|(n, _)| n).collect()
+    }
+
+    /// Like [`binary`](Self::binary), but work that compiles only with the student's version of a replaced crate gets
+    /// that version.
+    fn binary_or_alternative(
+        &mut self,
+        recipe: &Recipe<'a>,
+        tests: &[usize],
+    ) -> Result<Arc<Binary>, Problem> {
+        let mut problem = match self.binary(recipe) {
+            Err(problem @ Problem::Uncompiled(_)) if !recipe.staffs.is_empty() => problem,
+            built => return built,
+        };
+        let (builder, files) = (&self.grader.builder, &self.submission.files);
+        for other in recipe.alternatives(|name| builder.differs(files, name)) {
+            match self.binary(&other) {
+                Ok(binary) => {
+                    self.grade.fall_back(tests, &recipe.given_up_by(&other), problem.text());
+                    return Ok(binary);
+                }
+                Err(problem @ Problem::Grader(_)) => return Err(problem),
+                Err(_) => {}
+            }
+        }
+        problem.add(&format!(
+            "This lab is built with the staff's {}. It can use only the interface that was handed out.",
+            recipe.staffs.join(" and ")
+        ));
+        Err(problem)
+    }
+
+    /// Scans the student's crates of a recipe, and builds them unless an earlier build has them.
+    fn binary(&mut self, recipe: &Recipe<'a>) -> Result<Arc<Binary>, Problem> {
+        let Grader { builder, examiner, .. } = self.grader;
+        if let Some(why) = recipe.students.iter().find_map(|it| self.submission.why_left_out(it)) {
+            return Err(Problem::Unreadable(why.to_owned()));
+        }
+        let files = workspace::sources(&self.submission.files, &recipe.students);
+        self.accept(scan::scan_for(&files, &builder.labs))?;
+        if let Some((_, binary)) = self.done.iter().find(|(done, _)| done.serves(recipe)) {
+            return Ok(Arc::clone(binary));
+        }
+
+        let files = scan::scanned(&files);
+        let build = || builder.build(recipe, &files, examiner.stop);
+        let again = |error: anyhow::Error| {
+            if error.is::<CompileError>() || self.grader.is_stopped() {
+                Err(error)
+            } else {
+                build()
+            }
+        };
+        let binary = build().or_else(again).map_err(|error| match error.downcast() {
+            Ok(CompileError(text)) => Problem::Uncompiled(text),
+            Err(error) => Problem::Grader(format!("{error:#}")),
+        })?;
+        let binary = Arc::new(binary);
+        self.done.push((recipe.clone(), Arc::clone(&binary)));
+        Ok(binary)
+    }
+
+    /// Adds findings to the grade, and fails if the policy rejects one.
+    fn accept(&mut self, mut findings: Vec<Finding>) -> Result<(), Problem> {
+        let policy = &self.grader.grading.policy;
+        findings.retain(|found| policy.action(found) != Action::Allow);
+        self.grade.findings.extend(findings.iter().cloned());
+        self.grade.findings.sort();
+        self.grade.findings.dedup();
+
+        findings.retain(|found| policy.action(found) == Action::Reject);
+        let rejected: Vec<String> = findings.iter().map(Finding::to_string).collect();
+        if rejected.is_empty() { Ok(()) } else { Err(Problem::Rejected(rejected.join("\n"))) }
+    }
+}
+
+/// Returns the problem of the earliest lab, which is the last of `failed`, with what is different in the others.
+fn combined(grade: &Grade, mut failed: Vec<(Vec<usize>, Problem)>) -> Option<Problem> {
+    let (_, mut first) = failed.pop()?;
+    for (tests, other) in failed.iter().rev() {
+        if !first.text().contains(other.text()) {
+            let (parts, title) = (grade.parts_of(tests), other.title_for_a_lab());
+            first.add(&format!("{parts}: {title}\n\n{}", other.text()));
+        }
+    }
+    Some(first)
+}

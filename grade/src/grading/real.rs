@@ -1,0 +1,55 @@
+//! What the tests with real processes need beyond the others: `raftd`, a loopback network, a folder, and more time.
+
+use std::path::Path;
+
+use anyhow::{Result, ensure};
+
+use crate::policy::{Limits, Policy};
+use crate::sandbox::{self, Sandbox};
+
+/// The part that these tests belong to, and their module.
+pub(crate) const PART: &str = "real";
+
+/// The path of `raftd` in the sandbox.
+pub(crate) const RAFTD: &str = "./raftd";
+
+/// The limit of threads in a cluster. Each takes a MiB of address space.
+const THREADS: u64 = 2048;
+
+/// Returns `true` if this is the name of such a test.
+pub(crate) fn is_real(test: &str) -> bool {
+    test.starts_with("real::")
+}
+
+/// Returns `true` if the policy names these tests. Fails if it does, but this machine cannot confine them.
+pub(crate) fn is_wanted(policy: &Policy) -> Result<bool> {
+    if !policy.parts.contains_key(PART) && !policy.tests.keys().any(|test| is_real(test)) {
+        return Ok(false);
+    }
+    let refusal = "the policy names tests of part `real`, which need the whole sandbox";
+    let missing = sandbox::probe()?.missing();
+    ensure!(missing.is_empty(), "{refusal}; this machine lacks {}", missing.join(", and "));
+    let sandbox = sandbox(policy.limits.sandbox(1, None), &policy.limits);
+    let tried = sandbox.command(Path::new("/bin/true"))?.output()?;
+    ensure!(tried.status.success(), "{refusal}: {}", String::from_utf8_lossy(&tried.stderr).trim());
+    Ok(true)
+}
+
+/// Returns the limits of these tests.
+pub(crate) fn limits(usual: &Limits) -> Limits {
+    Limits {
+        // A run takes 15 s. On a busy machine it waits for five minutes, and then ends without blaming the server.
+        wall_seconds: usual.wall_seconds.max(600),
+        cpu_seconds: usual.cpu_seconds.max(60),
+        memory_mib: usual.memory_mib + THREADS,
+        processes: usual.processes.max(THREADS),
+        ..usual.clone()
+    }
+}
+
+/// Returns the sandbox of these tests.
+pub(crate) fn sandbox(usual: Sandbox, limits: &Limits) -> Sandbox {
+    // What a server prints to standard error goes to a file.
+    let file_mib = limits.print_mib.max(16);
+    Sandbox { cluster: true, file_mib, read: vec![RAFTD.into()], ..usual }
+}

@@ -1,0 +1,177 @@
+//! The summary of a grading, for staff: in full for `summary.txt`, and cut to a screen for the terminal.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::overview::{Concern, Overview, Rate, averages, step};
+use super::rounded;
+
+/// The size of a screen. One line is left for the prompt, and one for a space above.
+const LINES: usize = 22;
+const COLUMNS: usize = 100;
+
+/// The most tests that a screen shows.
+const TESTS: usize = 5;
+
+/// The columns that a long title must leave to the names after it.
+const NAMES: usize = 18;
+
+/// The width of the longest bar of the distribution.
+const BAR: usize = 40;
+
+impl Overview<'_> {
+    /// Returns the summary with every test that fails, and every name.
+    pub(crate) fn in_full(&self) -> String {
+        let mut rates: Vec<String> = self.rates.iter().map(|rate| self.rate(rate)).collect();
+        for (line, _) in rates.iter_mut().zip(&self.rates).filter(|(_, it)| it.nearly_all_fail()) {
+            line.push_str("  (nearly all fail: check the test, its limits and the assignment)");
+        }
+        if !rates.is_empty() {
+            let count = rates.len();
+            rates.insert(0, format!("pass rates of the {count} tests that some submission fails:"));
+        }
+        let mut concerns: Vec<&Concern> = self.concerns.iter().collect();
+        concerns.sort_by_key(|concern| concern.title);
+        let concerns = concerns.into_iter().map(|concern| cases(concern, usize::MAX)).collect();
+
+        let mut lines = paragraphs([self.distribution(), rates, concerns]);
+        lines.extend(self.sheet_notes(usize::MAX));
+        lines.join("\n") + "\n"
+    }
+
+    /// Returns the summary for a screen, which ends with the path of the `page`. It counts what it leaves out.
+    pub(crate) fn in_brief(&self, page: &Path) -> String {
+        let mut distribution = self.distribution();
+        distribution.retain(|line| !line.is_empty());
+        let notes = self.sheet_notes(COLUMNS);
+
+        // The page takes a line, and two are empty. The concerns leave the tests their heading and three lines.
+        let room = LINES - distribution.len() - notes.len() - 3;
+        let mut concerns = self.first_concerns(room - 4);
+        let rates = self.lowest_rates(TESTS.min(room - concerns.len() - 1));
+        concerns.extend(notes);
+
+        let lines = paragraphs([distribution, rates, concerns]);
+        let lines: String = lines.iter().map(|line| cut(line, COLUMNS) + "\n").collect();
+        format!("{lines}the page: {}\n", page.display())
+    }
+
+    fn distribution(&self) -> Vec<String> {
+        let book = self.book;
+        let scores: Vec<f64> = book.rows.iter().filter_map(|row| book.score(row)).collect();
+        let most = book.max_score();
+        let count = format!("{} of {} submissions have a score", scores.len(), book.rows.len());
+        let Some((mean, median)) = averages(&scores).filter(|_| scores.len() > 1) else {
+            return vec![count];
+        };
+        let headline = format!("{count}: mean {mean}, median {median}, of {}", rounded(most));
+        let mut lines = vec![headline, String::new()];
+
+        let mut bins = [0_usize; 6];
+        for score in scores {
+            bins[step(score, most, 5)] += 1;
+        }
+        let highest = bins.into_iter().fold(BAR, usize::max);
+        let labels = ["0-19", "20-39", "40-59", "60-79", "80-99", "100"];
+        for (label, count) in labels.into_iter().zip(bins).rev() {
+            let bar = "#".repeat((count * BAR).div_ceil(highest));
+            lines.push(format!("{label:>7} % {count:>4} {bar}").trim_end().to_owned());
+        }
+        lines
+    }
+
+    fn rate(&self, rate @ Rate { test, clean, tested }: &Rate) -> String {
+        let (percent, test) = (rate.percent(), &self.book.tests[*test].about.test);
+        format!("{percent:>7} % {clean:>4} of {tested:<4} {test}")
+    }
+
+    /// Returns a heading, and the lines of at most `most` tests.
+    fn lowest_rates(&self, most: usize) -> Vec<String> {
+        let mut heading = match self.rates.len() {
+            0 => return Vec::new(),
+            count if count <= most => {
+                "pass rates of the tests that some submission fails".to_owned()
+            }
+            count => format!("lowest pass rates of the {count} tests that some submission fails"),
+        };
+        if let hard @ 1.. = self.rates.iter().filter(|rate| rate.nearly_all_fail()).count() {
+            heading = format!("{heading} (nearly all fail {hard} of them)");
+        }
+        let rates = self.rates.iter().take(most).map(|rate| self.rate(rate));
+        [heading + ":"].into_iter().chain(rates).collect()
+    }
+
+    /// Returns at most `most` lines. If there are more concerns, the last line is about all that remain.
+    fn first_concerns(&self, most: usize) -> Vec<String> {
+        let shown = if self.concerns.len() > most { most - 1 } else { self.concerns.len() };
+        let (shown, others) = self.concerns.split_at(shown);
+        let mut lines: Vec<String> = shown.iter().map(|concern| cases(concern, COLUMNS)).collect();
+        if !others.is_empty() {
+            let names = others.iter().flat_map(|concern| &concern.cases).map(|case| case.name);
+            let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
+            lines.push(list(&format!("{} other reasons to look", others.len()), &names, COLUMNS));
+        }
+        lines
+    }
+
+    fn sheet_notes(&self, columns: usize) -> Vec<String> {
+        let left_out = self.left_out().map(|(file, standings)| {
+            let names: Vec<&str> = standings.iter().map(|standing| standing.student).collect();
+            list(&format!("not in {file}"), &names, columns)
+        });
+        left_out.into_iter().chain(self.other_scale()).collect()
+    }
+}
+
+/// Joins the paragraphs that have lines, with an empty line between them.
+fn paragraphs(paragraphs: [Vec<String>; 3]) -> Vec<String> {
+    let paragraphs: Vec<_> = paragraphs.into_iter().filter(|lines| !lines.is_empty()).collect();
+    paragraphs.join(&String::new())
+}
+
+fn cases(concern: &Concern, columns: usize) -> String {
+    let names: Vec<&str> = concern.cases.iter().map(|case| case.name).collect();
+    list(concern.title, &names, columns)
+}
+
+/// Returns a line with a title, the number of names, and as many of these as fit.
+fn list(title: &str, names: &[&str], columns: usize) -> String {
+    let count = format!(" ({}): ", names.len());
+    let all = names.join(", ");
+    let start = cut(title, columns - count.len() - width(&all).min(NAMES)) + &count;
+    if width(&start) + width(&all) <= columns {
+        return start + &all;
+    }
+    let mut line = start;
+    for name in names {
+        if width(&line) + width(name) + ", ...".len() > columns {
+            break;
+        }
+        line.extend([name, ", "]);
+    }
+    line + "..."
+}
+
+/// Shortens a line to a width, and replaces its control characters, which a terminal would obey.
+fn cut(line: &str, columns: usize) -> String {
+    let mut line = line.replace(char::is_control, "?");
+    if width(&line) > columns {
+        while width(&line) + "...".len() > columns {
+            line.pop();
+        }
+        line.push_str("...");
+    }
+    line
+}
+
+/// Returns an upper bound on the columns that a text takes. No character before U+1100 is wide.
+fn width(text: &str) -> usize {
+    text.chars().map(|c| if c < '\u{1100}' { 1 } else { 2 }).sum()
+}
+
+#[cfg(test)]
+impl crate::class::gradebook::Gradebook {
+    pub(crate) fn summary(&self) -> String {
+        Overview::new(self, &crate::outputs::details::AllDetails::new()).in_full()
+    }
+}

@@ -1,0 +1,439 @@
+//! The grading policy: `grade.toml`.
+
+pub mod course;
+pub mod late;
+mod mit;
+#[cfg(test)]
+mod tests;
+pub(crate) mod time;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use labrecord::About;
+use serde::{Deserialize, Serialize};
+
+use self::late::{Counts, Late};
+use crate::files::{lenient, text};
+use crate::grading::real;
+#[doc(hidden)]
+pub use crate::labs::Choice;
+use crate::labs::{Lab, Labs};
+use crate::sandbox::Sandbox;
+use crate::submission::scan::{Finding, Kind};
+use crate::testing::suite;
+
+/// The parts of the stress tests and the real tests, which are graded only if a policy gives them points.
+pub(crate) const UNGRADED_PARTS: [&str; 2] = ["torture", real::PART];
+
+/// How submissions are graded. Missing fields have the values of [`Policy::default`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Policy {
+    /// The default is not saved, so that gradings from before this setting resume.
+    #[serde(skip_serializing_if = "Graded::is_all")]
+    pub graded: Graded,
+    pub seeds: u64,
+    /// The least number of seeds for each test after the deadline.
+    pub final_seeds: Option<u64>,
+    pub curve: Curve,
+    pub detail: Detail,
+    /// After this number of submissions, a student sees only [`Detail::Rule`].
+    pub detailed_submissions: Option<usize>,
+    /// Number of failures of a submission that get a replay and a timeline.
+    pub replays: usize,
+    pub counts: Counts,
+    pub late: Option<Late>,
+    /// Exceptions for parts, such as `3A`.
+    pub parts: BTreeMap<String, Exceptions>,
+    /// Exceptions for tests, such as `"raft_3A::re_election"`.
+    pub tests: BTreeMap<String, Exceptions>,
+    pub limits: Limits,
+    pub scan: BTreeMap<Kind, Action>,
+    /// On Gradescope, show a leaderboard of requests and bytes for submissions that pass everything.
+    pub leaderboard: bool,
+}
+
+/// Which tests are graded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Graded {
+    All,
+    /// MIT's tests, which share all points of their part, and those to which the policy gives points.
+    Mit,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Exceptions {
+    /// Points of the part or test. The tests of a part that have no points of their own in the policy share the rest
+    /// in proportion to the points in their source, or evenly if those are all 0.
+    pub points: Option<f64>,
+    pub seeds: Option<u64>,
+    pub curve: Option<Curve>,
+    /// `true` if the results are hidden from students. By default, only modules such as `raft_3A_hidden` are hidden.
+    pub hidden: Option<bool>,
+    pub detail: Option<Detail>,
+}
+
+/// What a student sees of a test that fails.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Detail {
+    /// The rule that was broken, without the seed.
+    Rule,
+    /// The five lines of the report.
+    Report,
+    /// Also the analysis of the run, its replay and its timeline.
+    Everything,
+}
+
+/// Converts the share of seeds that passed to a share of the points.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase", deny_unknown_fields)]
+pub enum Curve {
+    /// Every seed must pass.
+    All,
+    /// All points from this share on, and none below.
+    Threshold(f64),
+    /// No points up to `from`, all at 1, and `((share - from) / (1 - from)) ^ power` between.
+    Slope {
+        /// 0 to 1.
+        #[serde(default)]
+        from: f64,
+        /// 1 gives a straight line. Larger values give more weight to the last seeds.
+        #[serde(default = "one")]
+        power: f64,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Limits {
+    /// Seconds of wall time per seed. The seeds of a test share the total.
+    pub wall_seconds: u64,
+    /// Seconds of CPU time per seed. The seeds of a test share the total.
+    pub cpu_seconds: u64,
+    pub memory_mib: u64,
+    pub processes: u64,
+    pub print_mib: u64,
+    /// Seconds of CPU for each process of a build.
+    pub build_cpu_seconds: u64,
+    /// MiB of address space for each process of a build.
+    pub build_memory_mib: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Action {
+    /// Do not build the labs that use its crate, and give them no points.
+    Reject,
+    /// List it for staff.
+    Flag,
+    Allow,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Terms {
+    pub about: About,
+    pub points: f64,
+    pub seeds: u64,
+    pub curve: Curve,
+    pub hidden: bool,
+    pub detail: Detail,
+}
+
+pub(crate) fn locate(file: Option<&Path>, root: &Path) -> Option<PathBuf> {
+    let usual = root.join("grade.toml");
+    file.map(Path::to_owned).or(usual.exists().then_some(usual))
+}
+
+fn check_percent(per_day: Option<f64>) -> Result<()> {
+    let is_valid = per_day.is_none_or(|percent| (0.0..=100.0).contains(&percent));
+    ensure!(is_valid, "`percent_per_day` must be from 0 to 100");
+    Ok(())
+}
+
+fn one() -> f64 {
+    1.0
+}
+
+impl Graded {
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    fn is_all(&self) -> bool {
+        *self == Graded::All
+    }
+}
+
+impl Default for Policy {
+    fn default() -> Policy {
+        Policy {
+            graded: Graded::All,
+            seeds: 20,
+            final_seeds: None,
+            curve: Curve::All,
+            detail: Detail::Everything,
+            detailed_submissions: None,
+            replays: 3,
+            counts: Counts::Last,
+            late: None,
+            parts: BTreeMap::new(),
+            tests: BTreeMap::new(),
+            limits: Limits::default(),
+            scan: BTreeMap::new(),
+            leaderboard: false,
+        }
+    }
+}
+
+impl Default for Limits {
+    fn default() -> Limits {
+        Limits {
+            wall_seconds: 10,
+            cpu_seconds: 10,
+            memory_mib: 1024,
+            processes: 64,
+            print_mib: 16,
+            build_cpu_seconds: 300,
+            build_memory_mib: 4096,
+        }
+    }
+}
+
+impl Limits {
+    /// Returns the sandbox of a test that runs on this number of seeds, as the user `uid` if there is one.
+    pub fn sandbox(&self, seeds: u64, uid: Option<u32>) -> Sandbox {
+        Sandbox {
+            cpu_seconds: self.cpu_seconds.saturating_mul(seeds),
+            memory_mib: self.memory_mib,
+            file_mib: 0,
+            processes: self.processes,
+            uid,
+            read: Vec::new(),
+            write: Vec::new(),
+            cluster: false,
+        }
+    }
+}
+
+impl Exceptions {
+    fn check(&self) -> Result<()> {
+        let points = self.points.unwrap_or_default();
+        ensure!(points >= 0.0 && points.is_finite(), "points must not be negative");
+        ensure!(self.seeds != Some(0), "seeds must be at least 1");
+        self.curve.map_or(Ok(()), Curve::check)
+    }
+}
+
+impl Curve {
+    pub fn share(self, passed: u64, seeds: u64) -> f64 {
+        let share = if seeds == 0 { 0.0 } else { passed as f64 / seeds as f64 };
+        match self {
+            Curve::All => f64::from(u8::from(seeds > 0 && passed == seeds)),
+            Curve::Threshold(least) => f64::from(u8::from(share >= least)),
+            Curve::Slope { from, power } => {
+                ((share - from) / (1.0 - from)).clamp(0.0, 1.0).powf(power)
+            }
+        }
+    }
+
+    fn check(self) -> Result<()> {
+        match self {
+            Curve::All => {}
+            Curve::Threshold(least) => {
+                ensure!(least > 0.0 && least <= 1.0, "a threshold must be above 0 and at most 1");
+            }
+            Curve::Slope { from, power } => {
+                ensure!(
+                    (0.0..1.0).contains(&from),
+                    "`from` of a slope must be at least 0 and below 1"
+                );
+                ensure!(power > 0.0 && power.is_finite(), "`power` of a slope must be above 0");
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Policy {
+    /// Reads `file`, or else the policy of the workspace at `root`, if it has one.
+    pub fn find(file: Option<&Path>, root: &Path) -> Result<Policy> {
+        locate(file, root).map_or_else(|| Ok(Policy::default()), |file| Policy::read(&file))
+    }
+
+    /// Returns the policy for the grading after the deadline. Real tests keep their number of seeds, which take 15 s each.
+    #[must_use]
+    pub fn after_deadline(mut self) -> Policy {
+        let is_real = |name: &String| name == "real" || name.starts_with("real::");
+        if self.parts.keys().chain(self.tests.keys()).any(is_real) {
+            self.parts.entry("real".to_owned()).or_default().seeds.get_or_insert(self.seeds);
+        }
+        let exceptions =
+            self.parts.iter_mut().chain(&mut self.tests).filter(|(name, _)| !is_real(name));
+        for seeds in exceptions.filter_map(|(_, one)| one.seeds.as_mut()).chain([&mut self.seeds]) {
+            *seeds = self.final_seeds.unwrap_or(0).max(*seeds);
+        }
+        self
+    }
+
+    pub fn read(file: &Path) -> Result<Policy> {
+        Policy::parse(&text::read(file)?).with_context(|| file.display().to_string())
+    }
+
+    pub fn parse(text: &str) -> Result<Policy> {
+        course::check_spelling(text)?;
+        let policy: Policy = lenient::parse(text, |key| !Choice::has(key) && !course::has(key))?;
+        let (seeds, curve) = (Some(policy.seeds), Some(policy.curve));
+        let usual = Exceptions { seeds, curve, ..Exceptions::default() };
+        usual.check()?;
+        for (name, exceptions) in policy.parts.iter().chain(&policy.tests) {
+            exceptions.check().with_context(|| name.clone())?;
+        }
+        check_percent(policy.late.as_ref().map(|late| late.percent_per_day))?;
+        Ok(policy)
+    }
+
+    /// Like [`terms_for`](Self::terms_for), for Labs 3 and 4.
+    pub fn terms(&self, suite: &[About]) -> Result<Vec<Terms>> {
+        self.terms_for(suite, &Labs::default())
+    }
+
+    /// Returns the terms of the tests of the chosen labs. Settings for other labs are ignored, with a warning.
+    pub fn terms_for(&self, suite: &[About], labs: &Labs) -> Result<Vec<Terms>> {
+        let others: Vec<&Lab> = labs.all().iter().filter(|lab| !labs.is_chosen(lab)).collect();
+        let mut policy = self.without_parts(|part| {
+            let reason = match labs.of_part(part) {
+                // An instructor's own tests may have the part of a lab that came later.
+                _ if suite.iter().any(|about| about.part == part) => return false,
+                Some(lab) if others.contains(&lab) => format!("Lab {} is not chosen", lab.name),
+                None if UNGRADED_PARTS.contains(&part) && !others.is_empty() => {
+                    "the chosen labs have no such tests".to_owned()
+                }
+                _ => return false,
+            };
+            eprintln!("part {part} is not graded: {reason}");
+            true
+        });
+        policy.tests.retain(|test, _| !others.iter().any(|lab| lab.stress.contains(test)));
+        policy.share_points(suite, labs)
+    }
+
+    /// Returns the policy without its settings for some parts and for their tests.
+    pub(crate) fn without_parts(&self, is_left_out: impl Fn(&str) -> bool) -> Policy {
+        let mut policy = self.clone();
+        policy.parts.retain(|part, _| !is_left_out(part));
+        policy.tests.retain(|test, _| {
+            let module = test.split("::").next().unwrap_or_default();
+            !is_left_out(suite::crate_and_part(test).map_or(module, |(_, part)| part))
+        });
+        policy
+    }
+
+    fn share_points(&self, suite: &[About], labs: &Labs) -> Result<Vec<Terms>> {
+        for part in self.parts.keys() {
+            let there = suite.iter().any(|about| about.part == *part);
+            ensure!(there, "the policy names part {part}, which does not exist");
+        }
+        for test in self.tests.keys() {
+            let there = suite.iter().any(|about| about.test == *test);
+            ensure!(there, "the policy names test {test}, which does not exist");
+        }
+        let mut terms: Vec<Terms> = suite.iter().map(|about| self.terms_of(about)).collect();
+        let mut totals: BTreeMap<String, f64> = self
+            .parts
+            .iter()
+            .filter_map(|(part, policy)| Some((part.clone(), policy.points?)))
+            .collect();
+        if self.graded == Graded::Mit {
+            self.keep_mits(&mut terms, &mut totals, labs)?;
+        }
+        self.warn_of_open_totals(&terms, &totals);
+        for (part, points) in totals {
+            let of_part = terms.iter_mut().filter(|terms| terms.about.part == part);
+            let (own, sharing): (Vec<_>, Vec<_>) =
+                of_part.partition(|terms| self.gives_points(terms));
+            let rest = points - own.iter().map(|terms| terms.points).sum::<f64>();
+            ensure!(
+                rest > -1e-9 && (!sharing.is_empty() || rest < 1e-9),
+                "the points of part {part} and of its tests in the policy do not add up"
+            );
+            let written: f64 = sharing.iter().map(|terms| terms.points).sum();
+            let evenly = 1.0 / sharing.len() as f64;
+            for terms in sharing {
+                // Stress tests have no points in their source.
+                let share = if written > 0.0 { terms.points / written } else { evenly };
+                terms.points = rest.max(0.0) * share;
+            }
+        }
+        Ok(terms)
+    }
+
+    /// A policy may have been written to give points to every test of a part, before the part got more tests.
+    fn warn_of_open_totals(&self, terms: &[Terms], totals: &BTreeMap<String, f64>) {
+        for of_part in terms.chunk_by(|a, b| a.about.part == b.about.part) {
+            let part = &of_part[0].about.part;
+            let (own, others): (Vec<_>, Vec<_>) =
+                of_part.iter().partition(|terms| self.gives_points(terms));
+            let rest: f64 = others.iter().map(|terms| terms.points).sum();
+            if !own.is_empty() && rest > 0.0 && !totals.contains_key(part) {
+                eprintln!(
+                    "part {part}: tests that the policy does not name add {rest} points; `parts.{part}.points` fixes the total"
+                );
+            }
+        }
+    }
+
+    fn gives_points(&self, terms: &Terms) -> bool {
+        self.tests.get(&terms.about.test).is_some_and(|test| test.points.is_some())
+    }
+
+    /// Removes the tests that [`Graded::Mit`] does not grade, and adds the totals that their parts had.
+    fn keep_mits(
+        &self,
+        terms: &mut Vec<Terms>,
+        totals: &mut BTreeMap<String, f64>,
+        labs: &Labs,
+    ) -> Result<()> {
+        let mits: Vec<&str> = labs.chosen().into_iter().flat_map(mit::tests_of).collect();
+        // Such as the stress tests, if the policy gives them points.
+        let mut other_parts: Vec<String> = totals.keys().cloned().collect();
+        // MIT's course has no such lab.
+        for lab in labs.chosen().into_iter().filter(|lab| mit::tests_of(lab).is_empty()) {
+            other_parts.extend(lab.parts.clone());
+        }
+        for test in &mits {
+            let found = terms.iter().find(|terms| terms.about.test == *test);
+            let part =
+                &found.with_context(|| format!("MIT's test {test} does not exist"))?.about.part;
+            let of_part = terms.iter().filter(|terms| terms.about.part == *part);
+            totals.entry(part.clone()).or_insert_with(|| of_part.map(|terms| terms.points).sum());
+            other_parts.retain(|other| other != part);
+        }
+        terms.retain(|terms| {
+            mits.contains(&&*terms.about.test)
+                || self.gives_points(terms)
+                || other_parts.contains(&terms.about.part)
+        });
+        Ok(())
+    }
+
+    /// Returns the terms of a test, without the points that the policy gives to its part.
+    fn terms_of(&self, about: &About) -> Terms {
+        let part = self.parts.get(&about.part).cloned().unwrap_or_default();
+        let test = self.tests.get(&about.test).cloned().unwrap_or_default();
+        Terms {
+            about: about.clone(),
+            points: test.points.unwrap_or(f64::from(about.points)),
+            seeds: test.seeds.or(part.seeds).unwrap_or(self.seeds),
+            curve: test.curve.or(part.curve).unwrap_or(self.curve),
+            hidden: test.hidden.or(part.hidden).unwrap_or_else(|| suite::is_hidden(&about.test)),
+            detail: test.detail.or(part.detail).unwrap_or(self.detail),
+        }
+    }
+
+    /// Returns what to do about a finding [default: reject].
+    pub fn action(&self, finding: &Finding) -> Action {
+        self.scan.get(&finding.kind).copied().unwrap_or(Action::Reject)
+    }
+}

@@ -1,0 +1,375 @@
+//! Instants, as people, spreadsheets and platforms write them. What could mean two instants is an error.
+
+use std::collections::BTreeSet;
+use std::str::FromStr;
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use serde::{Deserialize, Serialize};
+
+use crate::files::text;
+
+const MONTHS: [&str; 12] = [
+    "january",
+    "february",
+    "march",
+    "april",
+    "may",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
+];
+
+const WEEKDAYS: [&str; 7] =
+    ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
+
+/// Words in a date that say nothing about it.
+const FILLERS: [&str; 8] = ["t", "at", "of", "on", "st", "nd", "rd", "th"];
+
+/// The same in Chinese: units and weekdays.
+const CHINESE_FILLERS: &str = "年月日星期周一二三四五六天";
+
+/// An instant. It is saved as in RFC 3339: `2026-11-26T04:59:00Z`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Time(pub SystemTime);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Zone {
+    /// Minutes ahead of UTC.
+    Offset(i64),
+    /// A name such as `America/New_York`.
+    Named(String),
+}
+
+/// How to read `01/02/03`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[expect(clippy::enum_variant_names, reason = "they are the values of --date-order")]
+pub(crate) enum Order {
+    DayFirst,
+    MonthFirst,
+    YearFirst,
+}
+
+pub(crate) const ORDERS: [Order; 3] = [Order::DayFirst, Order::MonthFirst, Order::YearFirst];
+
+/// A time whose zone, and the order of whose day, month and year, may still be open.
+pub(crate) struct Written {
+    /// The days that it can be, each with the order that gives it. A date that shows its own order has all orders.
+    readings: Vec<(Order, Date)>,
+    /// `23:59:00`, possibly with a fraction.
+    clock: String,
+    zone: Option<Zone>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Date {
+    year: u32,
+    month: u32,
+    day: u32,
+}
+
+impl TryFrom<String> for Time {
+    type Error = anyhow::Error;
+
+    fn try_from(text: String) -> Result<Time> {
+        let written = Written::parse(&text)?;
+        ensure!(
+            !written.is_ambiguous(&ORDERS),
+            "`{text}` can be two dates: write the year first, with four digits"
+        );
+        ensure!(!written.lacks_zone(), "`{text}` needs a zone, such as -05:00 or America/New_York");
+        written.time(&ORDERS, None).with_context(|| format!("`{text}`"))
+    }
+}
+
+impl From<Time> for String {
+    fn from(time: Time) -> String {
+        humantime::format_rfc3339(time.0).to_string()
+    }
+}
+
+impl Written {
+    pub(crate) fn parse(text: &str) -> Result<Written> {
+        let usual = text::normalized(text.trim()).replace(['\u{2212}', '\u{2013}'], "-");
+        let usual = since_epoch(&usual).unwrap_or(usual);
+        split(&usual).with_context(|| {
+            format!("`{text}` is not a date with a time of day, such as 2026-11-25T23:59:00-05:00")
+        })
+    }
+
+    /// Rewrites a time as `2026-11-25-20-00-00`, if it is one day in any order.
+    pub(crate) fn sortable(text: &str) -> Option<String> {
+        let written = Written::parse(text).ok().filter(|one| !one.is_ambiguous(&ORDERS))?;
+        Some(written.local(&ORDERS).ok()?.replace(['T', ':'], "-"))
+    }
+
+    pub(crate) fn allows(&self, order: Order) -> bool {
+        !self.days(&[order]).is_empty()
+    }
+
+    pub(crate) fn is_ambiguous(&self, orders: &[Order]) -> bool {
+        self.days(orders).len() > 1
+    }
+
+    pub(crate) fn lacks_zone(&self) -> bool {
+        self.zone.is_none()
+    }
+
+    fn days(&self, orders: &[Order]) -> BTreeSet<Date> {
+        let allowed = self.readings.iter().filter(|(order, _)| orders.contains(order));
+        allowed.map(|(_, day)| *day).collect()
+    }
+
+    /// Returns the time as in RFC 3339, without a zone.
+    fn local(&self, orders: &[Order]) -> Result<String> {
+        ensure!(!self.readings.is_empty(), "there is no such day or time");
+        let day = self.days(orders).pop_first();
+        let Date { year, month, day } =
+            day.context("it is no date in the order of --date-order")?;
+        ensure!((1971..3000).contains(&year), "the year is not plausible");
+        Ok(format!("{year}-{month:02}-{day:02}T{}", self.clock))
+    }
+
+    /// Returns the instant, which must not be ambiguous in these orders. `zone` applies only if the text has none.
+    pub(crate) fn time(&self, orders: &[Order], zone: Option<&Zone>) -> Result<Time> {
+        let local = self.local(orders)?;
+        let as_if_utc = humantime::parse_rfc3339(&format!("{local}Z"));
+        let as_if_utc = as_if_utc.map_err(|_| anyhow!("there is no such day or time"))?;
+        let minutes = match self.zone.as_ref().or(zone).context("the zone is unknown")? {
+            Zone::Offset(minutes) => *minutes,
+            Zone::Named(name) => offset_in(name, &local)?,
+        };
+        let offset = Duration::from_mins(minutes.unsigned_abs());
+        Ok(Time(if minutes > 0 { as_if_utc - offset } else { as_if_utc + offset }))
+    }
+}
+
+/// Converts the seconds or milliseconds since 1970 to RFC 3339.
+fn since_epoch(text: &str) -> Option<String> {
+    let since = match (text.len(), text.parse().ok()?) {
+        (10, seconds) if text.starts_with('1') => Duration::from_secs(seconds),
+        (13, milliseconds) => Duration::from_millis(milliseconds),
+        _ => return None,
+    };
+    Some(Time(SystemTime::UNIX_EPOCH + since).into())
+}
+
+/// Finds the time of day by its first colon. The zone follows it, and all else is the date.
+fn split(text: &str) -> Option<Written> {
+    let (before, after) = text.split_once(':')?;
+    let date = before.trim_end_matches(|c: char| c.is_ascii_digit());
+    let hour: u32 = before[date.len()..].parse().ok()?;
+    let rest = after.trim_start_matches(|c: char| c.is_ascii_digit() || ":.".contains(c));
+    let minutes = &after[..after.len() - rest.len()];
+    let seconds = if minutes.contains(':') { "" } else { ":00" };
+
+    let (mut date, mut zone) = (date.to_owned(), None);
+    for word in rest.split([' ', '[', ']']) {
+        match word.parse() {
+            Ok(found) if zone.is_none() => zone = Some(found),
+            // An offset is more precise than the name after it.
+            Ok(Zone::Named(_)) => {}
+            Ok(Zone::Offset(_)) => return None,
+            Err(_) => date = format!("{date} {word}"),
+        }
+    }
+    let date = Parts::read(&date.to_lowercase().replace(".m.", "m"))?;
+    let hour = match date.is_afternoon {
+        Some(true) if hour > 12 => hour,
+        Some(_) if hour > 12 => return None,
+        Some(is_afternoon) => hour % 12 + 12 * u32::from(is_afternoon),
+        None => hour,
+    };
+    let clock = format!("{hour:02}:{minutes}{seconds}");
+    Some(Written { readings: date.readings()?, clock, zone })
+}
+
+/// The numbers and words of a date.
+#[derive(Default)]
+struct Parts {
+    numbers: Vec<u32>,
+    /// The number of digits that each of them was written with.
+    digits: Vec<usize>,
+    named_month: Option<u32>,
+    is_afternoon: Option<bool>,
+    has_dots: bool,
+    is_chinese: bool,
+}
+
+impl Parts {
+    /// Returns `None` if there is a word that it does not know, such as `EST`, which several zones are called.
+    fn read(text: &str) -> Option<Parts> {
+        let has_dots = text.contains('.') && !text.contains('/');
+        let mut date = Parts { has_dots, is_chinese: text.contains('年'), ..Parts::default() };
+        for digits in text.split(|c: char| !c.is_ascii_digit()).filter(|run| !run.is_empty()) {
+            date.numbers.push(digits.parse().ok()?);
+            date.digits.push(digits.len());
+        }
+        for word in text.split(|c: char| !c.is_alphabetic()) {
+            let abbreviates = |name: &&str| word.len() >= 3 && name.starts_with(word);
+            if let Some((month, _)) = (1..).zip(&MONTHS).find(|(_, name)| abbreviates(name)) {
+                date.named_month = Some(month);
+            } else if ["am", "pm", "上午", "下午"].contains(&word) {
+                date.is_afternoon = Some(["pm", "下午"].contains(&word));
+            } else if !WEEKDAYS.iter().any(abbreviates)
+                && !FILLERS.contains(&word)
+                && !word.chars().all(|c| CHINESE_FILLERS.contains(c))
+            {
+                return None;
+            }
+        }
+        Some(date)
+    }
+
+    /// Returns the days that this can be in each order, or `None` if it has too few or too many numbers.
+    fn readings(&self) -> Option<Vec<(Order, Date)>> {
+        let day = |year, month, day| Date {
+            year: if year < 100 { 2000 + year } else { year },
+            month,
+            day,
+        };
+        let mut readings = match (self.named_month, &self.numbers[..]) {
+            (Some(month), &([year @ 1000..=9999, number] | [number, year])) => {
+                ORDERS.map(|order| (order, day(year, month, number))).into()
+            }
+            (None, &[year, month, number]) if year >= 1000 || self.is_chinese => {
+                ORDERS.map(|order| (order, day(year, month, number))).into()
+            }
+            (None, &[first, second, third]) => {
+                let mut readings = vec![(Order::DayFirst, day(third, second, first))];
+                // Those who write dots do not begin with the month.
+                if !self.has_dots || second > 12 {
+                    readings.push((Order::MonthFirst, day(third, first, second)));
+                }
+                if self.digits[2] < 2 {
+                    readings.clear();
+                }
+                if self.digits[0] == 2 {
+                    readings.push((Order::YearFirst, day(first, second, third)));
+                }
+                readings
+            }
+            _ => return None,
+        };
+        readings.retain(|(_, one)| (1..=12).contains(&one.month) && (1..=31).contains(&one.day));
+        Some(readings)
+    }
+}
+
+impl FromStr for Zone {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Zone> {
+        if text.contains('/') && text.starts_with(char::is_alphabetic) {
+            return Ok(Zone::Named(text.to_owned()));
+        }
+        let upper = text.to_uppercase();
+        let offset = upper.trim_start_matches("UTC").trim_start_matches("GMT");
+        if upper == "Z" || (offset.is_empty() && !text.is_empty()) {
+            return Ok(Zone::Offset(0));
+        }
+        let minutes = || {
+            let digits = offset.strip_prefix(['+', '-'])?;
+            let (hours, minutes) = match digits.split_once(':') {
+                Some(parts) => parts,
+                None if digits.len() > 2 => digits.split_at_checked(digits.len() - 2)?,
+                None => (digits, "0"),
+            };
+            let (hours, minutes): (u8, u8) = (hours.parse().ok()?, minutes.parse().ok()?);
+            (hours <= 14 && minutes < 60).then(|| i64::from(hours) * 60 + i64::from(minutes))
+        };
+        match minutes() {
+            Some(minutes) if offset.starts_with('-') => Ok(Zone::Offset(-minutes)),
+            Some(minutes) => Ok(Zone::Offset(minutes)),
+            None => bail!("`{text}` is not a zone such as America/New_York, UTC or -05:00"),
+        }
+    }
+}
+
+/// Returns the minutes by which a zone is ahead of UTC at a local time.
+#[cfg(feature = "formats")]
+fn offset_in(zone: &str, local: &str) -> Result<i64> {
+    use jiff::tz::{AmbiguousOffset, TimeZone};
+
+    let rules = TimeZone::get(zone).with_context(|| format!("there is no zone {zone}"))?;
+    match rules.to_ambiguous_timestamp(local.parse()?).offset() {
+        AmbiguousOffset::Unambiguous { offset } => Ok(i64::from(offset.seconds() / 60)),
+        _ => bail!("the clocks change in that hour in {zone}: add the offset, such as -05:00"),
+    }
+}
+
+#[cfg(not(feature = "formats"))]
+fn offset_in(zone: &str, _local: &str) -> Result<i64> {
+    bail!("to use the zone {zone}, build grade with `--features formats`")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(text: &str) -> Result<String> {
+        Time::try_from(text.to_owned()).map(String::from)
+    }
+
+    #[test]
+    fn one_instant_in_many_spellings() {
+        for text in [
+            "2026-11-27T21:05:00-05:00",
+            "2026-11-28t02:05:00.000z",
+            "2026-11-27 21:05:00 -0500",
+            "2026-11-28 07:35+05:30",
+            "2026/11/28 10:05 GMT+8",
+            "11/27/26 9:05 PM -05",
+            "28/11/2026 2:05am UTC",
+            "28.11.2026, 03:05 +01:00",
+            "Friday, 27 November 2026, 9:05\u{202f}p.m. \u{2212}05:00",
+            "Nov 28th, 2026 at 12:05 AM -0200",
+            "Fri Nov 27 21:05:00 2026 -0500",
+            "27-Nov-26 21:05 -05:00",
+            "2026年11月28日 星期六 10:05 +08:00",
+            "26年11月28日 10:05 +08:00",
+            "2026-11-27T21:05:00-05:00[America/New_York]",
+            "1795831500",
+            "1795831500000",
+        ] {
+            assert_eq!(read(text).unwrap(), "2026-11-28T02:05:00Z", "{text}");
+        }
+    }
+
+    #[test]
+    fn what_is_not_one_instant_is_refused() {
+        for (text, why) in [
+            ("2026-11-10T00:00:00", "needs a zone"),
+            ("2026-11-10 00:00 CST", "is not a date with a time"),
+            ("2026-11-10", "is not a date with a time"),
+            ("46351.83", "is not a date with a time"),
+            ("Nov 27 9:00 UTC", "is not a date with a time"),
+            ("ééééé:", "is not a date with a time"),
+            ("01/12/2026 9:00 UTC", "can be two dates"),
+            ("26/11/25 20:00 UTC", "can be two dates"),
+            ("26-11-25 20:00 UTC", "can be two dates"),
+            ("26.11.25 20:00 UTC", "can be two dates"),
+            ("13/13/2026 9:00 UTC", "no such day"),
+            ("2026-02-30 9:00 UTC", "no such day"),
+            ("2026-11-10 25:00 UTC", "no such day"),
+            ("1970-01-01 0:00 +01:00", "not plausible"),
+        ] {
+            let error = format!("{:#}", read(text).unwrap_err());
+            assert!(error.contains(why) && error.contains(text), "{error}");
+        }
+    }
+
+    #[test]
+    #[cfg(feature = "formats")]
+    fn a_named_zone_has_summer_time() {
+        assert_eq!(read("2026-10-31 12:00 America/New_York").unwrap(), "2026-10-31T16:00:00Z");
+        assert_eq!(read("2026-11-02 12:00 America/New_York").unwrap(), "2026-11-02T17:00:00Z");
+        let twice = read("2026-11-01 1:30 America/New_York").unwrap_err();
+        assert!(format!("{twice:#}").contains("the clocks change"));
+    }
+}

@@ -1,0 +1,115 @@
+//! A submission: the Rust files in the `src` folders of the labs' crates that the compiler reads, and nothing else.
+//!
+//! ```text
+//!   folder or archive ──search──▶ workspaces, and archives in it ──choice──▶ one workspace ──modules──▶ Submission
+//! ```
+
+mod choice;
+mod modules;
+pub(crate) mod scan;
+mod search;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::Result;
+
+use crate::files::workspace::{self, Files};
+use crate::labs::Labs;
+use choice::{Source, Sources};
+
+#[derive(Debug, Clone, Default)]
+pub struct Submission {
+    /// `raft/src/lib.rs` and so on.
+    pub files: Files,
+    /// Other files and folders that were handed in: path, and why it is ignored.
+    pub ignored: BTreeMap<String, String>,
+    /// The paths of workspaces and archives with other versions of the work, which are not graded.
+    pub passed_over: Vec<String>,
+}
+
+/// The error for something that can be read, but has no sources of the labs.
+#[derive(Debug, thiserror::Error)]
+#[error("there is no {wanted} in it")]
+pub(crate) struct NoWorkspace {
+    /// `true` if it has other Rust files, which may be the work in a wrong place.
+    pub(crate) has_rust: bool,
+    wanted: String,
+}
+
+/// The crates that a search looks for.
+struct Wanted<'a> {
+    crates: Vec<&'a str>,
+    /// A submission must have one of these.
+    first: Vec<&'a str>,
+}
+
+impl Wanted<'_> {
+    fn of(labs: &Labs) -> Wanted<'_> {
+        Wanted { crates: labs.crates(), first: labs.first_crates() }
+    }
+
+    fn missing(&self, has_rust: bool) -> NoWorkspace {
+        let roots: Vec<String> =
+            self.first.iter().map(|name| format!("{name}/src/lib.rs")).collect();
+        NoWorkspace { has_rust, wanted: roots.join(" or ") }
+    }
+}
+
+/// Largest total size of the files of one crate, in bytes.
+pub const MAX_BYTES: usize = 1 << 20;
+
+/// The reason for ignoring a source that the compiler would not read.
+pub(crate) const UNUSED: &str = "no `mod` names it";
+
+/// The start of the reason for ignoring a whole crate.
+const LEFT_OUT: &str = "left out, because ";
+
+impl Submission {
+    /// Reads a folder or an archive that has a workspace at any depth, possibly in another archive. It must have one of
+    /// [`Labs::first_crates`], and a crate is left out if its sources exceed [`MAX_BYTES`].
+    ///
+    /// Sources count before an archive beside them, which is usually left from an earlier `make submit`, and a
+    /// workspace counts before those inside it. Any other choice between different versions is an error.
+    pub fn read_for(path: &Path, labs: &Labs) -> Result<Submission> {
+        search::anywhere(path, &Wanted::of(labs))
+    }
+
+    /// Like [`read_for`](Self::read_for), for Labs 3 and 4.
+    pub fn read(path: &Path) -> Result<Submission> {
+        Submission::read_for(path, &Labs::default())
+    }
+
+    /// Reads the workspace at `root`, and looks at nothing but the `src` folders of its labs.
+    pub fn of_workspace(root: &Path) -> Result<Submission> {
+        Submission::of_workspace_for(root, &Labs::of_course(root)?)
+    }
+
+    pub(crate) fn of_workspace_for(root: &Path, labs: &Labs) -> Result<Submission> {
+        search::in_workspace(root, &Wanted::of(labs))
+    }
+
+    /// Returns why a crate that was handed in cannot be read, if that is so.
+    pub(crate) fn why_left_out(&self, name: &str) -> Option<&str> {
+        self.ignored.get(&format!("{name}/src/"))?.strip_prefix(LEFT_OUT)
+    }
+
+    pub fn has(&self, lab: &str) -> bool {
+        self.files.contains_key(&format!("{lab}/src/lib.rs"))
+    }
+}
+
+/// Returns the Rust files in the `src` folders of these crates that the compiler would not read.
+pub(crate) fn unused(files: &Files, crates: &[&str]) -> Vec<String> {
+    let sources = workspace::sources(files, crates).into_iter();
+    let sources = sources.filter(|(path, _)| has_extension(path, "rs"));
+    let sources: Sources = sources.map(|(path, text)| (path, Source::Text(text))).collect();
+    let needed = modules::needed(&sources, crates);
+    sources.into_keys().filter(|path| !needed.contains_key(path)).collect()
+}
+
+pub(crate) fn has_extension(path: &str, extension: &str) -> bool {
+    Path::new(path).extension().is_some_and(|found| found == extension)
+}
