@@ -2,8 +2,8 @@
 
 use labrecord::About;
 
-use crate::files::workspace::Files;
-use crate::testing::suite::crate_and_part;
+use crate::files::Files;
+use crate::labs::test_names::crate_and_part;
 
 pub(crate) fn files<const N: usize>(files: [(&str, &str); N]) -> Files {
     files.map(|(path, text)| (path.to_owned(), text.as_bytes().to_vec())).into()

@@ -7,7 +7,8 @@
 //!                                              table, grades, Gradescope, JUnit ◀─── scores
 //! ```
 //!
-//! Its interface is its commands and the files that they write. Each layer uses only those below it in this table:
+//! Its interface is its commands and the files that they write. Each layer uses only those below it in this table, as
+//! `tests/layers.rs` checks:
 //!
 //! | layer | job |
 //! | --- | --- |

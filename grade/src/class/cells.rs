@@ -6,7 +6,7 @@ use std::iter;
 
 use anyhow::{Result, anyhow, ensure};
 
-use crate::outputs::csv::harmless;
+use super::spreadsheet::harmless;
 
 /// Largest number of rows that have more than separators.
 pub(super) const MAX_ROWS: usize = 100_000;

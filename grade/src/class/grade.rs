@@ -10,6 +10,7 @@ use labrecord::{Record, Verdict};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::remarks::Remark;
+use crate::labs::test_names;
 use crate::policy::{Detail, Terms};
 use crate::sandbox::Confinement;
 use crate::submission::scan::Finding;
@@ -187,7 +188,7 @@ impl TestGrade {
     /// Returns this test as it is before another attempt. The failures of real runs are kept, since they may not repeat.
     pub(crate) fn reopened(&self) -> TestGrade {
         use Verdict::{Missing, Pass, Tester};
-        let is_real = crate::grading::real::is_real(&self.terms.about.test);
+        let is_real = test_names::is_real(&self.terms.about.test);
         let is_kept =
             |record: &&Record| is_real && !matches!(record.verdict, Pass | Tester | Missing);
         let records = self.records.iter().filter(is_kept).cloned().collect();
@@ -230,7 +231,7 @@ impl TestGrade {
         use Verdict::{Budget, Deadlock, Liveness, Panic, Safety};
         let is_shown = !self.terms.hidden && self.terms.detail == Detail::Everything;
         let is_valid = self.forged.is_none() && self.trouble().is_none();
-        let repeats = !crate::grading::real::is_real(&self.terms.about.test);
+        let repeats = !test_names::is_real(&self.terms.about.test);
         let failed = self.first_failure().filter(|_| is_shown && is_valid && repeats)?;
         matches!(failed.verdict, Safety | Liveness | Budget | Panic | Deadlock).then_some(failed)
     }
@@ -279,6 +280,10 @@ impl TestGrade {
         }
         text
     }
+}
+
+pub(crate) fn rounded(points: f64) -> f64 {
+    (points * 100.0).round() / 100.0
 }
 
 #[cfg(test)]

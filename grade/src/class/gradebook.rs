@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Class;
 use super::grade::{Grade, TestGrade};
+use super::reserved::GRADEBOOK;
 use super::sheet::Sheet;
-use crate::outputs;
-use crate::outputs::results::GRADEBOOK;
+use crate::files::read_json;
 use crate::policy::late::{Counts, Late, Time};
 use crate::policy::{Policy, Terms};
 
@@ -116,7 +116,7 @@ impl Gradebook {
 
     pub fn read(folder: &Path) -> Result<Gradebook> {
         let file = folder.join(GRADEBOOK);
-        let book: Gradebook = outputs::read(&file)?;
+        let book: Gradebook = read_json(&file)?;
         let mut marks = book.rows.iter().filter_map(|row| row.marks.as_ref());
         let is_whole = marks.all(|marks| marks.passed.len() == book.tests.len());
         ensure!(is_whole, "{}: the marks do not match the tests", file.display());

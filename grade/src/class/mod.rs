@@ -17,8 +17,10 @@ mod names;
 mod paths;
 mod people;
 mod platforms;
+pub(crate) mod reserved;
 mod roster;
 pub mod sheet;
+pub(crate) mod spreadsheet;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -34,9 +36,9 @@ pub(crate) use self::platforms::Platform;
 use self::platforms::{Account, Attempt};
 use self::roster::Roster;
 use self::sheet::Sheet;
+use self::spreadsheet::{harmless, text};
 use crate::files::workspace::resolved;
 use crate::labs::Labs;
-use crate::outputs::csv::{harmless, text};
 #[doc(hidden)]
 pub use crate::policy::late;
 use crate::policy::time::{Order, Time, Zone};

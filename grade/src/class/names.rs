@@ -9,15 +9,14 @@ use anyhow::{Result, ensure};
 use super::paths::{self, Item};
 use super::platforms::{self, Attempt, Platform, Upload, canvas, moodle};
 use super::table::Table;
-use super::{Entry, Layout, sheet};
+use super::{Entry, Layout, reserved, sheet};
 use crate::files::hash;
 use crate::labs::Labs;
-use crate::outputs::results;
 use crate::policy::time::Written;
 use crate::submission::{NoWorkspace, Submission};
 
 /// Files and folders that are beside the folders of the submissions' results.
-const RESERVED: [&[&str]; 3] = [&["build", "grading.json"], &results::FILES, &sheet::FILES];
+const RESERVED: [&[&str]; 3] = [&["build", "grading.json"], &reserved::FILES, &sheet::FILES];
 
 /// Returns the uploads at these paths, and their platform.
 pub(super) fn uploads(

@@ -12,10 +12,10 @@ use super::columns::Column;
 use super::gradebook::Standing;
 use super::platforms::{Platform, blackboard, brightspace, canvas, moodle, prairielearn};
 use super::roster::Roster;
+use super::spreadsheet::{harmless, number, text};
 use super::table::Table;
 use super::{Entry, Tables};
 use crate::files::text::key;
-use crate::outputs::csv::{harmless, number, text};
 
 pub(super) const BLACKBOARD: &str = "blackboard.csv";
 pub(super) const BRIGHTSPACE: &str = "brightspace.csv";

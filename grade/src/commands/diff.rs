@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 
+use crate::class::grade::rounded;
 use crate::class::gradebook::Gradebook;
-use crate::outputs::rounded;
 use crate::print::print;
 
 /// Compare two gradings, and print the scores that differ. The exit code is 1 if any do.

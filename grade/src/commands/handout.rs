@@ -31,13 +31,11 @@ use anyhow::{Context as _, Result};
 pub use tree::{Reader, staff};
 
 use self::update::{Deleted, Handout};
-use super::submit::PRISTINE;
-use crate::files::archive;
 use crate::files::scratch::Scratch;
-use crate::files::workspace::{self, Files};
+use crate::files::workspace::{self, PRISTINE};
+use crate::files::{Files, archive, has_extension};
 use crate::labs::{Choice, Lab, Labs};
 use crate::print::print;
-use crate::submission::has_extension;
 use crate::testing::cargo;
 
 pub(crate) const DEFAULT_FOLDER: &str = "target/handout";
@@ -85,7 +83,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     for name in &with_work {
         print(&format!("note: {name}/src has work in it, which is kept: do not publish it\n"));
     }
-    if !with_work.is_empty() && workspace::is_in_target(&folder, &root) {
+    if !with_work.is_empty() && cargo::is_in_target(&folder, &root) {
         print(&format!("note: {MOVE_IT}\n"));
     }
     if asked.chosen() != course.chosen() {

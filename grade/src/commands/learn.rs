@@ -12,10 +12,10 @@ use anyhow::{Context as _, Result, bail, ensure};
 use self::git::Git;
 use super::handout::update::{Changes, Deleted, Handout};
 use super::handout::{self, Reader};
-use super::submit::PRISTINE;
-use crate::files::workspace;
-use crate::labs::{Labs, MANIFEST, Place};
+use crate::files::workspace::{self, MANIFEST, PRISTINE};
+use crate::labs::{Labs, Place};
 use crate::print::print;
+use crate::testing::cargo;
 
 /// Create a git repository in which to do the labs on your own. Repeat it to add labs, or to update the harness.
 #[derive(Debug, clap::Args)]
@@ -89,7 +89,7 @@ fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
         "choose another folder, such as ../my-labs"
     };
     let name = folder.display();
-    ensure!(!workspace::is_in_target(folder, root), "`cargo clean` would delete {name}: {advice}");
+    ensure!(!cargo::is_in_target(folder, root), "`cargo clean` would delete {name}: {advice}");
     ensure!(!folder.starts_with(root), "{name} is inside raftlab, beside the solutions: {advice}");
     Ok(())
 }

@@ -5,9 +5,8 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::sweep;
 use crate::class::gradebook::Gradebook;
-use crate::files::{scratch, workspace};
+use crate::files::{read_json, replace_text, scratch, workspace};
 use crate::grading::grader::Grading;
-use crate::outputs;
 use crate::outputs::results::Results;
 use crate::print::print;
 use crate::testing::tally::Sweep;
@@ -29,7 +28,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     }
     let mut whole: Option<Sweep> = None;
     for file in &options.files {
-        let part: Sweep = outputs::read(file)?;
+        let part: Sweep = read_json(file)?;
         match &mut whole {
             Some(whole) => whole.merge(part).with_context(|| file.display().to_string())?,
             None => whole = Some(part),
@@ -53,7 +52,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
 }
 
 fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
-    let grading_of = |folder: &Path| outputs::read::<Grading>(&folder.join("grading.json"));
+    let grading_of = |folder: &Path| read_json::<Grading>(&folder.join("grading.json"));
     let grading = grading_of(&shards[0])?;
     let is_free = !out.join("grading.json").exists() || grading_of(out)? == grading;
     ensure!(is_free, "{} belongs to another grading", out.display());
@@ -76,7 +75,7 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
     // It contains the secret.
     scratch::create_folder(out, 0o700)?;
     let settings = shards[0].join("grading.json");
-    outputs::write(&out.join("grading.json"), &std::fs::read_to_string(settings)?)?;
+    replace_text(&out.join("grading.json"), &std::fs::read_to_string(settings)?)?;
     let results = Results::new(out, whole);
     for (shard, name) in graded {
         results.copy(&name, shard)?;

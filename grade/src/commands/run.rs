@@ -17,22 +17,23 @@ use self::scope::Scope;
 use super::sweep;
 use crate::class::gradebook::{Gradebook, Marks};
 use crate::class::metadata::Metadata;
-use crate::class::{Class, Entry, Layout, Tables};
-use crate::files::workspace::{self, Files, resolved};
-use crate::files::{hash, scratch};
+use crate::class::reserved::GRADEBOOK;
+use crate::class::{Class, Entry, Layout, Tables, spreadsheet};
+use crate::files::workspace::{self, resolved};
+use crate::files::{Files, hash, read_json, scratch};
 use crate::grading::builder::{Builder, LOCK};
 use crate::grading::examiner::Examiner;
 use crate::grading::grader::{Grader, Grading};
 use crate::grading::progress::Progress;
-use crate::labs::Labs;
-use crate::outputs::results::{GRADEBOOK, Results};
-use crate::outputs::{self, Formats, classroom50, csv};
+use crate::labs::{Labs, test_names};
+use crate::outputs::results::Results;
+use crate::outputs::{Formats, classroom50};
 use crate::policy::late::{Counts, Late, Time};
 use crate::policy::{Policy, Terms};
 use crate::print::{phase, print};
 use crate::sandbox;
 use crate::testing::shard::Shard;
-use crate::testing::{cargo, parallel, suite};
+use crate::testing::{cargo, parallel};
 
 /// PrairieLearn discards the results of a grader that takes more than 600 s.
 const PRAIRIELEARN_TIME: Duration = Duration::from_secs(570);
@@ -117,7 +118,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut class = options.class(&scope)?;
     let Some(out) = options.out.as_ref().filter(|_| !options.list) else {
         let list = class.list()?;
-        print(&if options.bom { csv::with_mark(&list) } else { list });
+        print(&if options.bom { spreadsheet::with_mark(&list) } else { list });
         return Ok(ExitCode::SUCCESS);
     };
     ensure!(
@@ -128,7 +129,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = root?;
     let formats = options.formats(&root)?;
     let mut policy = Policy::find(options.policy.as_deref(), &root)?;
-    let metadata: Option<Metadata> = options.metadata.as_deref().map(outputs::read).transpose()?;
+    let metadata: Option<Metadata> = options.metadata.as_deref().map(read_json).transpose()?;
     if let Some(metadata) = &metadata {
         class.entries[0].earlier = metadata.earlier();
         class.entries[0].time = Some(metadata.created_at);
@@ -210,7 +211,7 @@ pub fn selected_for(
     filters: &[String],
     labs: &Labs,
 ) -> Result<Vec<Terms>> {
-    let named = suite::select(suite, filters)?;
+    let named = test_names::select(suite, filters)?;
     let mut terms = policy.terms_for(suite, labs)?;
     terms.retain(|Terms { about, points, .. }| {
         if !filters.is_empty() {

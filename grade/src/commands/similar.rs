@@ -14,9 +14,9 @@ use anyhow::{Context as _, Result, ensure};
 
 use self::fingerprint::{Passage, passages, winnow};
 use crate::class::{Class, Entry, Layout, Platform, Tables};
-use crate::files::workspace::{self, Files, is_source_of};
+use crate::files::workspace::{self, is_source_of};
+use crate::files::{Files, ledger};
 use crate::labs::Labs;
-use crate::outputs;
 use crate::print::print;
 use crate::submission::Submission;
 
@@ -128,10 +128,10 @@ fn save(file: &Path, html: &str) -> Result<()> {
     if let Some(earlier) =
         fs::read_to_string(file).ok().filter(|it| page::is_of_earlier_release(it))
     {
-        let (ledger, name) = crate::files::ledger::beside(file)?;
+        let (ledger, name) = ledger::beside(file)?;
         ledger.adopt(name, &[earlier])?;
     }
-    outputs::save(file, html)
+    ledger::save(file, html)
 }
 
 /// Returns what students write in each chosen lab. Labs that extend the same crates cannot be told apart.

@@ -17,17 +17,15 @@ use labrecord::{Record, Verdict};
 
 use self::rehearsal::{Outcome, Rehearsal};
 use super::scan;
-use crate::files::{archive, workspace};
+use crate::files::workspace::{self, PRISTINE};
+use crate::files::{archive, has_extension};
 use crate::labs::Labs;
+use crate::labs::test_names::crate_and_part;
 use crate::print::print;
-use crate::submission::{Submission, UNUSED, has_extension};
-use crate::testing::suite::crate_and_part;
+use crate::submission::{Submission, UNUSED};
 
 /// Number of findings of the scan that are shown.
 const MAX_FINDINGS: usize = 10;
-
-/// The path, in a hand-out, of an archive with the original files.
-pub const PRISTINE: &str = "grade/pristine.tar.gz";
 
 /// Check your work as it will be graded, and pack it.
 #[derive(Debug, clap::Args)]

@@ -16,13 +16,13 @@ use parking_lot::Mutex;
 pub(crate) use self::files::write;
 use self::files::{check_free, open_log, write_line};
 use crate::files::{hash, workspace};
-use crate::labs::Labs;
+use crate::labs::{Labs, test_names};
 use crate::print::{phase, print};
 use crate::testing::cargo::{Build, OPTIMIZED};
 use crate::testing::parallel;
 use crate::testing::process::Limits;
 use crate::testing::shard::Shard;
-use crate::testing::suite::{self, TestBinary};
+use crate::testing::suite::TestBinary;
 use crate::testing::tally::{Plan, Sweep};
 use crate::testing::trial::Trial;
 
@@ -117,7 +117,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let labs = Labs::of_course(&root)?.narrowed_to(&options.tests);
     crate::commands::switch::remind(&root, &labs);
     let (suite, binaries) = build(&Build { root }, &labs)?;
-    let abouts = suite::select(&suite, &options.tests)?;
+    let abouts = test_names::select(&suite, &options.tests)?;
     let log = options.log.as_deref().map(open_log).transpose()?;
 
     let jobs = parallel::jobs(options.jobs);
@@ -187,7 +187,7 @@ fn build(build: &Build, labs: &Labs) -> Result<(Vec<About>, BTreeMap<String, Tes
             suite.push(about);
         }
     }
-    suite::sort(&mut suite);
+    test_names::sort(&mut suite);
     Ok((suite, binaries))
 }
 

@@ -28,10 +28,10 @@ use anyhow::{Result, ensure};
 use self::account::Account;
 use self::exceptions::Exceptions;
 use self::gradings::Graded;
-use crate::class::sheet;
+use crate::class::{sheet, spreadsheet};
+use crate::files::ledger::Ledger;
 use crate::files::workspace::{self, resolved};
 use crate::labs::{Choice, Labs};
-use crate::outputs::{Ledger, csv};
 use crate::policy::Policy;
 use crate::policy::course::Course;
 use crate::policy::late::Counts;
@@ -110,7 +110,7 @@ impl Term {
 
     fn write(&self, out: &Path) -> Result<()> {
         let table = self.table()?;
-        let for_excel = ("term-excel.csv".to_owned(), csv::with_mark(&table));
+        let for_excel = ("term-excel.csv".to_owned(), spreadsheet::with_mark(&table));
         let sheets = self.sheets()?;
         let files = [(TABLE.to_owned(), table), for_excel].into_iter().chain(sheets.clone());
         let files: Vec<(String, String)> = files.collect();

@@ -14,7 +14,7 @@ use flate2::{Compression, write::GzEncoder};
 
 use self::frames::{Frames, GZIP};
 use self::stream::{Budget, Member};
-use super::workspace::Files;
+use super::Files;
 
 /// Largest total size of unpacked files, in bytes: a small archive can contain a huge file.
 const MAX_UNPACKED: u64 = 64 << 20;

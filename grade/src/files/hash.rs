@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result};
 use labrecord::Seed;
 use sha2::{Digest as _, Sha256};
 
-use super::workspace::Files;
+use super::Files;
 
 /// Returns a hash of files, which is the same on every machine.
 pub fn of_files(files: &Files) -> String {

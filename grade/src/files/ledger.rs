@@ -13,7 +13,7 @@ use anyhow::{Context as _, Result, bail};
 use parking_lot::Mutex;
 use walkdir::{DirEntry, WalkDir};
 
-use crate::outputs::replace;
+use super::replace;
 
 /// The folder of the stamps.
 const STAMPS: &str = ".written-by-grade";
@@ -25,7 +25,6 @@ const ENDING: &str = "sum";
 const NAMED: usize = 10;
 
 /// A folder for results. Its methods take paths relative to it.
-#[doc(hidden)]
 pub struct Ledger {
     folder: PathBuf,
     /// The files that were kept because they are foreign or were edited.
@@ -202,7 +201,6 @@ impl Ledger {
 }
 
 /// Writes a single file atomically. It fails if that would replace a file that is foreign or was edited.
-#[doc(hidden)]
 pub fn save(file: &Path, contents: impl AsRef<[u8]>) -> Result<()> {
     let (ledger, name) = beside(file)?;
     ledger.ensure_free([name])?;

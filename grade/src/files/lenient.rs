@@ -1,5 +1,7 @@
 //! Reads `grade.toml` as people write it: a value or key that can mean only one thing is accepted.
 
+use std::path::{Path, PathBuf};
+
 use anyhow::{Result, bail};
 use serde::de::DeserializeOwned;
 use toml::Spanned;
@@ -64,4 +66,9 @@ fn tidy_value<'a>(
         (DeValue::String(word), Err(_)) => Some(DeValue::String(word.trim().to_lowercase().into())),
         _ => None,
     }
+}
+
+pub(crate) fn locate(file: Option<&Path>, root: &Path) -> Option<PathBuf> {
+    let usual = root.join("grade.toml");
+    file.map(Path::to_owned).or(usual.exists().then_some(usual))
 }

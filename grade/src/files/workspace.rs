@@ -1,16 +1,19 @@
 //! The files of a workspace: finds them, reads them into memory, and writes them elsewhere.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::{Context as _, Result};
 use walkdir::{DirEntry, WalkDir};
 
-use crate::labs::MANIFEST;
+pub use super::Files;
 
-/// Files by their path relative to a folder, with `/` between names.
-pub type Files = BTreeMap<String, Vec<u8>>;
+/// The name of a lab's manifest.
+pub const MANIFEST: &str = "lab.toml";
+
+/// The path, in a hand-out, of an archive with the original files.
+pub const PRISTINE: &str = "grade/pristine.tar.gz";
 
 /// The crates whose `src` folders students write in Labs 3 and 4.
 #[deprecated(note = "use `labs::Labs::crates`")]
@@ -46,16 +49,6 @@ pub fn resolved(path: &Path) -> io::Result<PathBuf> {
         }
     }
     Ok(resolved)
-}
-
-/// Returns `true` if a folder is among cargo's build results, of this workspace or any other.
-pub(crate) fn is_in_target(folder: &Path, root: &Path) -> bool {
-    let configured = resolved(&crate::testing::cargo::target(root)).ok();
-    folder.ancestors().any(|it| {
-        let tag = fs::read_to_string(it.join("CACHEDIR.TAG")).unwrap_or_default();
-        let is_default = it.ends_with("target") && it.with_file_name("Cargo.toml").exists();
-        is_default || tag.contains("cargo") || configured.as_deref() == Some(it)
-    })
 }
 
 /// Reads every file of a workspace except build results and history. Links are skipped.

@@ -16,15 +16,15 @@ use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::About;
 use toml_edit::{Item, Table, value};
 
+use super::binary::Binary;
 use super::compiler::{Compiler, configure};
 use super::real;
-use crate::files::scratch::{self, Binary, Scratch};
-use crate::files::workspace::{self, Files};
+use crate::files::scratch::{self, Scratch};
+use crate::files::{Files, workspace};
 use crate::labs::packages::document;
-use crate::labs::{Labs, Recipe, crates_of};
+use crate::labs::{Labs, Recipe, crates_of, test_names};
 use crate::policy::Policy;
 use crate::testing::cargo::{self, Build, CompileError};
-use crate::testing::suite;
 
 /// The lock file, which also marks a folder as a build folder.
 pub(crate) const LOCK: &str = "target/grade.lock";
@@ -110,7 +110,7 @@ impl Builder {
             }
             own.push(binary.path);
         }
-        suite::sort(&mut suite);
+        test_names::sort(&mut suite);
         if with_raftd {
             ensure_raftd(&command(&cargo::RAFTD_ARGUMENTS.map(str::to_owned)).output()?)?;
         }

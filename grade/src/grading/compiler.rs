@@ -1,30 +1,21 @@
 //! Runs cargo in the sandbox.
-//!
-//! The first version of Landlock (Linux 5.13 to 5.18) forbids moving a file to another folder, and rustc does that with
-//! its results. There, cargo runs without Landlock, and calls [`wrap`] for each crate, which runs rustc twice:
-//!
-//! 1. With Landlock, it only expands macros and loads modules. No other stage opens a file that the sources name.
-//! 2. If that succeeds, it compiles the crate without Landlock.
-//!
-//! No code of a submission runs during its build, so it can read no more than with a later version.
 
 use std::env;
-use std::ffi::{OsStr, OsString};
-use std::fs::{self, File, Permissions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
-use std::os::unix::process::CommandExt as _;
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Output};
+use std::process::{Command, Output};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::files::scratch::Scratch;
-use crate::files::workspace::{self, Files};
+use crate::files::{Files, workspace};
 use crate::policy::Limits;
-use crate::sandbox::{self, Sandbox};
+use crate::sandbox::rustc::write_wrapper;
+use crate::sandbox::{self, Sandbox, which};
 use crate::testing::cargo;
 use crate::testing::process::{self, End};
 
@@ -46,14 +37,9 @@ const VARIABLES: [&str; 6] = [
 /// The variables that name the folders of cargo and rustup, and where these are in the user's home by default.
 const HOMES: [(&str, &str); 2] = [("CARGO_HOME", ".cargo"), ("RUSTUP_HOME", ".rustup")];
 
-/// What cargo runs in place of rustc. A copy of this program is beside it.
-const WRAPPER: &str = r#"#!/bin/sh
-exec "${0%/*}/grade" confine --compiler --sandbox "$GRADE_SANDBOX" -- "$@"
-"#;
-
 pub(crate) struct Compiler {
     pub(crate) sandbox: Sandbox,
-    /// The folder of [`WRAPPER`], if this machine needs it.
+    /// The folder of what cargo runs in place of rustc, if this machine needs it.
     wrapper: Option<Scratch>,
 }
 
@@ -142,34 +128,6 @@ pub(crate) fn configure(cargo: &mut Command, root: &Path) {
         .env_remove("RUSTFLAGS");
 }
 
-fn write_wrapper(work: &Path) -> Result<Scratch> {
-    let folder = Scratch::new(work)?;
-    let script = folder.0.join("rustc");
-    fs::copy(sandbox::this_program()?, folder.0.join("grade"))
-        .and_then(|_| fs::write(&script, WRAPPER))
-        .and_then(|()| fs::set_permissions(&script, Permissions::from_mode(0o700)))
-        .with_context(|| folder.0.display().to_string())?;
-    Ok(folder)
-}
-
-/// Runs a command line of rustc in the two steps that the module's documentation describes.
-pub(crate) fn wrap(sandbox: &Sandbox, rustc: &OsStr, arguments: &[OsString]) -> Result<ExitCode> {
-    let is_emit = |argument: &&OsString| argument.as_encoded_bytes().starts_with(b"--emit=");
-    let mut confined = sandbox.command_with(&["--inside"], Path::new(rustc))?;
-    confined.envs(env::vars_os()).current_dir(env::current_dir()?);
-    if !arguments.iter().any(|argument| is_emit(&argument)) {
-        // Cargo only asks for the version or the target.
-        return Err(confined.args(arguments).exec().into());
-    }
-    confined.args(arguments.iter().filter(|argument| !is_emit(argument)));
-    let expanded = confined.arg("--emit=dep-info").output()?;
-    if !expanded.status.success() {
-        io::stderr().write_all(&expanded.stderr)?;
-        return sandbox::end_like(expanded.status);
-    }
-    Err(Command::new(rustc).args(arguments).exec().into())
-}
-
 /// Returns the variables of [`HOMES`], each with its folder.
 fn homes() -> impl Iterator<Item = (&'static str, PathBuf)> {
     HOMES.into_iter().filter_map(|(variable, usual)| {
@@ -184,14 +142,4 @@ fn sysroot(folder: &Path) -> Result<PathBuf> {
     let output =
         rustc.args(["--print", "sysroot"]).current_dir(folder).output().context("rustc")?;
     Ok(String::from_utf8_lossy(&output.stdout).trim().into())
-}
-
-pub(crate) fn which(program: &OsStr) -> Result<PathBuf> {
-    if Path::new(program).components().count() > 1 {
-        return Ok(program.into());
-    }
-    let path = env::var_os("PATH").unwrap_or_default();
-    let found =
-        env::split_paths(&path).map(|folder| folder.join(program)).find(|path| path.is_file());
-    found.with_context(|| format!("{} is not on the PATH", program.display()))
 }

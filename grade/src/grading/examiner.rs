@@ -11,11 +11,12 @@ use std::time::Duration;
 use anyhow::Result;
 use labrecord::{Record, Seed, Verdict};
 
+use super::binary::Binary;
 use super::real;
 use crate::class::grade::TestGrade;
-use crate::files::hash;
-use crate::files::scratch::{Binary, create_folder};
-use crate::files::workspace::Files;
+use crate::files::scratch::create_folder;
+use crate::files::{Files, hash};
+use crate::labs::test_names;
 use crate::sandbox::Sandbox;
 use crate::sandbox::user::User;
 use crate::testing::loops::{Loops, Watch};
@@ -60,7 +61,7 @@ impl Examiner<'_> {
         let seed = |n| hash::seed(self.secret, &terms.about.test, n);
         let is_open = |seed: &Seed| records.iter().all(|record| record.seed != *seed);
         let seeds: Vec<Seed> = (0..terms.seeds).map(seed).filter(is_open).collect();
-        let is_real = real::is_real(&terms.about.test);
+        let is_real = test_names::is_real(&terms.about.test);
         let allowed = if is_real { &real::limits(self.limits) } else { self.limits };
         let examiner = Examiner { limits: allowed, ..*self };
         let limits = examiner.supervision(terms.seeds);

@@ -21,14 +21,13 @@ use labrecord::Verdict;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+use super::binary::Binary;
 use super::builder::Builder;
 use super::examiner::Examiner;
 use super::progress::Progress;
 use crate::class::Entry;
 use crate::class::grade::{Grade, Problem, TestGrade};
-use crate::files::hash;
-use crate::files::scratch::Binary;
-use crate::files::workspace::Files;
+use crate::files::{Files, hash};
 use crate::labs::Choice;
 use crate::outputs::Formats;
 use crate::outputs::results::Results;

@@ -7,8 +7,7 @@ use std::time::Instant;
 use indicatif::ProgressBar;
 use parking_lot::Mutex;
 
-use crate::class::grade::{Grade, TestGrade};
-use crate::outputs;
+use crate::class::grade::{Grade, TestGrade, rounded};
 use crate::print::{phase, print};
 
 pub(crate) struct Progress {
@@ -63,13 +62,13 @@ impl Progress {
 fn line(grade: &Grade) -> String {
     let part = |(part, tests): (&str, &[TestGrade])| {
         let score: f64 = tests.iter().map(TestGrade::score).sum();
-        format!("  {part} {}", outputs::rounded(score))
+        format!("  {part} {}", rounded(score))
     };
     let mut text = format!(
         "{:<20} {:>6} of {}",
         grade.submission,
-        outputs::rounded(grade.score()),
-        outputs::rounded(grade.max_score())
+        rounded(grade.score()),
+        rounded(grade.max_score())
     );
     match &grade.problem {
         Some(problem) => {

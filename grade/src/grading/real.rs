@@ -4,11 +4,9 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 
+use crate::labs::test_names::{REAL, is_real};
 use crate::policy::{Limits, Policy};
 use crate::sandbox::{self, Sandbox};
-
-/// The part that these tests belong to, and their module.
-pub(crate) const PART: &str = "real";
 
 /// The path of `raftd` in the sandbox.
 pub(crate) const RAFTD: &str = "./raftd";
@@ -16,14 +14,9 @@ pub(crate) const RAFTD: &str = "./raftd";
 /// The limit of threads in a cluster. Each takes a MiB of address space.
 const THREADS: u64 = 2048;
 
-/// Returns `true` if this is the name of such a test.
-pub(crate) fn is_real(test: &str) -> bool {
-    test.starts_with("real::")
-}
-
 /// Returns `true` if the policy names these tests. Fails if it does, but this machine cannot confine them.
 pub(crate) fn is_wanted(policy: &Policy) -> Result<bool> {
-    if !policy.parts.contains_key(PART) && !policy.tests.keys().any(|test| is_real(test)) {
+    if !policy.parts.contains_key(REAL) && !policy.tests.keys().any(|test| is_real(test)) {
         return Ok(false);
     }
     let refusal = "the policy names tests of part `real`, which need the whole sandbox";

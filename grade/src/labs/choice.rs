@@ -5,8 +5,8 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::files::{lenient, text};
-use crate::policy::locate;
+use crate::files::lenient::{self, locate};
+use crate::files::text;
 
 /// The labs of a course.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

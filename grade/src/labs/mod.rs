@@ -3,11 +3,13 @@
 //! `docs/adding-a-lab.md` describes the format. `make` and `tests/filters.rs` cannot afford a parser, and read the keys
 //! `parts`, `tests` and `binary` as lines.
 
+pub(crate) mod allowed;
 pub(crate) mod choice;
 pub(crate) mod packages;
 mod recipe;
 pub(crate) mod sections;
 mod supply;
+pub(crate) mod test_names;
 #[cfg(test)]
 mod tests;
 
@@ -22,10 +24,8 @@ use serde::Deserialize;
 pub use self::choice::Choice;
 pub(crate) use self::recipe::Recipe;
 pub(crate) use self::supply::{BESIDE, Place};
-use crate::files::workspace::{self, Files};
-
-/// The name of a lab's manifest.
-pub const MANIFEST: &str = "lab.toml";
+pub use crate::files::workspace::MANIFEST;
+use crate::files::{Files, workspace};
 
 /// The manifests of a workspace that has none, by folder.
 const ORIGINAL: [(&str, &str); 2] =

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, Result, ensure};
 use toml_edit::{DocumentMut, Item};
 
-use super::{Labs, MANIFEST, crates_of};
-use crate::files::workspace::Files;
-use crate::submission::scan;
+use super::allowed::allowed;
+use super::{Labs, crates_of};
+use crate::files::Files;
+use crate::files::workspace::MANIFEST;
 
 /// The members of a workspace, by folder.
 pub(crate) struct Packages(pub(crate) BTreeMap<String, Package>);
@@ -91,7 +92,7 @@ impl Labs {
     pub fn check(&self, workspace: &Files) -> Result<()> {
         let packages = Packages::of(workspace)?;
         let students = crates_of(self.all());
-        let is_library = |name: &str| scan::allowed(self).contains_key(name);
+        let is_library = |name: &str| allowed(self).contains_key(name);
         for lab in self.all() {
             let manifest = format!("{}/{MANIFEST}", lab.folder);
             for folder in lab.crates.iter().chain([&lab.tests]) {

@@ -3,8 +3,9 @@
 use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
 
-use super::{Lab, Labs, MANIFEST, crates_of, sections};
-use crate::files::workspace::{self, Files};
+use super::{Lab, Labs, crates_of, sections};
+use crate::files::Files;
+use crate::files::workspace::{self, MANIFEST};
 
 /// The folder, beside a crate's `src`, with its supplied version.
 pub(crate) const BESIDE: &str = "supplied";

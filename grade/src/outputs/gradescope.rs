@@ -4,8 +4,8 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use super::points::{self, Points};
-use super::{Shown, rounded, shown};
-use crate::class::grade::{Grade, TestGrade};
+use super::{Shown, shown};
+use crate::class::grade::{Grade, TestGrade, rounded};
 
 /// Formats a grade. Hidden tests keep their names, because Gradescope hides them, together with the total.
 pub fn results(grade: &Grade) -> Result<String> {

@@ -17,19 +17,16 @@ pub mod report;
 pub(crate) mod results;
 mod summary;
 
-use std::ffi::OsString;
-use std::fs::{self, File};
-use std::io::Write as _;
+use std::fs::{self};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use labrecord::Record;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::class::grade::{Grade, TestGrade};
 #[doc(hidden)]
-pub use crate::files::ledger::{Ledger, save};
+pub use crate::files::{read_json as read, replace_text as write};
 
 /// The folder, in that of a submission's results, with everything that its student may see.
 pub(crate) const FEEDBACK: &str = "feedback";
@@ -126,28 +123,6 @@ pub(crate) fn stem(run: &Record) -> String {
     format!("{}-{}", run.test.replace("::", "."), run.seed)
 }
 
-/// Writes a file atomically: readers see the old or the new text, never half of it. Whatever was there is lost.
-pub fn write(file: &Path, text: &str) -> Result<()> {
-    replace(file, text.as_bytes())
-}
-
-pub(crate) fn replace(file: &Path, contents: &[u8]) -> Result<()> {
-    let name = [".".as_ref(), file.file_name().unwrap_or_default(), ".new".as_ref()];
-    let new = file.with_file_name(OsString::from_iter(name));
-    // Classroom 50's file is in the student's checkout, where this name could be a link.
-    let _ = fs::remove_file(&new);
-    File::create_new(&new)
-        .and_then(|mut new| new.write_all(contents))
-        .and_then(|()| fs::rename(&new, file))
-        .inspect_err(|_| drop(fs::remove_file(&new)))
-        .with_context(|| file.display().to_string())
-}
-
-pub fn read<T: DeserializeOwned>(file: &Path) -> Result<T> {
-    let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
-    serde_json::from_str(&text).with_context(|| file.display().to_string())
-}
-
 /// A test as students see it. Hidden tests have neither a name nor a report.
 pub(crate) struct Shown<'a> {
     pub(crate) number: String,
@@ -169,8 +144,4 @@ pub(crate) fn shown(grade: &Grade) -> impl Iterator<Item = (&str, Vec<Shown<'_>>
         });
         (part, shown.collect())
     })
-}
-
-pub(crate) fn rounded(points: f64) -> f64 {
-    (points * 100.0).round() / 100.0
 }

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::details::{AllDetails, Details};
-use super::rounded;
-use crate::class::grade::Problem;
+use crate::class::grade::{Problem, rounded};
 use crate::class::gradebook::{Gradebook, Marks, NO_SCORE, Row, Standing};
 use crate::class::sheet::Sheet;
 

@@ -5,9 +5,10 @@ mod students;
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
+use super::FEEDBACK;
 use super::html::{address, escaped, head};
 use super::overview::{Case, Concern, Overview, Rate, averages, step};
-use super::{FEEDBACK, rounded};
+use crate::class::grade::rounded;
 use crate::class::gradebook::{Row, Standing};
 
 /// Number of tests that are shown without a click.

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 
-use super::{Shown, rounded, shown};
-use crate::class::grade::Grade;
+use super::{Shown, shown};
+use crate::class::grade::{Grade, rounded};
 
 const FILES: &str = "\
 Beside this report are timelines (.html) and shrunk runs (.replay) of some failures. To repeat a shrunk run, copy its

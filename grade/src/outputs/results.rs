@@ -10,28 +10,17 @@ use parking_lot::Mutex;
 
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
-use super::{FEEDBACK, Formats, Ledger, Output, csv, page, read, stem, write};
+use super::{FEEDBACK, Formats, Output, csv, page, stem};
 use crate::class::grade::Grade;
 use crate::class::gradebook::{Gradebook, Marks};
+use crate::class::reserved::{FILES, GRADEBOOK, PAGE, SUMMARY};
 use crate::class::sheet::{self, Sheet};
-use crate::files::workspace::{self, Files};
+use crate::class::spreadsheet;
+use crate::files::ledger::Ledger;
+use crate::files::{Files, read_json, replace_text, workspace};
 use crate::print::print;
 
-pub(crate) const GRADEBOOK: &str = "gradebook.json";
 const GRADE: &str = "grade.json";
-const PAGE: &str = "index.html";
-const SUMMARY: &str = "summary.txt";
-
-/// The files about the class that every grading has, in the order of [`class_files`].
-pub(crate) const FILES: [&str; 7] = [
-    GRADEBOOK,
-    "grades-excel.csv",
-    "grades.csv",
-    "students-excel.csv",
-    "students.csv",
-    SUMMARY,
-    PAGE,
-];
 
 /// After the files about the class are written, this many times as long passes before a checkpoint writes them again.
 /// They grow with the class, so writing them after each submission would take quadratic time.
@@ -73,7 +62,7 @@ impl Results {
     /// Returns the grade that an earlier command has left for a submission.
     pub(crate) fn stored(&self, submission: &str, formats: &Formats) -> Result<Option<Grade>> {
         let folder = Path::new(submission);
-        let Ok(grade) = read(&self.ledger.folder().join(folder).join(GRADE)) else {
+        let Ok(grade) = read_json(&self.ledger.folder().join(folder).join(GRADE)) else {
             return Ok(None);
         };
         if self.ledger.is_unknown(folder.join(GRADE)) {
@@ -95,7 +84,7 @@ impl Results {
     /// Writes a grade in every format but its own.
     pub(crate) fn publish(&self, grade: &Grade, formats: &Formats) -> Result<()> {
         for Output { name, also, text } in formats.of(grade)? {
-            also.iter().try_for_each(|file| write(file, &text))?;
+            also.iter().try_for_each(|file| replace_text(file, &text))?;
             self.ledger.write(Path::new(&grade.submission).join(name), text)?;
         }
         Ok(())
@@ -110,7 +99,7 @@ impl Results {
 
     /// Replaces the results of a submission by those of a shard.
     pub(crate) fn copy(&self, submission: &str, shard: &Path) -> Result<()> {
-        let grade: Grade = read(&shard.join(submission).join(GRADE))?;
+        let grade: Grade = read_json(&shard.join(submission).join(GRADE))?;
         let files = workspace::read(&shard.join(submission))?;
         if self.ledger.is_unknown(Path::new(submission).join(GRADE)) {
             self.stored(submission, &Formats::default())?;
@@ -165,9 +154,9 @@ fn class_files<'a>(overview: &Overview<'a>) -> Result<Vec<(&'a str, String)>> {
     let (grades, students) = (csv::submissions(book)?, csv::students(book)?);
     let contents: [String; FILES.len()] = [
         serde_json::to_string(book)? + "\n",
-        csv::with_mark(&grades),
+        spreadsheet::with_mark(&grades),
         grades,
-        csv::with_mark(&students),
+        spreadsheet::with_mark(&students),
         students,
         overview.in_full(),
         page::page(overview)?,
@@ -195,7 +184,7 @@ fn adopt_class(ledger: &Ledger, book: &Gradebook) -> Result<()> {
     let earlier_summary = Overview::new(book, &details).in_full();
     for row in book.rows.iter().filter(|row| row.marks.is_some()) {
         let folder = ledger.folder().join(&row.submission);
-        if let Ok(grade) = read(&folder.join(GRADE)) {
+        if let Ok(grade) = read_json(&folder.join(GRADE)) {
             details.insert(row.submission.clone(), Details::of(&grade, &folder));
         }
     }
@@ -206,7 +195,7 @@ fn adopt_class(ledger: &Ledger, book: &Gradebook) -> Result<()> {
             // Earlier releases marked the tables that had an accent.
             _ => {
                 let plain = text.trim_start_matches('\u{feff}');
-                ledger.adopt(name, &[plain, &csv::with_mark(plain), &text])?;
+                ledger.adopt(name, &[plain, &spreadsheet::with_mark(plain), &text])?;
             }
         }
     }

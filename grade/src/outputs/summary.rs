@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::overview::{Concern, Overview, Rate, averages, step};
-use super::rounded;
+use crate::class::grade::rounded;
 
 /// The size of a screen. One line is left for the prompt, and one for a space above.
 const LINES: usize = 22;

@@ -10,8 +10,9 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde::Deserialize;
 
 use super::late::Time;
-use super::{Policy, check_percent, locate};
-use crate::files::{lenient, text};
+use super::{Policy, check_percent};
+use crate::files::lenient::{self, locate};
+use crate::files::text;
 use crate::labs::{Labs, choice};
 
 const TABLES: [&str; 2] = ["term", "assignments"];

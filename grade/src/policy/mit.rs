@@ -1,7 +1,7 @@
 //! The tests of MIT 6.5840's labs of 2024, by their names here.
 
 use crate::labs::Lab;
-use crate::testing::suite::crate_and_part;
+use crate::labs::test_names::crate_and_part;
 
 /// Returns MIT's tests of a lab. Those of Labs 3 and 4 are listed here, because workspaces without manifests need them.
 pub(super) fn tests_of(lab: &Lab) -> Vec<&str> {

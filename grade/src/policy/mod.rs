@@ -8,24 +8,24 @@ mod tests;
 pub(crate) mod time;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use labrecord::About;
 use serde::{Deserialize, Serialize};
 
 use self::late::{Counts, Late};
-use crate::files::{lenient, text};
-use crate::grading::real;
+use crate::files::lenient::{self, locate};
+use crate::files::text;
 #[doc(hidden)]
 pub use crate::labs::Choice;
+use crate::labs::test_names;
 use crate::labs::{Lab, Labs};
 use crate::sandbox::Sandbox;
 use crate::submission::scan::{Finding, Kind};
-use crate::testing::suite;
 
 /// The parts of the stress tests and the real tests, which are graded only if a policy gives them points.
-pub(crate) const UNGRADED_PARTS: [&str; 2] = ["torture", real::PART];
+pub(crate) const UNGRADED_PARTS: [&str; 2] = ["torture", test_names::REAL];
 
 /// How submissions are graded. Missing fields have the values of [`Policy::default`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -142,11 +142,6 @@ pub struct Terms {
     pub curve: Curve,
     pub hidden: bool,
     pub detail: Detail,
-}
-
-pub(crate) fn locate(file: Option<&Path>, root: &Path) -> Option<PathBuf> {
-    let usual = root.join("grade.toml");
-    file.map(Path::to_owned).or(usual.exists().then_some(usual))
 }
 
 fn check_percent(per_day: Option<f64>) -> Result<()> {
@@ -325,7 +320,7 @@ impl Policy {
         policy.parts.retain(|part, _| !is_left_out(part));
         policy.tests.retain(|test, _| {
             let module = test.split("::").next().unwrap_or_default();
-            !is_left_out(suite::crate_and_part(test).map_or(module, |(_, part)| part))
+            !is_left_out(test_names::crate_and_part(test).map_or(module, |(_, part)| part))
         });
         policy
     }
@@ -427,7 +422,10 @@ impl Policy {
             points: test.points.unwrap_or(f64::from(about.points)),
             seeds: test.seeds.or(part.seeds).unwrap_or(self.seeds),
             curve: test.curve.or(part.curve).unwrap_or(self.curve),
-            hidden: test.hidden.or(part.hidden).unwrap_or_else(|| suite::is_hidden(&about.test)),
+            hidden: test
+                .hidden
+                .or(part.hidden)
+                .unwrap_or_else(|| test_names::is_hidden(&about.test)),
             detail: test.detail.or(part.detail).unwrap_or(self.detail),
         }
     }

@@ -18,10 +18,11 @@
 //! [cluster](Sandbox::cluster) of real processes needs all of them.
 
 mod limits;
+pub(crate) mod rustc;
 pub(crate) mod user;
 
 use std::env;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
@@ -36,7 +37,6 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::limits::Deviation;
 use self::limits::Limits;
-use crate::grading::compiler;
 use crate::print::print;
 
 /// Which mechanisms work on this machine.
@@ -179,16 +179,26 @@ fn ask<T: DeserializeOwned>(options: &[&str]) -> Result<T> {
 }
 
 /// Returns a path that runs this program. On Linux, it remains valid after a build has replaced the file.
-pub(crate) fn this_program() -> Result<PathBuf> {
+fn this_program() -> Result<PathBuf> {
     let link = Path::new("/proc/self/exe");
     if link.is_symlink() {
         return Ok(link.into());
     }
     // Without `/proc`, Linux has only the name by which this program was started.
-    let by_name = |_| compiler::which(&env::args_os().next().unwrap_or_default());
+    let by_name = |_| which(&env::args_os().next().unwrap_or_default());
     let path =
         env::current_exe().or_else(by_name).context("the path of this program is unknown")?;
     Ok(std::path::absolute(path)?)
+}
+
+pub(crate) fn which(program: &OsStr) -> Result<PathBuf> {
+    if Path::new(program).components().count() > 1 {
+        return Ok(program.into());
+    }
+    let path = env::var_os("PATH").unwrap_or_default();
+    let found =
+        env::split_paths(&path).map(|folder| folder.join(program)).find(|path| path.is_file());
+    found.with_context(|| format!("{} is not on the PATH", program.display()))
 }
 
 /// Restricts this process, and runs the program, which inherits the restrictions.
@@ -204,7 +214,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
         return report(&sandbox.limits(options.own_users).apply()?);
     };
     if options.compiler {
-        return compiler::wrap(&sandbox, program, arguments);
+        return rustc::wrap(&sandbox, program, arguments);
     }
     if !options.inside {
         return run_isolated();
@@ -249,7 +259,7 @@ fn run_isolated() -> Result<ExitCode> {
 }
 
 /// Ends this process as the program of `grade confine --inside` has ended.
-pub(crate) fn end_like(status: ExitStatus) -> Result<ExitCode> {
+fn end_like(status: ExitStatus) -> Result<ExitCode> {
     // The first process of a namespace cannot kill itself with a signal, so it returns the signal's number.
     if let Ok(signal) = Signal::try_from(i32::from(code(status)) - 128) {
         setrlimit(Resource::RLIMIT_CORE, 0, 0)?;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 
 use super::{LEFT_OUT, MAX_BYTES, Submission, UNUSED, Wanted, modules};
-use crate::files::workspace::Files;
+use crate::files::Files;
 
 /// Number of ignored paths that are named.
 const MAX_IGNORED: usize = 50;

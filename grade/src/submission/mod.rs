@@ -16,7 +16,7 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use crate::files::workspace::{self, Files};
+use crate::files::{Files, has_extension, workspace};
 use crate::labs::Labs;
 use choice::{Source, Sources};
 
@@ -108,8 +108,4 @@ pub(crate) fn unused(files: &Files, crates: &[&str]) -> Vec<String> {
     let sources: Sources = sources.map(|(path, text)| (path, Source::Text(text))).collect();
     let needed = modules::needed(&sources, crates);
     sources.into_keys().filter(|path| !needed.contains_key(path)).collect()
-}
-
-pub(crate) fn has_extension(path: &str, extension: &str) -> bool {
-    Path::new(path).extension().is_some_and(|found| found == extension)
 }

@@ -4,7 +4,7 @@
 //! system, such as a `static` that all servers of a cluster share, so the scan looks for them in the sources.
 //!
 //! It reads tokens, as the compiler does: it ignores comments and strings, and includes the bodies of macros. It has a
-//! list of the names that may be used (`ALLOWED`, and `allowed` in each `lab.toml`), not of those that may not, so it also finds tricks that we have not
+//! list of the names that may be used (`labs/allowed.rs`, and `allowed` in each `lab.toml`), not of those that may not, so it also finds tricks that we have not
 //! thought of. A clean scan is not a proof: see "What cannot be stopped" in `grade/README.md`.
 
 mod test_modules;
@@ -18,8 +18,9 @@ use proc_macro2::{Delimiter, Group, Ident, Spacing, TokenStream, TokenTree};
 use serde::{Deserialize, Serialize};
 
 use self::test_modules::{Modules, without_test_modules};
-use crate::files::workspace::Files;
+use crate::files::Files;
 use crate::labs::Labs;
+use crate::labs::allowed::{ALLOWED, allowed};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Finding {
@@ -69,53 +70,9 @@ impl fmt::Display for Finding {
     }
 }
 
-/// The items of each crate that may be used, with all that is below them. Any other name that starts a path is a
-/// module of the submission, or `core` or `alloc`, whose safe items only compute.
-const ALLOWED: [(&str, &str); 6] = [
-    ("std", STD),
-    (
-        "labrt",
-        "channel::Receiver channel::RecvError channel::RecvTimeoutError channel::Select
-         channel::SelectTimeoutError channel::SelectedOperation channel::SendError channel::SendTimeoutError
-         channel::Sender channel::TryRecvError channel::TrySelectError channel::TrySendError channel::after
-         channel::bounded channel::never channel::select channel::tick channel::unbounded
-         collections::HashMap collections::HashSet println rand::NodeRng rand::Rng rand::rng select
-         sync::Condvar sync::Mutex sync::MutexGuard sync::RwLock sync::RwLockReadGuard sync::RwLockWriteGuard
-         sync::WaitTimeoutResult thread::Builder thread::JoinHandle thread::Result thread::Thread thread::current
-         thread::sleep thread::spawn thread::yield_now time::Duration time::Instant time::Timer time::sleep
-         time::sleep_until",
-    ),
-    ("labgob", "Bytes DecodeError Decoder Encoder from_bytes to_bytes"),
-    ("labrpc", "ClientEnd Dialer NoReply Rpc Service"),
-    (
-        "tracing",
-        "Level debug debug_span enabled error error_span event field info info_span instrument span trace
-         trace_span warn warn_span",
-    ),
-    ("serde", "Deserialize Deserializer Serialize Serializer de ser"),
-];
-
-/// The part of std that is pure computation. It excludes everything that does input or output, waits, reads the clock
-/// or the environment, or has state that belongs to the whole process.
-const STD: &str = "any array ascii assert assert_eq assert_ne borrow boxed cell char clone cmp collections concat
-    convert debug_assert debug_assert_eq debug_assert_ne default error f64 fmt format future hash hint i32 i64 iter
-    marker matches mem num ops option panic::Location pin prelude primitive rc result slice str string stringify
-    sync task time::Duration todo u16 u32 u64 u8 unimplemented unreachable usize vec write writeln";
-
 /// Modules of labrt that may be imported, although not all of their items may be used. The scan then looks for
 /// `module::item`, unless the submission has its own module with that name.
 const PARTLY_ALLOWED: [&str; 6] = ["channel", "collections", "rand", "sync", "thread", "time"];
-
-/// Returns the items that may be used, by crate. A list that begins with `*` allows importing all of a crate.
-pub(crate) fn allowed(labs: &Labs) -> BTreeMap<&str, String> {
-    let mut allowed = BTreeMap::from(ALLOWED.map(|(name, items)| (name, items.to_owned())));
-    for (name, items) in labs.all().iter().flat_map(|lab| &lab.allowed) {
-        let list = allowed.entry(name).or_default();
-        list.push_str(if list.is_empty() { "" } else { " " });
-        list.push_str(items);
-    }
-    allowed
-}
 
 /// Like [`scan_for`], for Labs 3 and 4.
 pub fn scan(files: &Files) -> Vec<Finding> {

@@ -9,11 +9,11 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use walkdir::WalkDir;
 
 use super::choice::{Found, Source};
-use super::{MAX_BYTES, NoWorkspace, Submission, Wanted, has_extension};
-use crate::commands::submit::PRISTINE;
+use super::{MAX_BYTES, NoWorkspace, Submission, Wanted};
 use crate::files::archive::names;
 use crate::files::archive::stream::{self, Budget, Format, Member, NOT_REGULAR};
-use crate::files::workspace::is_source_of;
+use crate::files::has_extension;
+use crate::files::workspace::{PRISTINE, is_source_of};
 
 /// Largest total size of what is read into memory: sources, used or not, and archives within archives.
 const MAX_KEPT: usize = 64 << 20;

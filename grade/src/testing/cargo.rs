@@ -2,6 +2,7 @@
 
 use std::env;
 use std::ffi::{OsStr, OsString};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -9,6 +10,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 
 use super::suite::TestBinary;
+use crate::files::workspace::resolved;
 use crate::labs::{Lab, Labs};
 use crate::print::phase;
 
@@ -206,4 +208,14 @@ pub fn run(folder: &Path, args: &[&str], env: &[(&str, &str)]) -> Result<Vec<u8>
 /// Returns the target folder that cargo uses for a workspace by default.
 pub fn target(root: &Path) -> PathBuf {
     env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from)
+}
+
+/// Returns `true` if a folder is among cargo's build results, of this workspace or any other.
+pub(crate) fn is_in_target(folder: &Path, root: &Path) -> bool {
+    let configured = resolved(&target(root)).ok();
+    folder.ancestors().any(|it| {
+        let tag = fs::read_to_string(it.join("CACHEDIR.TAG")).unwrap_or_default();
+        let is_default = it.ends_with("target") && it.with_file_name("Cargo.toml").exists();
+        is_default || tag.contains("cargo") || configured.as_deref() == Some(it)
+    })
 }

@@ -5,8 +5,7 @@ use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
-use super::suite::crate_and_part;
-use super::tally::Tally;
+use crate::labs::test_names::crate_and_part;
 
 /// How often a situation occurred in the runs that count it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,11 +30,11 @@ pub(crate) fn merge(situations: &mut Situations, others: Situations) {
 
 /// Formats a table with a line for each situation and a column for each part of the lab and each stress test, and
 /// lists the situations that never occurred. It is empty if nothing was counted.
-pub(crate) fn table(tests: &BTreeMap<String, Tally>) -> String {
+pub(crate) fn table<'a>(tests: impl Iterator<Item = (&'a str, Situations)>) -> String {
     let mut columns: BTreeMap<&str, Situations> = BTreeMap::new();
-    for (test, tally) in tests.iter().filter(|(_, tally)| !tally.situations.is_empty()) {
-        let column = crate_and_part(test).map_or(test.as_str(), |(_, part)| part);
-        merge(columns.entry(column).or_default(), tally.situations.clone());
+    for (test, situations) in tests.filter(|(_, situations)| !situations.is_empty()) {
+        let column = crate_and_part(test).map_or(test, |(_, part)| part);
+        merge(columns.entry(column).or_default(), situations);
     }
     if columns.is_empty() {
         return String::new();
@@ -80,14 +79,12 @@ pub(crate) fn table(tests: &BTreeMap<String, Tally>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::about;
 
-    fn tally(test: &str, counted: &[(&str, u64, u64, u64)]) -> (String, Tally) {
-        let mut tally = Tally::new(about(test, 0));
-        for &(name, times, in_runs, of_runs) in counted {
-            tally.situations.insert(name.to_owned(), Occurrences { times, in_runs, of_runs });
-        }
-        (test.to_owned(), tally)
+    fn tally<'a>(test: &'a str, counted: &[(&str, u64, u64, u64)]) -> (&'a str, Situations) {
+        let situations = counted.iter().map(|&(name, times, in_runs, of_runs)| {
+            (name.to_owned(), Occurrences { times, in_runs, of_runs })
+        });
+        (test, situations.collect())
     }
 
     #[test]
@@ -107,7 +104,7 @@ how often each situation occurred, and in what share of the runs; -: not counted
 never in 3A: stalls
 never in torture::raft: splits
 ";
-        assert_eq!(table(&tests.into()), expected);
-        assert_eq!(table(&[tally("raft_3A::one", &[])].into()), "");
+        assert_eq!(table(tests.into_iter()), expected);
+        assert_eq!(table([tally("raft_3A::one", &[])].into_iter()), "");
     }
 }

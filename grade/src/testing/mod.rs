@@ -7,6 +7,6 @@ pub(crate) mod loops;
 pub mod parallel;
 pub mod process;
 pub mod shard;
-pub mod suite;
+pub(crate) mod suite;
 pub mod tally;
 pub mod trial;

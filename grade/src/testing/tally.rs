@@ -174,8 +174,8 @@ impl Sweep {
                 );
             }
         }
-        text.push_str(&coverage::table(&self.tests));
-        text
+        let counted = tests.iter().map(|(name, tally)| (name.as_str(), tally.situations.clone()));
+        text + &coverage::table(counted)
     }
 }
 

@@ -15,8 +15,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
+use grade::files::ledger;
 use grade::handout::Reader;
-use grade::outputs;
 use grade::print::print;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
@@ -46,7 +46,7 @@ pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
         zip.write_all(contents)?;
     }
     let zip = zip.finish()?.into_inner();
-    outputs::save(out, &zip)?;
+    ledger::save(out, &zip)?;
     let size = zip.len().div_ceil(1_000_000);
     print(&format!("{}: {} files, {size} MB\n", out.display(), files.len()));
     Ok(())

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
-use grade::outputs::Ledger;
+use grade::files::ledger::Ledger;
 use grade::print::print;
 use grade::workspace::Files;
 

@@ -15,8 +15,8 @@ use crate::class::Entry;
 use crate::class::cells::MAX_ROWS;
 use crate::class::paths::{self, Item};
 use crate::class::sheet::{PRAIRIELEARN, Sheet};
+use crate::class::spreadsheet::{text, writer};
 use crate::files::text::{MAX_BYTES, excerpt};
-use crate::outputs::csv::{text, writer};
 
 /// The first position of a submission's id among the parts after the owner.
 const FIRST_ID: usize = 2;

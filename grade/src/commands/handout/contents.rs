@@ -3,8 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 
 use super::{Reader, course, leak, manifests, remnants, supplied, tree};
-use crate::files::text;
-use crate::files::workspace::{self, Files};
+use crate::files::{Files, text, workspace};
 use crate::labs::{Lab, Labs};
 use crate::policy::Policy;
 use crate::policy::course::Course;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Reader;
-use crate::files::workspace::Files;
+use crate::files::Files;
 use crate::labs::{Labs, crates_of};
 
 /// The minimum length of a line that counts, without indentation. Shorter lines are too common.

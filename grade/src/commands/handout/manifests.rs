@@ -4,9 +4,10 @@ use anyhow::{Context as _, Result};
 use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, TableLike, value};
 
 use super::tree::{ALL_TESTS, FILTERS};
-use crate::files::workspace::Files;
+use crate::files::Files;
+use crate::files::workspace::MANIFEST;
 use crate::labs::packages::{Packages, document};
-use crate::labs::{Labs, MANIFEST, Place, crates_of};
+use crate::labs::{Labs, Place, crates_of};
 
 /// Removes the packages that the tree lacks from Cargo's manifests, and the staff's lints from those of the students.
 pub(super) fn adapt(tree: &mut Files) -> Result<()> {

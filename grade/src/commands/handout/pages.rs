@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use crate::files::workspace::Files;
+use crate::files::{Files, has_extension};
 use crate::labs::{Labs, Place};
-use crate::submission::has_extension;
 
 /// Fills in the labs, and removes what refers to pages that the tree lacks, or to buggy servers.
 pub(super) fn adapt(tree: &mut Files, labs: &Labs) {

@@ -1,8 +1,7 @@
 //! Searches the hand-out for things that make sense only in the staff's workspace: their pages, numbers of buggy
 //! servers, and quoted lines that have moved.
 
-use crate::files::workspace::Files;
-use crate::submission::has_extension;
+use crate::files::{Files, has_extension};
 
 /// Lists everything in the tree that is only for staff, or is no longer correct there.
 pub(super) fn remnants(tree: &Files) -> Vec<String> {

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 
 use super::{Reader, leak};
 use crate::commands::switch;
-use crate::files::workspace::{self, Files};
+use crate::files::{Files, workspace};
 use crate::labs::{BESIDE, Labs, Place};
 use crate::policy::course::Course;
 use crate::policy::late::Time;

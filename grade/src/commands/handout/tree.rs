@@ -7,9 +7,10 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use super::{manifests, pages};
-use crate::files::workspace::{self, Files};
+use crate::files::Files;
+use crate::files::workspace::{self, MANIFEST};
 use crate::labs::packages::Packages;
-use crate::labs::{Lab, Labs, MANIFEST, crates_of, sections};
+use crate::labs::{Lab, Labs, crates_of, sections};
 
 /// What every tree has, besides the packages that its labs need.
 const COMMON: [&str; 18] = [

@@ -28,11 +28,9 @@ use self::changes::Change;
 pub(crate) use self::changes::Changes;
 use self::folder::{Folder, Found};
 use self::merge::{merged, same, with_line_ends_of};
-use crate::commands::submit::PRISTINE;
-use crate::files::archive;
-use crate::files::workspace::{Files, is_source_of};
+use crate::files::workspace::{PRISTINE, is_source_of};
+use crate::files::{Files, archive, has_extension};
 use crate::labs::{Labs, crates_of};
-use crate::submission::has_extension;
 
 /// The next pristine copy. It is written first and renamed last, so that an interrupted update can be finished.
 const UNFINISHED: &str = ".handout-unfinished";

@@ -7,9 +7,8 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::commands::submit::PRISTINE;
-use crate::files::archive;
-use crate::files::workspace::Files;
+use crate::files::workspace::PRISTINE;
+use crate::files::{Files, archive};
 
 /// The author of the commits, which are not the learner's work.
 const IDENTITY: [(&str, &str); 4] = [

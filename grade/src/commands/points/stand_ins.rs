@@ -8,8 +8,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, Error, Result};
 
-use crate::commands::submit::PRISTINE;
-use crate::files::{archive, workspace};
+use crate::files::archive;
+use crate::files::workspace::{self, PRISTINE};
 use crate::labs::{Lab, Labs, crates_of};
 use crate::testing::cargo::{self, Build, CompileError};
 use crate::testing::suite::TestBinary;

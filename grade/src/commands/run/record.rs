@@ -12,11 +12,9 @@ use serde::{Deserialize, Serialize};
 use super::scope::Scope;
 use crate::class::identity::Identity;
 use crate::class::sheet::Sheet;
-use crate::files::hash;
-use crate::files::workspace::Files;
+use crate::files::{Files, hash, read_json, replace_text};
 use crate::grading::grader::Grading;
 use crate::labs::{Choice, Labs};
-use crate::outputs;
 
 const FILE: &str = "grading.json";
 
@@ -53,7 +51,7 @@ impl Record {
     }
 
     pub(super) fn read(folder: &Path) -> Result<Record> {
-        let record: Record = outputs::read(&folder.join(FILE))?;
+        let record: Record = read_json(&folder.join(FILE))?;
         ensure!(record.version <= VERSION, "{} is from a later release", folder.display());
         Ok(record)
     }
@@ -64,7 +62,7 @@ impl Record {
     }
 
     pub(super) fn write(&self, folder: &Path) -> Result<()> {
-        outputs::write(&folder.join(FILE), &(serde_json::to_string_pretty(self)? + "\n"))
+        replace_text(&folder.join(FILE), &(serde_json::to_string_pretty(self)? + "\n"))
     }
 
     /// Makes this record continue the grading that is in `folder`, or fails and names the difference.

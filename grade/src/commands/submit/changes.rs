@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::commands::switch;
-use crate::files::workspace::{Files, is_source_of};
+use crate::files::workspace::is_source_of;
+use crate::files::{Files, has_extension};
 use crate::labs::{BESIDE, Labs};
-use crate::submission::has_extension;
 
 /// Number of paths that are named for each reason.
 const MAX_NAMED: usize = 5;

@@ -6,12 +6,12 @@ use anyhow::Result;
 use labrecord::{About, Record};
 
 use crate::commands::switch;
-use crate::files::workspace::{self, Files};
-use crate::labs::{Labs, Place, Recipe, crates_of};
+use crate::files::{Files, workspace};
+use crate::labs::{Labs, Place, Recipe, crates_of, test_names};
 use crate::print::print;
 use crate::submission::Submission;
 use crate::testing::cargo::{self, Build, CompileError};
-use crate::testing::suite::{self, TestBinary};
+use crate::testing::suite::TestBinary;
 use crate::testing::{process, trial};
 
 pub(super) struct Rehearsal<'a> {
@@ -60,7 +60,7 @@ impl Rehearsal<'_> {
             outcome.records.extend(trial::run_all(&own, 1, false, || binary.command())?);
             tests.extend(own);
         }
-        suite::sort(&mut tests);
+        test_names::sort(&mut tests);
         outcome.records.sort_by_key(|record| tests.iter().position(|it| it.test == record.test));
         outcome.failed.reverse();
         Ok(outcome)

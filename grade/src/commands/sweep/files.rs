@@ -8,8 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 use labrecord::Record;
 use serde_json::{Value, json};
 
-use crate::files::ledger;
-use crate::outputs;
+use crate::files::{ledger, read_json};
 use crate::testing::tally::Sweep;
 
 /// A line of a log has fewer bytes than this.
@@ -22,7 +21,7 @@ pub(super) fn check_free(file: &Path) -> Result<()> {
     }
     let (ledger, name) = ledger::beside(file)?;
     // Earlier releases left no stamps.
-    if ledger.is_unknown(name) && outputs::read::<Sweep>(file).is_ok() {
+    if ledger.is_unknown(name) && read_json::<Sweep>(file).is_ok() {
         ledger.adopt(name, &[fs::read(file)?])?;
     }
     ensure!(
@@ -39,7 +38,7 @@ pub(crate) fn write(sweep: &Sweep, file: &Path) -> Result<()> {
         return fs::write(file, text).with_context(|| file.display().to_string());
     }
     check_free(file)?;
-    outputs::save(file, text)
+    ledger::save(file, text)
 }
 
 /// Returns `true` for a pipe or a device, such as `/dev/stdout`.

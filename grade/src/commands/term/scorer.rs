@@ -8,9 +8,9 @@ use super::entry::{Entry, Note, Outcome, common};
 use super::exceptions::header;
 use super::gradings::Graded;
 use super::students::Student;
+use crate::class::grade::rounded;
 use crate::class::gradebook::{Gradebook, Row};
 use crate::class::sheet::Sheet;
-use crate::outputs::rounded;
 use crate::policy::course::Assignment;
 use crate::policy::late::{Counts, Late};
 

@@ -7,7 +7,7 @@ use super::Term;
 use super::account::Account;
 use super::entry::{Entry, Note};
 use super::gradings::Graded;
-use crate::outputs::rounded;
+use crate::class::grade::rounded;
 
 /// A list names at most this number of students. `term.csv` has all.
 const NAMED: usize = 3;

@@ -5,7 +5,7 @@ use anyhow::Result;
 use super::Term;
 use super::account::Account;
 use super::entry::Entry;
-use crate::outputs::csv::{self, harmless, number};
+use crate::class::spreadsheet::{self, harmless, number};
 
 const COLUMNS: [&str; 7] =
     ["student", "id", "total", "max_total", "percent", "slip_days_used", "slip_days_left"];
@@ -21,7 +21,7 @@ impl Term {
         }
         header.push("notes".to_owned());
 
-        let mut writer = csv::writer();
+        let mut writer = spreadsheet::writer();
         writer.write_record(header)?;
         for account in &self.accounts {
             let mut cells = vec![
@@ -41,7 +41,7 @@ impl Term {
             cells.push(harmless(&self.notes(account)));
             writer.write_record(cells)?;
         }
-        csv::text(writer)
+        spreadsheet::text(writer)
     }
 
     fn notes(&self, account: &Account) -> String {

@@ -7,8 +7,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 
 use super::LOCK;
-use crate::files::scratch;
-use crate::files::workspace::{self, Files};
+use crate::files::{Files, scratch, workspace};
 
 /// The folder for copies and binaries.
 pub(super) const WORK: &str = "target/work";

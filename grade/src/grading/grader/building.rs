@@ -7,8 +7,8 @@ use anyhow::Result;
 
 use super::{Binaries, Grader};
 use crate::class::grade::{Grade, Problem};
-use crate::files::scratch::Binary;
 use crate::files::workspace;
+use crate::grading::binary::Binary;
 use crate::labs::Recipe;
 use crate::policy::Action;
 use crate::submission::Submission;

@@ -8,11 +8,11 @@ use std::ptr;
 use labrecord::About;
 
 use super::{Page, feedback, link};
+use crate::class::grade::rounded;
 use crate::class::gradebook::{Row, Standing};
-use crate::outputs::csv::number;
+use crate::class::spreadsheet::number;
 use crate::outputs::html::escaped;
 use crate::outputs::overview::{Overview, step};
-use crate::outputs::rounded;
 
 /// More parts than this have one column for each crate.
 const PARTS: usize = 12;

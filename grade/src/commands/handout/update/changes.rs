@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::files::workspace::Files;
+use crate::files::Files;
 use crate::submission;
 
 /// The number of files that one line names.

@@ -6,8 +6,7 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use crate::files::archive;
-use crate::files::workspace::{self, Files};
+use crate::files::{Files, archive, workspace};
 
 /// The name of a file until it is complete.
 pub(super) const DRAFT: &str = ".handout-draft";

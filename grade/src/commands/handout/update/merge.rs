@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use toml_edit::{Array, DocumentMut, Item, TableLike};
 
-use crate::submission::has_extension;
+use crate::files::has_extension;
 
 /// Returns `true` if two files differ in nothing but their line ends.
 pub(super) fn same(a: &[u8], b: &[u8]) -> bool {

@@ -1,0 +1,60 @@
+//! Writes tables that spreadsheets read as they are meant.
+
+use anyhow::Result;
+use csv::{Terminator, Writer, WriterBuilder};
+
+use super::grade::rounded;
+
+pub(crate) fn writer() -> Writer<Vec<u8>> {
+    WriterBuilder::new().terminator(Terminator::CRLF).from_writer(Vec::new())
+}
+
+/// Returns what was written, without a byte order mark.
+pub(crate) fn text(writer: Writer<Vec<u8>>) -> Result<String> {
+    Ok(String::from_utf8(writer.into_inner()?)?)
+}
+
+/// Prepends a byte order mark, without which Excel does not read a table as UTF-8.
+pub(crate) fn with_mark(table: &str) -> String {
+    format!("\u{feff}{table}")
+}
+
+pub(crate) fn number(points: Option<f64>) -> String {
+    points.map(|points| rounded(points).to_string()).unwrap_or_default()
+}
+
+/// Escapes text that a spreadsheet would interpret as a formula, even if it trims cells or splits them at `;`.
+pub(crate) fn harmless(field: &str) -> String {
+    let is_skipped = |c: char| c.is_whitespace() || c.is_control() || c == '"';
+    let mut escaped = String::new();
+    for piece in field.split_inclusive([';', '\t', '\r', '\n']) {
+        // A dash alone is how Moodle writes that there is no value.
+        if field != "-"
+            && piece.trim_start_matches(is_skipped).starts_with(|c| "=+-@＝＋－＠".contains(c))
+        {
+            escaped.push('\'');
+        }
+        escaped.push_str(piece);
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_part_of_a_cell_can_become_a_formula() {
+        for (text, escaped) in [
+            ("=1", "'=1"),
+            (" =1", "' =1"),
+            ("\t@a", "\t'@a"),
+            ("a;=1;\"+2", "a;'=1;'\"+2"),
+            ("a\r\n-1", "a\r\n'-1"),
+            ("＝1", "'＝1"),
+            ("Anne-Marie; ada@1", "Anne-Marie; ada@1"),
+        ] {
+            assert_eq!(harmless(text), escaped);
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! The test binary of a submission.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context as _, Result};
+use nix::unistd::geteuid;
+
+use super::real;
+use crate::files::scratch::Scratch;
+use crate::sandbox::Sandbox;
+
+/// A copy of a test binary that can be run but not read, in a folder of its own.
+pub(crate) struct Binary(Scratch);
+
+impl Binary {
+    pub(crate) fn take(built: &Path, parent: &Path) -> Result<Binary> {
+        let binary = Binary(Scratch::new(parent)?);
+        binary.add(built, "lab")?;
+        Ok(binary)
+    }
+
+    /// Copies a program to the folder.
+    pub(crate) fn add(&self, built: &Path, name: &str) -> Result<()> {
+        let path = self.folder().join(name);
+        fs::copy(built, &path).with_context(|| path.display().to_string())?;
+        // If `grade` is not root, the binary runs as its owner, who must not read it either. The loader of macOS may
+        // have to.
+        let mode = match (cfg!(target_os = "linux"), geteuid().is_root()) {
+            (true, true) => 0o711,
+            (true, false) => 0o111,
+            (false, _) => 0o755,
+        };
+        Ok(fs::set_permissions(&path, Permissions::from_mode(mode))?)
+    }
+
+    pub(crate) fn folder(&self) -> &Path {
+        &self.0.0
+    }
+
+    /// Returns a command that runs the binary in its folder.
+    pub(crate) fn command(&self, sandbox: &Sandbox) -> Result<Command> {
+        // The path is relative, because the sandbox's user may not enter the folders above.
+        let mut command = sandbox.command(Path::new("./lab"))?;
+        command.current_dir(self.folder());
+        if sandbox.cluster {
+            // Otherwise malloc would reserve address space for many of the threads.
+            command.env("RAFTD", real::RAFTD).env("MALLOC_ARENA_MAX", "1");
+        }
+        Ok(command)
+    }
+}
