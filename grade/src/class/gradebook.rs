@@ -12,7 +12,8 @@ use super::grade::{Grade, TestGrade};
 use super::reserved::GRADEBOOK;
 use super::sheet::Sheet;
 use crate::files::read_json;
-use crate::policy::late::{Counts, Late, Time};
+use crate::policy::late::{Counts, Late};
+use crate::policy::time::Time;
 use crate::policy::{Policy, Terms};
 
 /// The note of a student without a score.

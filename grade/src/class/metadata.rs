@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-use crate::policy::late::Time;
+use crate::policy::time::Time;
 
 /// How long a submission may wait in Gradescope's queue. A later grading is taken for a regrade.
 const QUEUE: Duration = Duration::from_hours(2);

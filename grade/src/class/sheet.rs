@@ -91,6 +91,11 @@ impl Sheet {
         Some((self.rows.get(standing.student)?, standing.row.and(standing.score)?))
     }
 
+    /// Returns the points of the assignment on the platform, if scores out of `most` do not fit them.
+    pub(crate) fn other_maximum(&self, most: f64) -> Option<f64> {
+        self.maximum.filter(|maximum| !self.scale && (maximum - most).abs() > 0.001)
+    }
+
     /// Formats the file with these students' scores, which are out of `most` points.
     pub(crate) fn text(&self, most: f64, scores: &[(&str, f64)]) -> Result<String> {
         let quotes =

@@ -4,17 +4,14 @@ mod scope;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
-use std::{env, fs, thread};
+use std::{env, fs};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::About;
 
 use self::record::Record;
 use self::scope::Scope;
-use super::sweep;
 use crate::class::gradebook::{Gradebook, Marks};
 use crate::class::metadata::Metadata;
 use crate::class::reserved::GRADEBOOK;
@@ -28,10 +25,12 @@ use crate::grading::progress::Progress;
 use crate::labs::{Labs, test_names};
 use crate::outputs::results::Results;
 use crate::outputs::{Formats, classroom50};
-use crate::policy::late::{Counts, Late, Time};
+use crate::policy::late::{Counts, Late};
+use crate::policy::time::Time;
 use crate::policy::{Policy, Terms};
 use crate::print::{phase, print};
 use crate::sandbox;
+use crate::testing::process::{stop_after, stop_at_signals};
 use crate::testing::shard::Shard;
 use crate::testing::{cargo, parallel};
 
@@ -125,7 +124,9 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         class.entries.len() == 1 || !options.is_single(),
         "--gradescope, --junit and similar options need exactly one submission"
     );
-    let (shard, stop) = (options.shard()?, options.stop()?);
+    let (shard, stop) = (options.shard()?, stop_at_signals()?);
+    let usual_time = options.formats.prairielearn.as_ref().map(|_| PRAIRIELEARN_TIME);
+    stop_after(options.time.or(usual_time), &stop);
     let root = root?;
     let formats = options.formats(&root)?;
     let mut policy = Policy::find(options.policy.as_deref(), &root)?;
@@ -270,11 +271,7 @@ impl Options {
     }
 
     fn shard(&self) -> Result<Shard> {
-        let shard = match self.shard {
-            Some(shard) => shard,
-            None => Shard::from_environment(|name| env::var(name).ok())?
-                .map_or(Shard::WHOLE, |(shard, _)| shard),
-        };
+        let shard = Shard::chosen(self.shard)?;
         let has_secret =
             self.secret.is_some() || self.secret_file.is_some() || self.regrade.is_some();
         ensure!(
@@ -282,21 +279,6 @@ impl Options {
             "shard {shard} needs the same seeds as the others: use --secret-file"
         );
         Ok(shard)
-    }
-
-    /// Returns a flag that a signal or the time limit sets.
-    fn stop(&self) -> Result<Arc<AtomicBool>> {
-        let stop = sweep::stop_at_signals()?;
-        if let Some(time) =
-            self.time.or(self.formats.prairielearn.as_ref().map(|_| PRAIRIELEARN_TIME))
-        {
-            let stop = Arc::clone(&stop);
-            thread::spawn(move || {
-                thread::sleep(time);
-                stop.store(true, Ordering::Relaxed);
-            });
-        }
-        Ok(stop)
     }
 
     fn formats(&self, root: &Path) -> Result<Formats> {

@@ -14,9 +14,9 @@ use anyhow::{Context as _, Result, ensure};
 
 use self::fingerprint::{Passage, passages, winnow};
 use crate::class::{Class, Entry, Layout, Platform, Tables};
-use crate::files::workspace::{self, is_source_of};
+use crate::files::workspace::{self};
 use crate::files::{Files, ledger};
-use crate::labs::Labs;
+use crate::labs::{Labs, crates_of};
 use crate::print::print;
 use crate::submission::Submission;
 
@@ -71,7 +71,7 @@ struct Pair<'a> {
 struct Subject<'a> {
     /// The names of the labs in which students write them.
     labs: Vec<&'a str>,
-    crates: &'a [String],
+    crates: Vec<&'a str>,
 }
 
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
@@ -104,7 +104,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut shown = 0;
     for (n, subject) in subjects(&labs).iter().enumerate() {
         let work = |(entry, files): &(Entry, Files)| {
-            Work::new(entry.name.clone(), entry.student.clone(), subject.select(files), &given)
+            let files = workspace::sources(files, &subject.crates);
+            Work::new(entry.name.clone(), entry.student.clone(), files, &given)
         };
         let mut works: Vec<Work> = submissions.iter().map(work).collect();
         works.retain(|work| !work.files.is_empty());
@@ -140,7 +141,7 @@ fn subjects(labs: &Labs) -> Vec<Subject<'_>> {
     for lab in labs.chosen() {
         match subjects.iter_mut().find(|subject| subject.crates == lab.crates) {
             Some(subject) => subject.labs.push(&lab.name),
-            None => subjects.push(Subject { labs: vec![&lab.name], crates: &lab.crates }),
+            None => subjects.push(Subject { labs: vec![&lab.name], crates: crates_of([lab]) }),
         }
     }
     subjects
@@ -149,12 +150,6 @@ fn subjects(labs: &Labs) -> Vec<Subject<'_>> {
 impl Subject<'_> {
     fn title(&self) -> String {
         format!("Lab {} ({})", self.labs.join(" and Lab "), self.crates.join(", "))
-    }
-
-    fn select(&self, files: &Files) -> Files {
-        let mut files = files.clone();
-        files.retain(|path, _| self.crates.iter().any(|name| is_source_of(name, path)));
-        files
     }
 }
 

@@ -1,13 +1,12 @@
 mod files;
 
 use std::collections::BTreeMap;
+use std::iter;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-use std::{env, iter, thread};
 
 use anyhow::{Result, ensure};
 use labrecord::{About, Record, Seed, Verdict};
@@ -20,7 +19,7 @@ use crate::labs::{Labs, test_names};
 use crate::print::{phase, print};
 use crate::testing::cargo::{Build, OPTIMIZED};
 use crate::testing::parallel;
-use crate::testing::process::Limits;
+use crate::testing::process::{Limits, stop_after, stop_at_signals};
 use crate::testing::shard::Shard;
 use crate::testing::suite::TestBinary;
 use crate::testing::tally::{Plan, Sweep};
@@ -76,17 +75,6 @@ const CHUNK: u64 = 20;
 const CHUNK_WALL: Duration = Duration::from_mins(10);
 
 impl Options {
-    fn shard(&self) -> Result<Shard> {
-        if let Some(shard) = self.shard {
-            return Ok(shard);
-        }
-        let selected = Shard::from_environment(|name| env::var(name).ok())?;
-        if let Some((shard, variable)) = selected {
-            eprintln!("running shard {shard} ({variable})");
-        }
-        Ok(selected.map_or(Shard::WHOLE, |(shard, _)| shard))
-    }
-
     /// Returns the word from which fresh seeds are derived, if they are wanted, and prints it.
     fn fresh_word(&self, shard: Shard) -> Result<Option<String>> {
         let Some(mut word) = self.fresh.clone() else { return Ok(None) };
@@ -106,7 +94,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     if let Some(corpus) = &options.hunt {
         return hunt(options, root, corpus);
     }
-    let shard = options.shard()?;
+    let shard = Shard::chosen(options.shard)?;
     let stop = stop_at_signals()?;
     ensure!(options.runs != Some(0), "--runs must be at least 1");
     options.out.as_deref().map(check_free).transpose()?;
@@ -115,7 +103,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let plan = Plan { sources: hash::of_files(&workspace::read(&root)?), runs, fresh };
     let labs = Labs::of_course(&root)?.narrowed_to(&options.tests);
-    crate::commands::switch::remind(&root, &labs);
+    super::switch::remind(&root, &labs);
     let (suite, binaries) = build(&Build { root }, &labs)?;
     let abouts = test_names::select(&suite, &options.tests)?;
     let log = options.log.as_deref().map(open_log).transpose()?;
@@ -138,13 +126,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         log.as_ref().map_or(Ok(()), |log| write_line(log, record))
     };
     let began = Instant::now();
-    if let Some(time) = options.time {
-        let stop = Arc::clone(&stop);
-        thread::spawn(move || {
-            thread::sleep(time);
-            stop.store(true, Ordering::Relaxed);
-        });
-    }
+    stop_after(options.time, &stop);
     let chunks = chunks(&abouts, shard, &plan, jobs).take_while(|_| !stop.load(Ordering::Relaxed));
     parallel::each(jobs, chunks, |_, (about, seeds)| {
         let limits = Limits { wall: CHUNK_WALL, print: 0, stop: &stop };
@@ -195,7 +177,7 @@ fn build(build: &Build, labs: &Labs) -> Result<(Vec<About>, BTreeMap<String, Tes
 fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
     let build = Build { root: workspace::find(root)? };
     let labs = Labs::of_course(&build.root)?;
-    crate::commands::switch::remind(&build.root, &labs);
+    super::switch::remind(&build.root, &labs);
     let known: Vec<&str> = labs.all().iter().flat_map(|lab| &lab.hunts).map(|it| &**it).collect();
     ensure!(!known.is_empty(), "these labs have no hunts");
     for test in &options.tests {
@@ -210,8 +192,7 @@ fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
     }
     let mut passed = true;
     for host in labs.all() {
-        let hosted = labs.all().iter().filter(|lab| lab.shares_binary_with(host));
-        let hosted: Vec<&String> = hosted.flat_map(|lab| &lab.hunts).collect();
+        let hosted: Vec<&String> = labs.hosted_by(host).flat_map(|lab| &lab.hunts).collect();
         let tests = hunts.extract_if(.., |hunt| hosted.contains(&&*hunt));
         let tests: Vec<String> = tests.map(|hunt| format!("hunt::{hunt}")).collect();
         if tests.is_empty() {
@@ -265,16 +246,6 @@ fn sums(sweep: &Sweep, wall: Duration, jobs: usize) -> String {
         if jobs == 1 { "process" } else { "processes" },
         each / wall.max(1e-9),
     )
-}
-
-/// Returns a flag that Ctrl-C or SIGTERM sets. A second signal ends this process immediately.
-pub(crate) fn stop_at_signals() -> Result<Arc<AtomicBool>> {
-    let stop = Arc::new(AtomicBool::new(false));
-    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
-        signal_hook::flag::register_conditional_shutdown(signal, 130, Arc::clone(&stop))?;
-        signal_hook::flag::register(signal, Arc::clone(&stop))?;
-    }
-    Ok(stop)
 }
 
 #[cfg(test)]

@@ -1,13 +1,24 @@
 //! Reads `grade.toml` as people write it: a value or key that can mean only one thing is accepted.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
 use serde::de::DeserializeOwned;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer};
 
 use super::text;
+
+/// Reads the policy `file`, or else that of the workspace at `root`, if it has one.
+pub(crate) fn find<T: Default>(
+    file: Option<&Path>,
+    root: &Path,
+    parse: impl FnOnce(&str) -> Result<T>,
+) -> Result<T> {
+    let usual = root.join("grade.toml");
+    let Some(file) = file.or(usual.exists().then_some(&usual)) else { return Ok(T::default()) };
+    parse(&text::read(file)?).with_context(|| file.display().to_string())
+}
 
 /// Parses the top-level keys that `is_wanted` accepts. Errors quote the line, as those of `toml` do.
 pub(crate) fn parse<T: DeserializeOwned>(text: &str, is_wanted: fn(&str) -> bool) -> Result<T> {
@@ -66,9 +77,4 @@ fn tidy_value<'a>(
         (DeValue::String(word), Err(_)) => Some(DeValue::String(word.trim().to_lowercase().into())),
         _ => None,
     }
-}
-
-pub(crate) fn locate(file: Option<&Path>, root: &Path) -> Option<PathBuf> {
-    let usual = root.join("grade.toml");
-    file.map(Path::to_owned).or(usual.exists().then_some(usual))
 }

@@ -103,3 +103,7 @@ pub(crate) fn normalized(text: &str) -> String {
 pub(crate) fn key(name: &str) -> String {
     normalized(name).to_lowercase().chars().filter(|c| c.is_alphanumeric()).collect()
 }
+
+pub(crate) fn counted(count: u64, what: &str) -> String {
+    format!("{count} {what}{}", if count == 1 { "" } else { "s" })
+}

@@ -2,11 +2,10 @@
 
 use std::path::Path;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::files::lenient::{self, locate};
-use crate::files::text;
+use crate::files::lenient;
 
 /// The labs of a course.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,8 +25,7 @@ pub struct Choice {
 impl Choice {
     /// Reads the policy `file`, or else that of the workspace at `root`, if it has one.
     pub fn find(file: Option<&Path>, root: &Path) -> Result<Choice> {
-        let Some(file) = locate(file, root) else { return Ok(Choice::default()) };
-        Choice::parse(&text::read(&file)?).with_context(|| file.display().to_string())
+        lenient::find(file, root, Choice::parse)
     }
 
     pub fn parse(policy: &str) -> Result<Choice> {

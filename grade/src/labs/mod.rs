@@ -300,6 +300,11 @@ impl Labs {
         labs
     }
 
+    /// Returns the labs whose tests are in the binary of `host`.
+    pub(crate) fn hosted_by(&self, host: &Lab) -> impl Iterator<Item = &Lab> {
+        self.all.iter().filter(move |lab| lab.shares_binary_with(host))
+    }
+
     /// Returns the chosen labs and all that they need.
     pub fn used(&self) -> Vec<&Lab> {
         self.used_by(self.chosen())
@@ -351,9 +356,8 @@ impl Labs {
     /// Returns the lab of a test in the binary of `host`. Tests of other parts, such as stress tests and an instructor's
     /// own, belong to the lab of their crate.
     pub fn of_test(&self, about: &About, host: &Lab) -> Result<&Lab> {
-        let hosted = || self.all.iter().filter(|lab| lab.shares_binary_with(host));
-        let by_part = hosted().find(|lab| lab.parts.contains(&about.part));
-        let by_crate = hosted().find(|lab| lab.crates.contains(&about.lab));
+        let by_part = self.hosted_by(host).find(|lab| lab.parts.contains(&about.part));
+        let by_crate = self.hosted_by(host).find(|lab| lab.crates.contains(&about.lab));
         let uses_it = |lab: &&Lab| crates_of(self.used_by([*lab])).contains(&&*about.lab);
         by_part.or(by_crate).filter(uses_it).with_context(|| {
             format!(

@@ -111,8 +111,7 @@ impl Labs {
                 }
             }
 
-            let hosted = self.all().iter().filter(|other| other.shares_binary_with(lab));
-            let used = self.used_by(hosted);
+            let used = self.used_by(self.hosted_by(lab));
             // Students' crates are at the top level. All other packages are the harness.
             for folder in packages.needed_by(&lab.tests).into_iter().filter(|it| !it.contains('/'))
             {

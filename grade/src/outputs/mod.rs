@@ -1,6 +1,6 @@
 //! The files that a grading writes, one module for each format.
 //!
-//! `results` is the folder that has them all. It writes through a `ledger`, which leaves other people's files alone.
+//! `results` is the folder that has them all. It writes through a `Ledger`, which leaves other people's files alone.
 //! The summary and the `page` show an `overview` of the gradebook, with the `details` of each grade.
 
 pub mod classroom50;
@@ -18,7 +18,7 @@ pub(crate) mod results;
 mod summary;
 
 use std::fs::{self};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
 use labrecord::Record;
@@ -77,19 +77,16 @@ impl Formats {
 
     /// Returns a grade in every format.
     fn of(&self, grade: &Grade) -> Result<Vec<Output<'_>>> {
+        let output = |name, also, text| Output { name, also, text };
         let mut outputs = vec![
-            Output::new("results.json", self.gradescope.as_deref(), gradescope::results(grade)?),
-            Output::new(
-                "prairielearn.json",
-                self.prairielearn.as_deref(),
-                prairielearn::results(grade)?,
-            ),
-            Output::new("junit.xml", self.junit.as_deref(), junit::report(grade)?),
-            Output::new("feedback/report.txt", None, report::text(grade)?),
+            output("results.json", self.gradescope.as_ref(), gradescope::results(grade)?),
+            output("prairielearn.json", self.prairielearn.as_ref(), prairielearn::results(grade)?),
+            output("junit.xml", self.junit.as_ref(), junit::report(grade)?),
+            output("feedback/report.txt", None, report::text(grade)?),
         ];
         if let Some(identity) = &self.identity {
             let text = classroom50::results(grade, identity)?;
-            outputs.push(Output::new("result.json", self.classroom50.as_deref(), text));
+            outputs.push(output("result.json", self.classroom50.as_ref(), text));
         }
         Ok(outputs)
     }
@@ -100,14 +97,8 @@ struct Output<'a> {
     /// Its path in the folder of the submission's results.
     name: &'static str,
     /// A further place for it.
-    also: Option<&'a Path>,
+    also: Option<&'a PathBuf>,
     text: String,
-}
-
-impl<'a> Output<'a> {
-    fn new(name: &'static str, also: Option<&'a Path>, text: String) -> Output<'a> {
-        Output { name, also, text }
-    }
 }
 
 /// Returns `true` for an empty file, and for results in one of the formats. A platform may put in some for a start.

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use super::details::{AllDetails, Details};
 use crate::class::grade::{Problem, rounded};
 use crate::class::gradebook::{Gradebook, Marks, NO_SCORE, Row, Standing};
-use crate::class::sheet::Sheet;
 
 /// With fewer results than this, a test that nearly all fail is not remarkable.
 const MANY: usize = 5;
@@ -126,9 +125,8 @@ impl<'a> Overview<'a> {
 
     /// Returns a warning if the platform's assignment has other points than the tests.
     pub(crate) fn other_scale(&self) -> Option<String> {
-        let Sheet { file, maximum, scale, .. } = self.book.sheet.as_ref()?;
-        let most = rounded(self.book.max_score());
-        let maximum = maximum.filter(|maximum| !scale && (maximum - most).abs() > 0.001)?;
+        let (sheet, most) = (self.book.sheet.as_ref()?, rounded(self.book.max_score()));
+        let (file, maximum) = (&sheet.file, sheet.other_maximum(most)?);
         Some(format!(
             "{file} has scores out of {most}, but the assignment has {maximum} points; --scale converts them"
         ))

@@ -9,10 +9,9 @@ use std::path::Path;
 use anyhow::{Context as _, Result, bail, ensure};
 use serde::Deserialize;
 
-use super::late::Time;
+use super::time::Time;
 use super::{Policy, check_percent};
-use crate::files::lenient::{self, locate};
-use crate::files::text;
+use crate::files::{lenient, text};
 use crate::labs::{Labs, choice};
 
 const TABLES: [&str; 2] = ["term", "assignments"];
@@ -119,8 +118,7 @@ pub(super) fn check_spelling(policy: &str) -> Result<()> {
 impl Course {
     /// Reads the policy `file`, or else that of the workspace at `root`, if it has one.
     pub fn find(file: Option<&Path>, root: &Path, labs: &Labs) -> Result<Course> {
-        let Some(file) = locate(file, root) else { return Ok(Course::default()) };
-        Course::parse(&text::read(&file)?, labs).with_context(|| file.display().to_string())
+        lenient::find(file, root, |text| Course::parse(text, labs))
     }
 
     /// Reads the text of a policy. In `labs`, those are chosen that this policy names.

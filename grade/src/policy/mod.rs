@@ -15,12 +15,10 @@ use labrecord::About;
 use serde::{Deserialize, Serialize};
 
 use self::late::{Counts, Late};
-use crate::files::lenient::{self, locate};
-use crate::files::text;
+use crate::files::{lenient, text};
 #[doc(hidden)]
 pub use crate::labs::Choice;
-use crate::labs::test_names;
-use crate::labs::{Lab, Labs};
+use crate::labs::{Lab, Labs, test_names};
 use crate::sandbox::Sandbox;
 use crate::submission::scan::{Finding, Kind};
 
@@ -254,13 +252,13 @@ impl Curve {
 impl Policy {
     /// Reads `file`, or else the policy of the workspace at `root`, if it has one.
     pub fn find(file: Option<&Path>, root: &Path) -> Result<Policy> {
-        locate(file, root).map_or_else(|| Ok(Policy::default()), |file| Policy::read(&file))
+        lenient::find(file, root, Policy::parse)
     }
 
     /// Returns the policy for the grading after the deadline. Real tests keep their number of seeds, which take 15 s each.
     #[must_use]
     pub fn after_deadline(mut self) -> Policy {
-        let is_real = |name: &String| name == "real" || name.starts_with("real::");
+        let is_real = |name: &String| name == test_names::REAL || test_names::is_real(name);
         if self.parts.keys().chain(self.tests.keys()).any(is_real) {
             self.parts.entry("real".to_owned()).or_default().seeds.get_or_insert(self.seeds);
         }

@@ -3,6 +3,8 @@
 //! ```text
 //!   folder or archive ──search──▶ workspaces, and archives in it ──choice──▶ one workspace ──modules──▶ Submission
 //! ```
+//!
+//! `scan` searches these files for code that could cheat.
 
 mod choice;
 mod modules;

@@ -84,10 +84,7 @@ pub fn scan_for(files: &Files, labs: &Labs) -> Vec<Finding> {
     let allowed = &allowed(labs);
     let mut findings = Vec::new();
     let parsed: Vec<_> = files.iter().map(|(file, contents)| (file, tokens(contents))).collect();
-    let mut modules = Modules::default();
-    for tokens in parsed.iter().filter_map(|(_, tokens)| tokens.clone()) {
-        modules.read(tokens, true);
-    }
+    let modules = Modules::of(parsed.iter().filter_map(|(_, tokens)| tokens.clone()));
     for (file, tokens) in parsed.into_iter().filter(|(file, _)| !modules.is_test_only(file)) {
         if let Some(tokens) = tokens {
             let mut scanner = Scanner {
@@ -110,10 +107,7 @@ pub fn scan_for(files: &Files, labs: &Labs) -> Vec<Finding> {
 
 /// Returns the files that [`scan`] does not skip. Only these may be built, because a macro could load the others.
 pub(crate) fn scanned(files: &Files) -> Files {
-    let mut modules = Modules::default();
-    for tokens in files.values().filter_map(|contents| tokens(contents)) {
-        modules.read(tokens, true);
-    }
+    let modules = Modules::of(files.values().filter_map(|contents| tokens(contents)));
     files.clone().into_iter().filter(|(file, _)| !modules.is_test_only(file)).collect()
 }
 

@@ -30,7 +30,7 @@ const LONGEST_LINE: u64 = 1 << 20;
 /// How many bytes of the end of the output are kept.
 const PRINT_KEPT: usize = 4 << 10;
 
-/// When the supervisor kills a process. The `confine` module has the limits that the operating system enforces.
+/// When the supervisor kills a process. The `sandbox` module has the limits that the operating system enforces.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits<'a> {
     pub wall: Duration,
@@ -194,6 +194,25 @@ pub(crate) fn run(mut command: Command, limits: &Limits) -> Result<End> {
             None => thread::sleep(POLL),
         }
     }
+}
+
+/// Returns a flag that Ctrl-C or SIGTERM sets. A second signal ends this process immediately.
+pub(crate) fn stop_at_signals() -> Result<Arc<AtomicBool>> {
+    let stop = Arc::new(AtomicBool::new(false));
+    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
+        signal_hook::flag::register_conditional_shutdown(signal, 130, Arc::clone(&stop))?;
+        signal_hook::flag::register(signal, Arc::clone(&stop))?;
+    }
+    Ok(stop)
+}
+
+/// Sets such a flag after this time, if there is one.
+pub(crate) fn stop_after(time: Option<Duration>, stop: &Arc<AtomicBool>) {
+    let (Some(time), stop) = (time, Arc::clone(stop)) else { return };
+    thread::spawn(move || {
+        thread::sleep(time);
+        stop.store(true, Ordering::Relaxed);
+    });
 }
 
 /// A running process. It is killed, with its process group, when this is dropped.

@@ -60,6 +60,18 @@ impl Shard {
         Ok(None)
     }
 
+    /// Returns the shard that was `named`, or else that of the environment.
+    pub(crate) fn chosen(named: Option<Shard>) -> Result<Shard> {
+        if let Some(shard) = named {
+            return Ok(shard);
+        }
+        let selected = Shard::from_environment(|name| std::env::var(name).ok())?;
+        if let Some((shard, variable)) = selected {
+            eprintln!("running shard {shard} ({variable})");
+        }
+        Ok(selected.map_or(Shard::WHOLE, |(shard, _)| shard))
+    }
+
     fn new(number: u64, count: u64) -> Result<Shard> {
         ensure!((1..=count).contains(&number), "there is no shard {number} of {count}");
         Ok(Shard { number, count })

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use grade::grade::Grade;
-use grade::workspace::{self, Files, is_source_of};
+use grade::workspace::{self, Files};
 
 pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
@@ -38,9 +38,7 @@ pub(crate) fn toy(name: &str) -> PathBuf {
 }
 
 pub(crate) fn sources(workspace: &Path, crates: &[&str]) -> Files {
-    let mut files = workspace::read(workspace).unwrap();
-    files.retain(|path, _| crates.iter().any(|lab| is_source_of(lab, path)));
-    files
+    workspace::sources(&workspace::read(workspace).unwrap(), crates)
 }
 
 /// Returns the paths of the files that contain one of these texts.

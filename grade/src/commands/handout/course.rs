@@ -3,6 +3,7 @@
 
 use std::fmt::{self, Write as _};
 
+use crate::files::text::counted;
 use crate::labs::{BESIDE, Labs, Place, Recipe};
 use crate::policy::course::{Assignment, Course, Rules};
 
@@ -55,10 +56,6 @@ fn if_late(rules: &Rules, slip_days: u64) -> String {
         Some(0) => "not accepted".to_owned(),
         Some(most) => format!("{steps}; not accepted after {}", counted(most, "day")),
     }
-}
-
-fn counted(count: u64, what: &str) -> String {
-    format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }
 
 fn crates(text: &mut String, labs: &Labs) -> fmt::Result {

@@ -9,7 +9,7 @@ use crate::commands::switch;
 use crate::files::{Files, workspace};
 use crate::labs::{BESIDE, Labs, Place};
 use crate::policy::course::Course;
-use crate::policy::late::Time;
+use crate::policy::time::Time;
 use crate::print::print;
 
 /// Adds the supplied crates to a tree that has the skeletons of all crates.

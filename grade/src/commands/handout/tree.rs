@@ -126,11 +126,7 @@ pub(super) fn hand_out(staff: &Files, reader: Reader, labs: &Labs) -> Result<Fil
             tree.insert(place, cut(path, contents)?);
         }
     }
-    tree.extend(
-        labs.skeleton(staff)?.into_iter().filter(|(path, _)| {
-            labs.crates().iter().any(|name| workspace::is_source_of(name, path))
-        }),
-    );
+    tree.extend(workspace::sources(&labs.skeleton(staff)?, &labs.crates()));
     pages::adapt(&mut tree, labs);
     manifests::adapt(&mut tree)?;
     Ok(tree)

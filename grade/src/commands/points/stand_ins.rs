@@ -26,7 +26,7 @@ pub(super) fn may_help(error: &Error, lab: &Lab, labs: &Labs, root: &Path) -> bo
 /// Returns the crates in the binary of a lab that the lab does not use.
 fn unused<'a>(lab: &Lab, labs: &'a Labs) -> Vec<&'a str> {
     let used = crates_of(labs.used_by([lab]));
-    let mut crates = crates_of(labs.all().iter().filter(|other| other.shares_binary_with(lab)));
+    let mut crates = crates_of(labs.hosted_by(lab));
     crates.retain(|name| !used.contains(name));
     crates
 }
@@ -50,7 +50,7 @@ pub(super) fn tests_of(lab: &Lab, labs: &Labs, root: &Path) -> Result<TestBinary
     let mut command = copy.command_for(lab);
     command.env("CARGO_TARGET_DIR", std::path::absolute(cargo::target(root))?);
     // Cargo keeps builds with different settings apart. The default is 256.
-    for name in crates_of(labs.all().iter().filter(|other| other.shares_binary_with(lab))) {
+    for name in crates_of(labs.hosted_by(lab)) {
         command.arg(format!("--config=profile.dev.package.{name}.codegen-units=255"));
     }
     copy.run_with_progress(command)

@@ -140,7 +140,7 @@ impl Rehearsal<'_> {
     /// Returns `true` if cargo builds exactly this recipe in the student's folder, which is quicker.
     fn is_in_place(&self, recipe: &Recipe) -> bool {
         let switched = switch::in_use(self.root, self.labs);
-        let hosted = self.labs.all().iter().filter(|lab| lab.shares_binary_with(recipe.lab));
+        let hosted = self.labs.hosted_by(recipe.lab);
         let is_as_wanted = |name: &str| {
             if switched.contains(&name) || self.labs.place_of(name) == Some(Place::Src) {
                 recipe.staffs.contains(&name)

@@ -94,7 +94,7 @@ impl Term {
 /// Returns a warning if the assignment has other points on the platform.
 fn other_maximum(grading: &Graded) -> Option<String> {
     let (sheet, most) = (grading.sheet.as_ref()?, rounded(grading.book.max_score()));
-    let maximum = sheet.maximum.filter(|maximum| !sheet.scale && (maximum - most).abs() > 0.001)?;
+    let maximum = sheet.other_maximum(most)?;
     Some(format!("the platform has {maximum} points, not {most}; repeat the grading with --scale"))
 }
 

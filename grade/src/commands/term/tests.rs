@@ -13,7 +13,7 @@ use crate::class::gradebook::{Gradebook, Marks, Row};
 use crate::class::identity::Identity;
 use crate::commands::run::record::Record;
 use crate::fixtures::about;
-use crate::policy::late::Time;
+use crate::policy::time::Time;
 
 /// Their names are not in the order of their deadlines.
 const COURSE: &str = "

@@ -11,6 +11,7 @@ use super::{Page, feedback, link};
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Row, Standing};
 use crate::class::spreadsheet::number;
+use crate::files::text;
 use crate::outputs::html::escaped;
 use crate::outputs::overview::{Overview, step};
 
@@ -62,18 +63,14 @@ impl Page<'_> {
             self.points(*counted, &columns)?;
             let own =
                 counted.and_then(|row| notes.get(&*row.submission)).unwrap_or(&standing.notes);
-            self.notes(*counted, lateness(standing), own)?;
+            self.notes(*counted, standing.days_late, own)?;
 
             let others = rows.get(student).into_iter().flatten().copied();
             for row in others.filter(|row| !counted.is_some_and(|counted| ptr::eq(*row, counted))) {
                 let (name, score) = (link(&row.submission, Some(row)), number(book.score(row)));
                 write!(self.html, r#"<tr class="other dim"><th>{name}<td>{score}"#)?;
                 self.points(Some(row), &columns)?;
-                self.notes(
-                    Some(row),
-                    None,
-                    notes.get(&*row.submission).map_or(&[], Vec::as_slice),
-                )?;
+                self.notes(Some(row), 0, notes.get(&*row.submission).map_or(&[], Vec::as_slice))?;
             }
         }
         writeln!(self.html, "</table></div></section>")
@@ -109,7 +106,8 @@ impl Page<'_> {
     }
 
     /// Writes the last two cells of a line.
-    fn notes(&mut self, row: Option<&Row>, late: Option<String>, notes: &[&str]) -> fmt::Result {
+    fn notes(&mut self, row: Option<&Row>, days_late: u64, notes: &[&str]) -> fmt::Result {
+        let late = (days_late > 0).then(|| text::counted(days_late, "day") + " late");
         let notes: Vec<String> = notes.iter().map(|note| escaped(note)).chain(late).collect();
         write!(self.html, "<td class=text>{}<td class=timelines>", notes.join("; "))?;
         if let Some(row) = row
@@ -124,13 +122,5 @@ impl Page<'_> {
             }
         }
         writeln!(self.html)
-    }
-}
-
-fn lateness(standing: &Standing) -> Option<String> {
-    match standing.days_late {
-        0 => None,
-        1 => Some("1 day late".to_owned()),
-        days => Some(format!("{days} days late")),
     }
 }

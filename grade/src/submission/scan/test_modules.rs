@@ -17,7 +17,13 @@ pub(super) struct Modules {
 }
 
 impl Modules {
-    pub(super) fn read(&mut self, tokens: TokenStream, top: bool) {
+    pub(super) fn of(files: impl Iterator<Item = TokenStream>) -> Modules {
+        let mut modules = Modules::default();
+        files.for_each(|tokens| modules.read(tokens, true));
+        modules
+    }
+
+    fn read(&mut self, tokens: TokenStream, top: bool) {
         let tokens: Vec<TokenTree> = tokens.into_iter().collect();
         for (n, token) in tokens.iter().enumerate() {
             if let TokenTree::Group(group) = token {
