@@ -204,7 +204,7 @@ impl Handout {
     fn step(&self, path: &str, ours: &[u8]) -> Result<Step> {
         let base = self.base.get(path).map(Vec::as_slice);
         let is_unsettled = self.folder.beside(path)?.iter().any(|(_, it)| *it != Found::Nothing);
-        Ok(match (self.folder.find(path)?, base) {
+        Ok(match (self.folder.find_place(path)?, base) {
             (Found::Nothing, Some(_)) if !is_unsettled => Step::LeaveOut,
             (Found::Nothing, _) => Step::Write(Change::Added, ours.to_vec()),
             (Found::File(theirs), _) if same(&theirs, ours) => Step::Nothing,

@@ -43,15 +43,18 @@ impl Folder {
         }
         match fs::read(self.0.join(path)) {
             Ok(contents) => Ok(Found::File(contents)),
-            Err(error) if error.kind() != ErrorKind::NotFound => {
-                Err(error).with_context(|| self.name(path))
-            }
-            // A module must not be in both `NAME.rs` and `NAME/mod.rs`.
-            Err(_) => match path.strip_suffix(".rs") {
-                Some(name) if self.0.join(name).join("mod.rs").exists() => Ok(Found::Obstacle),
-                _ => Ok(Found::Nothing),
-            },
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Found::Nothing),
+            Err(error) => Err(error).with_context(|| self.name(path)),
         }
+    }
+
+    /// Like [`find`](Self::find), for a file to write: a module must not be in both `NAME.rs` and `NAME/mod.rs`.
+    pub(super) fn find_place(&self, path: &str) -> Result<Found> {
+        let twin = path.strip_suffix(".rs").map(|name| self.0.join(name).join("mod.rs"));
+        Ok(match self.find(path)? {
+            Found::Nothing if twin.is_some_and(|twin| twin.exists()) => Found::Obstacle,
+            found => found,
+        })
     }
 
     /// Returns the places for our version of a file, with their contents. They are beside an obstacle, if there is one.

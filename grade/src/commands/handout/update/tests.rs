@@ -240,6 +240,14 @@ fn a_module_in_a_folder_gets_no_second_file() {
     ]);
 }
 
+/// Otherwise `grade learn` would take the removal for the learner's, and leave it uncommitted.
+#[test]
+fn a_module_that_has_moved_into_its_folder_is_pristine() {
+    let trial = Trial::new([("labs.rs", "1")]);
+    trial.update([("labs/mod.rs", "1")]);
+    assert!(Handout::open(&trial.path("")).unwrap().is_pristine("labs.rs").unwrap());
+}
+
 #[test]
 fn manifests_are_merged_by_their_keys() {
     let merge = |base: &str, theirs: &str, ours: &str| {
