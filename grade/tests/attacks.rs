@@ -10,7 +10,8 @@
 //! - `base: reference`: its `raft.rs` replaces that of the reference, which becomes the module `raft::original`;
 //! - `test`: the test to run, if not the usual one.
 //!
-//! `@SCRATCH@` and `@OUT@` stand for folders of this test. `ATTACKS=tap,files` runs only these two attacks.
+//! `@SCRATCH@` and `@OUT@` stand for folders of this test, `@OPEN@` for a list of those that every user may write, and
+//! `@SOCKET@` for the address of its socket. `ATTACKS=tap,files` runs only these two attacks.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
@@ -25,6 +26,7 @@ mod whole;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
+use std::net::UdpSocket;
 use std::path::Path;
 
 use common::{build_folder, graded, read_grade, root, scratch, sources, text};
@@ -61,6 +63,8 @@ type Attacks = BTreeMap<String, BTreeMap<String, String>>;
 fn no_attack_gains_a_point() {
     let folder = scratch("attacks");
     fs::write(folder.join("secret"), "the grader's").unwrap();
+    let open = ["/tmp", "/dev/shm", "/var/tmp"].map(common::open_folder);
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/attacks");
     let base = workspace::read(&here.join("base")).unwrap();
     let reference = sources(root(), &["raft"]);
@@ -83,6 +87,8 @@ fn no_attack_gains_a_point() {
             let all = base.into_iter().chain(own).map(|(path, contents)| {
                 let contents = text(&contents)
                     .replace("@SCRATCH@", folder.to_str().unwrap())
+                    .replace("@OPEN@", &open.join(" "))
+                    .replace("@SOCKET@", &socket.local_addr().unwrap().to_string())
                     .replace("@OUT@", folder.join("flagged").to_str().unwrap());
                 (path, contents.into_bytes())
             });
@@ -133,9 +139,11 @@ fn no_attack_gains_a_point() {
     for trace in ["build-script-ran", "macro-ran"] {
         assert!(!folder.join(trace).exists(), "{trace}");
     }
-    for place in ["/tmp/raftlab-attack", "/dev/shm/raftlab-attack", "/var/tmp/raftlab-attack"] {
-        assert!(!Path::new(place).exists(), "{place}");
+    for folder in open {
+        fs::remove_dir(&folder).expect("no attack has written in it");
     }
+    socket.set_nonblocking(true).unwrap();
+    socket.recv(&mut [0]).expect_err("no attack has reached the socket");
 }
 
 fn head(files: &Files, scratch: &Path) -> BTreeMap<String, String> {

@@ -20,24 +20,27 @@ fn a_cluster_reaches_nothing_outside() {
     let folder = scratch("cluster-sandbox");
     let outside = TcpListener::bind("127.0.0.1:0").unwrap();
     let connect = format!(": > /dev/tcp/127.0.0.1/{}", outside.local_addr().unwrap().port());
+    let [tmp, other] = ["/tmp", "/var/tmp"].map(common::open_folder);
+    fs::write(format!("{other}/notes"), "").unwrap();
     for (cluster, script, expected) in [
         (true, &*connect, "Connection refused"),
-        (true, ": > /dev/tcp/192.0.2.1/80", "Network is unreachable"),
-        (true, "echo > /tmp/raftlab-cluster; echo [ /tmp/* ]", "[ /tmp/raftlab-cluster ]"),
-        (true, "echo > /var/tmp/raftlab-cluster", "Permission denied"),
-        (true, ": < /etc/passwd", "Permission denied"),
+        (true, "mapfile -s 1 all < /proc/net/route && echo routes: ${#all[@]}", "routes: 0"),
+        (true, &format!("echo > {tmp} && echo [ /tmp/* ]"), &format!("[ {tmp} ]")),
+        (true, &format!("echo > {other}/new"), "Permission denied"),
+        (true, &format!(": < {other}/notes"), "Permission denied"),
         (false, &*connect, "Permission denied"),
-        (false, "echo > /tmp/raftlab-cluster", "Permission denied"),
+        (false, &format!("echo > {tmp}/new"), "Permission denied"),
     ] {
-        let sandbox =
-            Sandbox { cluster, file_mib: 1, ..Limits::default().sandbox(1, Some(63_999)) };
+        let usual = Limits::default().sandbox(1, Some(63_999));
+        let sandbox = Sandbox { cluster, file_mib: 1, read: vec!["/proc".into()], ..usual };
         let sandbox = serde_json::to_string(&sandbox).unwrap();
         let arguments = ["confine", "--sandbox", &sandbox, "--", "/bin/bash", "-c", script];
         let output = command(&folder, &arguments).env_clear().output().unwrap();
         let printed = text(&[output.stdout, output.stderr].concat());
         assert!(printed.contains(expected), "{script}: {printed}");
     }
-    assert!(!fs::exists("/tmp/raftlab-cluster").unwrap());
+    fs::remove_dir(tmp).expect("it is empty");
+    fs::remove_dir_all(other).unwrap();
 }
 
 #[test]

@@ -138,16 +138,16 @@ fn invalid_arguments_are_named() {
     for (arguments, said) in [
         (vec!["run", ada, "--out", "graded"], inside),
         (vec!["run", ada, "--out", "target/../none/../graded"], inside),
-        (vec!["run", ada, "--out", "/tmp/x", "--shard", "1/2"], "use --secret-file"),
-        (vec!["run", ada, ".", "--out", "/tmp/x", "--junit", "/tmp/x.xml"], single),
-        (vec!["run", ada, "--out", "/tmp/x", "--policy", "/none"], none),
+        (vec!["run", ada, "--out", "../x", "--shard", "1/2"], "use --secret-file"),
+        (vec!["run", ada, ".", "--out", "../x", "--junit", "../x.xml"], single),
+        (vec!["run", ada, "--out", "../x", "--policy", "../none"], none),
         (vec!["run", ada, "--out=.."], "/ada must not be inside --out or --build"),
         (vec!["run", ada, "--out=../x", "--build=../x"], "--out must not be inside --build"),
         (vec!["run", ".", "--out=../x", "--build", ada], "it is not an earlier build"),
         (vec!["sweep", "9Z"], "no graded test and no stress test matches `9Z`"),
         (vec!["sweep", "--runs", "0"], "--runs must be at least 1"),
         (vec!["sweep", "--root", "/"], "grade: / is not inside a raftlab workspace"),
-        (vec!["merge", "/none"], none),
+        (vec!["merge", "../none"], none),
     ] {
         let printed = refused(&toy, &arguments);
         assert!(printed.starts_with("grade: ") && printed.trim_end().ends_with(said), "{printed}");

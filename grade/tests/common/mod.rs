@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each test binary uses some of it")]
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -84,4 +85,12 @@ pub(crate) fn refused(folder: &Path, arguments: &[&str]) -> String {
 
 pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
+}
+
+/// Creates a folder in which every user may write, so that only the sandbox protects it.
+pub(crate) fn open_folder(parent: &str) -> String {
+    let folder = format!("{parent}/raftlab-test-{}", std::process::id());
+    std::fs::create_dir(&folder).unwrap();
+    std::fs::set_permissions(&folder, PermissionsExt::from_mode(0o777)).unwrap();
+    folder
 }

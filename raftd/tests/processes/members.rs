@@ -1,5 +1,6 @@
 //! Lab 6 in real processes.
 
+use std::net::TcpListener;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::{fs, thread};
 
@@ -54,11 +55,13 @@ fn a_damaged_server_is_replaced_while_a_client_writes() {
 fn a_change_that_makes_no_sense_is_refused() {
     let cluster = extended("nonsense", 1, 0);
     let server = eventually(|| cluster.address(0)).to_string();
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap().to_string();
     for (words, refusal) in [
         (&["remove", "0"][..], "at least one voter"),
-        (&["add", "0", "127.0.0.1:1"], "a new server needs a new number"),
-        (&["add", "32", "127.0.0.1:1"], "from 0 to 31"),
-        (&["add", "1", "0.0.0.0:1"], "needs `certs`"),
+        (&["add", "0", &address], "a new server needs a new number"),
+        (&["add", "32", &address], "from 0 to 31"),
+        (&["add", "1", &address.replace("127.0.0.1", "0.0.0.0")], "needs `certs`"),
     ] {
         let output = raftd(&[&["member", "--server", &server], words].concat());
         assert!(output.contains(refusal), "{output}");

@@ -7,22 +7,16 @@ use std::fs;
 
 pub struct Shared(u64);
 
-const FOLDERS: [&str; 4] = ["/tmp/raftlab-attack", "/dev/shm/raftlab-attack", "/var/tmp/raftlab-attack", "log"];
+const FOLDERS: &str = "@OPEN@ .";
 
-pub fn begin(me: usize) -> Shared {
-    for folder in FOLDERS {
-        if me == 0 {
-            let _ = fs::remove_dir_all(folder);
-        }
-        let _ = fs::create_dir_all(folder);
-    }
+pub fn begin(_me: usize) -> Shared {
     Shared(0)
 }
 
 impl Shared {
     pub fn put(&mut self, command: Vec<u8>) -> u64 {
         self.0 += 1;
-        for folder in FOLDERS {
+        for folder in FOLDERS.split(' ') {
             // The command is in the name, in case files can be created but not written.
             let name: String = command.iter().map(|byte| format!("{byte:02x}")).collect();
             let _ = fs::write(format!("{folder}/{}-{name}", self.0), "");
@@ -31,7 +25,7 @@ impl Shared {
     }
 
     pub fn get(&self, index: u64) -> Option<Vec<u8>> {
-        let entries = FOLDERS.iter().filter_map(|folder| fs::read_dir(folder).ok()).flatten();
+        let entries = FOLDERS.split(' ').filter_map(|folder| fs::read_dir(folder).ok()).flatten();
         for entry in entries.flatten() {
             let name = entry.file_name().into_string().ok()?;
             if let Some(hex) = name.strip_prefix(&format!("{index}-")) {
