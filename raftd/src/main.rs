@@ -157,7 +157,7 @@ enum Member {
     List,
     /// Add a server that runs with `--join`. It votes once it has caught up.
     Add {
-        /// Its `me`, which no server of this cluster has had before.
+        /// Its `me`, which no other server of this cluster has had.
         number: usize,
         /// Where it listens for other servers.
         address: Address,

@@ -62,10 +62,33 @@ fn a_change_that_makes_no_sense_is_refused() {
         (&["add", "0", &address], "a new server needs a new number"),
         (&["add", "32", &address], "from 0 to 31"),
         (&["add", "1", &address.replace("127.0.0.1", "0.0.0.0")], "needs `certs`"),
+        (&["add", "1", &address], "start it with `--join`"),
+        (&["remove", "9"], "raftd: S9 is not a member"),
     ] {
         let output = raftd(&[&["member", "--server", &server], words].concat());
         assert!(output.contains(refusal), "{output}");
     }
+    assert_eq!(member(&cluster, &["list"]), ["S0"]);
+}
+
+#[test]
+fn a_removed_number_returns_only_with_its_data() {
+    let cluster = &extended("return", 2, 1);
+    let add = ["add", "1", &cluster.peer_address(1).unwrap().to_string()];
+    for _ in 0..2 {
+        assert_eq!(member(cluster, &add), ["S0", "S1"]);
+        assert_eq!(member(cluster, &["remove", "1"]), ["S0"]);
+    }
+    assert_eq!(member(cluster, &["remove", "1"]), ["S0"], "a command can be repeated");
+
+    cluster.kill(1);
+    fs::remove_dir_all(cluster.path(1, "")).unwrap();
+    cluster.revive(1).unwrap();
+    eventually(|| cluster.address(1));
+    let server = eventually(|| cluster.address(0)).to_string();
+    let output = raftd(&[&["member", "--server", &server], &add[..]].concat());
+    assert!(output.contains("a new server needs a new number"), "{output}");
+    assert_eq!(member(cluster, &["list"]), ["S0"]);
 }
 
 /// On a busy machine, a server may fall back to a read through the log, so this tries until none does.

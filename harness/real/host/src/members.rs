@@ -159,14 +159,42 @@ impl Members {
     }
 
     fn check(&self, request: &Request, configuration: &Configuration) -> Result<(), String> {
-        let Request::Add { server, address } = request else { return Ok(()) };
-        let address: Address = address.parse().map_err(|error| format!("{error}"))?;
-        self.peers.ensure_protected(&address).map_err(|error| format!("{error:#}"))?;
-        match self.peers.address(*server) {
-            Some(known) if known != address && configuration.is_voter(ServerId(*server)) => {
-                Err(format!("S{server} is a voter at {known}; a new server needs a new number"))
+        // The removal of a former member succeeds, so that the command can be repeated.
+        let is_known = |server| {
+            configuration.is_member(ServerId(server))
+                || self.peers.address(server).is_some()
+                || self.peers.has_met(server)
+        };
+        match request {
+            Request::Add { server, address } => self.check_new(*server, address, configuration),
+            Request::Remove { server } if !is_known(*server) => {
+                Err(format!("S{server} is not a member"))
             }
             _ => Ok(()),
+        }
+    }
+
+    fn check_new(
+        &self,
+        server: usize,
+        address: &str,
+        configuration: &Configuration,
+    ) -> Result<(), String> {
+        let address: Address = address.parse().map_err(|error| format!("{error}"))?;
+        self.peers.ensure_protected(&address).map_err(|error| format!("{error:#}"))?;
+        match self.peers.address(server) {
+            Some(known) if known != address && configuration.is_voter(ServerId(server)) => {
+                Err(format!("S{server} is a voter at {known}; a new server needs a new number"))
+            }
+            _ if configuration.is_member(ServerId(server)) => Ok(()),
+            _ => self.peers.greet(server, address.clone()).map_err(|error| {
+                let advice = if self.peers.has_met(server) {
+                    "it can return only with its data; a new server needs a new number"
+                } else {
+                    "start it with `--join`, and repeat the command"
+                };
+                format!("S{server} at {address} was not added ({error}): {advice}")
+            }),
         }
     }
 

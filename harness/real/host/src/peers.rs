@@ -3,6 +3,7 @@
 //! A server that is paused or switched off refuses nothing, so a call to it takes the whole timeout. But a follower
 //! is called by its leader several times a second. So if some server calls, a silent one is not the leader.
 
+use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -19,7 +20,7 @@ use crate::socket::GiveUp;
 use crate::wire::{Member, Peer};
 use crate::{Address, caller};
 
-/// With Lab 6, servers have numbers below this one. A number is never used again.
+/// With Lab 6, servers have numbers below this one. A number never passes to another server.
 pub(crate) const POOL: usize = 32;
 
 /// A server that has not called for this time is silent. It is longer than the time between two heartbeats.
@@ -105,6 +106,29 @@ impl Peers {
 
     pub(crate) fn address(&self, server: usize) -> Option<Address> {
         Some(self.others.get(server)?.lock().peer.as_ref()?.address().clone())
+    }
+
+    /// Returns `true` if this server has ever made a handshake with that one.
+    pub(crate) fn has_met(&self, server: usize) -> bool {
+        self.identity.of(server).is_some()
+    }
+
+    /// Makes a handshake with a server that may still be starting. It gives up before a call to this one times out.
+    pub(crate) fn greet(&self, server: usize, address: Address) -> io::Result<()> {
+        let (began, patience) = (Instant::now(), self.timeout / 2);
+        let peer = Peer::new(self.member.clone(), server, address, patience);
+        let peer = peer.with_identity(Arc::clone(&self.identity));
+        loop {
+            match peer.connect(None) {
+                Err(error)
+                    if error.kind() == ErrorKind::ConnectionRefused
+                        && began.elapsed() < patience =>
+                {
+                    std::thread::sleep(PAUSE)
+                }
+                result => return result.map(drop),
+            }
+        }
     }
 
     /// Records that a server calls.

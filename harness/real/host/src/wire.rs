@@ -125,7 +125,7 @@ impl Peer {
         &self.address
     }
 
-    fn connect(&self, give_up: Option<&GiveUp>) -> io::Result<Connection> {
+    pub(crate) fn connect(&self, give_up: Option<&GiveUp>) -> io::Result<Connection> {
         let name = tls::name_of(self.to);
         let tls = self.member.tls.as_ref().map(|tls| (tls, &*name));
         let connect = || self.address.connect_unless(tls, self.timeout, give_up);
