@@ -45,6 +45,16 @@ fn a_transaction_is_one_entry_or_none() {
 }
 
 #[test]
+fn a_transaction_after_watch_or_with_a_malformed_exec_is_discarded() {
+    let cluster = extended("discarded", 1, 0);
+    for lines in [&["WATCH k", "MULTI", "SET k a", "EXEC"][..], &["MULTI", "SET k a", "EXEC x"]] {
+        let answer = replies(&cluster, &[lines, &["MULTI", "GET k", "EXEC"]].concat());
+        assert!(answer.contains("+OK|+QUEUED|-EXECABORT "), "{answer}");
+        assert!(answer.ends_with("|+OK|+QUEUED|*1|$-1|"), "{answer}");
+    }
+}
+
+#[test]
 fn without_lab_6_no_command_of_a_transaction_is_executed() {
     let cluster = cluster("multi", 1);
     let answer = replies(&cluster, &["MULTI", "SET k 1", "EXEC", "GET k", "MEMBER LIST"]);

@@ -27,6 +27,7 @@ const ARRIVAL: Duration = Duration::from_secs(30);
 
 const NO_TRANSACTIONS: &str =
     "transactions need the extensions of Lab 6; no command is executed until EXEC or DISCARD";
+const NO_WATCH: &str = "there is no WATCH here, so the next transaction will be discarded";
 const NO_MEMBERS: &str =
     "this server runs without the membership changes of Lab 6: see `raftd serve --help`";
 
@@ -71,6 +72,7 @@ impl Clients {
             name: String::new(),
             protocol: Protocol::default(),
             transaction: None,
+            wants_watch: false,
             room: None,
             output: Vec::new(),
         };
@@ -116,6 +118,8 @@ struct Session<'a> {
     name: String,
     protocol: Protocol,
     transaction: Option<Transaction>,
+    /// The next transaction relies on a `WATCH`. In a pipeline, it is sent before the refusal is read.
+    wants_watch: bool,
     /// The room of a large command, until its reply is sent.
     room: Option<Share<'a>>,
     /// Replies that are not sent yet.
@@ -221,6 +225,7 @@ impl Session<'_> {
         if let Some(mut transaction) = self.transaction.take() {
             return match command {
                 Command::Exec => transaction.execute(executor),
+                Command::MalformedExec => aborted("EXEC takes no arguments"),
                 Command::Discard => Reply::OK,
                 command => {
                     let reply = transaction.queue(command, executor);
@@ -243,11 +248,15 @@ impl Session<'_> {
             Command::Info => Reply::Bulk(self.clients.metrics.info().into()),
             Command::Multi => {
                 // Some clients cannot cope with an error here, so the commands that follow get it.
-                let has_failed = !executor.has_batches();
+                let has_failed = std::mem::take(&mut self.wants_watch) || !executor.has_batches();
                 self.transaction = Some(Transaction { has_failed, ..Transaction::default() });
                 Reply::OK
             }
-            Command::Exec => Reply::error("EXEC without MULTI"),
+            Command::Watch => {
+                self.wants_watch = true;
+                Reply::error(NO_WATCH)
+            }
+            Command::Exec | Command::MalformedExec => Reply::error("EXEC without MULTI"),
             Command::Discard => Reply::error("DISCARD without MULTI"),
             Command::Member(_) if !self.clients.has_membership => Reply::error(NO_MEMBERS),
             Command::Member(request) => match request.pursue(&executor.ends) {
@@ -321,11 +330,15 @@ impl Transaction {
         if self.has_failed {
             let reason =
                 if executor.has_batches() { "of previous errors" } else { NO_TRANSACTIONS };
-            return Reply::Error(format!("EXECABORT Transaction discarded because {reason}"));
+            return aborted(reason);
         }
         let results = if self.ops.is_empty() { Vec::new() } else { executor.execute(self.ops) };
         let mut results = results.into_iter();
         let replies = self.replies.into_iter().filter_map(|reply| reply.or_else(|| results.next()));
         Reply::Array(replies.collect())
     }
+}
+
+fn aborted(reason: &str) -> Reply {
+    Reply::Error(format!("EXECABORT Transaction discarded because {reason}"))
 }

@@ -21,7 +21,10 @@ pub(crate) enum Command {
     Info,
     Multi,
     Exec,
+    /// `EXEC` with arguments, which discards a transaction, as in Redis.
+    MalformedExec,
     Discard,
+    Watch,
     Member(members::Request),
     Quit,
 }
@@ -58,13 +61,15 @@ impl Command {
             ("info", _) => Command::Info,
             ("multi", []) => Command::Multi,
             ("exec", []) => Command::Exec,
+            ("exec", _) => Command::MalformedExec,
             ("discard", []) => Command::Discard,
+            ("watch", _) => Command::Watch,
             ("member", words) => {
                 members::Request::parse(words).map_or_else(refuse, Command::Member)
             }
             ("quit", _) => Command::Quit,
             (
-                "get" | "set" | "append" | "ping" | "echo" | "select" | "client" | "multi" | "exec"
+                "get" | "set" | "append" | "ping" | "echo" | "select" | "client" | "multi"
                 | "discard",
                 _,
             ) => refuse(format!("wrong number of arguments for '{name}' command")),
