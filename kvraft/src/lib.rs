@@ -1,5 +1,8 @@
 //! A key/value service on Raft: the reference implementation. Students replace it with their own.
 //!
+//! Read the crate `rsm` first: it is the plainest form of a service on Raft. This one also serves `raftd`, for which
+//! it has batches and reads outside the log.
+//!
 //! ```text
 //!            ┌──────────────────────── one server ────────────────────────┐
 //!  Clerk ───▶│ KvServer ──submit──▶ Rsm ──start──▶ Raft ◀──entries──────▶ │◀─▶ other servers
