@@ -204,6 +204,10 @@ impl Handout {
     fn step(&self, path: &str, ours: &[u8]) -> Result<Step> {
         let base = self.base.get(path).map(Vec::as_slice);
         let is_unsettled = self.folder.beside(path)?.iter().any(|(_, it)| *it != Found::Nothing);
+        let is_deleted = |module: &str| {
+            let file = format!("{}{module}.rs", path.trim_end_matches("lib.rs"));
+            self.base.contains_key(&file) && matches!(self.folder.find(&file), Ok(Found::Nothing))
+        };
         Ok(match (self.folder.find_place(path)?, base) {
             (Found::Nothing, Some(_)) if !is_unsettled => Step::LeaveOut,
             (Found::Nothing, _) => Step::Write(Change::Added, ours.to_vec()),
@@ -213,11 +217,13 @@ impl Handout {
             }
             _ if is_unsettled => Step::PutBeside,
             (_, Some(base)) if base == ours => Step::Nothing,
-            (Found::File(theirs), Some(base)) => match merged(path, base, &theirs, ours) {
-                Some(merged) if same(&merged, &theirs) => Step::Nothing,
-                Some(merged) => Step::Write(Change::Merged, merged),
-                None => Step::PutBeside,
-            },
+            (Found::File(theirs), Some(base)) => {
+                match merged(path, [base, &theirs, ours], is_deleted) {
+                    Some(merged) if same(&merged, &theirs) => Step::Nothing,
+                    Some(merged) => Step::Write(Change::Merged, merged),
+                    None => Step::PutBeside,
+                }
+            }
             _ => Step::PutBeside,
         })
     }

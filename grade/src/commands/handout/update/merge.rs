@@ -22,11 +22,16 @@ pub(super) fn with_line_ends_of(theirs: &[u8], ours: &[u8]) -> Vec<u8> {
     }
 }
 
-/// Returns a file with the changes of both sides, or `None` if they conflict.
-pub(super) fn merged(path: &str, base: &[u8], theirs: &[u8], ours: &[u8]) -> Option<Vec<u8>> {
+/// Returns a file with the changes of both sides, or `None` if they conflict. It gains no `mod` for a module that
+/// `is_deleted`.
+pub(super) fn merged(
+    path: &str,
+    [base, theirs, ours]: [&[u8]; 3],
+    is_deleted: impl Fn(&str) -> bool,
+) -> Option<Vec<u8>> {
     let texts = Versions { base: &text(base)?, theirs: &text(theirs)?, ours: &text(ours)? };
     let merged = if has_extension(path, "rs") {
-        texts.with_modules()
+        texts.with_modules(is_deleted)
     } else if has_extension(path, "toml") || path == "Cargo.lock" {
         // Both sides may have added the same key, in different places.
         let is_valid = |merged: &String| merged.parse::<DocumentMut>().is_ok();
@@ -56,7 +61,7 @@ impl Versions<'_> {
     }
 
     /// Adds our new `mod` items separately, because they fit even into a file that has been rewritten.
-    fn with_modules(self) -> Option<String> {
+    fn with_modules(self, is_deleted: impl Fn(&str) -> bool) -> Option<String> {
         let declares = |text: &str, name| text.lines().any(|line| module(line) == Some(name));
         let mut added = Vec::new();
         let mut others = String::new();
@@ -69,7 +74,8 @@ impl Versions<'_> {
             }
         }
         let mut merged = Versions { ours: &others, ..self }.by_lines()?;
-        for (name, item) in added.into_iter().filter(|(name, _)| !declares(self.theirs, name)) {
+        added.retain(|(name, _)| !declares(self.theirs, name) && !is_deleted(name));
+        for (name, item) in added {
             if !merged.ends_with('\n') {
                 merged.push('\n');
             }

@@ -240,6 +240,16 @@ fn a_module_in_a_folder_gets_no_second_file() {
     ]);
 }
 
+#[test]
+fn a_deleted_file_gets_no_mod() {
+    let trial = Trial::new([("raft/src/lib.rs", LIB), ("raft/src/extensions.rs", TODO)]);
+    trial.write("raft/src/lib.rs", "mod mine;\n");
+    trial.delete("raft/src/extensions.rs");
+    let lib = format!("{LIB}mod extensions;\n");
+    trial.update([("raft/src/lib.rs", &lib), ("raft/src/extensions.rs", TODO)]);
+    trial.expect([("raft/src/lib.rs", "mod mine;\n")]);
+}
+
 /// Otherwise `grade learn` would take the removal for the learner's, and leave it uncommitted.
 #[test]
 fn a_module_that_has_moved_into_its_folder_is_pristine() {
@@ -251,7 +261,7 @@ fn a_module_that_has_moved_into_its_folder_is_pristine() {
 #[test]
 fn manifests_are_merged_by_their_keys() {
     let merge = |base: &str, theirs: &str, ours: &str| {
-        let merged = merged("Cargo.toml", base.as_bytes(), theirs.as_bytes(), ours.as_bytes());
+        let merged = merged("Cargo.toml", [base, theirs, ours].map(str::as_bytes), |_| false);
         merged.map(|merged| String::from_utf8(merged).unwrap())
     };
     let members = |list| format!("[workspace]\nmembers = [{list}]\n");
