@@ -10,6 +10,7 @@ use grade::workspace;
 use crate::sources::Sources;
 
 const HOME: &str = "staff/third-party";
+const LOCK: &str = "Cargo.lock";
 
 /// Creates workspaces with these third-party Rafts, or with all, and prints their paths.
 pub(crate) fn run(root: &Path, names: &[String], sources: &Sources) -> Result<bool> {
@@ -33,10 +34,13 @@ pub(crate) fn names(root: &Path) -> Result<Vec<String>> {
 pub(crate) fn lay_out(root: &Path, name: &str, sources: &Sources) -> Result<PathBuf> {
     let known = names(root)?;
     ensure!(known.iter().any(|one| one == name), "{name} is not one of {}", known.join(", "));
-    let files =
-        workspace::read(&root.join(HOME).join(name))?.into_iter().map(|(path, contents)| {
-            (if path == "Cargo.lock" { path } else { format!("raft/{path}") }, contents)
-        });
+    let lock = fs::read(root.join(LOCK)).context(LOCK)?;
+    let files = workspace::read(&root.join(HOME).join(name))?.into_iter();
+    let files = files.map(|(path, contents)| match &*path {
+        LOCK => (path, contents),
+        "extra.lock" => (LOCK.to_owned(), [&*lock, &contents].concat()),
+        _ => (format!("raft/{path}"), contents),
+    });
     let place = root.join("target/third-party").join(name);
     sources.copy_with_raft(files.collect(), &place)?;
     Ok(place)
