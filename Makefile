@@ -38,6 +38,7 @@ lint: #: check format, clippy and rustdoc; warnings are errors
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --all-features -- -D warnings
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
+	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --lib # also the internal crates
 
 sweep: ## run graded tests on many seeds: make sweep RUNS=1000 ONLY=3A
 	$(GRADE) sweep --fresh --runs $(RUNS) $(PART) $(ONLY)

@@ -71,6 +71,7 @@ mod delivery;
 mod dialer;
 mod end;
 mod fate;
+#[doc(hidden)]
 pub mod harness;
 mod message;
 mod network;

@@ -38,6 +38,7 @@
 //! submission cannot change what a crash does.
 
 mod apply;
+#[doc(hidden)]
 pub mod harness;
 mod id;
 mod view;

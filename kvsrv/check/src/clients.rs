@@ -101,6 +101,7 @@ impl Clients {
     /// # Panics
     ///
     /// If this was called before.
+    #[doc(hidden)]
     pub fn on_acknowledged(&self, check: impl Fn(&Operation) + Send + Sync + 'static) {
         assert!(self.on_acknowledged.set(Box::new(check)).is_ok(), "puts have only one such check");
     }

@@ -59,6 +59,7 @@ impl ExtCluster {
 
     /// Cuts a follower off until it has asked for votes, and witnesses [`PRE_VOTE`] if that costs
     /// no term. All faults must be over.
+    #[doc(hidden)]
     pub fn look_for_pre_vote(&self) {
         let leader = self.expect_calm();
         let (term, follower) = (self.term_of(leader), self.after(leader, 1));

@@ -10,6 +10,7 @@ const EXCEPTIONS: &str = "exceptions.txt";
 fn main() {
     println!("cargo::rerun-if-changed={EXCEPTIONS}");
     let exceptions = fs::read_to_string(EXCEPTIONS).expect("the exceptions cannot be read");
+    assert!(exceptions.lines().count() <= 9, "no further break of a released API is excused");
     unpack("fc4ec35", &exceptions);
     unpack("9ef42a1c", "");
 }

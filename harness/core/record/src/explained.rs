@@ -14,11 +14,13 @@ pub const DOES_NOT_REPEAT: &str = "this failure does not repeat: ";
 impl Record {
     /// Returns the recorded events that concern the failure, one on each line. If the run was shrunk, they are those of
     /// the smaller run.
+    #[doc(hidden)]
     pub fn happened(&self) -> Option<&str> {
         self.warnings.iter().find_map(|warning| warning.strip_prefix(HAPPENED))
     }
 
     /// Returns the warning that the same seed has given another run, if it has.
+    #[doc(hidden)]
     pub fn does_not_repeat(&self) -> Option<&str> {
         self.warnings
             .iter()

@@ -38,8 +38,11 @@ pub mod words;
 
 #[doc(hidden)]
 pub use explained::{DOES_NOT_REPEAT, HAPPENED};
+#[doc(hidden)]
 pub use layout::{WIDTH, command_line, labelled_line, wrap};
+#[doc(hidden)]
 pub use order::{About, Message, Order};
+#[doc(hidden)]
 pub use passes::Passes;
 pub use quorum::Quorum;
 pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, Seed, effort_line, fail_line};
@@ -47,4 +50,5 @@ pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, Seed, effort_line, fail_lin
 pub use report::TOO_LONG;
 pub use report::{ENDLESS_OPERATION, Report, SLOW_OPERATION, Verdict};
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
+#[doc(hidden)]
 pub use text::{MAX_FILE_MIB, ensure_memory, excerpt, read_text, read_text_within};

@@ -34,8 +34,10 @@ mod failures;
 mod halt;
 #[doc(hidden)]
 pub mod happened;
+#[doc(hidden)]
 pub mod hunt;
 pub mod kit;
+#[doc(hidden)]
 pub mod log;
 mod method;
 mod notes;
@@ -43,8 +45,10 @@ mod print;
 mod progress;
 mod record;
 mod repeat;
+#[doc(hidden)]
 pub mod replay;
 mod run;
+#[doc(hidden)]
 pub mod search;
 mod seeds;
 mod settings;
@@ -53,16 +57,22 @@ mod spec;
 mod summary;
 mod supervisor;
 mod test;
+#[doc(hidden)]
 pub mod unwritten;
+#[doc(hidden)]
 pub mod variables;
 mod when;
 
+#[doc(hidden)]
 pub use artefacts::folder as artefact_folder;
 pub use kit::Kit;
 pub use lablog::Topics;
 pub use labrecord::{About, Passes, Record, Report, Seed};
+#[doc(hidden)]
 pub use replay::Replay;
+#[doc(hidden)]
 pub use seeds::name_of_test;
 pub use settings::{LogSettings, Seeds, Settings, Timelines};
+#[doc(hidden)]
 pub use supervisor::answer_supervisor;
 pub use test::{Estimate, Test};

@@ -27,19 +27,25 @@
 
 pub mod choices;
 pub mod client;
+#[doc(hidden)]
 pub mod fault;
+#[doc(hidden)]
 pub mod forced;
 pub mod group;
 mod measures;
+#[doc(hidden)]
 pub mod names;
 mod premise;
+#[doc(hidden)]
 pub mod recording;
 pub mod report;
 pub mod task;
 pub mod text;
 #[doc(hidden)]
 pub mod token;
+#[doc(hidden)]
 pub mod topic;
+#[doc(hidden)]
 pub mod view;
 mod world;
 

@@ -61,11 +61,13 @@ impl Measures {
     }
 
     /// Records that a premise has happened.
+    #[doc(hidden)]
     pub fn witness(&self, premise: Premise) {
         self.witnessed.lock().insert(premise);
     }
 
     /// Returns `true` if this premise has happened in the run.
+    #[doc(hidden)]
     pub fn has_witnessed(&self, premise: Premise) -> bool {
         self.witnessed.lock().contains(&premise)
     }

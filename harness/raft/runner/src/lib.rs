@@ -13,7 +13,9 @@ pub use kit::RAFT;
 #[doc(hidden)]
 pub use lab::Generator;
 pub use lab::{Lab, start_cluster};
+#[doc(hidden)]
 pub use lablog::lines;
+#[doc(hidden)]
 pub use labrun::{
     About, LogSettings, Passes, Record, Replay, Report, Seed, Seeds, Settings, Timelines, Topics,
     answer_supervisor, artefact_folder, hunt, log, replay, search, unwritten,

@@ -75,12 +75,14 @@ impl Commits {
 /// These need a cluster with a service under test: [`ServiceKind::Kv`](crate::cluster::ServiceKind::Kv).
 impl Cluster {
     /// Returns `true` if a command may have been appended and committed since this moment of the run.
+    #[doc(hidden)]
     pub fn has_committed_since(&self, since: Duration) -> bool {
         self.missing_commit(since).is_none()
     }
 
     /// Checks that a write, which was called at the moment `called` and has just succeeded, can have gone through
     /// Raft. `success` describes that for the report, as in "put x of C0 was acknowledged".
+    #[doc(hidden)]
     pub fn expect_committed_since(&self, called: Duration, success: impl FnOnce() -> String) {
         let Some(Missing { what, hint }) = self.missing_commit(called) else { return };
         let failure = Failure::safety("an operation took effect before Raft had committed it")

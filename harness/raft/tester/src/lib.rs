@@ -45,31 +45,43 @@
 mod absence;
 #[doc(hidden)]
 pub mod adapt;
+#[doc(hidden)]
 pub mod applied;
+#[doc(hidden)]
 pub mod checker;
 pub mod choices;
 pub mod cluster;
 mod commits;
+#[doc(hidden)]
 pub mod coverage;
+#[doc(hidden)]
 pub mod disk;
+#[doc(hidden)]
 pub mod effort;
 pub mod elections;
 pub mod expect;
+#[doc(hidden)]
 pub mod following;
+#[doc(hidden)]
 pub mod forced;
+#[doc(hidden)]
 pub mod inspect;
 pub mod kv;
 pub mod leadership;
 mod log_matching;
 mod majorities;
+#[doc(hidden)]
 pub mod notes;
 pub mod premises;
 pub mod purpose;
 mod recorder;
+#[doc(hidden)]
 pub mod service;
 mod stall;
 pub mod text;
+#[doc(hidden)]
 pub mod views;
+#[doc(hidden)]
 pub mod votes;
 mod watch;
 
@@ -79,22 +91,33 @@ pub mod nemesis {
     pub use labworld::names::server;
 }
 
+#[doc(hidden)]
 pub use applied::Applied;
+#[doc(hidden)]
 pub use checker::{Checker, History};
 pub use cluster::Cluster;
+#[doc(hidden)]
 pub use coverage::Coverage;
+#[doc(hidden)]
 pub use elections::Elections;
+#[doc(hidden)]
 pub use following::Following;
 pub use kv::KvCluster;
 pub use labrecord::Quorum;
 pub use labrecord::model::{Extension, Resource};
 #[doc(inline)]
 pub use labrecord::raft::titles;
+#[doc(hidden)]
 pub use labworld::{fault, report, task, topic};
 pub use purpose::Purpose;
+#[doc(hidden)]
 pub use raftapi::harness::system;
+#[doc(hidden)]
 pub use recorder::Recorder;
 pub use report::{Attachment, Failure, Report, Verdict};
+#[doc(inline)]
 pub use service::takes_snapshot_at;
+#[doc(hidden)]
 pub use views::Views;
+#[doc(hidden)]
 pub use votes::Votes;
