@@ -1,6 +1,6 @@
 //! Writes files without ever replacing or deleting one that is foreign (not written by `grade`) or was edited.
 //!
-//! Each file has a stamp, at the same path below [`STAMPS`]. It lists the checksums that the file may have, the latest
+//! Each file has a stamp, at the same path below `STAMPS`. It lists the checksums that the file may have, the latest
 //! last. The stamp is replaced before the file, and names both its old and its new contents, so a process that is
 //! killed in between still recognizes its own file.
 

@@ -4,8 +4,9 @@
 //! system, such as a `static` that all servers of a cluster share, so the scan looks for them in the sources.
 //!
 //! It reads tokens, as the compiler does: it ignores comments and strings, and includes the bodies of macros. It has a
-//! list of the names that may be used (`labs/allowed.rs`, and `allowed` in each `lab.toml`), not of those that may not, so it also finds tricks that we have not
-//! thought of. A clean scan is not a proof: see "What cannot be stopped" in `grade/README.md`.
+//! list of the names that may be used (`labs/allowed.rs`, and `allowed` in each `lab.toml`), not of those that may not,
+//! so it also finds tricks that we have not thought of.
+//! A clean scan is not a proof: see "What cannot be stopped" in `grade/README.md`.
 
 mod test_modules;
 #[cfg(test)]

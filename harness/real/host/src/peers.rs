@@ -124,7 +124,7 @@ impl Peers {
                     if error.kind() == ErrorKind::ConnectionRefused
                         && began.elapsed() < patience =>
                 {
-                    std::thread::sleep(PAUSE)
+                    std::thread::sleep(PAUSE);
                 }
                 result => return result.map(drop),
             }
