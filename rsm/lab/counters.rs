@@ -1,5 +1,6 @@
 //! A counter that the student's layer replicates, and what its callers may expect.
 
+use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -31,10 +32,10 @@ pub(crate) const AFTER_STEPPING_DOWN: &str =
 const MISSED_OUTPUT: &str = "what happens if the entry is applied before submit has begun to wait \
                              for it, and that the apply loop wakes the right caller";
 
-/// A cluster of counters. Clones are handles to the same cluster.
+/// A cluster of counters, to which it dereferences. Clones are handles to the same cluster.
 #[derive(Clone)]
 pub(crate) struct Counters {
-    pub(crate) cluster: KvCluster,
+    cluster: KvCluster,
     ledger: Arc<Mutex<Ledger>>,
     /// The latest life of each server.
     lives: Arc<Mutex<Vec<Option<Arc<Life>>>>>,
@@ -60,13 +61,20 @@ impl Submit {
     }
 }
 
+impl Deref for Counters {
+    type Target = KvCluster;
+
+    fn deref(&self) -> &KvCluster {
+        &self.cluster
+    }
+}
+
 impl Counters {
     /// Plays a story on a new cluster. Then any majority must execute operations, and all servers must catch up.
     pub(crate) fn play(world: &World, shape: Shape, story: impl FnOnce(&Counters)) {
         let counters = Counters::start(world, shape);
         story(&counters);
         counters
-            .cluster
             .expect_no_indispensable_server(|_, ballast| counters.submit_until_success(ballast));
         counters.expect_agreement();
     }
@@ -105,7 +113,7 @@ impl Counters {
         let life = self.lives.lock()[server.0].clone().expect("every server has been started");
         let ledger = Arc::clone(&self.ledger);
         let op = ledger.lock().add(server);
-        self.cluster.world().measures().commands.fetch_add(1, Ordering::Relaxed);
+        self.world().measures().commands.fetch_add(1, Ordering::Relaxed);
         let (running, ended) = channel::bounded(0);
         life.node.clone().spawn(move || {
             let result = life.rsm.submit(Op { increment: op, ballast });
@@ -123,9 +131,9 @@ impl Counters {
     /// Submits `count` operations to a leader that is disconnected, and gives the calls a moment to begin.
     pub(crate) fn strand(&self, leader: ServerId, count: usize) -> Vec<Submit> {
         let submits = self.submit_many(leader, count);
-        self.cluster.sleep(Duration::from_millis(1));
+        self.sleep(Duration::from_millis(1));
         if submits.iter().any(|submit| self.record(submit).returned.is_none()) {
-            self.cluster.world().witness(CALL_IS_STRANDED);
+            self.world().witness(CALL_IS_STRANDED);
         }
         submits
     }
@@ -137,12 +145,12 @@ impl Counters {
         };
         let mut submits = Vec::new();
         while !submits.iter().any(has_succeeded) {
-            if let Some((_, leader)) = self.cluster.leader_now() {
+            if let Some((_, leader)) = self.leader_now() {
                 let submit = self.submit_with(leader, ballast.to_owned());
                 submit.ends_by(Instant::now() + Duration::from_secs(1));
                 submits.push(submit);
             }
-            self.cluster.sleep(Duration::from_millis(20));
+            self.sleep(Duration::from_millis(20));
         }
     }
 
@@ -161,7 +169,7 @@ impl Counters {
         let deadline = Instant::now() + PATIENCE;
         let mut last = "no connected server led".to_owned();
         while Instant::now() < deadline {
-            if let Some((term, leader)) = self.cluster.leader_now() {
+            if let Some((term, leader)) = self.leader_now() {
                 let submit = self.submit(leader);
                 self.expect_return(&submit, PATIENCE, "on a connected server", AFTER_STEPPING_DOWN);
                 match self.record(&submit).returned.map(|returned| returned.result) {
@@ -171,7 +179,7 @@ impl Counters {
                 }
                 self.expect_no_missed_output(&submit, term);
             }
-            self.cluster.sleep(Duration::from_millis(20));
+            self.sleep(Duration::from_millis(20));
         }
         Failure::liveness("no submit succeeds")
             .expected(format!("with a connected majority, a submit to the leader succeeds within {}", span(PATIENCE)))
@@ -191,9 +199,8 @@ impl Counters {
             return;
         };
         // It may also time out while the tester holds up its task, or the one that passes on the output.
-        let is_excused =
-            returned.at < executed + RACE || has_held_up_since(self.cluster.world(), executed);
-        if is_excused || self.cluster.look(server) != Some((term, true)) {
+        let is_excused = returned.at < executed + RACE || has_held_up_since(self.world(), executed);
+        if is_excused || self.look(server) != Some((term, true)) {
             return;
         }
         Failure::liveness("submit missed the output of its operation")
@@ -245,16 +252,16 @@ impl Counters {
     /// Increments the counter, and checks that every connected server gets that far.
     pub(crate) fn expect_agreement(&self) {
         let (count, mut term) = self.increment_in_a_term();
-        let _check = self.cluster.world().check(&format!("all connected counters reach {count}"));
+        let _check = self.world().check(&format!("all connected counters reach {count}"));
         let mut deadline = Instant::now() + PATIENCE;
-        for server in self.cluster.reachable() {
+        for server in self.reachable() {
             while self.ledger.lock().count_of(server) < count {
                 if Instant::now() > deadline {
                     self.falls_behind(server, count).raise();
                 }
-                self.cluster.sleep(Duration::from_millis(10));
+                self.sleep(Duration::from_millis(10));
                 // A new leader may not know what is committed until it has an entry of its own (Raft 5.4.2).
-                if self.cluster.leader_now().is_some_and(|(newest, _)| newest > term) {
+                if self.leader_now().is_some_and(|(newest, _)| newest > term) {
                     term = self.increment_in_a_term().1;
                     deadline = Instant::now() + PATIENCE;
                 }
@@ -291,10 +298,10 @@ impl Counters {
     fn falls_silent(&self) -> bool {
         /// Longer than any election timeout.
         const SILENCE: Duration = Duration::from_secs(3);
-        self.cluster.sleep(PATIENCE);
-        let sent = self.cluster.stats().requests;
-        self.cluster.sleep(SILENCE);
-        self.cluster.stats().requests == sent
+        self.sleep(PATIENCE);
+        let sent = self.stats().requests;
+        self.sleep(SILENCE);
+        self.stats().requests == sent
     }
 
     fn falls_behind(&self, server: ServerId, count: usize) -> Failure {

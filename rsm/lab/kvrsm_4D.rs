@@ -44,7 +44,7 @@ fn run(world: &World, shape: Shape, campaign: Campaign, keys: usize) {
             service.fill_logs();
         }
         let load = Load { longest_pause: LONGEST_PAUSE, ..Load::on_keys(keys) };
-        campaign.as_in_go().run_workload(&service.cluster, &mut service.racers(load));
+        campaign.as_in_go().run_workload(service, &mut service.racers(load));
     });
 }
 
@@ -124,12 +124,12 @@ fn one_partition() {
     lab_4d("progress in majority; completion after heal").worth(2, premises).run(|world| {
         Service::play(world, FIVE.as_in_go(), |service| {
             service.client().overwrite("k", "before");
-            let old = service.cluster.expect_settled_leader();
-            let minority = [old, service.cluster.after(old, 2)];
+            let old = service.expect_settled_leader();
+            let minority = [old, service.after(old, 2)];
             world.set_conditions(LOSSY);
-            service.cluster.split_off(&minority);
+            service.split_off(&minority);
 
-            let served = client_of_majority(service, &service.cluster.all_but(&minority));
+            let served = client_of_majority(service, &service.all_but(&minority));
             served.overwrite("k", "in the majority");
             let put = service.client_of(&minority).begin(|client| {
                 let _ = client.put("k", "in the minority", Version(2));
@@ -142,8 +142,8 @@ fn one_partition() {
 
             // No other client does anything until these are served, so no new entry wakes their requests.
             world.set_conditions(Conditions::reliable());
-            service.cluster.heal();
-            service.cluster.settle();
+            service.heal();
+            service.settle();
             let healed = Instant::now();
             put.client().connect();
             get.client().connect();
@@ -262,8 +262,8 @@ fn snapshot_rpc() {
         Service::play(world, Shape::of(3).as_in_go().snapshots(), |service| {
             let [s0, s1, s2] = [0, 1, 2].map(ServerId);
             let without = |absent: ServerId| {
-                service.cluster.split_off(&[absent]);
-                client_of_majority(service, &service.cluster.all_but(&[absent]))
+                service.split_off(&[absent]);
+                client_of_majority(service, &service.all_but(&[absent]))
             };
             let expect_old_keys = |client: &KvClient| {
                 client.expect_get("a", Some(("again", Version(2))));
@@ -281,10 +281,10 @@ fn snapshot_rpc() {
             for version in 0..400 {
                 let _ = client.put("busy", "", Version(version));
             }
-            service.cluster.expect_short_logs_at_rest();
+            service.expect_short_logs_at_rest();
             // A Raft may keep entries in memory although its snapshot includes them.
-            service.cluster.start_again(s0);
-            service.cluster.start_again(s1);
+            service.start_again(s0);
+            service.start_again(s1);
 
             // Now S2 is needed for a majority, and only a snapshot can bring it up to date.
             let client = without(s1);
@@ -296,12 +296,12 @@ fn snapshot_rpc() {
             expect_old_keys(&client);
             client.overwrite("b", "newer");
 
-            service.cluster.heal();
-            service.cluster.settle();
+            service.heal();
+            service.settle();
             let client = service.client();
             expect_old_keys(&client);
             client.expect_get("b", Some(("newer", Version(2))));
-            service.cluster.expect_short_logs_at_rest();
+            service.expect_short_logs_at_rest();
         });
     });
 }
@@ -316,8 +316,8 @@ fn snapshot_size() {
             for n in 0..400 {
                 client.overwrite("k", &(n % 2).to_string());
             }
-            service.cluster.expect_short_logs_at_rest();
-            service.cluster.expect_snapshots_within(500, "one key, with its value and version");
+            service.expect_short_logs_at_rest();
+            service.expect_snapshots_within(500, "one key, with its value and version");
         });
     });
 }
@@ -401,8 +401,8 @@ fn results_are_those_of_one_server() {
     lab.run(|world| {
         Service::play(world, Shape::of(3), |service| {
             // This clerk need not resend, so `Maybe` cannot hide the server's answers.
-            let leader = service.cluster.expect_settled_leader();
-            let servers = [&[leader], &service.cluster.all_but(&[leader])[..]].concat();
+            let leader = service.expect_settled_leader();
+            let servers = [&[leader], &service.all_but(&[leader])[..]].concat();
             let client = service.client_with(&servers).with(Client::unshrinkable);
 
             // The check of the history decides whether the result of each put is correct.
@@ -427,25 +427,25 @@ fn the_next_leader_commits_a_put_that_was_given_up() {
     lab_4d("a put outlives its leader").worth(2, premises).run(|world| {
         Service::play(world, Shape::of(3), |service| {
             let client = service.client();
-            let old = service.cluster.expect_settled_leader();
+            let old = service.expect_settled_leader();
             client.expect_get("k", None);
 
             // The followers store the put, but the leader never hears that.
             world.disturb();
-            let followers = service.cluster.all_but(&[old]);
+            let followers = service.all_but(&[old]);
             let lost: Vec<_> =
-                followers.iter().map(|&from| service.cluster.lose_replies(from, old)).collect();
+                followers.iter().map(|&from| service.lose_replies(from, old)).collect();
             let put = client.begin(|client| client.put("k", "given up", Version::ABSENT));
             world.sleep(Duration::from_millis(150));
             if !put.has_ended() {
                 world.witness(PUT_OUTLIVES_LEADER);
             }
-            service.cluster.disconnect(old);
+            service.disconnect(old);
             drop(lost);
-            service.cluster.expect_one_leader();
+            service.expect_one_leader();
 
-            service.cluster.connect(old);
-            service.cluster.settle();
+            service.connect(old);
+            service.settle();
             let _ = put.wait();
             client.expect_get("k", Some(("given up", Version(1))));
         });
@@ -461,11 +461,11 @@ fn a_client_finds_the_new_leader() {
             let client = service.client().with(|client| client.with_promise(WITH_ELECTIONS));
             world.set_deadline_hint("which server the clerk tries after a call without a reply");
             client.overwrite("k", "with the first leader");
-            service.cluster.crash(service.cluster.expect_one_leader());
+            service.crash(service.expect_one_leader());
             client.expect_get("k", Some(("with the first leader", Version(1))));
 
             // This time, a put is the first to find out.
-            service.cluster.crash(service.cluster.expect_one_leader());
+            service.crash(service.expect_one_leader());
             let _ = client.put("k", "with the third", Version(1));
             client.expect_get("k", Some(("with the third", Version(2))));
         });
@@ -482,7 +482,7 @@ fn generated_runs() {
             world.set_patience(WITH_ELECTIONS);
             let load = Load::generate(&mut world.dice("load"), LONGEST_PAUSE);
             let stock = service.stock();
-            generated::run(&service.cluster, &mut service.racers(load));
+            generated::run(service, &mut service.racers(load));
             stock.read_all(&service.client());
         });
     });

@@ -43,7 +43,7 @@ fn basic() {
             for _ in 0..10 {
                 counters.expect_agreement();
             }
-            let follower = counters.cluster.after(counters.cluster.expect_one_leader(), 1);
+            let follower = counters.after(counters.expect_one_leader(), 1);
             let hint = "what submit does if start returns an error";
             counters.expect_return(&counters.submit(follower), PATIENCE, "on a follower", hint);
         });
@@ -74,10 +74,10 @@ fn leader_failure() {
     lab_4c("the leader is disconnected").worth(2, &[TWO_SERVERS_SUCCEED]).run(|world| {
         Counters::play(world, THREE.as_in_go(), |counters| {
             counters.expect_agreement();
-            let leader = counters.cluster.expect_one_leader();
-            counters.cluster.disconnect(leader);
+            let leader = counters.expect_one_leader();
+            counters.disconnect(leader);
             counters.expect_agreement();
-            counters.cluster.connect(leader);
+            counters.connect(leader);
             counters.expect_agreement();
         });
     });
@@ -91,16 +91,16 @@ fn leader_partition() {
     lab_4c("100 calls on an isolated leader").worth(3, premises).run(|world| {
         Counters::play(world, THREE.as_in_go(), |counters| {
             counters.expect_agreement();
-            let old = counters.cluster.expect_one_leader();
-            let leading = counters.cluster.look(old);
-            counters.cluster.disconnect(old);
+            let old = counters.expect_one_leader();
+            let leading = counters.look(old);
+            counters.disconnect(old);
             let stranded = counters.strand(old, 100);
             counters.expect_agreement();
             world.sleep(Duration::from_secs(1));
             expect_none_executed(counters, &stranded);
 
-            counters.cluster.connect(old);
-            poll(PATIENCE, Duration::from_millis(10), || counters.cluster.look(old) != leading);
+            counters.connect(old);
+            poll(PATIENCE, Duration::from_millis(10), || counters.look(old) != leading);
             let when = "after its server has stopped leading";
             counters.expect_returns(&stranded, Duration::from_secs(1), when, AFTER_STEPPING_DOWN);
             counters.expect_agreement();
@@ -120,7 +120,7 @@ fn expect_none_executed(counters: &Counters, submits: &[Submit]) {
             at(record.submitted)
         ))
         .hint("that only the apply loop executes operations");
-    counters.cluster.world().fail_given_the_faults(failure);
+    counters.world().fail_given_the_faults(failure);
 }
 
 /// Without snapshots, a restarted server executes the whole log again (Raft 5.3).
@@ -136,7 +136,7 @@ fn increment_and_restart(counters: &Counters) {
         counters.increment();
     }
     counters.expect_agreement();
-    restart_all(&counters.cluster);
+    restart_all(counters);
     counters.expect_agreement();
 }
 
@@ -157,20 +157,20 @@ fn shut_down_and_restart(counters: &Counters) {
 
 fn restart_after_kill(counters: &Counters) {
     counters.expect_rafts_to_stop();
-    restart_all(&counters.cluster);
+    restart_all(counters);
     // A server whose crash is left out stays killed.
-    counters.cluster.world().rely_on_all_faults();
+    counters.world().rely_on_all_faults();
 }
 
 /// Kills the servers by their own `kill` alone, so nothing but the student's code can end the calls, which it returns.
 fn kill_while_calls_wait(counters: &Counters) -> Vec<Submit> {
-    let leader = counters.cluster.expect_settled_leader();
+    let leader = counters.expect_settled_leader();
     let mut submits = counters.submit_many(leader, 50);
-    counters.cluster.sleep(Duration::from_millis(1));
-    counters.cluster.disconnect(leader);
+    counters.sleep(Duration::from_millis(1));
+    counters.disconnect(leader);
     submits.extend(counters.strand(leader, 50));
-    counters.cluster.sleep(Duration::from_millis(20));
-    counters.cluster.servers().for_each(|server| counters.cluster.kill_by_its_api(server));
+    counters.sleep(Duration::from_millis(20));
+    counters.servers().for_each(|server| counters.kill_by_its_api(server));
     submits
 }
 
@@ -193,7 +193,7 @@ fn snapshot() {
     lab_4c("snapshots, and a restart").worth(2, &[RESTORED_AT_START]).run(|world| {
         Counters::play(world, THREE.as_in_go().snapshots(), |counters| {
             expect_short_logs_after_many_calls(counters);
-            restart_all(&counters.cluster);
+            restart_all(counters);
             counters.expect_agreement();
         });
     });
@@ -218,13 +218,13 @@ fn snapshots_resume_after_a_burst() {
     lab_4c("a burst of operations").worth(1, &[CALL_IS_STRANDED, RESTORED_AT_START]).run(|world| {
         Counters::play(world, THREE.snapshots(), |counters| {
             // These are all in the log before the first is committed.
-            let leader = counters.cluster.expect_settled_leader();
-            counters.cluster.disconnect(leader);
+            let leader = counters.expect_settled_leader();
+            counters.disconnect(leader);
             counters.strand(leader, MANY);
             world.sleep(Duration::from_millis(10));
-            counters.cluster.connect(leader);
+            counters.connect(leader);
             expect_short_logs_after_many_calls(counters);
-            restart_all(&counters.cluster);
+            restart_all(counters);
         });
     });
 }
@@ -234,9 +234,9 @@ fn expect_short_logs_after_many_calls(counters: &Counters) {
         counters.increment();
     }
     counters.expect_agreement();
-    counters.cluster.sleep(Duration::from_secs(1));
+    counters.sleep(Duration::from_secs(1));
     let limit = 2 * LIMIT;
-    let (bytes, server) = counters.cluster.largest_state();
+    let (bytes, server) = counters.largest_state();
     if bytes > limit {
         Failure::budget("the log is too large")
             .servers([server])
@@ -255,9 +255,9 @@ fn expect_short_logs_after_many_calls(counters: &Counters) {
 fn an_old_leader_catches_up_by_a_snapshot() {
     lab_4c("a snapshot from Raft").worth(2, &[RESTORED_FROM_RAFT]).run(|world| {
         Counters::play(world, THREE.snapshots(), |counters| {
-            let old = counters.cluster.expect_settled_leader();
+            let old = counters.expect_settled_leader();
             // The others get some of its entries, and commit them. Some callers sleep through that.
-            let deaf = counters.cluster.deafen(old);
+            let deaf = counters.deafen(old);
             let until = Instant::now() + Duration::from_millis(5);
             generated::hold_up_tasks(world, move |dice| {
                 let stops = Instant::now() < until && dice.random_bool(0.3);
@@ -265,18 +265,18 @@ fn an_old_leader_catches_up_by_a_snapshot() {
             });
             let mut stranded = counters.submit_many(old, 20);
             world.sleep(Duration::from_millis(300));
-            counters.cluster.disconnect(old);
+            counters.disconnect(old);
             drop(deaf);
             stranded.extend(counters.submit_many(old, 5));
             for _ in 0..MANY {
                 counters.increment();
             }
             // A Raft may keep entries in memory although its snapshot includes them.
-            for server in counters.cluster.all_but(&[old]) {
-                counters.cluster.start_again(server);
+            for server in counters.all_but(&[old]) {
+                counters.start_again(server);
             }
             counters.increment();
-            counters.cluster.connect(old);
+            counters.connect(old);
             let hint = "what happens to a call whose index is covered by a snapshot from Raft";
             let when = "after its server has stopped leading";
             counters.expect_returns(&stranded, PATIENCE, when, hint);
@@ -297,8 +297,7 @@ fn a_server_restores_before_it_applies() {
             }
             generated::hold_up_new_tasks(world);
             for _ in 0..20 {
-                let cluster = &counters.cluster;
-                cluster.start_again(cluster.after(cluster.expect_one_leader(), 1));
+                counters.start_again(counters.after(counters.expect_one_leader(), 1));
                 counters.expect_agreement();
             }
         });
@@ -331,22 +330,22 @@ fn a_call_gets_no_other_operations_output() {
         const CALLS: usize = 4;
         Counters::play(world, THREE, |counters| {
             for round in 0..5 {
-                let old = counters.cluster.expect_one_leader();
-                counters.cluster.disconnect(old);
+                let old = counters.expect_one_leader();
+                counters.disconnect(old);
                 // With check-quorum, the old leader accepts calls only before the new one is elected.
                 let mut submits = if round == 4 { counters.strand(old, CALLS) } else { Vec::new() };
-                let new = counters.cluster.expect_one_leader();
+                let new = counters.expect_one_leader();
 
                 // These are the first calls in the lives of both servers, so any ids that they count
                 // are equal too. The old leader's calls have only just begun when it learns the truth.
                 submits.extend(counters.submit_many(new, CALLS));
                 submits.extend(counters.strand(old, CALLS));
                 world.sleep(Duration::from_millis(4));
-                counters.cluster.connect(old);
+                counters.connect(old);
                 submits.push(counters.submit(new));
                 let when = "on a connected server";
                 counters.expect_returns(&submits, PATIENCE, when, AFTER_STEPPING_DOWN);
-                restart_all(&counters.cluster);
+                restart_all(counters);
             }
             counters.expect_agreement();
         });
@@ -360,7 +359,7 @@ fn generated_runs() {
     let premises = &[SUBMIT_SUCCEEDS];
     lab_4c("generated runs").worth(2, premises).runs_per_seed(4).virtual_time_only().run(|world| {
         Counters::play(world, generated::shape(world), |counters| {
-            generated::run(&counters.cluster, &mut Callers(counters.clone()));
+            generated::run(counters, &mut Callers(counters.clone()));
         });
     });
 }
@@ -400,12 +399,12 @@ impl Workload for Callers {
                 let returned = counters.record(&submit).returned;
                 // A server that keeps the call waiting may be an isolated leader, so stay with it.
                 if returned.is_some_and(|returned| returned.result.is_err())
-                    || !counters.cluster.is_up(server)
+                    || !counters.is_up(server)
                 {
-                    server = ServerId(dice.random_range(0..counters.cluster.len()));
+                    server = ServerId(dice.random_range(0..counters.len()));
                 }
                 submits.push(submit);
-                counters.cluster.sleep(Duration::from_millis(dice.random_range(0..60)));
+                counters.sleep(Duration::from_millis(dice.random_range(0..60)));
             }
             submits
         })

@@ -26,7 +26,7 @@ pub(crate) fn play(world: &World, run: OtherService) {
 }
 
 fn play_with_stops(counters: &Counters, run: OtherService) {
-    let world = counters.cluster.world();
+    let world = counters.world();
     let share = pick(&mut world.dice("stops"), &[(1, 0.0), (1, 0.03), (2, 0.3)]);
     let is_stopping = Arc::new(AtomicBool::new(share > 0.0));
     let goes_on = Arc::clone(&is_stopping);
@@ -35,7 +35,7 @@ fn play_with_stops(counters: &Counters, run: OtherService) {
         if stops { LONGEST_STOP.mul_f64(dice.random()) } else { Duration::ZERO }
     });
     run.play(
-        &counters.cluster,
+        counters,
         Calls { counters: counters.clone(), open: Vec::new(), last: 0, is_stopping },
     );
 }
@@ -65,21 +65,20 @@ impl Load for Calls {
 
     /// Calls every server, since some may be about to learn that they no longer lead.
     fn release(&mut self) {
-        self.open
-            .extend(self.counters.cluster.servers().map(|server| self.counters.submit(server)));
+        self.open.extend(self.counters.servers().map(|server| self.counters.submit(server)));
     }
 
     fn end_faults(&mut self) {
         self.release();
         if self.is_stopping.swap(false, Ordering::Relaxed) {
-            self.counters.cluster.sleep(LONGEST_STOP);
+            self.counters.sleep(LONGEST_STOP);
         }
     }
 
     fn expect_progress(&mut self, servers: &[ServerId], _: &mut Rng) {
         self.counters.expect_agreement();
         // A call on an isolated leader may wait.
-        if servers.len() == self.counters.cluster.len() {
+        if servers.len() == self.counters.len() {
             let when = "once the faults are over";
             self.counters.expect_returns(&self.open, PATIENCE, when, AFTER_STEPPING_DOWN);
             (self.open, self.last) = (Vec::new(), 0);

@@ -1,5 +1,6 @@
 //! The key/value service under test, and its clients.
 
+use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -22,13 +23,21 @@ use crate::servers::{self, LIMIT, Server, Shape};
 /// The longest pause of a client in a campaign. Half of its pauses are zero, so operations come in bursts.
 pub(crate) const LONGEST_PAUSE: Duration = Duration::from_millis(200);
 
-/// A cluster of the service, and the history of its clients.
+/// A cluster of the service, to which it dereferences, and the history of its clients.
 #[derive(Clone)]
 pub(crate) struct Service {
-    pub(crate) cluster: KvCluster,
+    cluster: KvCluster,
     clients: Clients,
     /// When each server was last started.
     starts: Arc<Mutex<Vec<Duration>>>,
+}
+
+impl Deref for Service {
+    type Target = KvCluster;
+
+    fn deref(&self) -> &KvCluster {
+        &self.cluster
+    }
 }
 
 impl Service {
@@ -39,9 +48,9 @@ impl Service {
         story(&service);
         let history = service.clients.history();
         let starts = service.starts.lock().clone();
-        evidence::witness(&service.cluster, history.operations(), &starts);
+        evidence::witness(&service, history.operations(), &starts);
 
-        servers::restart_all(&service.cluster);
+        servers::restart_all(&service);
         // The oldest key is the most likely to be only in a snapshot.
         let first_put = history.operations().iter().find(|operation| operation.op.put.is_some());
         service.expect_any_majority_to_serve(first_put.map_or("", |put| &put.op.key));
@@ -81,9 +90,9 @@ impl Service {
         // Which errors the clerk tells apart is not a rule of every test.
         self.clients.accept_any_maybe();
         let [winner, loser] = [(); 2].map(|()| self.client().with(Client::unshrinkable));
-        self.cluster.expect_no_indispensable_server(|present, value| {
-            winner.client().reach(self.cluster.group(), present);
-            loser.client().reach(self.cluster.group(), present);
+        self.expect_no_indispensable_server(|present, value| {
+            winner.client().reach(self.group(), present);
+            loser.client().reach(self.group(), present);
             let version = winner.get(KEY).unwrap_or_default().version;
             let _ = winner.put(KEY, value, version);
             let _ = loser.put(KEY, "too late", version);
@@ -105,25 +114,22 @@ impl Service {
 
     /// Creates a client. Its clerk gets the servers in random order, since it must not rely on one.
     pub(crate) fn client(&self) -> KvClient {
-        let servers = self.cluster.shuffled(
-            &mut self.cluster.dice(&format!("ends of client {}", self.cluster.world().clients())),
-        );
+        let servers =
+            self.shuffled(&mut self.dice(&format!("ends of client {}", self.world().clients())));
         self.client_with(&servers)
     }
 
     /// Creates a client whose clerk gets these servers, in this order.
     pub(crate) fn client_with(&self, servers: &[ServerId]) -> KvClient {
         self.clients.client(|client| {
-            Clerk::new(
-                servers.iter().map(|&server| client.end(self.cluster.name_of(server))).collect(),
-            )
+            Clerk::new(servers.iter().map(|&server| client.end(self.name_of(server))).collect())
         })
     }
 
     /// Creates a client that knows all servers, and reaches only these.
     pub(crate) fn client_of(&self, servers: &[ServerId]) -> KvClient {
         let client = self.client();
-        client.client().reach(self.cluster.group(), servers);
+        client.client().reach(self.group(), servers);
         client
     }
 
@@ -131,7 +137,7 @@ impl Service {
     /// some runs make the state many times as large as the limit of the log.
     pub(crate) fn stock(&self) -> Load {
         let mut values = ODD_STRINGS.map(str::to_owned).to_vec();
-        let dice = &mut self.cluster.dice("stock");
+        let dice = &mut self.dice("stock");
         if dice.random_bool(0.25) {
             values.resize_with(dice.random_range(20..40), || ".".repeat(LIMIT));
         }
