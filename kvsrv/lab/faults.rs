@@ -11,6 +11,11 @@ use labworld::{Begun, Client, World};
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
+/// An unreliable network, on which the second copy of a request comes well after the first.
+#[allow(dead_code, reason = "for tests that instructors have added")]
+pub(crate) const UNRELIABLE: Conditions =
+    Conditions { duplicate_delay: DelayRange::millis(50, 5000), ..labworld::UNRELIABLE };
+
 /// Interrupts the student's tasks whenever they have released a lock and are about to take another,
 /// for about as long as a message takes. What they read under the first lock may be stale by then.
 pub(crate) fn interrupt_handlers(world: &World) {
@@ -121,6 +126,11 @@ impl Losses {
     /// Returns how many messages have been lost since the losses began.
     pub(crate) fn count(&self) -> u32 {
         self.plan.lock().lost
+    }
+
+    #[allow(dead_code, reason = "for tests that instructors have added")]
+    pub(crate) fn have_begun(&self) -> bool {
+        self.count() > 0
     }
 
     /// Waits for an operation. Its time limit begins anew at each loss, when the server could not be reached.

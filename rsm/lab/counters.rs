@@ -79,7 +79,7 @@ impl Counters {
         counters.expect_agreement();
     }
 
-    fn start(world: &World, shape: Shape) -> Counters {
+    pub(crate) fn start(world: &World, shape: Shape) -> Counters {
         let ledger = Arc::new(Mutex::new(Ledger::new(shape)));
         let lives = Arc::new(Mutex::new(vec![None; shape.servers]));
         let drawn = Arc::clone(&ledger);
@@ -247,6 +247,11 @@ impl Counters {
             ))
             .hint(hint)
             .raise()
+    }
+
+    #[allow(dead_code, reason = "for tests that instructors have added")]
+    pub(crate) fn restart_all(&self) {
+        servers::restart_all(self);
     }
 
     /// Increments the counter, and checks that every connected server gets that far.

@@ -56,7 +56,7 @@ impl Service {
         service.expect_any_majority_to_serve(first_put.map_or("", |put| &put.op.key));
     }
 
-    fn start(world: &World, shape: Shape) -> Service {
+    pub(crate) fn start(world: &World, shape: Shape) -> Service {
         let starts = Arc::new(Mutex::new(vec![Duration::ZERO; shape.servers]));
         let (shared_starts, shared_world) = (Arc::clone(&starts), world.clone());
         let boot = move |Env { me, peers, persister, .. }| {

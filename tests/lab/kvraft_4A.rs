@@ -47,7 +47,7 @@ fn run_calm(kv: &KvCluster, campaign: Campaign) {
 }
 
 /// Runs a campaign with the faults and the limits of the Go tests.
-fn run(kv: &KvCluster, campaign: Campaign) {
+pub(crate) fn run(kv: &KvCluster, campaign: Campaign) {
     kv.use_limits_of_go();
     kv.hold_a_retry_during(|| campaign.as_in_go().run(kv));
     kv.expect_any_majority_to_serve();
