@@ -25,7 +25,7 @@ fn names_and_links_lead_nowhere() {
                 file("raft/src/../../tests/lab/main.rs", "evil"),
                 file("raft/src/..\\..\\tests\\lab\\real.rs", "evil"),
                 file("../escaped.rs", "evil"),
-                file("/escaped.rs", "evil"),
+                file(folder.join("escaped.rs").to_str().unwrap(), "evil"),
                 link("raft/src/soft.rs", Member::Symlink("../../secret.rs".to_owned())),
                 link("raft/src/hard.rs", Member::HardLink("secret.rs".to_owned())),
                 link("kvraft", Member::Symlink("..".to_owned())),
