@@ -105,7 +105,7 @@ pub(crate) fn read<'a>(run: &'a Run, words: &'a [Fields]) -> Result<Vec<Message<
     let mut messages = Vec::new();
     for (method, name) in run.methods.iter().enumerate() {
         // All messages of a method have the same fields, so one that was recorded in full is enough.
-        let (mut asked, mut answered) = (Shape::Unread, Shape::Unread);
+        let (mut asked, mut answered) = (FieldNames::Unread, FieldNames::Unread);
         let kind = kind_of(name);
         for call in &run.calls {
             if call.method != method || call.from.max(call.to) >= run.servers {
@@ -118,7 +118,7 @@ pub(crate) fn read<'a>(run: &'a Run, words: &'a [Fields]) -> Result<Vec<Message<
             };
             let (term, request) = with_term(&call.request)?;
             asked.read(run, &call.request, REQUEST_FIELDS);
-            if let Shape::Unknown(field) = asked {
+            if let FieldNames::Unknown(field) = asked {
                 return Err(format!("it does not know the field `{field}` of {name}"));
             }
             // For example -1, if messages count entries from 0 and views from 1.
@@ -131,7 +131,7 @@ pub(crate) fn read<'a>(run: &'a Run, words: &'a [Fields]) -> Result<Vec<Message<
                 answered.read(run, reply, REPLY_FIELDS);
             }
             let kind = if request.pre { Kind::PreVote } else { kind };
-            let is_all_or_nothing = matches!(answered, Shape::Known);
+            let is_all_or_nothing = matches!(answered, FieldNames::Known);
             messages.push(Message { call, kind, term, request, response, is_all_or_nothing });
         }
     }
@@ -149,18 +149,19 @@ fn kind_of(method: &str) -> Option<Kind> {
 }
 
 /// Whether a type of message has only known fields.
-enum Shape {
+enum FieldNames {
     Unread,
     Known,
     Unknown(String),
 }
 
-impl Shape {
+impl FieldNames {
     fn read(&mut self, run: &Run, leg: &Leg, known: &str) {
-        let (Shape::Unread, Some(content)) = (&self, leg.content) else { return };
+        let (FieldNames::Unread, Some(content)) = (&self, leg.content) else { return };
         let Ok(Value::Object(fields)) = run.contents[content].parse() else { return };
         let is_unknown = |field: &&String| !known.split(' ').any(|name| name == plain(field));
-        *self = fields.keys().find(is_unknown).cloned().map_or(Shape::Known, Shape::Unknown);
+        *self =
+            fields.keys().find(is_unknown).cloned().map_or(FieldNames::Known, FieldNames::Unknown);
     }
 }
 

@@ -6,7 +6,7 @@
 //!           servers     links       a leader among cut links                progress, and then
 //!           voters      coup        a leader is replaced behind its back    transfers, reads and
 //!           leases      rivals      short-lived leaders begin changes       changes, as far as the
-//!           snapshots   storm       random faults and random requests       part has taught them
+//!           snapshots   random      faults and requests at any time         part has taught them
 //! ```
 //!
 //! A scene is not a script for one bug. It steers the cluster towards a kind of situation, and does
@@ -40,14 +40,14 @@ pub fn play(cluster: &ExtCluster, part: Part) {
     *cluster.measures().environment.lock() = Some(setting.to_string());
     let background = setting
         .is_rough
-        .then(|| Background::begin(cluster, setting.scenes.contains(&Scene::Storm)));
+        .then(|| Background::begin(cluster, setting.scenes.contains(&Scene::RandomFaults)));
     let clients = setting.has_clients.then(|| cluster.start_clients(3, Duration::from_millis(400)));
 
     play_scenes(cluster, &setting.scenes, |scene, dice| match scene {
         Scene::Links => links::play(cluster, dice),
         Scene::Coup => coup::play(cluster, &setting, dice),
         Scene::Rivals => rivals::play(cluster, &setting, dice),
-        Scene::Storm => storm(cluster, part, dice),
+        Scene::RandomFaults => random_faults(cluster, part, dice),
     });
 
     match background {
@@ -61,7 +61,7 @@ pub fn play(cluster: &ExtCluster, part: Part) {
 }
 
 /// Makes random requests while the background has all its faults.
-fn storm(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
+fn random_faults(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
     let end = sim::elapsed() + Duration::from_millis(dice.random_range(2500..5000));
     let longest_pause = Duration::from_millis(dice.random_range(40..400));
     while sim::elapsed() < end {

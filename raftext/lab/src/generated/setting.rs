@@ -34,7 +34,7 @@ pub(crate) enum Scene {
     /// Short-lived leaders on the two sides of partitions.
     Rivals,
     /// The random faults of Lab 3, and random requests.
-    Storm,
+    RandomFaults,
 }
 
 #[derive(Debug)]
@@ -61,15 +61,15 @@ impl Setting {
         }
 
         let mix: &[(u32, Scene)] = match part {
-            Part::PreVote => &[(5, Scene::Links), (2, Scene::Storm), (1, Scene::Rivals)],
-            Part::Transfer => &[(3, Scene::Storm), (2, Scene::Coup), (1, Scene::Rivals)],
-            Part::Reads => &[(1, Scene::Storm), (3, Scene::Coup)],
-            Part::Membership => &[(3, Scene::Storm), (1, Scene::Coup), (3, Scene::Rivals)],
+            Part::PreVote => &[(5, Scene::Links), (2, Scene::RandomFaults), (1, Scene::Rivals)],
+            Part::Transfer => &[(3, Scene::RandomFaults), (2, Scene::Coup), (1, Scene::Rivals)],
+            Part::Reads => &[(1, Scene::RandomFaults), (3, Scene::Coup)],
+            Part::Membership => &[(3, Scene::RandomFaults), (1, Scene::Coup), (3, Scene::Rivals)],
             Part::Rivals => &[(1, Scene::Rivals)],
         };
         let (scenes, is_rough) = match pick(dice, mix) {
             Scene::Links => (vec![Scene::Links; 2], false),
-            Scene::Storm => (vec![Scene::Storm], true),
+            Scene::RandomFaults => (vec![Scene::RandomFaults], true),
             Scene::Coup if part == Part::Membership => (vec![Scene::Rivals, Scene::Coup], true),
             Scene::Coup => (vec![Scene::Coup; 4], dice.random_bool(0.3)),
             Scene::Rivals => (vec![Scene::Rivals], part != Part::Rivals),
@@ -99,7 +99,7 @@ impl fmt::Display for Scene {
             Scene::Links => "cut links",
             Scene::Coup => "a leader is replaced behind its back",
             Scene::Rivals => "short-lived leaders",
-            Scene::Storm => "random faults",
+            Scene::RandomFaults => "random faults",
         })
     }
 }

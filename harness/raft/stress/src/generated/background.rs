@@ -12,10 +12,10 @@ use crate::torture::injector::FaultInjector;
 pub struct Background(FaultInjector);
 
 impl Background {
-    /// Begins the faults that the seed chooses; in a storm, partitions, pauses and crashes at any time as well. This
+    /// Begins the faults that the seed chooses; with `has_random_faults`, partitions, pauses and crashes at any time as well. This
     /// sets the cluster's hooks, which take snapshots and relax its deadlines.
-    pub fn begin(cluster: &Cluster, is_storm: bool) -> Background {
-        let environment = background(seed(), cluster.len(), is_storm);
+    pub fn begin(cluster: &Cluster, has_random_faults: bool) -> Background {
+        let environment = background(seed(), cluster.len(), has_random_faults);
         tracing::info!(target: topic::TEST, "{environment}");
         let injector = FaultInjector::without_effects(cluster, environment);
         injector.begin();

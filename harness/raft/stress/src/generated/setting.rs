@@ -131,7 +131,7 @@ impl Setting {
         environment.clocks = vec![1.0; servers];
         environment.conditions = network(part, is_long, dice);
         environment.has_pauses = scenes.contains(&Scene::Rivals);
-        limit_faults(&mut environment, part, scenes.contains(&Scene::Storm), dice);
+        limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), dice);
         choose_snapshots(&mut environment, part, dice);
         if is_heavy || is_long {
             environment.chances.clear();
@@ -172,7 +172,7 @@ impl Setting {
 }
 
 /// Draws the environment of a [`Background`](super::Background).
-pub(super) fn background(seed: u64, servers: usize, is_storm: bool) -> Environment {
+pub(super) fn background(seed: u64, servers: usize, has_random_faults: bool) -> Environment {
     let dice = &mut Stream::new(seed, "generated/background").fixed_rng();
     let part = Part::Snapshots;
     let mut environment = Environment::draw(seed, RAFT);
@@ -180,7 +180,7 @@ pub(super) fn background(seed: u64, servers: usize, is_storm: bool) -> Environme
     environment.clocks = vec![1.0; servers];
     environment.conditions = network(part, false, dice);
     environment.has_pauses = true;
-    limit_faults(&mut environment, part, is_storm, dice);
+    limit_faults(&mut environment, part, has_random_faults, dice);
     choose_snapshots(&mut environment, part, dice);
     choose_delays(&mut environment, part, dice);
     // Copies of the servers would not know how the lab has set these up.
@@ -205,7 +205,7 @@ fn scenes(part: Part, dice: &mut Rng) -> Vec<Scene> {
     let rivals = u32::from(!part.is_service());
     let mix = [(3, Scene::Reign), (comeback, Scene::Comeback), (rivals, Scene::Rivals)];
     match dice.random_range(0..100) {
-        0..20 => vec![Scene::Storm],
+        0..20 => vec![Scene::RandomFaults],
         20..55 => vec![Scene::Reign; dice.random_range(4..10)],
         55..67 if rivals > 0 => vec![Scene::Rivals; 3],
         _ => (0..dice.random_range(2..5)).map(|_| pick(dice, &mix)).collect(),
@@ -242,7 +242,12 @@ fn network(part: Part, is_long: bool, dice: &mut Rng) -> Conditions {
 }
 
 /// Removes the faults that the part has not taught, and many others: one fault can hide the effect of another.
-fn limit_faults(environment: &mut Environment, part: Part, is_storm: bool, dice: &mut Rng) {
+fn limit_faults(
+    environment: &mut Environment,
+    part: Part,
+    has_random_faults: bool,
+    dice: &mut Rng,
+) {
     let is_taught = |what: Situation| match what {
         Situation::Partitions | Situation::OneWay | Situation::Flaps | Situation::Pauses => true,
         Situation::Stalls | Situation::CallsBack | Situation::LeadersCutOffAtApply => {
@@ -250,8 +255,8 @@ fn limit_faults(environment: &mut Environment, part: Part, is_storm: bool, dice:
         }
         _ => part.has_crashes(),
     };
-    environment.recurring.retain(|what, _| is_storm && is_taught(*what));
-    let share = if is_storm { 1.0 } else { pick(dice, &[(1, 0.0), (1, 0.4)]) };
+    environment.recurring.retain(|what, _| has_random_faults && is_taught(*what));
+    let share = if has_random_faults { 1.0 } else { pick(dice, &[(1, 0.0), (1, 0.4)]) };
     environment.chances.retain(|what, _| is_taught(*what) && dice.random_bool(share));
     environment.length /= 2;
     // Lab 3 has tried the disks of the Raft below a service.

@@ -17,7 +17,7 @@ use super::stage::Stage;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scene {
     /// The random faults of a stress test, under load.
-    Storm,
+    RandomFaults,
     /// A majority elects a leader, whose entries reach only some servers.
     Reign,
     /// Several servers campaign in one term, one after the other.
@@ -35,7 +35,7 @@ impl Scene {
         let minutes = Duration::from_secs(dice.random_range(65..190));
         let anybody = stage.cluster.shuffled(dice)[0];
         match self {
-            Scene::Storm => storm(stage, dice),
+            Scene::RandomFaults => random_faults(stage, dice),
             Scene::Reign => reign::reign(stage, dice),
             Scene::Rivals => rivals::rivals(stage, dice),
             Scene::Comeback => comeback(stage, anybody, Duration::ZERO, dice),
@@ -45,7 +45,7 @@ impl Scene {
     }
 }
 
-fn storm(stage: &mut Stage, dice: &mut Rng) {
+fn random_faults(stage: &mut Stage, dice: &mut Rng) {
     let environment = &stage.setting.environment;
     let (end, burst) = (sim::elapsed() + environment.length, environment.burst.min(5));
     let longest_pause = environment
@@ -75,7 +75,7 @@ fn idle(stage: &mut Stage, length: Duration, dice: &mut Rng) {
 impl fmt::Display for Scene {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Scene::Storm => "random faults",
+            Scene::RandomFaults => "random faults",
             Scene::Reign => "short-lived leaders",
             Scene::Rivals => "several candidates in one term",
             Scene::Comeback => "a server returns and leads",
