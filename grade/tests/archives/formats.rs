@@ -66,6 +66,12 @@ pub(crate) fn position(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
 fn tar(members: &Members) -> Vec<u8> {
     let mut tar = Vec::new();
     for (name, member) in members {
+        if name.len() > 100 {
+            tar.extend(header(b"././@LongLink", EntryType::GNULongName, name.len() as u64, ""));
+            tar.extend(name);
+            tar.resize(tar.len().next_multiple_of(512), 0);
+        }
+        let name = &name[..name.len().min(100)];
         match member {
             Member::File(contents) => {
                 tar.extend(header(name, EntryType::Regular, contents.len() as u64, ""));
