@@ -201,11 +201,11 @@ passes: #: update the output of passing tests in the book
 	    cargo test -q $$part 2>&1 > /dev/null | grep '^Test (' | LC_ALL=C sort > book/figures/pass-$$part.txt; \
 	done
 
-pictures: #: update the pictures of timelines in the book (needs node and Chromium)
+pictures: #: update the pictures of timelines in the book and the README (needs node and Chromium)
 	cd harness/raft/timeline/browser && npm install --no-audit --no-fund --silent
 	cargo build -q -p timeline
 	mkdir -p target/pictures
-	for page in figure-8 vote-lost-in-a-crash stale-read; do \
+	for page in figure-8 old-entry vote-lost-in-a-crash stale-read; do \
 	    target/debug/timeline harness/raft/timeline/browser/runs/$$page.json --html target/pictures/$$page.html; \
 	done
 	node harness/raft/timeline/browser/pictures.mjs target/pictures book/figures/reading
