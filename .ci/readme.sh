@@ -28,8 +28,7 @@ readme_cluster() (
     cluster=$! deadline=$((SECONDS + 600))
     trap 'cat target/cluster.log; kill -- "-$cluster"' EXIT
     until grep -qsE '^S[0-9].* lead' target/cluster.log; do
-        kill -0 "$cluster"
-        ((SECONDS < deadline))
+        kill -0 "$cluster" && ((SECONDS < deadline)) || exit
         sleep 1
     done
 )
