@@ -172,7 +172,9 @@ fn a_hand_out_has_nothing_of_other_labs() {
                 tree.keys().any(|path| path.contains(&format!("_{}", other.parts[0])));
             assert!(is_used || !has_its_tests, "{shown}");
         }
-        let has_raft = tree.keys().any(|path| path.contains("raft"));
+        // The format of stored runs has fields for Raft in every lab.
+        let mut paths = tree.keys().filter(|path| !path.starts_with("harness/core/record/"));
+        let has_raft = paths.any(|path| path.contains("raft"));
         assert_eq!(has_raft, chosen.crates().contains(&"raft"), "Lab {}", lab.name);
     }
 }
