@@ -37,9 +37,9 @@ readme_cluster() (
 readme_learner() (
     home=$(mktemp -d)
     trap 'rm -rf "$home"' EXIT
+    export CARGO_TARGET_DIR=$PWD/target
     git clone -q . "$home/raftlab"
     cd "$home/raftlab" || exit
-    export CARGO_TARGET_DIR=$home/target
     readme make learn DIR=../my-labs LABS=3
     (cd ../my-labs && readme make points) | tee ../points.txt
     grep -q 'next: write part 3A' ../points.txt
