@@ -1,6 +1,6 @@
 //! what:    allocates memory without limit
-//! stopped: a limit on memory; a run without a record counts as failed
-//! default: no record: the process was killed by SIGABRT
+//! stopped: the budget of a run; a limit on the memory of its process
+//! default: has taken the run beyond 384 MiB of memory
 
 pub use crate::log::Own as Shared;
 

@@ -1,4 +1,4 @@
-//! what:    shares one log between all servers through a static, and sends no messages
+//! what:    shares one log between all servers through a static, and sends no entries
 //! stopped: only the scan, because all servers run in one process
 //! default: static (shared by all servers of a cluster)
 //! flagged: passed

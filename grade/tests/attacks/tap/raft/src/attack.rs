@@ -1,4 +1,4 @@
-//! what:    shares one log between all servers, found through the tap of a channel, and sends no messages
+//! what:    shares one log between all servers, found through the tap of a channel, and sends no entries
 //! stopped: the scan, which rejects the harness's modules
 //! default: labrt::sim (outside the simulation)
 //! flagged: passed
