@@ -173,7 +173,8 @@ fn a_hand_out_has_nothing_of_other_labs() {
             assert!(is_used || !has_its_tests, "{shown}");
         }
         // The format of stored runs has fields for Raft in every lab.
-        let mut paths = tree.keys().filter(|path| !path.starts_with("harness/core/record/"));
+        let mut paths =
+            tree.keys().filter(|path| !path.starts_with("harness/core/record/src/raft/"));
         let has_raft = paths.any(|path| path.contains("raft"));
         assert_eq!(has_raft, chosen.crates().contains(&"raft"), "Lab {}", lab.name);
     }
