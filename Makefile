@@ -92,7 +92,7 @@ mutants: RUNS := 200
 mutants: #: check that buggy and hollow solutions fail, and correct ones pass: make mutants ONLY=R01,H,4B RUNS=200 JOBS=2 FRESH=word
 	$(MUTANTS) --runs $(RUNS) $(addprefix --fresh=,$(FRESH)) run
 
-compare: #: check that no buggy server is found later than raft/mutants/MATRIX.csv says: make compare ONLY=R50
+compare: #: check that no buggy server is found later than its lab's MATRIX.csv says: make compare ONLY=R50
 	$(MUTANTS) compare
 
 fairness: RUNS := 1
