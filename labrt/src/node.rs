@@ -195,6 +195,13 @@ impl Node {
         let real = || real::node(self.id).set_clock_rate(real::now(), rate);
         act(real, |kernel| kernel.set_clock_rate(self.id, rate));
     }
+
+    /// Puts the node's clock forward until one of its sleeps or timeouts ends, but by `most` at most, and returns by how
+    /// much. The node cannot tell this from a wait in which nothing arrived. Does nothing outside a simulation.
+    #[doc(hidden)]
+    pub fn skip_wait(&self, most: Duration) -> Duration {
+        Duration::from_nanos(ask(|| 0, |kernel| kernel.skip_wait(self.id, kernel::to_nanos(most))))
+    }
 }
 
 impl PartialEq for Node {

@@ -298,6 +298,26 @@ fn a_fast_clock_gains_and_a_slow_one_loses() {
     });
 }
 
+#[test]
+fn a_node_that_skips_a_wait_sees_the_whole_time_pass() {
+    let story = || {
+        let (hurried, other) = (Node::new("S1"), Node::new("S2"));
+        let sleepers = [(&hurried, 100), (&hurried, 300), (&other, 200)].map(|(node, millis)| {
+            node.spawn(move || {
+                let began = Instant::now();
+                sleep(millis * MS);
+                (began.elapsed().as_millis(), sim::elapsed().as_millis())
+            })
+        });
+        sleep(MS + MS / 2);
+        assert_eq!(hurried.skip_wait(10 * MS), 10 * MS);
+        assert_eq!(hurried.skip_wait(1000 * MS).as_millis(), 88);
+        sleepers.map(|sleeper| sleeper.join().unwrap())
+    };
+    let times = sim::run(sim::Config::with_seed(1), story).result.unwrap();
+    assert_eq!(times, [(100, 1), (300, 201), (200, 200)]);
+}
+
 /// `Node::tasks` lists the tasks of a node, and whether each will run again.
 #[test]
 fn the_tasks_of_a_node_are_known() {

@@ -74,6 +74,22 @@ impl Kernel {
         node.rate = node.rate.changed_at(self.now, rate);
     }
 
+    /// Puts a node's clock forward to its next timer, but by `most` at most, and returns by how much.
+    pub(crate) fn skip_wait(&mut self, node: NodeId, most: u64) -> u64 {
+        let (tasks, now) = (&self.tasks, self.now);
+        let timers = self.timers.take(|waiter| {
+            let task = &tasks[waiter.slot as usize];
+            task.epoch == waiter.epoch && task.node() == node
+        });
+        let skipped = timers.last().map_or(most, |(at, _)| at.saturating_sub(now).min(most));
+        let rate = &mut self.nodes[node.0].rate;
+        *rate = Rate { since: now, local: rate.local_at(now + skipped), ..*rate };
+        for (at, due) in timers.into_iter().rev() {
+            self.timers.set(at - skipped, due);
+        }
+        skipped
+    }
+
     pub(crate) fn run_after(&mut self, delay: u64, event: EventFn) {
         self.timers.set(self.now + delay, Due::Event(event));
     }

@@ -38,6 +38,13 @@ impl Timers {
         self.list.pop_if(|(at, _)| *at <= now).map(|(_, due)| due)
     }
 
+    /// Removes and returns the timers of some tasks, the next one last.
+    pub(crate) fn take(&mut self, is_chosen: impl Fn(TaskRef) -> bool) -> Vec<(u64, Due)> {
+        self.list
+            .extract_if(.., |(_, due)| matches!(due, Due::Wake(task) if is_chosen(*task)))
+            .collect()
+    }
+
     /// Records that a task was woken before its timer fired. Stale timers are removed once there are many of
     /// them; `is_live` returns `true` if a task still waits.
     ///
