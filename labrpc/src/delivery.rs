@@ -20,6 +20,7 @@ use crate::{
     Decision, MessageKind, NetEvent, NetEventKind, Outgoing,
     calls::{Answer, Call, CallKey, Phase},
     fate::notice_delay,
+    late::LateMessages,
     reply::Execution,
     state::{Route, State},
     watch::Watch,
@@ -30,6 +31,7 @@ use crate::{
 pub(crate) struct Shared {
     pub(crate) state: Mutex<State>,
     pub(crate) watch: Watch,
+    pub(crate) late: LateMessages,
     pub(crate) interceptor: OnceLock<Box<Interceptor>>,
 }
 
@@ -47,7 +49,7 @@ pub(crate) struct Message {
     pub(crate) number: u64,
     /// The number of the request on its link; later, the number of the reply on the other link.
     pub(crate) on_link: u64,
-    /// The call that waits for the reply; `None` for second copies and late requests.
+    /// The call that waits for the reply; `None` for second copies, and late requests whose caller gives up.
     pub(crate) call: Option<CallKey>,
     pub(crate) is_second_copy: bool,
     pub(crate) body: Body,
@@ -102,6 +104,7 @@ impl Message {
         let (request, mut fate) = state.next_message(&self.route, kind, self.body.bytes.len());
         fate.decide(decision);
         self.on_link = request;
+        let is_awaited = fate.late.is_some() && state.is_awaited(&self.route, request);
         let up = state.link(self.route.request_link).up;
         let has_path = connected && up && state.server(self.route.to).is_some();
         self.call = Some(state.calls.insert(Call {
@@ -132,18 +135,21 @@ impl Message {
         if let Some(gap) = fate.duplicate {
             self.show(NetEventKind::RequestDuplicated);
             let copy = Box::new(Message { call: None, is_second_copy: true, ..*self.clone() });
-            event::after(arrival + gap, move || copy.deliver_request());
+            copy.deliver_late(kind, arrival, arrival + gap);
         }
         if fate.late.is_some() {
             self.show(NetEventKind::RequestLate);
+            if is_awaited {
+                return self.deliver_late(kind, fate.delay, arrival);
+            }
             let copy = Box::new(Message { call: None, ..*self.clone() });
-            event::after(arrival, move || copy.deliver_request());
+            copy.deliver_late(kind, fate.delay, arrival);
             return self.answer_later(fate.delay, Answer::NoReply);
         }
         event::after(arrival, move || self.deliver_request());
     }
 
-    fn deliver_request(self: Box<Self>) {
+    pub(crate) fn deliver_request(self: Box<Self>) {
         let mut state = self.network.state.lock();
         let up = state.link(self.route.request_link).up;
         let server = state.server(self.route.to).filter(|server| up && server.node.is_alive());
@@ -214,9 +220,12 @@ impl Message {
     /// tasks run.
     pub(crate) fn intercept(&self, kind: MessageKind) -> Decision {
         let Some(interceptor) = self.network.interceptor.get() else { return Decision::Default };
+        blame::on_the_harness(|| interceptor(&self.outgoing(kind)))
+    }
+
+    pub(crate) fn outgoing(&self, kind: MessageKind) -> Outgoing<'_> {
         let (from, to) = self.route.ends(kind);
-        let outgoing = Outgoing { from, to, kind, method: self.method, bytes: &self.body.bytes };
-        blame::on_the_harness(|| interceptor(&outgoing))
+        Outgoing { from, to, kind, method: self.method, bytes: &self.body.bytes }
     }
 
     /// Adds the message to the trace hash, with its size, so that runs with messages of different sizes have

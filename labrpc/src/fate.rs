@@ -17,7 +17,7 @@ pub(crate) struct Fate {
     /// Delay until the message arrives, or until the caller is told that its request is lost.
     pub(crate) delay: Duration,
     pub(crate) lost: bool,
-    /// If set, a request arrives this much later than `delay`, when its caller no longer waits. A reply
+    /// If set, a request arrives this much later than `delay`; see [`is_awaited`]. A reply
     /// arrives after this delay instead, whatever happens to its server and its link.
     pub(crate) late: Option<Duration>,
     /// If set, a second copy of a request arrives this much later than the first.
@@ -86,6 +86,12 @@ pub(crate) fn no_path_delay(kind: MessageKind, stream: Stream, n: u64, c: &Condi
         MessageKind::Reply => NO_PATH_OF_REPLY,
     };
     uniform(c.no_path_delay, numbers::<{ NO_PATH_OF_REQUEST + 1 }>(stream.at(n))[position])
+}
+
+/// Draws whether the caller of the `n`-th request on a link, which is late, waits for the reply.
+pub(crate) fn is_awaited(stream: Stream, n: u64, probability: f64) -> bool {
+    let [.., number] = numbers::<{ NO_PATH_OF_REQUEST + 2 }>(stream.at(n));
+    happens(probability, number)
 }
 
 /// Draws how long the caller of the `n`-th request on a link takes to notice that its server is gone.

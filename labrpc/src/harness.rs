@@ -1,10 +1,11 @@
 //! Calls that bypass the simulated network or its types, for the harness only. Submissions cannot use this module.
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use labrt::node::Node;
 
-use crate::{ClientEnd, Network, NoReply, Service, calls::Answer, delivery::Body};
+use crate::{ClientEnd, Network, NoReply, Outgoing, Service, calls::Answer, delivery::Body};
 
 /// A way to reach one server, such as TCP.
 pub trait Transport: Send + Sync {
@@ -44,4 +45,18 @@ pub fn resend(end: &ClientEnd, method: &'static str, request: &[u8]) -> Result<V
         Some(Answer::Reply(reply)) => Ok(reply),
         Some(Answer::NoReply | Answer::Refused(_)) | None => Err(NoReply),
     }
+}
+
+/// From now on, the caller of a [late request](crate::Conditions::late_request) waits for the reply with this
+/// probability, instead of getting [`NoReply`].
+pub fn await_late_requests(network: &Network, probability: f64) {
+    network.shared.state.lock().patience = probability;
+}
+
+/// Calls `delay_of` with each late message and second copy that is under way. If it returns a delay, the message
+/// arrives after that instead. Returns the number of such messages.
+///
+/// A second copy never overtakes the first. `delay_of` must not let other tasks run.
+pub fn hasten(network: &Network, delay_of: impl FnMut(&Outgoing<'_>) -> Option<Duration>) -> u64 {
+    network.shared.late.hasten(delay_of)
 }

@@ -73,6 +73,7 @@ mod end;
 mod fate;
 #[doc(hidden)]
 pub mod harness;
+mod late;
 mod message;
 mod network;
 mod reply;

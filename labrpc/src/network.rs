@@ -26,7 +26,7 @@ use crate::{
 /// ```
 #[derive(Clone, Default)]
 pub struct Network {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 impl Network {

@@ -85,7 +85,7 @@ impl Message {
             Some(NetEventKind::NoPath) => self.answer_later(fate.delay, Answer::NoReply),
             Some(NetEventKind::ReplyLost) => self.answer(Answer::NoReply),
             // It arrives even if the server dies.
-            Some(_) => event::after(fate.late.unwrap_or_default(), move || self.deliver_reply()),
+            Some(_) => self.deliver_late(kind, fate.delay, fate.late.unwrap_or_default()),
             None => event::after(fate.delay, move || {
                 if server.node.is_alive() {
                     self.deliver_reply();
@@ -97,7 +97,7 @@ impl Message {
     }
 
     /// Delivers the reply, unless its call was aborted meanwhile.
-    fn deliver_reply(&mut self) {
+    pub(crate) fn deliver_reply(&mut self) {
         let Some(key) = self.call else { return };
         let mut state = self.network.state.lock();
         let phase = state.calls.get_mut(key).map(|call| call.phase);

@@ -90,6 +90,8 @@ pub(crate) struct State {
     links: Vec<Link>,
     routes: HashMap<(ServerId, ServerId), Arc<Route>>,
     pub(crate) conditions: Conditions,
+    /// Probability that the caller of a late request waits for the reply.
+    pub(crate) patience: f64,
     /// The only messages that may have random faults; `None` for all.
     pub(crate) faulty: Option<BTreeSet<MessageId>>,
     pub(crate) calls: Calls,
@@ -182,6 +184,11 @@ impl State {
             MessageKind::Reply => (route.reply_link, &self.link(route.reply_link).replies),
         };
         fate::no_path_delay(kind, messages.stream, number, self.conditions_of(link))
+    }
+
+    /// Returns `true` if the caller waits for the reply to this request, although it is late.
+    pub(crate) fn is_awaited(&self, route: &Route, number: u64) -> bool {
+        fate::is_awaited(self.link(route.request_link).requests.stream, number, self.patience)
     }
 
     pub(crate) fn server(&self, id: ServerId) -> Option<&Arc<Server>> {

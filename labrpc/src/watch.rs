@@ -46,7 +46,7 @@ pub enum NetEventKind {
     RequestLost,
     /// The request was duplicated; the second copy arrives later.
     RequestDuplicated,
-    /// The request will arrive late, after its caller has got `NoReply`.
+    /// The request will arrive late, as a rule after its caller has got `NoReply`.
     RequestLate,
     /// The handler has returned, and its reply is sent.
     ReplySent,

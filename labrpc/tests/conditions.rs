@@ -5,8 +5,9 @@ mod common;
 use common::{Length, Name, Sleep, at_most, millis, on_both_engines, pair, since, wait_until};
 use labrpc::{
     Conditions, Decision, DelayRange, MessageKind, NetEventKind::*, NoReply, Outgoing, Stats,
+    harness,
 };
-use labrt::{node::Node, sim};
+use labrt::{node::Node, sim, time};
 
 #[test]
 fn each_fault_has_its_effect() {
@@ -178,5 +179,41 @@ fn an_interceptor_decides_about_each_message() {
         assert_eq!(call(5), (true, true));
         pair.network.set_conditions(everything_is_lost);
         assert_eq!(call(6), (false, false), "that is left to chance");
+    });
+}
+
+#[test]
+fn a_late_request_that_is_awaited_gets_its_reply() {
+    on_both_engines(3, |pair| {
+        let late_request_delay = DelayRange::millis(200, 210);
+        pair.network.set_conditions(Conditions {
+            late_request: 1.0,
+            late_request_delay,
+            ..Conditions::reliable()
+        });
+        harness::await_late_requests(&pair.network, 1.0);
+        let (reply, took) = pair.call_in_background(&Name(1)).wait();
+        assert_eq!(reply.as_deref(), Ok("number 1"));
+        assert!(took >= millis(200), "{took:?}");
+    });
+}
+
+#[test]
+fn a_hastened_message_arrives_early_and_once() {
+    common::on_seeds(3, || {
+        let pair = pair();
+        let late = Conditions { late_reply: 1.0, ..Conditions::reliable() };
+        pair.network.set_conditions(late.with_late_requests(1.0).with_duplicates(1.0));
+        harness::await_late_requests(&pair.network, 1.0);
+        let call = pair.call_in_background(&Name(1));
+        for receiver in ["S0", "C0"] {
+            time::sleep(millis(5));
+            let delay_of = |message: &Outgoing| (message.to == receiver).then_some(millis(1));
+            assert_eq!(harness::hasten(&pair.network, delay_of), 1, "the copy must wait");
+        }
+        let (reply, took) = call.wait();
+        assert!(reply.is_ok() && took < millis(12), "{reply:?} after {took:?}");
+        time::sleep(millis(11_000));
+        assert_eq!((pair.junk.named(), pair.seen(ReplyDelivered)), (vec![1, 1], 1));
     });
 }
