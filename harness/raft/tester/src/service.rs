@@ -40,6 +40,10 @@ pub trait Hooks: Send + Sync {
     /// Called when the tester first sees the leader of a term, usually before its first heartbeat has arrived.
     fn on_leader(&self, _server: ServerId, _term: Term) {}
 
+    /// Called when the tester sees that a server has another term, or has begun or ceased to lead.
+    #[doc(hidden)]
+    fn on_change(&self, _server: ServerId, _state: (Term, bool)) {}
+
     /// Called when the service has received a message but not handled it yet. Runs on the server's node,
     /// and may kill it.
     fn on_message(&self, _server: ServerId, _message: &ApplyMsg) {}

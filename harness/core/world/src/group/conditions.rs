@@ -87,13 +87,25 @@ impl Group {
         let delay = DelayRange::millis(20, 100);
         let lost =
             Conditions { delay, request_loss: 1.0, reply_loss: 1.0, ..Conditions::reliable() };
-        let names: Vec<String> = links.iter().map(|(from, to)| format!("{from}>{to}")).collect();
-        self.disturb(
-            (Verb::Deafen, Fault::Deafen),
-            &format!("the links {}", names.join(" ")),
-            links,
-            lost,
-        )
+        self.disturb((Verb::Deafen, Fault::Deafen), &describe(&links), links, lost)
+    }
+
+    /// Like [`lose_messages_on`](Self::lose_messages_on), but the messages are only late.
+    #[doc(hidden)]
+    pub fn hold_back_messages_on(
+        &self,
+        links: Vec<(ServerId, ServerId)>,
+        by: DelayRange,
+    ) -> LinkConditions {
+        let late = Conditions {
+            delay: DelayRange::millis(2, 10),
+            late_request: 1.0,
+            late_request_delay: by,
+            late_reply: 1.0,
+            late_reply_delay: by,
+            ..Conditions::reliable()
+        };
+        self.disturb((Verb::HoldBack, Fault::HoldBackReplies), &describe(&links), links, late)
     }
 
     /// Loses every message to this server. What it sends arrives.
@@ -137,4 +149,9 @@ impl Group {
         reliable.set(Some(Conditions::reliable()));
         reliable
     }
+}
+
+fn describe(links: &[(ServerId, ServerId)]) -> String {
+    let names: Vec<String> = links.iter().map(|(from, to)| format!("{from}>{to}")).collect();
+    format!("the links {}", names.join(" "))
 }

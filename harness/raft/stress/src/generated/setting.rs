@@ -13,6 +13,7 @@ use rand::rngs::Xoshiro256PlusPlus as Rng;
 
 use super::scenes::Scene;
 use crate::torture::environment::{Environment, KV, RAFT};
+use crate::torture::injector::Lateness;
 
 /// A part of the labs. Its runs use what it has taught, and what the parts before it in the same lab have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -121,15 +122,16 @@ impl Setting {
         let servers = if is_heavy || is_long {
             pick(dice, &[(1, 2), (5, 3)])
         } else if scenes.contains(&Scene::Rivals) {
-            pick(dice, &[(4, 3), (1, 4), (5, 5), (1, 7)])
+            pick(dice, &[(3, 3), (5, 4), (3, 5), (1, 6)])
         } else {
-            pick(dice, &[(2, 2), (12, 3), (2, 4), (5, 5), (1, 6), (1, 7)])
+            pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)])
         };
 
         let mut environment = Environment::draw(seed, if part.is_service() { KV } else { RAFT });
         environment.servers = servers;
         environment.clocks = vec![1.0; servers];
         environment.conditions = network(part, is_long, dice);
+        environment.lateness = Lateness::draw(dice);
         environment.has_pauses = scenes.contains(&Scene::Rivals);
         limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), dice);
         choose_snapshots(&mut environment, part, dice);
@@ -179,6 +181,7 @@ pub(super) fn background(seed: u64, servers: usize, has_random_faults: bool) -> 
     environment.servers = servers;
     environment.clocks = vec![1.0; servers];
     environment.conditions = network(part, false, dice);
+    environment.lateness = Lateness::draw(dice);
     environment.has_pauses = true;
     limit_faults(&mut environment, part, has_random_faults, dice);
     choose_snapshots(&mut environment, part, dice);

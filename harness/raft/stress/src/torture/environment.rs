@@ -15,6 +15,8 @@ pub(crate) use labworld::group::driver::Every;
 use rand::RngExt as _;
 use rand::rngs::Xoshiro256PlusPlus as Rng;
 
+use super::injector::Lateness;
+
 /// The names of the stress tests.
 pub(crate) const RAFT: &str = "raft";
 pub(crate) const KV: &str = "kv";
@@ -36,6 +38,7 @@ pub(super) const CUT_OFF: Duration = Duration::from_secs(1);
 pub(crate) struct Environment {
     pub(crate) servers: usize,
     pub(crate) conditions: Conditions,
+    pub(crate) lateness: Lateness,
     /// Faults that recur, whatever happens.
     pub(crate) recurring: BTreeMap<Situation, Every>,
     /// The probabilities of faults that occur at certain events.

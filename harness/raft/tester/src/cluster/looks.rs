@@ -14,7 +14,7 @@ impl Cluster {
     pub fn look(&self, server: ServerId) -> Option<(Term, bool)> {
         let Incarnation { node, raft, .. } = &*self.awake(server)?;
         // One at a time: otherwise an older answer could be recorded after a newer one.
-        let _looking = self.shared.looking[server.0].lock();
+        let mut last = self.shared.looking[server.0].lock();
         let first_calls = self.purposes().take_pending(server);
         // Once `kill` has been called, the answer may be anything.
         let state = node.run(|| raft.get_state()).ok().filter(|_| self.is_running(server))?;
@@ -29,6 +29,11 @@ impl Cluster {
             if let Some(hooks) = self.hooks() {
                 hooks.on_leader(server, state.0);
             }
+        }
+        if std::mem::replace(&mut *last, state) != state
+            && let Some(hooks) = self.hooks()
+        {
+            hooks.on_change(server, state);
         }
         for call in first_calls {
             self.decide_purpose(call);

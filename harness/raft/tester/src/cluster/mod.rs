@@ -22,7 +22,7 @@ pub use labworld::UNRELIABLE;
 use labworld::group::ServerSet;
 pub use labworld::group::{LinkConditions, Pause};
 use labworld::{Group, World};
-use raftapi::ServerId;
+use raftapi::{ServerId, Term};
 
 pub use self::commands::PROMPT;
 use self::counts::Request;
@@ -102,8 +102,8 @@ struct Shared {
     choices: Arc<Choices>,
     /// Every request between servers so far, in order.
     requests: Arc<parking_lot::Mutex<Vec<Request>>>,
-    /// Held while a server is asked for its state.
-    looking: Vec<Mutex<()>>,
+    /// Held while a server is asked for its state. Contains the last answer.
+    looking: Vec<Mutex<(Term, bool)>>,
     stalls: Arc<Stalls>,
     /// The node on which the tester's own tasks run.
     tester: Node,
@@ -165,7 +165,7 @@ impl Cluster {
                 measures: world.singleton(|| Arc::new(Measures::of(world))),
                 choices: world.singleton(|| Arc::new(Choices(Arc::clone(world.choices())))),
                 requests: Arc::default(),
-                looking: (0..setup.servers).map(|_| Mutex::new(())).collect(),
+                looking: (0..setup.servers).map(|_| Mutex::new((Term(0), false))).collect(),
                 stalls: Arc::new(Stalls::default()),
                 tester: Node::current(),
                 commands: AtomicU64::new(0),

@@ -20,6 +20,7 @@ use raftapi::{ApplyMsg, EntryId, LogIndex, ServerId, Term};
 use rand::RngExt as _;
 
 use super::crashes::Order;
+use super::stragglers::Stragglers;
 use super::{Shared, newest_leader};
 use crate::torture::durability::try_disks;
 use crate::torture::environment::{CUT_OFF, Environment, SLOW_APPLY};
@@ -37,6 +38,7 @@ pub(super) struct ApplyFaults {
     pub(super) cluster: WeakCluster,
     pub(super) shared: Arc<Shared>,
     pub(super) highest: AtomicU64,
+    pub(super) stragglers: Stragglers,
 }
 
 impl Hooks for ApplyFaults {
@@ -50,6 +52,12 @@ impl Hooks for ApplyFaults {
 
     fn on_leader(&self, _server: ServerId, _term: Term) {
         let _ = self.shared.elections.0.try_send(());
+    }
+
+    fn on_change(&self, server: ServerId, (_, leads): (Term, bool)) {
+        if let Some(cluster) = self.cluster.upgrade() {
+            self.stragglers.on_change(&cluster, server, leads);
+        }
     }
 
     fn on_message(&self, server: ServerId, message: &ApplyMsg) {

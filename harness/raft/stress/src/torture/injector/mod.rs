@@ -7,6 +7,7 @@ mod gaps;
 mod hooks;
 mod links;
 mod servers;
+mod stragglers;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -26,6 +27,8 @@ use raftapi::{ServerId, Term};
 
 use self::crashes::Order;
 use self::hooks::ApplyFaults;
+pub(crate) use self::stragglers::Lateness;
+use self::stragglers::Stragglers;
 use super::durability::try_disks_again;
 use super::effects::Effects;
 use super::environment::{Environment, Every};
@@ -163,14 +166,16 @@ impl FaultInjector {
             cluster: cluster.downgrade(),
             shared: Arc::clone(&injector.shared),
             highest: AtomicU64::new(0),
+            stragglers: Stragglers::new(injector.shared.environment.lateness),
         }));
         injector
     }
 
     pub(crate) fn begin(&self) {
         type Inject = fn(&FaultInjector, Every, &mut Rng);
-        let Environment { recurring, conditions, .. } = &self.shared.environment;
+        let Environment { recurring, conditions, lateness, .. } = &self.shared.environment;
         self.cluster.set_conditions(*conditions);
+        labrpc::harness::await_late_requests(self.cluster.network(), lateness.is_awaited);
         for server in self.cluster.servers() {
             self.drift(server);
             self.slow_the_disk(server);

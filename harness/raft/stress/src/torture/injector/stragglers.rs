@@ -1,0 +1,59 @@
+//! Lets late messages arrive just after their receiver's role or term has changed.
+//!
+//! That is when an old message is most easily taken for a current one, and a random delay seldom ends there.
+
+use labrt::rand::{Rng, stream};
+use labrt::time::Duration;
+use labtester::Cluster;
+use parking_lot::Mutex;
+use raftapi::ServerId;
+use rand::RngExt as _;
+
+use crate::generated::pick;
+
+/// What becomes of the late messages of a run. Each field is a probability.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Lateness {
+    /// The caller of a late request waits for the reply.
+    pub(crate) is_awaited: f64,
+    /// A late message arrives when its receiver has become leader.
+    pub(crate) ends_at_victory: f64,
+    /// It arrives at any other change.
+    pub(crate) ends_at_change: f64,
+}
+
+impl Lateness {
+    pub(crate) fn draw(dice: &mut impl rand::Rng) -> Lateness {
+        Lateness {
+            is_awaited: pick(dice, &[(1, 0.0), (2, 0.5), (1, 1.0)]),
+            ends_at_victory: pick(dice, &[(1, 0.0), (1, 0.5), (2, 1.0)]),
+            ends_at_change: pick(dice, &[(3, 0.0), (2, 0.2), (1, 0.7)]),
+        }
+    }
+}
+
+pub(super) struct Stragglers {
+    lateness: Lateness,
+    dice: Mutex<Rng>,
+}
+
+impl Stragglers {
+    pub(super) fn new(lateness: Lateness) -> Stragglers {
+        Stragglers { lateness, dice: Mutex::new(stream("torture/stragglers").at(0)) }
+    }
+
+    pub(super) fn on_change(&self, cluster: &Cluster, server: ServerId, leads: bool) {
+        let Lateness { ends_at_victory, ends_at_change, .. } = self.lateness;
+        let probability = if leads { ends_at_victory } else { ends_at_change };
+        let (name, dice) = (cluster.name_of(server), &mut *self.dice.lock());
+        // Before the replies to what it sends now, among them, or after them.
+        let within = Duration::from_micros(pick(dice, &[(2, 100), (2, 2_000), (1, 20_000)]));
+        let hastened = labrpc::harness::hasten(cluster.network(), |message| {
+            (message.to == name && dice.random_bool(probability))
+                .then(|| within.mul_f64(dice.random()))
+        });
+        if hastened > 0 {
+            cluster.measures().count("late-messages-at-a-change", hastened);
+        }
+    }
+}
