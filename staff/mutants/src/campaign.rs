@@ -8,12 +8,13 @@ use grade::parallel;
 use grade::print::{phase, print};
 use parking_lot::Mutex;
 
-use crate::Options;
 use crate::mutant::Mutant;
 use crate::outcome::{self, PatchResult};
 use crate::runs::Tests;
+use crate::share::Share;
 use crate::sources::Sources;
 use crate::working_copy::by_design;
+use crate::{Options, matrix};
 
 /// Runs the patches, prints a line about each, and returns the results in the same order. With a `matrix`, it only
 /// confirms that the bugs are still found, and keeps no results.
@@ -54,10 +55,7 @@ pub(crate) fn run<'a>(
         let view = if mutant.only_view.is_some() { "strict" } else { "no" };
         let outcome = tests
             .map(|tests| tests.with("LAB_VIEW", view))
-            .and_then(|tests| match matrix {
-                Some(matrix) => tests.confirm(mutant, matrix, options),
-                None => tests.try_out(mutant, options),
-            })
+            .and_then(|tests| examine(&tests, mutant, matrix, options))
             .unwrap_or_else(|error| PatchResult::NotRun { problem: format!("{error:#}") });
         if matrix.is_none() && options.tests.is_none() {
             outcome::write(&folder, mutant, &key(mutant), &outcome);
@@ -81,4 +79,26 @@ pub(crate) fn run<'a>(
     })?;
     let mut found = found.into_inner();
     Ok(mutants.iter().filter_map(|&mutant| Some((mutant, found.remove(&mutant.id())?))).collect())
+}
+
+/// Runs the tests of a patch, and measures its share if it is a bug that loses points.
+fn examine(
+    tests: &Tests,
+    mutant: &Mutant,
+    matrix: Option<&str>,
+    options: &Options,
+) -> Result<PatchResult> {
+    let mut outcome = match matrix {
+        Some(matrix) => tests.confirm(mutant, matrix, options)?,
+        None => tests.try_out(mutant, options)?,
+    };
+    let has_share = mutant.is_buggy() && !mutant.loses_no_points() && !options.tries_edits();
+    if has_share && let PatchResult::Failed { failed, share } = &mut outcome {
+        let mut known =
+            [failed.clone(), matrix::lines_of(matrix.unwrap_or_default(), mutant)?].concat();
+        known.sort_by(|a, b| a.wall_seconds.total_cmp(&b.wall_seconds));
+        let known: Vec<String> = known.into_iter().map(|failed| failed.test).collect();
+        *share = Some(Share::measure(tests, mutant, &known, options)?);
+    }
+    Ok(outcome)
 }

@@ -108,7 +108,7 @@ fn explained(survivors: &str) -> BTreeSet<&str> {
 /// Formats the line that is printed for one edit.
 fn line(edit: &Mutant, outcome: &PatchResult) -> String {
     let result = match outcome {
-        PatchResult::Failed { failed } => {
+        PatchResult::Failed { failed, .. } => {
             format!("caught    {} ({}: {})", failed[0].test, failed[0].verdict, failed[0].title)
         }
         PatchResult::Passed { seeds } => format!("SURVIVES  {seeds} seeds"),

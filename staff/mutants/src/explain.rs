@@ -160,7 +160,7 @@ fn failing_run(
             return Ok(found);
         }
     }
-    let PatchResult::Failed { failed } = tests.try_out(mutant, options)? else {
+    let PatchResult::Failed { failed, .. } = tests.try_out(mutant, options)? else {
         bail!("no test fails");
     };
     fail_again(&failed[0].test, &failed[0].seed)?.context("the failure does not repeat")

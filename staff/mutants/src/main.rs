@@ -10,7 +10,7 @@
 //! [`mutant`]. Each `lab.toml` names the folder of its lab's patches and tables. The graded tests of that lab are run on
 //! them. A buggy server is *caught* if a graded test
 //! fails without `view`, on one of the ten seeds of `cargo test`. It is tested on one seed at first, and on more if
-//! nothing fails. A correct server runs more seeds, and the stress tests as well.
+//! nothing fails. Then the [`share`] of fresh seeds that fail is measured. A correct server runs more seeds, and the stress tests as well.
 //!
 //! Results are kept, with a hash of the patch and of the sources that affect them, so an interrupted run resumes
 //! where it stopped. Buggy servers that differ only in function bodies share a build; see [`switches`].
@@ -26,11 +26,13 @@ mod false_positives;
 mod hollow;
 mod matrix;
 mod methods;
+mod mistakes;
 mod mutant;
 mod outcome;
 mod real;
 mod runs;
 mod search;
+mod share;
 mod sources;
 mod spec;
 mod switches;
@@ -48,6 +50,7 @@ use anyhow::{Context as _, Result, ensure};
 use clap::{Parser, Subcommand};
 use grade::print::print;
 
+use crate::mistakes::Mistake;
 use crate::mutant::Mutant;
 use crate::outcome::PatchResult;
 use crate::sources::Sources;
@@ -66,7 +69,7 @@ struct Options {
     /// Number of seeds of each test on which a buggy server or a hollow solution must fail.
     #[arg(long, global = true, default_value_t = 10)]
     wrong_runs: u64,
-    /// Number of seeds of each test that a buggy server runs even if it has failed, for the shares in MATRIX.csv.
+    /// Number of seeds of each test that a buggy server runs even if it has failed, to find all tests that fail it.
     #[arg(long, global = true, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     first_runs: u64,
     /// Run only the graded tests, on seeds that derive from this word instead of those of `cargo test`.
@@ -155,6 +158,11 @@ impl Options {
     /// test fails.
     fn tries_edits(&self) -> bool {
         matches!(self.command, Command::CargoMutants { .. })
+    }
+
+    /// Returns `true` unless `--tests` leaves this test out.
+    fn selects(&self, test: &str) -> bool {
+        self.tests.as_ref().is_none_or(|word| test.contains(word))
     }
 
     fn limit(&self) -> Duration {
@@ -290,7 +298,8 @@ fn run_folder(
     if options.tests.is_none() && options.patches.is_none() && options.fresh.is_none() {
         let matrix = matrix::csv(&before, all, &rows)?;
         write(&file, &matrix)?;
-        write(&home.join("TABLE.md"), &table::markdown(all, &matrix)?)?;
+        let mistakes = Mistake::read_all(&home)?;
+        write(&home.join("TABLE.md"), &table::markdown(all, &mistakes, &matrix)?)?;
     }
     Ok(rows.iter().all(|(mutant, outcome)| outcome.is_expected(mutant)))
 }

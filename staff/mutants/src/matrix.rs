@@ -12,11 +12,13 @@ use csv::StringRecord;
 
 use crate::mutant::Mutant;
 use crate::outcome::{Failed, PatchResult};
+use crate::share::Share;
 
 /// The columns. Each line is a test that fails a buggy server: `first` is the number of seeds up to the first failure,
-/// and the seconds are those of the runs up to it. All but the first column are empty for a server that no test fails.
+/// and the seconds are those of the runs up to it. `share` is the [`Share`] of the whole part, on other seeds.
+/// All but the first column are empty for a server that no test fails.
 const COLUMNS: &str =
-    "patch,test,first,failures,runs,seed,verdict,title,virtual_seconds,wall_seconds";
+    "patch,test,first,failures,runs,seed,verdict,title,virtual_seconds,wall_seconds,share";
 
 /// Formats the matrix. Patches that were not run keep their lines from `before`.
 pub(crate) fn csv(
@@ -33,8 +35,8 @@ pub(crate) fn csv(
         let outcome = rows.iter().find(|(of, _)| of.id() == patch).map(|(_, outcome)| outcome);
         let lines: Vec<StringRecord> = match outcome {
             None => before.iter().filter(|line| line[0] == *patch).cloned().collect(),
-            Some(PatchResult::Failed { failed }) => {
-                failed.iter().map(|failed| line(&patch, failed)).collect()
+            Some(PatchResult::Failed { failed, share }) => {
+                failed.iter().map(|failed| line(&patch, failed, *share)).collect()
             }
             Some(PatchResult::Passed { .. }) => {
                 let cell = |column| if column == "patch" { &*patch } else { "" };
@@ -47,13 +49,14 @@ pub(crate) fn csv(
     Ok(String::from_utf8(writer.into_inner()?)?)
 }
 
-fn line(patch: &str, failed: &Failed) -> StringRecord {
+fn line(patch: &str, failed: &Failed, share: Option<Share>) -> StringRecord {
     let Failed { test, seeds, failures, runs, seed, verdict, title, .. } = failed;
     let [seeds, failures, runs] = [seeds, failures, runs].map(u64::to_string);
     let virtual_seconds = format!("{:.1}", failed.virtual_seconds);
     let wall_seconds = format!("{:.2}", failed.wall_seconds);
-    let of_run: [&str; 5] = [seed, verdict, title, &virtual_seconds, &wall_seconds];
-    [patch, test, &seeds, &failures, &runs].into_iter().chain(of_run).collect()
+    let share = share.map(|share| share.to_string()).unwrap_or_default();
+    let rest: [&str; 6] = [seed, verdict, title, &virtual_seconds, &wall_seconds, &share];
+    [patch, test, &seeds, &failures, &runs].into_iter().chain(rest).collect()
 }
 
 /// For each buggy server, the tests that fail it, and after how many seeds. A server that no test fails has none.
@@ -84,6 +87,18 @@ pub(crate) fn lines_of(text: &str, mutant: &Mutant) -> Result<Vec<Failed>> {
         }
     }
     Ok(found)
+}
+
+/// Returns the share of each buggy server that has one, by its id.
+pub(crate) fn shares(text: &str) -> Result<BTreeMap<String, Share>> {
+    let mut shares = BTreeMap::new();
+    for line in csv::Reader::from_reader(text.as_bytes()).records() {
+        let line = line?;
+        if let Some(share) = line.iter().next_back().filter(|share| !share.is_empty()) {
+            shares.insert(line[0].to_owned(), share.parse()?);
+        }
+    }
+    Ok(shares)
 }
 
 /// Returns the tests that fail a buggy server, each with a seed. Those that need the fewest seeds come first, and of
@@ -146,15 +161,15 @@ mod tests {
             virtual_seconds: 1.25,
             wall_seconds: 0.5,
         };
-        let outcome = PatchResult::Failed { failed: vec![failed] };
+        let outcome = PatchResult::Failed { failed: vec![failed], share: "9 of 30".parse().ok() };
         let all = [mutant.clone()];
         let text = csv("", &all, &[(&mutant, &outcome)]).unwrap();
-        let line = "raft_3A::a,4,2,10,0x5eed,safety,\"two, or \"\"more\"\"\",1.2,0.50\n";
+        let line = "raft_3A::a,4,2,10,0x5eed,safety,\"two, or \"\"more\"\"\",1.2,0.50,9 of 30\n";
         assert!(text.ends_with(line), "{text}");
         assert_eq!(parse(&text).unwrap(), matrix(&[(&mutant.id(), &[("raft_3A::a", 4)])]));
 
         // Patches that were not run keep their lines, and those of deleted patches are removed.
-        let before = format!("{text}R00-gone,raft_3A::a,1,1,10,0x1,safety,\"t\",1.0,1.00\n");
+        let before = format!("{text}R00-gone,raft_3A::a,1,1,10,0x1,safety,\"t\",1.0,1.00,\n");
         assert_eq!(csv(&before, &all, &[]).unwrap(), text);
 
         let passed = PatchResult::Passed { seeds: 1000 };

@@ -7,13 +7,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::hollow::Score;
 use crate::mutant::Mutant;
+use crate::share::Share;
 
 /// The result of all tests of a patch.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "snake_case")]
 pub(crate) enum PatchResult {
-    /// Some tests failed. The one that needed the fewest seeds is first.
-    Failed { failed: Vec<Failed> },
+    /// Some tests failed. The one that needed the fewest seeds is first. Only a bug that loses points has a `share`.
+    Failed { failed: Vec<Failed>, share: Option<Share> },
     /// Every test passed this many seeds.
     Passed { seeds: u64 },
     /// Every test had passed this many seeds when time ran out.
@@ -60,7 +61,7 @@ impl PatchResult {
 
     /// Returns `true` if the tester itself has failed in some test. No server must be able to cause that.
     fn needs_staff(&self) -> bool {
-        matches!(self, PatchResult::Failed { failed } if failed.iter().any(|it| it.verdict == "tester"))
+        matches!(self, PatchResult::Failed { failed, .. } if failed.iter().any(|it| it.verdict == "tester"))
     }
 
     pub(crate) fn word(&self, mutant: &Mutant) -> &'static str {
@@ -69,6 +70,7 @@ impl PatchResult {
             PatchResult::Scored { .. } if self.is_expected(mutant) => "exposed",
             PatchResult::Scored { .. } => "REWARDED",
             PatchResult::Failed { .. } if self.needs_staff() => "NEEDS STAFF",
+            PatchResult::Failed { share: Some(share), .. } if share.is_thin() => "THIN",
             PatchResult::Failed { .. } if buggy => "caught",
             PatchResult::Failed { .. } => "FAILED",
             PatchResult::Passed { .. } if buggy => "NOT CAUGHT",
@@ -100,7 +102,9 @@ pub(crate) fn read(folder: &Path, mutant: &Mutant, key: &str, runs: u64) -> Opti
     let kept = read_kept(folder, mutant).filter(|kept| kept.key == key)?;
     let answers = match &kept.outcome {
         // A failure within fewer seeds is also one within `runs`.
-        PatchResult::Failed { failed } => failed.first().is_some_and(|first| first.seeds <= runs),
+        PatchResult::Failed { failed, .. } => {
+            failed.first().is_some_and(|first| first.seeds <= runs)
+        }
         PatchResult::Passed { seeds } => *seeds >= runs,
         PatchResult::Scored { .. } => true,
         PatchResult::OutOfTime { .. } | PatchResult::NotRun { .. } => false,

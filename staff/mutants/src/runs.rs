@@ -113,9 +113,7 @@ impl Tests {
             _ => &[&lab],
         };
         for is_in_step in steps {
-            let is_in = |test: &&String| {
-                is_in_step(test) && options.tests.as_ref().is_none_or(|word| test.contains(word))
-            };
+            let is_in = |test: &&String| is_in_step(test) && options.selects(test);
             let names: Vec<String> = all.iter().filter(is_in).cloned().collect();
             let abouts = process::describe(self.binary.command(), &names)?;
             let mut tested: Vec<Tested> = abouts.into_iter().map(Tested::new).collect();
@@ -125,7 +123,7 @@ impl Tests {
                 let mut failed: Vec<Failed> = tested.iter().filter_map(Tested::failed).collect();
                 failed.sort_by(|a, b| (a.seeds, &a.test).cmp(&(b.seeds, &b.test)));
                 if !failed.is_empty() {
-                    return Ok(PatchResult::Failed { failed });
+                    return Ok(PatchResult::Failed { failed, share: None });
                 }
                 let fewest = tested.iter().map(|tested| tested.runs.len() as u64).min();
                 let fewest = fewest.unwrap_or_default();
@@ -179,7 +177,7 @@ impl Tests {
             let mut tested = abouts.into_iter().map(Tested::new).collect();
             self.run(&mut tested, seeds, options, now() + options.limit())?;
             if let Some(failed) = tested.iter().find_map(Tested::failed) {
-                return Ok(PatchResult::Failed { failed: vec![failed] });
+                return Ok(PatchResult::Failed { failed: vec![failed], share: None });
             }
         }
         self.try_out(mutant, options)

@@ -1,0 +1,133 @@
+//! The share of fresh seeds on which a buggy server fails its part.
+//!
+//! The part fails on its n-th seed if any of its tests does. So a test runs only the seeds that no test before it has
+//! failed, and those that are known to find the bug go first.
+
+use std::fmt;
+use std::str::FromStr;
+use std::sync::atomic::AtomicBool;
+
+use anyhow::{Context as _, Error, Result, ensure};
+use grade::process::{self, Limits};
+use grade::trial::Trial;
+use labrecord::{About, Seed, Verdict};
+use serde::{Deserialize, Serialize};
+
+use crate::Options;
+use crate::mutant::Mutant;
+use crate::runs::Tests;
+use crate::working_copy::now;
+
+/// With this share, in per cent, a grading of 20 seeds misses a bug once in a thousand times.
+const GOAL: u64 = 30;
+
+/// Every bug runs this many seeds.
+const FEW: u64 = 10;
+
+/// A bug below the goal fails this many of the first seeds at most once in a hundred times, so it needs no more.
+const CLEAR: u64 = 7;
+
+/// The number of seeds of the other bugs.
+const MANY: u64 = 30;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Share {
+    failures: u64,
+    seeds: u64,
+}
+
+impl Share {
+    /// Measures the share. `known` are the tests that have failed this server, the best first.
+    pub(crate) fn measure(
+        tests: &Tests,
+        mutant: &Mutant,
+        known: &[String],
+        options: &Options,
+    ) -> Result<Share> {
+        let mut names = tests.binary.tests(|_| true)?;
+        names.retain(|test| mutant.is_of_its_part(test) && options.selects(test));
+        let mut part = process::describe(tests.binary.command(), &names)?;
+        let rank = |about: &About| known.iter().position(|test| *test == about.test);
+        part.sort_by_key(|about| rank(about).unwrap_or(usize::MAX));
+
+        Share::count(|numbers| {
+            part.iter().try_fold(numbers, |numbers, about| passing(tests, about, numbers, options))
+        })
+    }
+
+    /// `passing` takes numbers of seeds, and returns those on which the part passes.
+    fn count(passing: impl Fn(Vec<u64>) -> Result<Vec<u64>>) -> Result<Share> {
+        let passes = passing((0..FEW).collect())?.len() as u64;
+        if FEW - passes >= CLEAR {
+            return Ok(Share { failures: FEW - passes, seeds: FEW });
+        }
+        let passes = passes + passing((FEW..MANY).collect())?.len() as u64;
+        Ok(Share { failures: MANY - passes, seeds: MANY })
+    }
+
+    /// Rounds down.
+    pub(crate) fn percent(self) -> u64 {
+        100 * self.failures / self.seeds
+    }
+
+    pub(crate) fn is_thin(self) -> bool {
+        self.percent() < GOAL
+    }
+}
+
+/// Runs a test on the fresh seeds with these numbers, and returns the numbers of those that pass.
+fn passing(tests: &Tests, about: &About, numbers: Vec<u64>, options: &Options) -> Result<Vec<u64>> {
+    let name = format!("share/{}{}", options.fresh.as_deref().unwrap_or_default(), about.test);
+    let seeds: Vec<Seed> = numbers.iter().map(|number| Seed::derived(&name, *number)).collect();
+    let deadline = now() + options.limit();
+    let limits = Limits { wall: options.limit(), print: 0, stop: &AtomicBool::new(false) };
+    let mut verdicts = Vec::new();
+    Trial { about, seeds: &seeds, check_determinism: false, limits }
+        .run(|| Ok(tests.command()), |record| verdicts.push(record.verdict))?;
+    ensure!(now() < deadline, "{} is out of time", about.test);
+    ensure!(!verdicts.contains(&Verdict::Tester), "the tester has failed in {}", about.test);
+    let passed = numbers.into_iter().zip(verdicts).filter(|(_, verdict)| *verdict == Verdict::Pass);
+    Ok(passed.map(|(number, _)| number).collect())
+}
+
+impl fmt::Display for Share {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {}", self.failures, self.seeds)
+    }
+}
+
+impl FromStr for Share {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Share> {
+        let parse = || {
+            let (failures, seeds) = text.split_once(" of ")?;
+            let share = Share { failures: failures.parse().ok()?, seeds: seeds.parse().ok()? };
+            (share.failures.max(1) <= share.seeds).then_some(share)
+        };
+        parse().with_context(|| format!("`{text}` is not a share such as `9 of 30`"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_doubtful_share_gets_more_seeds() {
+        let one_in = |period: u64| {
+            let passing = |all: Vec<u64>| Ok(all.into_iter().filter(|n| n % period != 0).collect());
+            let share = Share::count(passing).unwrap();
+            (share.to_string(), share.is_thin())
+        };
+        assert_eq!(one_in(1), ("10 of 10".into(), false));
+        assert_eq!(one_in(3), ("10 of 30".into(), false));
+        assert_eq!(one_in(4), ("8 of 30".into(), true));
+    }
+
+    #[test]
+    fn only_possible_shares_are_read() {
+        assert_eq!("9 of 30".parse::<Share>().unwrap().percent(), GOAL);
+        assert!(["0 of 0", "2 of 1", "9"].iter().all(|text| text.parse::<Share>().is_err()));
+    }
+}
