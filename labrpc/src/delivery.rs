@@ -140,10 +140,10 @@ impl Message {
         if fate.late.is_some() {
             self.show(NetEventKind::RequestLate);
             if is_awaited {
-                return self.deliver_late(kind, fate.delay, arrival);
+                return self.deliver_late(kind, Duration::ZERO, arrival);
             }
             let copy = Box::new(Message { call: None, ..*self.clone() });
-            copy.deliver_late(kind, fate.delay, arrival);
+            copy.deliver_late(kind, Duration::ZERO, arrival);
             return self.answer_later(fate.delay, Answer::NoReply);
         }
         event::after(arrival, move || self.deliver_request());

@@ -1,6 +1,6 @@
 //! The execution of a request, and the delivery of its reply to the caller.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use labrt::event;
 
@@ -85,7 +85,7 @@ impl Message {
             Some(NetEventKind::NoPath) => self.answer_later(fate.delay, Answer::NoReply),
             Some(NetEventKind::ReplyLost) => self.answer(Answer::NoReply),
             // It arrives even if the server dies.
-            Some(_) => self.deliver_late(kind, fate.delay, fate.late.unwrap_or_default()),
+            Some(_) => self.deliver_late(kind, Duration::ZERO, fate.late.unwrap_or_default()),
             None => event::after(fate.delay, move || {
                 if server.node.is_alive() {
                     self.deliver_reply();

@@ -8,28 +8,22 @@ mod transfer;
 use std::time::Duration;
 
 use labrt::rand::Rng;
-use labrt::time::Instant;
 use labrunner::Lab;
 use labstress::generated::{self, Part};
 use labsystem::lab;
+use labtester::Cluster;
 use labtester::expect::AGREEMENT;
 use labtester::premises::{
     ENTRIES_DISCARDED, MESSAGE_LOST, RESTARTED_SERVER_APPLIES, SNAPSHOT_INSTALLED,
 };
-use labtester::text::{at, span};
-use labtester::{Cluster, Failure};
 use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
 
 use crate::endings::{discard_entries, install_a_snapshot, survive_an_outage};
 use crate::raft_3C::{LOSSY, restart};
 
-/// Size of each command, in bytes: that of a number in the Go tests.
-const COMMAND: usize = 12;
-
-/// Limit on a server's saved Raft state, in bytes. Snapshots are taken every ten commands, so at most about
-/// twenty entries are left; this is room for a hundred, as in the Go tests.
-const STATE_LIMIT: usize = 2000;
+/// Size of each command, in bytes.
+const COMMAND: usize = labtester::expect::SMALL_COMMAND;
 
 /// A server that missed this many commands needs a snapshot, even if the others keep some entries before theirs.
 const MISSED: usize = 80;
@@ -216,32 +210,8 @@ fn agree_on_many(cluster: &Cluster, servers: usize) {
     }
 }
 
-/// Expects the saved Raft state of every server to be below [`STATE_LIMIT`], now or within a tenth of a second.
 fn expect_small_states(cluster: &Cluster) {
-    const MOMENT: Duration = Duration::from_millis(100);
-    let deadline = Instant::now() + MOMENT;
-    loop {
-        let (size, server) = cluster.largest_state();
-        if size < STATE_LIMIT {
-            cluster.spends("bytes of Raft state", size as u64, STATE_LIMIT as u64);
-            return;
-        }
-        if Instant::now() >= deadline {
-            Failure::budget("a log is too long")
-                .servers([server])
-                .expected(format!(
-                    "less than {STATE_LIMIT} bytes of Raft state, {} after the last command: with a \
-                     snapshot every ten commands of {COMMAND} bytes (Raft 7)",
-                    span(MOMENT)
-                ))
-                .observed(format!("{server} has saved {size} bytes, {}", at(labrt::sim::elapsed())))
-                .hint("what snapshot() drops, and what is saved then; and that InstallSnapshot \
-                     keeps later entries only if the entry at its index has its term (Figure 13, \
-                     rules 6 and 7)")
-                .raise();
-        }
-        cluster.sleep(MOMENT / 10);
-    }
+    cluster.expect_small_states();
 }
 
 /// Snapshots of any size, at any distance from the end of the log, change nothing that services apply; and a server

@@ -21,4 +21,4 @@ pub use labrun::{
     answer_supervisor, artefact_folder, hunt, log, replay, search, unwritten,
 };
 #[doc(hidden)]
-pub use timeline::StoppedTask;
+pub use timeline::{ClockJump, StoppedTask};

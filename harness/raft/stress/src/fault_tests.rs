@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
 use raftapi::{LogIndex, ServerId};
 
+use crate::generated::clocks::hurry;
 use crate::torture::effects::Effects;
 use crate::torture::environment::{Environment, Every};
 use crate::torture::injector::FaultInjector;
@@ -349,6 +350,17 @@ fn StopAtGaps() {
             cluster.sleep(SECOND / 20);
         }
         assert!(*silence.lock() > SECOND / 5, "no task stops");
+    });
+}
+
+#[test]
+fn Hurry() {
+    with_faults(Environment { has_pauses: true, ..calm() }, |cluster, _| {
+        let follower = cluster.after(cluster.expect_one_leader(), 1);
+        let began = sim::elapsed();
+        hurry(cluster, follower);
+        assert!(cluster.has_called_since(follower, began), "it does not campaign");
+        assert!(sim::elapsed() < began + SECOND / 100);
     });
 }
 

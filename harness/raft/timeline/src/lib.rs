@@ -49,5 +49,5 @@ pub use messages::readings;
 pub use model::Run;
 pub use page::{page, page_beside};
 #[doc(hidden)]
-pub use stored::StoppedTask;
+pub use stored::{ClockJump, StoppedTask};
 pub use stored::{run_of_file, run_of_page};

@@ -147,6 +147,30 @@ impl fmt::Display for StoppedTask {
     }
 }
 
+/// The fault that puts a server's clock forward, likewise.
+#[derive(Debug, PartialEq, Eq)]
+pub struct ClockJump(pub ServerId);
+
+impl ClockJump {
+    const PREFIX: &str = "put forward the clock of ";
+
+    pub(crate) fn parse(fault: &str) -> Option<ClockJump> {
+        Some(ClockJump(ServerId(server(fault.strip_prefix(Self::PREFIX)?, usize::MAX)?)))
+    }
+}
+
+impl fmt::Display for ClockJump {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", Self::PREFIX, self.0)
+    }
+}
+
+#[test]
+fn a_clock_jump_is_read_as_it_was_stored() {
+    let stored = "put forward the clock of S2";
+    assert_eq!(ClockJump::parse(stored).unwrap().to_string(), stored);
+}
+
 #[test]
 fn a_stopped_task_is_read_as_it_was_stored() {
     let stored = "stop a task of S2, before raft.rs:7";

@@ -9,6 +9,9 @@ use crate::fault::Fault;
 use crate::text::list;
 use crate::topic;
 
+/// Callers learn of a cut link after this delay, so those that retry immediately stay cheap.
+const NOTICED: DelayRange = DelayRange::millis(20, 100);
+
 /// Conditions of some links between servers, which end when this is dropped.
 #[must_use = "dropping this restores the links"]
 pub struct LinkConditions {
@@ -83,10 +86,12 @@ impl Group {
     /// Loses every message that is sent on these links, each given by its sender and its receiver. Unlike in a partition,
     /// messages that are already under way still arrive.
     pub fn lose_messages_on(&self, links: Vec<(ServerId, ServerId)>) -> LinkConditions {
-        // Callers learn of a loss after this delay, so those that retry immediately stay cheap.
-        let delay = DelayRange::millis(20, 100);
-        let lost =
-            Conditions { delay, request_loss: 1.0, reply_loss: 1.0, ..Conditions::reliable() };
+        let lost = Conditions {
+            delay: NOTICED,
+            request_loss: 1.0,
+            reply_loss: 1.0,
+            ..Conditions::reliable()
+        };
         self.disturb((Verb::Deafen, Fault::Deafen), &describe(&links), links, lost)
     }
 
@@ -98,7 +103,7 @@ impl Group {
         by: DelayRange,
     ) -> LinkConditions {
         let late = Conditions {
-            delay: DelayRange::millis(2, 10),
+            delay: NOTICED,
             late_request: 1.0,
             late_request_delay: by,
             late_reply: 1.0,

@@ -2,6 +2,7 @@
 
 use labrt::rand::Rng;
 use labrt::time::Duration;
+use labtester::expect::SMALL_COMMAND;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
@@ -27,6 +28,11 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
         comeback(stage, servers[0], Duration::ZERO, dice);
         expect_recovery(stage, &all, dice);
     }
+    if stage.setting.keeps_logs_short() && dice.random_bool(0.1) {
+        short_lives(stage, dice);
+        expect_recovery(stage, &all, dice);
+        stage.cluster.expect_small_states();
+    }
     // Whatever the scenes have left on a server matters when it leads.
     servers = stage.cluster.shuffled(dice);
     for &server in servers.iter().take(2) {
@@ -49,6 +55,22 @@ fn only_a_majority(stage: &mut Stage, servers: &[ServerId], dice: &mut Rng) {
     expect_recovery(stage, majority, dice);
     stage.bring_up(others);
     stage.cluster.connect_each(others);
+}
+
+/// Commits more commands than a log may keep, while no server lives through many of them.
+fn short_lives(stage: &Stage, dice: &mut Rng) {
+    let cluster = &stage.cluster;
+    for &absent in cluster.shuffled(dice).iter().cycle().take(15) {
+        let leader = cluster.expect_quiet_recovery();
+        if absent != leader && dice.random_bool(0.5) {
+            cluster.crash(absent);
+        }
+        for _ in 0..12 {
+            cluster.start(leader, &cluster.command_of(SMALL_COMMAND));
+        }
+        cluster.sleep(Duration::from_millis(30));
+        cluster.reboot(absent);
+    }
 }
 
 fn expect_recovery(stage: &mut Stage, servers: &[ServerId], dice: &mut Rng) {

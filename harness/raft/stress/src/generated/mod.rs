@@ -12,8 +12,10 @@
 
 mod background;
 mod clients;
+pub(crate) mod clocks;
 mod commands;
 mod ending;
+mod leaders;
 mod other_service;
 mod scenes;
 mod setting;
@@ -75,7 +77,15 @@ fn play(cluster: &Cluster, setting: Setting, load: Box<dyn Load>) {
     let injector = FaultInjector::without_effects(cluster, setting.environment.clone());
     injector.begin();
     let scenes = setting.scenes.clone();
-    let mut stage = Stage { cluster: cluster.clone(), injector, setting, load, cut: None };
+    let mut stage = Stage {
+        cluster: cluster.clone(),
+        injector,
+        setting,
+        load,
+        cut: None,
+        reigns: Vec::new(),
+        informed: Vec::new(),
+    };
     play_scenes(cluster, &scenes, |scene, dice| scene.play(&mut stage, dice));
     ending::play(&mut stage, &mut cluster.dice("generated/ending"));
     stage.injector.shared.coverage.count_history(cluster);

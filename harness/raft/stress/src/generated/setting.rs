@@ -74,6 +74,17 @@ pub(super) enum Payload {
     Many(u64),
 }
 
+/// What a link does while a scene has cut it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cuts {
+    /// It is down, also for the messages that are under way.
+    Hard,
+    /// It loses new messages.
+    Lossy,
+    /// It delays them for longer than most elections take.
+    Slow,
+}
+
 pub(super) struct Setting {
     pub(super) part: Part,
     pub(super) environment: Environment,
@@ -81,8 +92,9 @@ pub(super) struct Setting {
     pub(super) payload: Payload,
     /// `true` if a call over a dead link may hang for seconds.
     pub(super) has_long_delays: bool,
-    /// `true` if messages that are under way still arrive when a scene cuts their link.
-    pub(super) has_soft_cuts: bool,
+    pub(super) cuts: Cuts,
+    /// `true` if scenes put [clocks](super::clocks) forward, instead of waiting for timeouts.
+    pub(super) is_hurried: bool,
     pub(super) has_empty_snapshots: bool,
 }
 
@@ -112,17 +124,18 @@ impl Setting {
         // A large log costs time at every save, and minutes cost heartbeats, so such runs are otherwise small.
         let is_heavy = matches!(payload, Payload::Large(_) | Payload::Many(_));
         let is_long = !is_heavy && dice.random_bool(0.04);
+        let is_hurried = !part.is_service() && !is_heavy && !is_long && dice.random_bool(0.5);
         let scenes = if is_heavy {
             vec![Scene::Comeback]
         } else if is_long {
             vec![Scene::Reign, pick(dice, &[(1, Scene::Idle), (2, Scene::Outage)])]
         } else {
-            scenes(part, dice)
+            scenes(part, is_hurried, dice)
         };
         let servers = if is_heavy || is_long {
             pick(dice, &[(1, 2), (5, 3)])
         } else if scenes.contains(&Scene::Rivals) {
-            pick(dice, &[(3, 3), (5, 4), (3, 5), (1, 6)])
+            pick(dice, &[(2, 3), (3, 4), (3, 5), (2, 6)])
         } else {
             pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)])
         };
@@ -132,7 +145,10 @@ impl Setting {
         environment.clocks = vec![1.0; servers];
         environment.conditions = network(part, is_long, dice);
         environment.lateness = Lateness::draw(dice);
-        environment.has_pauses = scenes.contains(&Scene::Rivals);
+        environment.has_pauses = is_hurried;
+        if scenes.contains(&Scene::Rivals) {
+            environment.lateness = Lateness::AWAITED;
+        }
         limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), dice);
         choose_snapshots(&mut environment, part, dice);
         if is_heavy || is_long {
@@ -140,16 +156,27 @@ impl Setting {
             environment.tried_on_disks = 0.0;
         } else {
             choose_delays(&mut environment, part, dice);
+            environment.crashes_between_saves = part.has_crashes() && dice.random_bool(0.3);
         }
+        let slow = if is_heavy || is_long { 0 } else { 3 };
         Setting {
             part,
             environment,
             scenes,
             payload,
             has_long_delays: !is_heavy && dice.random_bool(0.2),
-            has_soft_cuts: dice.random_bool(0.5),
+            cuts: pick(dice, &[(2, Cuts::Hard), (2, Cuts::Lossy), (slow, Cuts::Slow)]),
+            is_hurried,
             has_empty_snapshots: part == Part::Snapshots && !is_heavy && dice.random_bool(0.05),
         }
+    }
+
+    /// Returns `true` if commands are as small, and snapshots as frequent, as in the other tests of 3D.
+    pub(super) fn keeps_logs_short(&self) -> bool {
+        let Environment { snapshots, snapshot_lags, .. } = &self.environment;
+        self.payload == Payload::Plain
+            && snapshot_lags.is_empty()
+            && snapshots.as_ref().is_some_and(|intervals| intervals.iter().all(|it| *it <= 10))
     }
 
     fn of_rivals(seed: u64) -> Setting {
@@ -162,12 +189,14 @@ impl Setting {
                 servers,
                 clocks,
                 has_pauses: true,
+                lateness: Lateness::AWAITED,
                 ..Environment::default()
             },
             scenes: vec![Scene::Rivals; 8],
             payload: Payload::Plain,
             has_long_delays: false,
-            has_soft_cuts: false,
+            cuts: Cuts::Lossy,
+            is_hurried: true,
             has_empty_snapshots: false,
         }
     }
@@ -203,14 +232,15 @@ fn payload(part: Part, dice: &mut Rng) -> Payload {
     pick(dice, &kinds)
 }
 
-fn scenes(part: Part, dice: &mut Rng) -> Vec<Scene> {
+fn scenes(part: Part, is_hurried: bool, dice: &mut Rng) -> Vec<Scene> {
     let comeback = if part.has_commands() { 3 } else { 1 };
-    let rivals = u32::from(!part.is_service());
+    let rivals = u32::from(is_hurried);
     let mix = [(3, Scene::Reign), (comeback, Scene::Comeback), (rivals, Scene::Rivals)];
     match dice.random_range(0..100) {
-        0..20 => vec![Scene::RandomFaults],
-        20..55 => vec![Scene::Reign; dice.random_range(4..10)],
-        55..67 if rivals > 0 => vec![Scene::Rivals; 3],
+        0..55 if is_hurried => vec![Scene::Reign; dice.random_range(8..20)],
+        55..75 if is_hurried => vec![Scene::Rivals; 4],
+        0..25 => vec![Scene::RandomFaults],
+        25..55 => vec![Scene::Reign; dice.random_range(4..10)],
         _ => (0..dice.random_range(2..5)).map(|_| pick(dice, &mix)).collect(),
     }
 }
@@ -315,6 +345,9 @@ impl fmt::Display for Setting {
         }
         if !environment.snapshot_lags.is_empty() {
             write!(f, "; snapshot() may be called with an earlier index")?;
+        }
+        if self.is_hurried {
+            write!(f, "; clocks jump ahead, so timeouts expire early")?;
         }
         if environment.stopping_gaps > 0.0 {
             write!(f, "; tasks are stopped before they take a lock")?;

@@ -1,14 +1,15 @@
 //! What scenes act on, and the moves that they have in common.
 
+use labrpc::DelayRange;
 use labrt::rand::Rng;
-use labrt::sim;
 use labrt::time::Duration;
 use labtester::Cluster;
 use labtester::cluster::LinkConditions;
+use labworld::names;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use super::setting::Setting;
+use super::setting::{Cuts, Setting};
 use crate::torture::injector::FaultInjector;
 
 /// Longer than the election timeout of nearly any server. A scene that relies on it does nothing to other servers.
@@ -46,8 +47,12 @@ pub(super) struct Stage {
     pub(super) injector: FaultInjector,
     pub(super) setting: Setting,
     pub(super) load: Box<dyn Load>,
-    /// The links that lose messages at present.
+    /// The links that lose or hold back messages at present.
     pub(super) cut: Option<LinkConditions>,
+    /// The leaders of the reigns so far.
+    pub(super) reigns: Vec<ServerId>,
+    /// The servers that the last of them has reached.
+    pub(super) informed: Vec<ServerId>,
 }
 
 impl Stage {
@@ -80,25 +85,45 @@ impl Stage {
     }
 
     fn partition(&mut self, side_of: impl Fn(ServerId) -> usize) {
-        if self.setting.has_soft_cuts {
+        if self.setting.cuts != Cuts::Hard {
             return self.cut_links(|from, to| side_of(from) != side_of(to));
         }
         self.cut = None;
         self.cluster.partition(side_of);
     }
 
-    /// Loses the messages from one server to another if `is_cut` returns `true`, and no others.
+    /// Cuts the link from one server to another if `is_cut` returns `true`, and no others.
     pub(super) fn cut_links(&mut self, is_cut: impl Fn(ServerId, ServerId) -> bool) {
+        self.cut_links_with(self.setting.cuts, is_cut);
+    }
+
+    pub(super) fn cut_links_with(
+        &mut self,
+        cuts: Cuts,
+        is_cut: impl Fn(ServerId, ServerId) -> bool,
+    ) {
         let links = self
             .cluster
             .servers()
             .flat_map(|from| self.cluster.servers().map(move |to| (from, to)));
         let links: Vec<_> = links.filter(|(from, to)| from != to && is_cut(*from, *to)).collect();
         self.cut = None; // this restores its links, so it must come first
-        self.cut = (!links.is_empty()).then(|| self.cluster.lose_messages_on(links));
-        if !self.setting.has_soft_cuts {
+        self.cut = (!links.is_empty()).then(|| match cuts {
+            Cuts::Slow => self.cluster.hold_back_messages_on(links, DelayRange::millis(500, 3000)),
+            Cuts::Hard | Cuts::Lossy => self.cluster.lose_messages_on(links),
+        });
+        if self.setting.cuts == Cuts::Hard {
             self.cluster.heal();
         }
+    }
+
+    /// Lets a late message from one server to another arrive now if `arrives` returns `true`.
+    pub(super) fn hasten(&self, mut arrives: impl FnMut(ServerId, ServerId) -> bool) {
+        let server = |name: &str| names::server(names::split(name).1);
+        labrpc::harness::hasten(self.cluster.network(), |message| {
+            arrives(server(message.from)?, server(message.to)?)
+                .then_some(Duration::from_micros(100))
+        });
     }
 
     /// Restores all links, and starts all servers.
@@ -124,48 +149,12 @@ impl Stage {
         restarts
     }
 
-    /// Waits until one of these servers leads the newest term among them. Returns as soon as it does, so usually before
-    /// its first heartbeats have arrived.
-    pub(super) fn wait_for_leader(
-        &self,
-        among: &[ServerId],
-        patience: Duration,
-    ) -> Option<ServerId> {
-        let deadline = sim::elapsed() + patience;
-        loop {
-            let state = |server: &ServerId| Some((self.cluster.look(*server)?, *server));
-            if let Some(((_, true), leader)) = among.iter().filter_map(state).max() {
-                return Some(leader);
-            }
-            let left = deadline.checked_sub(sim::elapsed())?;
-            self.injector.wait_for_an_election(left)?;
-        }
-    }
-
-    /// Tries to make a server the leader, and returns whether it is. All servers must be linked.
-    pub(super) fn crown(&self, server: ServerId) -> bool {
-        if self.wait_for_leader(&self.all(), Duration::ZERO) == Some(server) {
-            return true;
-        }
-        // It stops hearing from its leader while the others still do, so it campaigns first.
-        let deaf = self.cluster.lose_requests_to(server);
-        let mut leads = self.wait_for_leader(&[server], TIMEOUT).is_some();
-        drop(deaf);
-        if !leads {
-            // Some servers refuse to vote while they have a leader.
-            let _mute = self.cluster.lose_requests_of(&self.cluster.all_but(&[server]));
-            leads = self.wait_for_leader(&[server], 2 * TIMEOUT).is_some();
-        }
-        self.cluster.measures().count("chosen-leaders", u64::from(leads));
-        leads
-    }
-
     /// Lets the leader among these servers commit this many commands, if there is one in time.
     pub(super) fn write(&mut self, among: &[ServerId], count: u64, dice: &mut Rng) {
         if count == 0 || among.len() < self.majority() {
             return;
         }
-        let Some(leader) = self.wait_for_leader(among, 2 * TIMEOUT) else { return };
+        let Some(leader) = self.elect(among) else { return };
         self.load.give(leader, count, dice);
         self.load.wait(TIMEOUT / 2 + 4 * self.round_trip() * u32::try_from(count).unwrap_or(0));
     }

@@ -60,7 +60,9 @@ pub(crate) struct Environment {
     pub(crate) snapshot_lags: Vec<u64>,
     /// Probability that an entry applied for the first time is looked for on the disks.
     pub(crate) tried_on_disks: f64,
-    /// `true` if the story pauses servers itself.
+    /// `true` if a server may crash between two saves that follow each other immediately.
+    pub(crate) crashes_between_saves: bool,
+    /// `true` if the story itself pauses servers, or puts their clocks forward.
     pub(crate) has_pauses: bool,
     /// For Lab 4, the limit of the saved Raft state.
     pub(crate) max_raft_state: Option<usize>,
@@ -278,6 +280,7 @@ impl fmt::Display for Environment {
             often(Situation::CrashesAnyTime, "any time"),
             leader(Situation::CrashesAnyTime, "the leader", self.crash_leader),
             chance(Situation::CrashesAtSave, "after a save"),
+            self.crashes_between_saves.then(|| "between two saves".to_owned()),
             chance(Situation::CrashesAtSend, "after a send"),
             chance(Situation::CrashesAtReply, "when a reply arrives"),
             chance(Situation::CrashesAtVote, "when the first reply in a term arrives"),

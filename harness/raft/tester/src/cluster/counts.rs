@@ -47,6 +47,13 @@ impl Cluster {
         requests[first..].iter().filter(is_call).map(|call| call.at).collect()
     }
 
+    /// Returns `true` if this server has sent another a request since this time.
+    #[doc(hidden)]
+    pub fn has_called_since(&self, server: ServerId, since: Duration) -> bool {
+        let requests = self.shared.requests.lock();
+        requests.iter().rev().take_while(|call| call.at >= since).any(|call| call.from == server)
+    }
+
     /// Returns how many bytes of requests one server has sent another so far.
     pub fn bytes_sent(&self, from: ServerId, to: ServerId) -> u64 {
         let requests = self.shared.requests.lock();

@@ -1,7 +1,7 @@
 //! Limits on what a run may spend, especially while it is idle.
 
 use labrt::sim;
-use labrt::time::{self, Duration};
+use labrt::time::{self, Duration, Instant};
 
 use crate::Resource;
 use crate::cluster::Cluster;
@@ -11,6 +11,14 @@ use crate::text::{at, span};
 /// The lab allows tens of heartbeats a second, the Go tests accept thirty, and ten are enough. A
 /// server that sends 25 is well below this limit, and one that sends 50 is well above it.
 const HEARTBEATS_PER_SECOND: u64 = 30;
+
+/// The bytes of a command in tests of snapshots: those of a number in the Go tests.
+#[doc(hidden)]
+pub const SMALL_COMMAND: usize = 12;
+
+/// Limit on a server's saved Raft state, in bytes. Snapshots are taken every ten commands, so at most about
+/// twenty entries are left; this is room for a hundred, as in the Go tests.
+const STATE_LIMIT: usize = 2000;
 
 impl Cluster {
     /// Waits for a settled leader, and gives no commands for `length`: the leader must stay, and send each
@@ -55,6 +63,35 @@ impl Cluster {
             ),
             hint,
         );
+    }
+
+    /// Expects the saved Raft state of every server to be below 2,000 bytes, now or within a tenth of a second.
+    #[doc(hidden)]
+    pub fn expect_small_states(&self) {
+        const MOMENT: Duration = Duration::from_millis(100);
+        let deadline = Instant::now() + MOMENT;
+        loop {
+            let (size, server) = self.largest_state();
+            if size < STATE_LIMIT {
+                self.spends("bytes of Raft state", size as u64, STATE_LIMIT as u64);
+                return;
+            }
+            if Instant::now() >= deadline {
+                Failure::budget("a log is too long")
+                    .servers([server])
+                    .expected(format!(
+                        "less than {STATE_LIMIT} bytes of Raft state, {} after the last command: with a \
+                         snapshot at least every ten commands of {SMALL_COMMAND} bytes (Raft 7)",
+                        span(MOMENT)
+                    ))
+                    .observed(format!("{server} has saved {size} bytes, {}", at(sim::elapsed())))
+                    .hint("what snapshot() drops, and what is saved then; and that InstallSnapshot \
+                         keeps later entries only if the entry at its index has its term (Figure 13, \
+                         rules 6 and 7)")
+                    .raise();
+            }
+            self.sleep(MOMENT / 10);
+        }
     }
 
     /// Records how close the run came to a limit.

@@ -9,6 +9,8 @@ mod leaders;
 mod limits;
 mod quiet;
 
+#[doc(hidden)]
+pub use self::limits::SMALL_COMMAND;
 use labrt::time::Duration;
 use raftapi::{ServerId, Term};
 

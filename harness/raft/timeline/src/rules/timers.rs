@@ -14,7 +14,7 @@ use crate::cause::Cause;
 use crate::fields::Method;
 use crate::messages::{Message, Way, reachable_since};
 use crate::model::{EventKind, Micros, Run, seconds};
-use crate::stored::StoppedTask;
+use crate::stored::{ClockJump, StoppedTask};
 
 /// A server may campaign this long after it has decided to.
 const DECIDED: Duration = Duration::from_millis(1);
@@ -109,13 +109,15 @@ fn check_silence(context: &mut Context, follower: ServerId, last: &Request) {
     context.report_at(since, Rule::Speech, Act::Request, text).cause(cause);
 }
 
-/// Removes what the test caused: everything after it called `kill`, and the timing of servers that it paused.
+/// Removes what the test caused: everything after it called `kill`, and the timing of servers that it paused or hurried.
 pub(super) fn excuse(run: &Run, found: &mut Vec<Finding>) {
     for event in &run.events {
         let delayed = match &event.what {
             EventKind::Killed => return found.retain(|found| found.at < event.at),
             EventKind::Paused | EventKind::Resumed => event.server,
-            EventKind::Fault(text) => StoppedTask::parse(text).map(|task| task.server.0),
+            EventKind::Fault(text) => StoppedTask::parse(text)
+                .map(|task| task.server.0)
+                .or_else(|| ClockJump::parse(text).map(|ClockJump(server)| server.0)),
             _ => continue,
         };
         found.retain(|found| {

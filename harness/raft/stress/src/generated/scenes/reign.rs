@@ -11,18 +11,16 @@ use crate::generated::setting::pick;
 use crate::generated::stage::{Stage, TIMEOUT};
 
 pub(super) fn reign(stage: &mut Stage, dice: &mut Rng) {
-    // Servers that still believe they lead come last, so the majority usually has to elect another.
-    let (mut servers, leaders) = (stage.cluster.shuffled(dice), stage.leaders());
-    servers.sort_by_key(|server| leaders.contains(server));
-    let size = pick(dice, &[(4, stage.majority()), (1, servers.len())]);
-    let voters = &servers[..size];
+    let (leaders, voters) = (stage.leaders(), &choose_voters(stage, dice));
     stage.bring_up(voters);
     if let Some(old) = leaders.first().filter(|old| !voters.contains(old) && dice.random_bool(0.3))
     {
         usurp(stage, *old, voters, dice);
     }
     stage.split_off(voters);
-    let Some(leader) = stage.wait_for_leader(voters, 2 * TIMEOUT) else { return };
+    let Some(leader) = stage.elect(voters) else { return };
+    stage.reigns.push(leader);
+    stage.informed.clear();
 
     if dice.random_bool(0.3) {
         stage.load.release();
@@ -40,6 +38,30 @@ pub(super) fn reign(stage: &mut Stage, dice: &mut Rng) {
     }
 }
 
+/// Returns the servers that elect the next leader, in the order in which they may campaign.
+fn choose_voters(stage: &Stage, dice: &mut Rng) -> Vec<ServerId> {
+    let mut servers = stage.cluster.shuffled(dice);
+    // What the last leader has committed must survive among those that know least of it.
+    if dice.random_bool(0.6) {
+        servers.sort_by_key(|server| stage.informed.contains(server));
+    }
+    // The leader before it has entries of its own, and replies to it may still be under way.
+    if dice.random_bool(0.6)
+        && let Some(earlier) = stage.reigns.iter().nth_back(1)
+    {
+        servers.sort_by_key(|server| server != earlier);
+    }
+    // Those that would go on leading come last, so the majority usually has to elect another.
+    let leaders = if stage.setting.is_hurried {
+        Vec::from_iter(stage.wait_for_leader(&servers, Duration::ZERO))
+    } else {
+        stage.leaders()
+    };
+    servers.sort_by_key(|server| leaders.contains(server));
+    servers.truncate(pick(dice, &[(4, stage.majority()), (1, servers.len())]));
+    servers
+}
+
 /// Lets a server campaign while the old leader still reaches the other voters. The leader may or may not hear of it.
 fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], dice: &mut Rng) {
     let (rival, is_heard) = (voters[0], dice.random_bool(0.5));
@@ -48,7 +70,9 @@ fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], dice: &mut Rng) 
         let is_between = (from, to) == (old, rival) || (!is_heard && (from, to) == (rival, old));
         is_between || !takes_part(from) || !takes_part(to)
     });
-    stage.wait_for_leader(voters, TIMEOUT);
+    if !stage.urge(rival, voters) {
+        stage.wait_for_leader(voters, TIMEOUT);
+    }
 }
 
 /// Lets the leader reach some servers for a moment, perhaps with new commands.
@@ -63,6 +87,7 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng
         _ => &others[..dice.random_range(0..=others.len())],
     };
     let group = [reached, &[leader]].concat();
+    stage.informed.extend(&group);
     if dice.random_bool(0.25) {
         // The others get everything as well, but the leader does not learn of it.
         stage.cut_links(|from, _| !group.contains(&from));
@@ -75,6 +100,10 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng
         stage.load.give(leader, pick(dice, &[(6, 1), (2, 2), (1, 6)]), dice);
         stage.cluster.sleep(round_trip.mul_f64(dice.random_range(0.0..1.5)));
     }
+    // Old messages meet new entries.
+    if dice.random_bool(0.3) {
+        stage.hasten(|from, to| (from == leader || to == leader) && dice.random_bool(0.7));
+    }
     if dice.random_bool(0.1) {
         stage.load.lose_reply(leader, dice);
     }
@@ -84,12 +113,15 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng
             stage.load.give(old, 1, dice);
         }
     }
+    if stage.setting.is_hurried && dice.random_bool(0.4) {
+        stage.beat(leader, dice.random_range(1..4));
+    }
     // Time for a request, for the repair of a log, for a batch of commands, or for a heartbeat or two.
     let pauses = [
         (2, round_trip / 2),
         (3, 4 * round_trip),
         (2, Duration::from_millis(30)),
-        (3, Duration::from_millis(250)),
+        (3, Duration::from_millis(if stage.setting.is_hurried { 15 } else { 250 })),
     ];
     stage.cluster.sleep(pick(dice, &pauses).mul_f64(dice.random_range(0.3..1.3)));
 }

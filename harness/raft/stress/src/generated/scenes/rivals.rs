@@ -1,74 +1,61 @@
 //! Candidates of one term that ask the same voters, one after the other. If a voter forgets or repeats its vote, or a
 //! candidate miscounts, the term gets two leaders.
 //!
-//! The tester cannot set a server's timer. But a follower that is paused until its timer has expired campaigns as soon
-//! as it resumes, in the term after the last that it knew.
+//! All candidates campaign while their requests are held back. So each rival's request is at hand at the moment at which
+//! a vote has counted, or the voter has restarted from what it had saved by then.
 
 use labrt::rand::Rng;
 use labrt::time::Duration;
-use labtester::cluster::Pause;
 use raftapi::{ServerId, Term};
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 
-use crate::generated::setting::pick;
+use crate::generated::clocks::{hurry, jump};
+use crate::generated::setting::{Cuts, pick};
 use crate::generated::stage::{Stage, TIMEOUT};
 
 pub(super) fn rivals(stage: &mut Stage, dice: &mut Rng) {
-    let all = stage.all();
-    stage.heal();
-    let Some(leader) = stage.wait_for_leader(&all, 2 * TIMEOUT) else { return };
-    stage.cluster.sleep(Duration::from_millis(150)); // until all know its term
     let mut voters = stage.cluster.shuffled(dice);
+    stage.heal();
+    stage.hasten(|_, _| true);
+    stage.cluster.sleep(2 * stage.round_trip());
+    let Some(leader) = stage.elect(&voters) else { return };
     voters.sort_by_key(|server| *server != leader);
-    let candidates = voters.split_off(stage.majority() - 1);
+    let mut candidates = voters.split_off(stage.majority() - 1);
 
     // These services take their snapshots after their servers have voted.
     let is_held = |_: &&ServerId| dice.random_bool(0.3);
     let mut held: Vec<_> =
         voters.iter().filter(is_held).map(|it| stage.injector.hold_service(*it)).collect();
-    stage.write(&all, u64::from(!held.is_empty()), dice);
-
-    let mut pauses: Vec<(ServerId, Pause)> = Vec::new();
-    for (n, &candidate) in candidates.iter().enumerate() {
-        let awake = [&voters, &candidates[n + 1..]].concat();
-        stage.link_only(&awake);
-        pauses.push((candidate, stage.cluster.pause(candidate)));
-        // The first candidate may then lose, and only tell the voters of the new term.
-        if n == 0 && candidates.len() > 2 && dice.random_bool(0.6) {
-            stage.write(&awake, 1, dice);
-            stage.cluster.sleep(Duration::from_millis(30));
-        }
+    spread(stage, leader, u64::from(!held.is_empty()), dice);
+    // The first candidate then loses, and only tells the voters of the new term.
+    if candidates.len() > 2 && dice.random_bool(0.6) {
+        stage.split_off(&candidates[..1]);
+        spread(stage, leader, 1, dice);
     }
-    // Only the old leader's heartbeats keep the voters in their term. Some leaders need a majority for that.
-    stage.cluster.sleep(pick(dice, &[(2, TIMEOUT), (1, TIMEOUT / 2)]));
 
+    stage.cut_links_with(Cuts::Slow, |_, _| true);
+    nominate(stage, leader, &voters, &mut candidates, dice);
     let mut won: Option<Term> = None;
-    for (candidate, pause) in pauses {
+    for candidate in candidates {
         // Earlier candidates may be asked as well, the last one first.
         match dice.random_range(0..10) {
-            0..3 => voters.rotate_right(1),
-            3..5 => voters.shuffle(dice),
+            0..2 => voters.rotate_right(1),
+            2..4 => voters.shuffle(dice),
             _ => {}
         }
         let asked = &voters[..stage.majority() - 1];
-        stage.link_only(&[asked, &[candidate]].concat());
-        drop(pause);
-        if let Some((term, leads)) = campaign(stage, candidate) {
+        if let Some((term, leads)) = campaign(stage, candidate, asked, dice) {
             stage.cluster.measures().count("late-rivals", u64::from(won == Some(term)));
             won = won.or(leads.then_some(term));
         }
-        if won.is_some() {
+        if won.is_some() && !held.is_empty() {
             held.clear();
+            stage.cluster.sleep(Duration::from_millis(15));
         }
-        // The voters may hear from the winner, and may crash.
-        if dice.random_bool(0.7) {
-            stage.cluster.sleep(Duration::from_millis(15) + stage.round_trip());
-        }
-        // A winner that then reaches nobody may step down within its term.
-        if won.is_some() && dice.random_bool(0.3) {
-            stage.link_only(&[]);
-            stage.cluster.sleep(TIMEOUT.mul_f64(dice.random_range(0.3..1.0)));
+        // A winner that reaches nobody may step down within its term.
+        if dice.random_bool(0.3) && stage.cluster.leads(candidate) {
+            jump(&stage.cluster, candidate, TIMEOUT, || !stage.cluster.leads(candidate));
         }
         voters.push(candidate);
         let probability = pick(dice, &[(3, 1.0), (1, 0.5), (1, 0.0)]);
@@ -78,9 +65,56 @@ pub(super) fn rivals(stage: &mut Stage, dice: &mut Rng) {
     }
 }
 
-/// Waits until a server that has just resumed has asked for votes and got the replies. Returns its state then.
-fn campaign(stage: &Stage, candidate: ServerId) -> Option<(Term, bool)> {
-    // Some servers check their timer only occasionally.
-    stage.wait_for_leader(&[candidate], Duration::from_millis(40) + 2 * stage.round_trip());
+/// Gives the leader some commands, and lets the servers that it reaches learn all that it knows.
+fn spread(stage: &mut Stage, leader: ServerId, commands: u64, dice: &mut Rng) {
+    stage.load.give(leader, commands, dice);
+    stage.beat(leader, 2);
+}
+
+/// Lets the candidates begin their elections. Those that do not are removed.
+fn nominate(
+    stage: &Stage,
+    leader: ServerId,
+    voters: &[ServerId],
+    candidates: &mut Vec<ServerId>,
+    dice: &mut Rng,
+) {
+    let term_of = |server| stage.cluster.look(server).map(|(term, _)| term);
+    let term = term_of(leader);
+    // Some servers refuse to vote while they know of a leader.
+    let probability = pick(dice, &[(1, 1.0), (1, 0.0)]);
+    for &voter in voters {
+        stage.maybe_restart(voter, probability, dice);
+    }
+    for &candidate in &*candidates {
+        hurry(&stage.cluster, candidate);
+    }
+    // Some ask for pre-votes first: these requests arrive, and then their replies.
+    for _ in 0..2 {
+        let mut polling = stage.all();
+        polling.retain(|server| term_of(*server) <= term);
+        if candidates.iter().any(|candidate| polling.contains(candidate)) {
+            stage.hasten(|from, _| polling.contains(&from));
+            stage.cluster.sleep(Duration::from_millis(1));
+        }
+    }
+    candidates.retain(|candidate| term_of(*candidate) > term);
+}
+
+/// Lets a candidate's requests reach some servers, and returns its state once it has the replies.
+fn campaign(
+    stage: &Stage,
+    candidate: ServerId,
+    asked: &[ServerId],
+    dice: &mut Rng,
+) -> Option<(Term, bool)> {
+    // In a second round the voters hear from the winner.
+    for _ in 0..dice.random_range(1..=2) {
+        stage.hasten(|from, to| from == candidate && asked.contains(&to));
+        // Some servers handle messages only every few milliseconds.
+        stage.cluster.sleep(Duration::from_millis(12));
+        stage.hasten(|from, to| to == candidate && asked.contains(&from));
+        stage.wait_for_leader(&[candidate], Duration::from_millis(12));
+    }
     stage.cluster.look(candidate)
 }

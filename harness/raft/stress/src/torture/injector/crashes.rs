@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use labrpc::NetEventKind;
-use labrt::event;
 use labrt::node::Node;
 use labrt::rand::stream;
 use labrt::time::{self, Duration};
+use labrt::{event, sim};
 use labtester::choices::Verb;
 use labtester::cluster::Cluster;
 use labtester::coverage::Situation;
@@ -20,6 +20,9 @@ use rand::RngExt as _;
 
 use super::{FaultInjector, Shared};
 use crate::torture::environment::SLOW_SAVE;
+
+/// Two saves within this time belong to one step: no message is so fast.
+const ONE_STEP: Duration = Duration::from_micros(50);
 
 /// What a task of the tester does after a fault, because the code that injects the fault must not wait.
 pub(super) enum Order {
@@ -42,6 +45,11 @@ impl Shared {
     pub(super) fn crash_now(&self, cluster: &Cluster, server: ServerId, met: Situation) {
         tracing::info!(target: topic::FAULT, "crash {server}: {met:?}");
         cluster.crash_now(server, self.restart(server, met));
+    }
+
+    fn try_disks_soon(&self, server: ServerId) {
+        let orders = self.orders.clone();
+        event::after(Duration::ZERO, move || _ = orders.send(Order::TryDisks(server)));
     }
 
     /// Returns a function that is called after a crash. It counts the crash, and restarts the server.
@@ -100,8 +108,7 @@ impl FaultInjector {
             let is_suspect = size + 2 < size_before
                 && (snapshots == snapshots_before || fate.at(disk.saves()).random_bool(0.03));
             if is_suspect {
-                let orders = shared.orders.clone();
-                event::after(Duration::ZERO, move || _ = orders.send(Order::TryDisks(server)));
+                shared.try_disks_soon(server);
             }
         });
     }
@@ -129,6 +136,32 @@ impl FaultInjector {
                     node.pause();
                 }
                 event::after(SLOW_SAVE.mul_f64(dice.random()), move || node.resume());
+            }
+        });
+    }
+
+    /// Crashes a server before the second save of a step, and has what the first has left behind tried.
+    pub(super) fn crash_between_saves(&self, server: ServerId) {
+        if !self.shared.environment.crashes_between_saves {
+            return;
+        }
+        let (shared, choices) = (Arc::clone(&self.shared), Arc::clone(self.cluster.choices()));
+        let fate = stream(&format!("torture/second saves of {server}"));
+        let (last, seconds) = (parking_lot::Mutex::new(None), AtomicU64::new(0));
+        self.cluster.persister(server).before_save(move |_| {
+            let now = sim::elapsed();
+            if shared.is_over() || last.lock().replace(now).is_none_or(|at| at + ONE_STEP < now) {
+                return;
+            }
+            // Less and less often, because some designs save twice in most steps.
+            let n = seconds.fetch_add(1, Ordering::Relaxed);
+            if fate.at(n).random_range(0..n + 6) < 2
+                && choices.fault(Verb::Strike, || format!("{server}, between two saves"))
+            {
+                if shared.environment.tried_on_disks > 0.0 {
+                    shared.try_disks_soon(server);
+                }
+                shared.crash_here(server, Situation::CrashesAtSave);
             }
         });
     }

@@ -93,7 +93,11 @@ impl Stops {
             // The others may elect a leader, commit and take snapshots meanwhile.
             let length = Duration::from_millis(dice.random_range(200..1200));
             let _ = self.shared.orders.send(Order::CutOff(server, length));
-            time::sleep(length);
+            time::sleep(length.mul_f64(0.9));
+            for _ in 0..self.shared.environment.commands.min(dice.random_range(0..8)) {
+                let _ = self.shared.orders.send(Order::Propose);
+            }
+            time::sleep(length.mul_f64(0.1));
         }
         for _ in 0..dice.random_range(1..4) {
             if self.shared.environment.commands > 0 && dice.random_bool(0.4) {

@@ -180,6 +180,7 @@ impl FaultInjector {
             self.drift(server);
             self.slow_the_disk(server);
             self.crash_at_saves(server);
+            self.crash_between_saves(server);
             self.try_disks_that_shrink(server);
         }
         self.crash_at_messages();

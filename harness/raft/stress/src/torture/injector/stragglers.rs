@@ -16,13 +16,17 @@ use crate::generated::pick;
 pub(crate) struct Lateness {
     /// The caller of a late request waits for the reply.
     pub(crate) is_awaited: f64,
-    /// A late message arrives when its receiver has become leader.
+    /// A late message arrives when its receiver or its sender has become leader.
     pub(crate) ends_at_victory: f64,
-    /// It arrives at any other change.
+    /// It arrives at any other change of its receiver.
     pub(crate) ends_at_change: f64,
 }
 
 impl Lateness {
+    /// For a scene that itself decides when late messages arrive.
+    pub(crate) const AWAITED: Lateness =
+        Lateness { is_awaited: 1.0, ends_at_victory: 0.0, ends_at_change: 0.0 };
+
     pub(crate) fn draw(dice: &mut impl rand::Rng) -> Lateness {
         Lateness {
             is_awaited: pick(dice, &[(1, 0.0), (2, 0.5), (1, 1.0)]),
@@ -45,12 +49,15 @@ impl Stragglers {
     pub(super) fn on_change(&self, cluster: &Cluster, server: ServerId, leads: bool) {
         let Lateness { ends_at_victory, ends_at_change, .. } = self.lateness;
         let probability = if leads { ends_at_victory } else { ends_at_change };
+        if probability == 0.0 {
+            return;
+        }
         let (name, dice) = (cluster.name_of(server), &mut *self.dice.lock());
         // Before the replies to what it sends now, among them, or after them.
         let within = Duration::from_micros(pick(dice, &[(2, 100), (2, 2_000), (1, 20_000)]));
         let hastened = labrpc::harness::hasten(cluster.network(), |message| {
-            (message.to == name && dice.random_bool(probability))
-                .then(|| within.mul_f64(dice.random()))
+            let is_concerned = message.to == name || (leads && message.from == name);
+            (is_concerned && dice.random_bool(probability)).then(|| within.mul_f64(dice.random()))
         });
         if hastened > 0 {
             cluster.measures().count("late-messages-at-a-change", hastened);

@@ -1,0 +1,79 @@
+//! The moves by which scenes get a leader.
+
+use labrt::sim;
+use labrt::time::Duration;
+use raftapi::ServerId;
+
+use super::clocks::hurry;
+use super::stage::{Stage, TIMEOUT};
+
+impl Stage {
+    /// Waits until one of these servers leads the newest term among them. Returns as soon as it does, so usually before
+    /// its first heartbeats have arrived.
+    pub(super) fn wait_for_leader(
+        &self,
+        among: &[ServerId],
+        patience: Duration,
+    ) -> Option<ServerId> {
+        let deadline = sim::elapsed() + patience;
+        loop {
+            let state = |server: &ServerId| Some((self.cluster.look(*server)?, *server));
+            if let Some(((_, true), leader)) = among.iter().filter_map(state).max() {
+                return Some(leader);
+            }
+            let left = deadline.checked_sub(sim::elapsed())?;
+            self.injector.wait_for_an_election(left)?;
+        }
+    }
+
+    /// Tries to make a server the leader, and returns whether it is. All servers must be linked.
+    pub(super) fn crown(&self, server: ServerId) -> bool {
+        let all = self.all();
+        if self.wait_for_leader(&all, Duration::ZERO) == Some(server) || self.urge(server, &all) {
+            return true;
+        }
+        // It stops hearing from its leader while the others still do, so it campaigns first.
+        let deaf = self.cluster.lose_requests_to(server);
+        let mut leads = self.wait_for_leader(&[server], TIMEOUT).is_some();
+        drop(deaf);
+        if !leads {
+            // Some servers refuse to vote while they have a leader.
+            let _mute = self.cluster.lose_requests_of(&self.cluster.all_but(&[server]));
+            leads = self.wait_for_leader(&[server], 2 * TIMEOUT).is_some();
+        }
+        self.cluster.measures().count("chosen-leaders", u64::from(leads));
+        leads
+    }
+
+    /// Returns a leader among these servers, if they get one in time. In a hurried run the first that can win does.
+    pub(super) fn elect(&self, among: &[ServerId]) -> Option<ServerId> {
+        self.wait_for_leader(among, Duration::ZERO)
+            .or_else(|| among.iter().copied().find(|server| self.urge(*server, among)))
+            .or_else(|| self.wait_for_leader(among, 2 * TIMEOUT))
+    }
+
+    /// In a hurried run, lets a server campaign now, and returns whether it leads the newest term among the others.
+    pub(super) fn urge(&self, server: ServerId, among: &[ServerId]) -> bool {
+        // Its first requests may only tell it of that term.
+        self.setting.is_hurried
+            && (0..2).any(|_| {
+                hurry(&self.cluster, server);
+                if self.cluster.leads(server) {
+                    self.cluster.sleep(2 * self.round_trip());
+                }
+                self.wait_for_leader(&[server], 3 * self.round_trip());
+                self.wait_for_leader(among, Duration::ZERO) == Some(server)
+            })
+    }
+
+    /// Lets a leader send this many heartbeats in quick succession, and get the replies.
+    pub(super) fn beat(&self, leader: ServerId, times: u32) {
+        for _ in 0..times {
+            self.cluster.sleep(2 * self.round_trip());
+            if self.cluster.leads(leader) {
+                hurry(&self.cluster, leader);
+            }
+        }
+        self.cluster.sleep(2 * self.round_trip());
+    }
+}
