@@ -79,9 +79,21 @@ fn an_old_leader_steps_down_when_answered() {
             let old = cluster.expect_settled_leader();
             cluster.disconnect(old);
             cluster.expect_settled_leader();
-            let _no_requests = cluster.lose_requests_to(old);
+            let no_requests = cluster.lose_requests_to(old);
             cluster.connect(old);
             cluster.expect_to_step_down(old);
+            drop(no_requests);
+
+            // Some leaders step down when no majority answers. So this one is replaced while a voter keeps answering it.
+            let old = cluster.expect_settled_leader();
+            let rival = cluster.after(old, 1);
+            let _no_requests = cluster.lose_requests_to(old);
+            let _no_heartbeats = cluster.lose_messages_on(vec![(old, rival)]);
+            cluster.sleep(2 * ELECTION_TIMEOUT);
+            // The voter may also be loyal to its leader.
+            if cluster.leads(rival) {
+                cluster.expect_to_step_down(old);
+            }
         },
     );
 }

@@ -91,8 +91,10 @@ fn replies_to_an_earlier_leadership_are_ignored() {
             cluster.disconnect(witness);
             for _ in 0..4 {
                 cluster.propose(a);
-                cluster.sleep(OVER_ELECTIONS.max / 4);
             }
+            // Now, because a leader that no majority answers may soon step down.
+            labrpc::harness::hasten(cluster.network(), |_| Some(SETTLED / 6));
+            cluster.sleep(2 * SETTLED);
             cluster.disconnect_each(&[a, lacking]);
             cluster.connect_each(&cluster.all_but(&[a, lacking]));
             cluster.expect_agreement_of(3);
@@ -139,7 +141,7 @@ fn accepted_by_one_of(
 const SETTLED: Duration = Duration::from_millis(300);
 
 /// Delay of replies that are to arrive after an election or two.
-const OVER_ELECTIONS: DelayRange = DelayRange::millis(3000, 10_000);
+const OVER_ELECTIONS: DelayRange = DelayRange::millis(7000, 10_000);
 
 /// Time limit for an agreement, including elections.
 const AGREEMENT_LIMIT: Duration = Duration::from_secs(20);

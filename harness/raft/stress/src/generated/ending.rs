@@ -8,7 +8,7 @@ use rand::RngExt as _;
 
 use super::scenes::comeback;
 use super::setting::Payload;
-use super::stage::Stage;
+use super::stage::{Stage, TIMEOUT};
 
 pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
     stage.heal();
@@ -20,6 +20,9 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
 
     let (all, mut servers) = (stage.all(), stage.cluster.shuffled(dice));
     if all.len() > stage.majority() && dice.random_bool(0.4) {
+        if !stage.setting.part.is_service() && dice.random_bool(0.3) {
+            leave_behind(stage, &mut servers, dice);
+        }
         only_a_majority(stage, &servers, dice);
     }
     expect_recovery(stage, &all, dice);
@@ -40,6 +43,17 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
             expect_recovery(stage, &all, dice);
         }
     }
+}
+
+/// Puts the leader first, and lets the rest of the first majority miss a command and time out. If these are then on their
+/// own, they depose the only server that can win.
+fn leave_behind(stage: &mut Stage, servers: &mut [ServerId], dice: &mut Rng) {
+    let leader = stage.cluster.expect_quiet_recovery();
+    servers.sort_by_key(|server| *server != leader);
+    stage.split_off(&servers[1..stage.majority()]);
+    stage.load.give(leader, 1, dice);
+    stage.cluster.sleep(TIMEOUT);
+    stage.heal();
 }
 
 /// Takes all servers away but the first majority, which must do without them.

@@ -134,8 +134,8 @@ impl Setting {
         };
         let servers = if is_heavy || is_long {
             pick(dice, &[(1, 2), (5, 3)])
-        } else if scenes.contains(&Scene::Rivals) {
-            pick(dice, &[(2, 3), (3, 4), (3, 5), (2, 6)])
+        } else if is_hurried && !scenes.contains(&Scene::Overtaken) {
+            pick(dice, &[(3, 3), (4, 4), (3, 5), (2, 6)])
         } else {
             pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)])
         };
@@ -157,6 +157,11 @@ impl Setting {
         } else {
             choose_delays(&mut environment, part, dice);
             environment.crashes_between_saves = part.has_crashes() && dice.random_bool(0.3);
+            environment.has_slow_snapshots = part == Part::Snapshots && dice.random_bool(0.35);
+        }
+        if scenes.contains(&Scene::Overtaken) {
+            // The scene chooses its own stops, which others would get in the way of.
+            environment.stopping_gaps = 0.02;
         }
         let slow = if is_heavy || is_long { 0 } else { 3 };
         Setting {
@@ -181,7 +186,7 @@ impl Setting {
 
     fn of_rivals(seed: u64) -> Setting {
         let dice = &mut Stream::new(seed, "generated/setting").fixed_rng();
-        let servers = pick(dice, &[(1, 3), (4, 5)]);
+        let servers = pick(dice, &[(2, 3), (1, 4), (4, 5), (1, 6)]);
         let clocks = vec![1.0; servers];
         Setting {
             part: Part::Votes,
@@ -237,10 +242,12 @@ fn scenes(part: Part, is_hurried: bool, dice: &mut Rng) -> Vec<Scene> {
     let rivals = u32::from(is_hurried);
     let mix = [(3, Scene::Reign), (comeback, Scene::Comeback), (rivals, Scene::Rivals)];
     match dice.random_range(0..100) {
-        0..55 if is_hurried => vec![Scene::Reign; dice.random_range(8..20)],
-        55..75 if is_hurried => vec![Scene::Rivals; 4],
+        0..50 if is_hurried => vec![Scene::Reign; dice.random_range(8..20)],
+        50..70 if is_hurried => vec![Scene::Rivals; 4],
+        70..90 if is_hurried => vec![Scene::Overtaken; 5],
         0..25 => vec![Scene::RandomFaults],
         25..55 => vec![Scene::Reign; dice.random_range(4..10)],
+        55..60 => vec![Scene::Overtaken; 3],
         _ => (0..dice.random_range(2..5)).map(|_| pick(dice, &mix)).collect(),
     }
 }

@@ -1,6 +1,6 @@
 //! What scenes act on, and the moves that they have in common.
 
-use labrpc::DelayRange;
+use labrpc::{DelayRange, MessageKind};
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use labtester::Cluster;
@@ -119,9 +119,16 @@ impl Stage {
 
     /// Lets a late message from one server to another arrive now if `arrives` returns `true`.
     pub(super) fn hasten(&self, mut arrives: impl FnMut(ServerId, ServerId) -> bool) {
+        self.hasten_by_kind(|_, from, to| arrives(from, to));
+    }
+
+    pub(super) fn hasten_by_kind(
+        &self,
+        mut arrives: impl FnMut(MessageKind, ServerId, ServerId) -> bool,
+    ) {
         let server = |name: &str| names::server(names::split(name).1);
         labrpc::harness::hasten(self.cluster.network(), |message| {
-            arrives(server(message.from)?, server(message.to)?)
+            arrives(message.kind, server(message.from)?, server(message.to)?)
                 .then_some(Duration::from_micros(100))
         });
     }

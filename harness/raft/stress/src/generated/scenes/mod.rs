@@ -1,6 +1,7 @@
 //! The kinds of situations that a generated run is made of.
 
 mod comeback;
+mod overtaken;
 mod reign;
 mod rivals;
 
@@ -24,6 +25,8 @@ pub(super) enum Scene {
     Rivals,
     /// A server is away while the others go on. It returns, and has to lead.
     Comeback,
+    /// Tasks of a server are stopped while its role and its log change.
+    Overtaken,
     /// Like a comeback, but the server and some clients are away for minutes.
     Outage,
     /// Nothing happens for minutes.
@@ -39,6 +42,7 @@ impl Scene {
             Scene::Reign => reign::reign(stage, dice),
             Scene::Rivals => rivals::rivals(stage, dice),
             Scene::Comeback => comeback(stage, anybody, Duration::ZERO, dice),
+            Scene::Overtaken => overtaken::overtaken(stage, anybody, dice),
             Scene::Outage => comeback(stage, anybody, minutes, dice),
             Scene::Idle => idle(stage, minutes, dice),
         }
@@ -79,6 +83,7 @@ impl fmt::Display for Scene {
             Scene::Reign => "short-lived leaders",
             Scene::Rivals => "several candidates in one term",
             Scene::Comeback => "a server returns and leads",
+            Scene::Overtaken => "stopped tasks are overtaken",
             Scene::Outage => "a server returns after minutes",
             Scene::Idle => "idle minutes",
         })

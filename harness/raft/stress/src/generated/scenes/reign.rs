@@ -88,9 +88,13 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng
     };
     let group = [reached, &[leader]].concat();
     stage.informed.extend(&group);
-    if dice.random_bool(0.25) {
-        // The others get everything as well, but the leader does not learn of it.
-        stage.cut_links(|from, _| !group.contains(&from));
+    if dice.random_bool(0.35) {
+        // Some get everything, but the leader learns of it late, or never.
+        let listeners = &others[..pick(dice, &[(1, 1), (1, others.len())])];
+        let is_mute = |server| !group.contains(&server) || listeners == [server];
+        stage.cut_links(|from, to| {
+            is_mute(from) || !(group.contains(&to) || listeners.contains(&to))
+        });
     } else {
         stage.link_only(&group);
     }

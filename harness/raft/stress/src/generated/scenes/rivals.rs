@@ -4,11 +4,11 @@
 //! All candidates campaign while their requests are held back. So each rival's request is at hand at the moment at which
 //! a vote has counted, or the voter has restarted from what it had saved by then.
 
+use labrpc::MessageKind;
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use raftapi::{ServerId, Term};
 use rand::RngExt as _;
-use rand::seq::SliceRandom as _;
 
 use crate::generated::clocks::{hurry, jump};
 use crate::generated::setting::{Cuts, pick};
@@ -37,15 +37,9 @@ pub(super) fn rivals(stage: &mut Stage, dice: &mut Rng) {
     stage.cut_links_with(Cuts::Slow, |_, _| true);
     nominate(stage, leader, &voters, &mut candidates, dice);
     let mut won: Option<Term> = None;
+    let mut earlier = Vec::new();
     for candidate in candidates {
-        // Earlier candidates may be asked as well, the last one first.
-        match dice.random_range(0..10) {
-            0..2 => voters.rotate_right(1),
-            2..4 => voters.shuffle(dice),
-            _ => {}
-        }
-        let asked = &voters[..stage.majority() - 1];
-        if let Some((term, leads)) = campaign(stage, candidate, asked, dice) {
+        if let Some((term, leads)) = campaign(stage, candidate, &voters, &earlier, dice) {
             stage.cluster.measures().count("late-rivals", u64::from(won == Some(term)));
             won = won.or(leads.then_some(term));
         }
@@ -54,12 +48,12 @@ pub(super) fn rivals(stage: &mut Stage, dice: &mut Rng) {
             stage.cluster.sleep(Duration::from_millis(15));
         }
         // A winner that reaches nobody may step down within its term.
-        if dice.random_bool(0.3) && stage.cluster.leads(candidate) {
+        if dice.random_bool(0.5) && stage.cluster.leads(candidate) {
             jump(&stage.cluster, candidate, TIMEOUT, || !stage.cluster.leads(candidate));
         }
-        voters.push(candidate);
+        earlier.push(candidate);
         let probability = pick(dice, &[(3, 1.0), (1, 0.5), (1, 0.0)]);
-        for &voter in &voters {
+        for &voter in voters.iter().chain(&earlier) {
             stage.maybe_restart(voter, probability, dice);
         }
     }
@@ -101,19 +95,25 @@ fn nominate(
     candidates.retain(|candidate| term_of(*candidate) > term);
 }
 
-/// Lets a candidate's requests reach some servers, and returns its state once it has the replies.
+/// Lets a candidate's requests reach the voters and the earlier candidates, and returns its state once it has the replies.
 fn campaign(
     stage: &Stage,
     candidate: ServerId,
-    asked: &[ServerId],
+    voters: &[ServerId],
+    earlier: &[ServerId],
     dice: &mut Rng,
 ) -> Option<(Term, bool)> {
     // In a second round the voters hear from the winner.
     for _ in 0..dice.random_range(1..=2) {
-        stage.hasten(|from, to| from == candidate && asked.contains(&to));
+        stage.hasten(|from, to| {
+            from == candidate && (voters.contains(&to) || earlier.contains(&to))
+        });
         // Some servers handle messages only every few milliseconds.
         stage.cluster.sleep(Duration::from_millis(12));
-        stage.hasten(|from, to| to == candidate && asked.contains(&from));
+        // Some answer with a request of their own. But a request of the winner would end this election.
+        stage.hasten_by_kind(|kind, from, to| {
+            to == candidate && (kind == MessageKind::Reply || voters.contains(&from))
+        });
         stage.wait_for_leader(&[candidate], Duration::from_millis(12));
     }
     stage.cluster.look(candidate)

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use labrpc::NetEventKind;
-use labrt::channel::{self, Sender};
+use labrt::channel::{self, Receiver, Sender};
 use labrt::node::Node;
 use labrt::rand::{Rng, Stream, stream};
 use labrt::sim::{self, Gap};
@@ -25,6 +25,9 @@ use super::{FaultInjector, Shared};
 /// The longest wait for a message: some heartbeat intervals.
 const NEXT_MESSAGE: Duration = Duration::from_millis(300);
 
+/// The limit that the book states.
+const LONGEST_STOP: Duration = Duration::from_secs(2);
+
 /// A gap in the code, by the order in which the run has met it. Line numbers would change the run with every edit.
 struct Site {
     gap: Gap,
@@ -43,7 +46,37 @@ struct Stops {
     bells: Mutex<Vec<Option<Sender<()>>>>,
 }
 
+/// Stops some tasks of one server, each at the first visit of a gap, for as long as a scene wants.
+pub(crate) struct Trap {
+    shared: Arc<Shared>,
+    release: Sender<()>,
+}
+
+pub(super) struct OpenTrap {
+    server: ServerId,
+    passed: Vec<Gap>,
+    dice: Rng,
+    release: Receiver<()>,
+}
+
+impl Trap {
+    /// Stops no further task. Those that have stopped go on when the result is dropped.
+    pub(crate) fn close(self) -> Sender<()> {
+        let open = self.shared.trap.lock().take();
+        drop(open); // not under the lock, because its channel may let other tasks run
+        self.release
+    }
+}
+
 impl FaultInjector {
+    /// Opens a trap, which works only in an environment that stops tasks at gaps.
+    pub(crate) fn set_trap(&self, server: ServerId, dice: &mut Rng) -> Trap {
+        let (sender, release) = channel::bounded(0);
+        let dice = stream("torture/traps").at(dice.random());
+        *self.shared.trap.lock() = Some(OpenTrap { server, passed: Vec::new(), dice, release });
+        Trap { shared: Arc::clone(&self.shared), release: sender }
+    }
+
     pub(super) fn stop_at_gaps(&self) {
         if self.shared.environment.stopping_gaps == 0.0 {
             return;
@@ -77,27 +110,22 @@ impl Stops {
         if self.shared.is_over() {
             return;
         }
-        let Some(mut dice) = self.draws_a_stop(gap) else { return };
-        let Some(server) = server(&Node::current().name()) else { return };
-        let place = || match gap {
-            Gap { after, before } if after == before => format!("before {before}"),
-            Gap { after, before } => format!("between {after} and {before}"),
-        };
-        let about = || format!("a task of {server}, {}", place());
-        if fault::is_dead("StopAtGaps") || !self.choices.fault(Verb::Pause, about) {
+        if let Some((server, release)) = self.is_trapped(gap)
+            && self.begins_a_stop(server, gap)
+        {
+            let _ = release.recv_timeout(LONGEST_STOP);
             return;
         }
-        tracing::info!(target: topic::FAULT, "{}", StoppedTask { server, place: place() });
-        self.measures.count("stops-between-locks", 1);
+        let Some(mut dice) = self.draws_a_stop(gap) else { return };
+        let Some(server) = server(&Node::current().name()) else { return };
+        if !self.begins_a_stop(server, gap) {
+            return;
+        }
         if dice.random_bool(0.3) {
             // The others may elect a leader, commit and take snapshots meanwhile.
             let length = Duration::from_millis(dice.random_range(200..1200));
             let _ = self.shared.orders.send(Order::CutOff(server, length));
-            time::sleep(length.mul_f64(0.9));
-            for _ in 0..self.shared.environment.commands.min(dice.random_range(0..8)) {
-                let _ = self.shared.orders.send(Order::Propose);
-            }
-            time::sleep(length.mul_f64(0.1));
+            time::sleep(length);
         }
         for _ in 0..dice.random_range(1..4) {
             if self.shared.environment.commands > 0 && dice.random_bool(0.4) {
@@ -106,6 +134,34 @@ impl Stops {
             self.wait_for_a_message(server);
         }
         time::sleep(Duration::from_micros(200)); // until it has been handled
+    }
+
+    /// Records the fault, and returns `false` if it is left out.
+    fn begins_a_stop(&self, server: ServerId, gap: Gap) -> bool {
+        let place = || match gap {
+            Gap { after, before } if after == before => format!("before {before}"),
+            Gap { after, before } => format!("between {after} and {before}"),
+        };
+        let about = || format!("a task of {server}, {}", place());
+        if fault::is_dead("StopAtGaps") || !self.choices.fault(Verb::Pause, about) {
+            return false;
+        }
+        tracing::info!(target: topic::FAULT, "{}", StoppedTask { server, place: place() });
+        self.measures.count("stops-between-locks", 1);
+        true
+    }
+
+    /// Decides whether an open trap catches the running task. If so, returns its server, and what it must wait for.
+    fn is_trapped(&self, gap: Gap) -> Option<(ServerId, Receiver<()>)> {
+        let mut trap = self.shared.trap.lock();
+        let trap = trap.as_mut().filter(|trap| !trap.passed.contains(&gap))?;
+        if server(&Node::current().name()) != Some(trap.server) {
+            return None;
+        }
+        trap.passed.push(gap);
+        // There are many more wake-ups than gaps, and the server must be able to go on without these tasks.
+        let probability = if gap.after == gap.before { 0.08 } else { 0.5 };
+        trap.dice.random_bool(probability).then(|| (trap.server, trap.release.clone()))
     }
 
     /// Decides whether the running task stops. The first visits of a gap are the likeliest, so that one in an election

@@ -7,6 +7,7 @@ mod gaps;
 mod hooks;
 mod links;
 mod servers;
+mod snapshots;
 mod stragglers;
 
 use std::sync::Arc;
@@ -26,6 +27,7 @@ use labworld::token::{Hold, Token};
 use raftapi::{ServerId, Term};
 
 use self::crashes::Order;
+use self::gaps::OpenTrap;
 use self::hooks::ApplyFaults;
 pub(crate) use self::stragglers::Lateness;
 use self::stragglers::Stragglers;
@@ -93,6 +95,7 @@ pub(crate) struct Shared {
     elections: (Sender<()>, Receiver<()>),
     /// For each server, a token that is held while its service must wait.
     holds: Vec<Token>,
+    trap: parking_lot::Mutex<Option<OpenTrap>>,
 }
 
 impl Shared {
@@ -143,6 +146,7 @@ impl FaultInjector {
             phase: Phase::default(),
             turn: Mutex::new(()),
             orders,
+            trap: parking_lot::Mutex::default(),
             elections: channel::bounded(1),
             holds: cluster.servers().map(|_| Token::default()).collect(),
         });
@@ -185,6 +189,7 @@ impl FaultInjector {
         }
         self.crash_at_messages();
         self.stop_at_gaps();
+        self.slow_the_snapshots();
         let start = |name: &str, what: Situation, inject: Inject| {
             if let Some(every) = recurring.get(&what).copied() {
                 self.start(name, move |injector, dice| inject(injector, every, dice));

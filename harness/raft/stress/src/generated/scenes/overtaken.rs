@@ -1,0 +1,52 @@
+//! Tasks of a server stop between two locks, and go on only when what they knew is out of date.
+
+use labrt::rand::Rng;
+use labrt::time::Duration;
+use raftapi::ServerId;
+use rand::RngExt as _;
+
+use crate::generated::setting::pick;
+use crate::generated::stage::Stage;
+
+pub(super) fn overtaken(stage: &mut Stage, server: ServerId, dice: &mut Rng) {
+    let all = stage.cluster.shuffled(dice);
+    let others: Vec<ServerId> = all.iter().copied().filter(|other| *other != server).collect();
+    stage.heal();
+    stage.load.release();
+    stage.elect(&all);
+
+    let trap = stage.injector.set_trap(server, dice);
+    if dice.random_bool(0.25) {
+        stage.crown(server);
+    }
+    stage.write(&all, dice.random_range(1..6), dice);
+    settle(stage);
+    let stopped = trap.close();
+
+    if dice.random_bool(0.7) {
+        stage.split_off(&[server]);
+    } else {
+        stage.crown(others[0]);
+    }
+    stage.write(&others, pick(dice, &[(1, 1), (2, 5), (2, 12)]), dice);
+    stage.cluster.sleep(Duration::from_millis(15));
+    stage.heal();
+    settle(stage);
+    // A task that only checks the role must not mistake a later term for its own.
+    if dice.random_bool(0.25) {
+        stage.crown(server);
+    }
+
+    drop(stopped);
+    stage.cluster.sleep(Duration::from_millis(15));
+    if dice.random_bool(0.5) {
+        stage.crown(server);
+    }
+    stage.write(&all, 1, dice);
+}
+
+/// Gives the leader time to bring its followers up to date.
+fn settle(stage: &Stage) {
+    stage.hasten(|_, _| true);
+    stage.cluster.sleep(Duration::from_millis(220) + 4 * stage.round_trip());
+}

@@ -1,0 +1,35 @@
+//! Snapshots that take longer than other messages, as large ones do.
+
+use std::sync::Arc;
+
+use labrpc::{Decision, MessageKind};
+use labrt::time::Duration;
+use labtester::choices::Verb;
+use labtester::purpose::Purpose;
+use parking_lot::Mutex;
+use rand::RngExt as _;
+
+use super::FaultInjector;
+
+impl FaultInjector {
+    pub(super) fn slow_the_snapshots(&self) {
+        if !self.shared.environment.has_slow_snapshots {
+            return;
+        }
+        let (cluster, shared) = (self.cluster.downgrade(), Arc::clone(&self.shared));
+        let dice = Mutex::new(self.cluster.dice("torture/slow snapshots"));
+        self.cluster.network().intercept(move |message| {
+            let about = || format!("a snapshot of {} for {}", message.from, message.to);
+            if message.kind == MessageKind::Request
+                && !shared.is_over()
+                && let Some(cluster) = cluster.upgrade()
+                && cluster.purpose(message.method) == Purpose::Snapshot
+                && dice.lock().random_bool(0.8)
+                && cluster.choices().fault(Verb::HoldBack, about)
+            {
+                return Decision::Late(Duration::from_millis(dice.lock().random_range(0..600)));
+            }
+            Decision::Default
+        });
+    }
+}
