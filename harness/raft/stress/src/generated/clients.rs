@@ -22,6 +22,15 @@ const PROGRESS: Duration = Duration::from_secs(20);
 /// The largest number of clients whose operations overlap.
 const CLIENTS: usize = 8;
 
+/// The key of appends whose replies are lost. No put hides a second execution there.
+const RETRIED: &str = "retried";
+
+/// A key that is written only at the start of a burst, so that its value is soon in snapshots only.
+const COLD: &str = "cold";
+
+/// The fewest operations of such a burst.
+const BURST: u64 = 5;
+
 enum Operation {
     Get {
         key: String,
@@ -127,7 +136,20 @@ impl Clients {
     }
 
     fn reads(&self) -> Vec<Operation> {
-        self.keys.iter().map(|key| Operation::Get { key: key.clone() }).collect()
+        let keys = self.keys.iter().map(String::as_str).chain([COLD]);
+        keys.map(|key| Operation::Get { key: key.to_owned() }).collect()
+    }
+
+    /// Returns operations of which the first will be retried.
+    fn unanswered(&mut self, dice: &mut Rng) -> Vec<Operation> {
+        match dice.random_range(0..10) {
+            0..7 if self.gets < 1.0 => {
+                let (key, value) = (RETRIED.to_owned(), self.value(dice));
+                vec![Operation::Append { key: key.clone(), value }, Operation::Get { key }]
+            }
+            0..9 => vec![self.write(dice)],
+            _ => self.reads(),
+        }
     }
 
     /// Gives operations to an idle client that reaches only these servers. Does nothing if all are busy.
@@ -188,8 +210,13 @@ impl Load for Clients {
     fn give(&mut self, server: ServerId, count: u64, dice: &mut Rng) {
         self.last.clear();
         let clients = count.min(dice.random_range(1..4));
-        for _ in 0..clients {
-            let operations = self.operations(count / clients, dice);
+        for client in 0..clients {
+            let mut operations = self.operations(count / clients, dice);
+            if client == 0 && count >= BURST && self.gets < 1.0 {
+                // A long one makes a snapshot due.
+                let value = self.value(dice) + &".".repeat(pick(dice, &[(1, 0), (2, 1000)]));
+                operations.insert(0, Operation::Put { key: COLD.to_owned(), value });
+            }
             self.order(&[server], operations, dice);
         }
     }
@@ -208,7 +235,7 @@ impl Load for Clients {
         self.give(server, 1, dice);
         self.wait(Duration::ZERO);
         let Some(worker) = self.last.pop().filter(|n| !self.workers[*n].is_busy()) else { return };
-        let operations = if dice.random_bool(0.8) { vec![self.write(dice)] } else { self.reads() };
+        let operations = self.unanswered(dice);
         let worker = &self.workers[worker];
         let what = format!("the replies of {server} to {} are lost", worker.task.client());
         if self.kv.world().injects(StoryFault::DEAFEN_CLIENT, &what) {
