@@ -105,7 +105,7 @@ fn unreliable() {
     let lab =
         unreliable_4a("unreliable net, many clients").worth(3, &[MESSAGE_LOST, WRITE_IS_RETRIED]);
     lab.run_kv(|kv| {
-        run(kv, Campaign::of(5).rounds(2));
+        run(kv, Campaign::of(5).rounds(1));
     });
 }
 
@@ -210,6 +210,11 @@ fn a_client_finds_the_new_leader() {
             client.expect("2", "with the leader, and without");
             kv.heal();
             kv.settle();
+            // The retry that is held back comes after more than a minute, and after a write that could evict it.
+            if kv.time_is_free() {
+                kv.sleep(Duration::from_secs(70));
+                kv.client().put("3", "a minute later");
+            }
         });
         kv.expect_a_clerk_to_leave_an_isolated_leader();
         kv.expect_any_majority_to_serve();
@@ -323,7 +328,7 @@ fn persist_partition() {
 #[test]
 fn persist_partition_unreliable() {
     let lab = unreliable_4a("unreliable net, restarts, partitions, many clients");
-    lab.worth(4, RESTARTS).run_kv(|kv| run(kv, Campaign::of(5).crashes().partitions()));
+    lab.worth(4, RESTARTS).run_kv(|kv| run(kv, Campaign::of(5).rounds(2).crashes().partitions()));
 }
 
 /// The service is linearizable with fifteen clients, seven servers, crashes, partitions and an unreliable network
@@ -331,7 +336,7 @@ fn persist_partition_unreliable() {
 #[test]
 fn persist_partition_unreliable_linearizable() {
     let lab = unreliable_4a("the same, 15 clients and 7 servers").servers(7);
-    lab.worth(4, RESTARTS).run_kv(|kv| run(kv, Campaign::of(15).rounds(2).crashes().partitions()));
+    lab.worth(4, RESTARTS).run_kv(|kv| run(kv, Campaign::of(15).rounds(1).crashes().partitions()));
 }
 
 /// The service is linearizable while servers crash one by one, some right after a reply, and a client is paused (Raft 8).
@@ -349,5 +354,5 @@ fn servers_crash_under_load() {
 #[test]
 fn generated_runs() {
     let lab = lab("4A", "generated runs").worth(5, &[TWO_LEADERS_SERVE, WRITE_IS_READ]);
-    generated::setup(lab, Part::Service, 30).run_kv(|kv| generated::kv(kv, Part::Service));
+    generated::setup(lab, Part::Service, 22).run_kv(|kv| generated::kv(kv, Part::Service));
 }

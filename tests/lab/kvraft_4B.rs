@@ -7,11 +7,12 @@ use labrunner::Lab;
 use labstress::generated::{self, Part};
 use labsystem::lab;
 use labtester::KvCluster;
-use labtester::kv::Campaign;
+use labtester::cluster::ServiceKind;
 use labtester::kv::premises::{
     SNAPSHOT_RENEWED, SNAPSHOT_RESTORED, TWO_LEADERS_SERVE, WRITE_IS_READ, WRITE_IS_RETRIED,
     WRITE_SURVIVES_RESTART,
 };
+use labtester::kv::{Campaign, Lives};
 use labtester::premises::{MESSAGE_LOST, Premise, SNAPSHOT_INSTALLED};
 use raftapi::ServerId;
 
@@ -189,7 +190,7 @@ fn snapshot_recover() {
 #[test]
 fn snapshot_recover_many_clients() {
     lab_4b("restarts, snapshots, many clients").worth(4, RESTARTS).servers(5).run_kv(|kv| {
-        run_as_in_go(kv, Campaign::of(20).rounds(2).crashes());
+        run_as_in_go(kv, Campaign::of(20).rounds(1).crashes());
     });
 }
 
@@ -206,14 +207,15 @@ fn snapshot_unreliable() {
 #[test]
 fn snapshot_unreliable_recover() {
     let lab = unreliable_4b("unreliable net, restarts, snapshots, many clients").servers(5);
-    lab.worth(4, RESTARTS).run_kv(|kv| run_as_in_go(kv, Campaign::of(5).crashes()));
+    lab.worth(4, RESTARTS).run_kv(|kv| run_as_in_go(kv, Campaign::of(5).rounds(2).crashes()));
 }
 
 /// The service is linearizable with snapshots, crashes, partitions and an unreliable network (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition() {
     let lab = unreliable_4b("unreliable net, restarts, partitions, snapshots").servers(5);
-    lab.worth(5, RESTARTS).run_kv(|kv| run_as_in_go(kv, Campaign::of(5).crashes().partitions()));
+    lab.worth(5, RESTARTS)
+        .run_kv(|kv| run_as_in_go(kv, Campaign::of(5).rounds(2).crashes().partitions()));
 }
 
 /// The service is linearizable with snapshots, fifteen clients, seven servers, crashes, partitions and an unreliable
@@ -221,7 +223,7 @@ fn snapshot_unreliable_recover_concurrent_partition() {
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
     let lab = unreliable_4b("the same, 15 clients and 7 servers").worth(5, RESTARTS).servers(7);
-    lab.run_kv(|kv| run_as_in_go(kv, Campaign::of(15).rounds(2).crashes().partitions()));
+    lab.run_kv(|kv| run_as_in_go(kv, Campaign::of(15).rounds(1).crashes().partitions()));
 }
 
 /// Servers restart from their snapshots one by one while the others serve, and a client is paused (Raft 7, 8).
@@ -231,11 +233,31 @@ fn servers_crash_under_load() {
     lab.run_kv(|kv| run(kv, Campaign::of(5).rounds(2).crashes().partitions()));
 }
 
-/// A server that got its state from a snapshot answers like any other, even if it has led before (Raft 7, 8).
+/// A server that got its state from a snapshot answers like any other, even if it has led before. Its log stays
+/// short, however often it restarts (Raft 7, 8).
 #[test]
 fn generated_runs() {
     let lab =
         lab("4B", "generated runs").worth(5, &[SNAPSHOT_RENEWED, TWO_LEADERS_SERVE, WRITE_IS_READ]);
-    generated::setup(lab, Part::CompactService, 35)
-        .run_kv(|kv| generated::kv(kv, Part::CompactService));
+    generated::setup(lab, Part::CompactService, 26).run_kv(|kv| {
+        generated::kv(kv, Part::CompactService);
+        sometimes_fill_the_logs(kv);
+    });
+}
+
+/// Checks that snapshots go on after a generated run. That takes as many operations as the run itself, so most runs
+/// whose logs are short leave it out.
+fn sometimes_fill_the_logs(kv: &KvCluster) {
+    let ServiceKind::Kv { max_raft_state: Some(limit) } = kv.setup().service else { return };
+    let otherwise = (kv.largest_state().0 > 2 * limit).then_some(Lives::Long);
+    let choices = [(1, Some(Lives::Short)), (1, Some(Lives::Long)), (6, otherwise)];
+    let Some(lives) = generated::pick(&mut kv.dice("lives"), &choices) else { return };
+
+    let mut client = kv.client().unshrinkable().with_promise(Duration::from_secs(30));
+    let mut writes = 0;
+    kv.expect_compaction(lives, &mut || {
+        writes += 1;
+        client.put("n", &writes.to_string());
+    });
+    client.get("n");
 }

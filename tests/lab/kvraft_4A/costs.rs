@@ -5,14 +5,15 @@ use labtester::kv::premises::{OPERATIONS_OVERLAP, TWO_LEADERS_SERVE, WRITE_IS_RE
 
 use super::{Waiting, heal, lab_4a, wait_in_a_minority};
 
-/// An operation takes two round trips and few requests, and leaves nothing behind; with several clients, none waits for
-/// a timeout (Raft 8).
+/// An operation takes two round trips and few requests, and leaves nothing behind, even if it fails; with several
+/// clients, none waits for a timeout (Raft 8).
 #[test]
 fn operations_are_quick_and_cheap() {
     let lab = lab_4a("time and requests of an operation");
     lab.worth(1, &[WRITE_IS_READ, OPERATIONS_OVERLAP]).run_kv(|kv| {
         kv.expect_speed(200);
         Campaign::of(4).rounds(1).run(kv);
+        kv.expect_failed_requests_to_be_freed();
         kv.expect_any_majority_to_serve();
     });
 }

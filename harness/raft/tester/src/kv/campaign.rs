@@ -21,6 +21,9 @@ const CALM: Duration = Duration::from_secs(1);
 const LOAD: Duration = Duration::from_secs(4);
 const AFTERWARDS: Duration = Duration::from_secs(1);
 
+/// The longest pause of a client between two bursts of operations.
+const PAUSE: Duration = Duration::from_millis(200);
+
 /// The fewest operations of a client in a round without faults: one in 240 ms, including its pauses.
 const FEWEST: u64 = 25;
 
@@ -169,11 +172,13 @@ impl Workload for Appends {
         mut dice: Rng,
     ) -> Begun<String> {
         let campaign = self.campaign;
+        // Where operations are not counted, fewer bursts are enough.
+        let longest_pause = if kv.world().has_deadlines_of_go() { 2 * PAUSE } else { PAUSE };
         kv.client().begin(move |client| {
             if campaign.own_keys {
                 work_on_own_key(client, &number.to_string(), &stop, &mut dice)
             } else {
-                work_on_shared_keys(client, campaign.keys(), &stop, &mut dice)
+                work_on_shared_keys(client, campaign.keys(), longest_pause, &stop, &mut dice)
             }
         })
     }
@@ -218,7 +223,7 @@ fn work_on_own_key(client: &mut Client, key: &str, stop: &AtomicBool, dice: &mut
         } else {
             client.expect(key, &last);
         }
-        pause(dice, 0.25);
+        pause(dice, 0.25, PAUSE);
     }
     last
 }
@@ -227,6 +232,7 @@ fn work_on_own_key(client: &mut Client, key: &str, stop: &AtomicBool, dice: &mut
 fn work_on_shared_keys(
     client: &mut Client,
     keys: u64,
+    longest_pause: Duration,
     stop: &AtomicBool,
     dice: &mut Rng,
 ) -> String {
@@ -241,15 +247,15 @@ fn work_on_shared_keys(
         if dice.random_bool(0.01) {
             client.take_new_clerk();
         }
-        pause(dice, if keys > 2 { 0.6 } else { 0.35 });
+        pause(dice, if keys > 2 { 0.6 } else { 0.35 }, longest_pause);
     }
     String::new()
 }
 
 /// Sleeps for a moment with this probability, so that operations come in bursts: a few hundred a second
 /// from many clients on a healthy cluster.
-fn pause(dice: &mut Rng, probability: f64) {
+fn pause(dice: &mut Rng, probability: f64, longest: Duration) {
     if dice.random_bool(probability) {
-        time::sleep(Duration::from_millis(dice.random_range(0..200)));
+        time::sleep(dice.random_range(Duration::ZERO..longest));
     }
 }

@@ -12,9 +12,11 @@
 
 mod campaign;
 mod client;
+mod compaction;
 mod ending;
 mod faults;
 mod leadership;
+mod leaks;
 mod linearizability;
 mod pieces;
 pub mod premises;
@@ -40,6 +42,10 @@ use crate::text::at;
 pub use self::linearizability::check_linearizable;
 pub use campaign::{Campaign, Workload};
 pub use client::{Begun, Client};
+#[doc(hidden)]
+pub use compaction::Lives;
+#[doc(hidden)]
+pub use faults::before_steps_in;
 pub use labworld::names::is_client;
 use premises::Witness;
 use sizes::Sizes;

@@ -16,7 +16,7 @@ use crate::text::at;
 /// The saved Raft state may become this many times as large as its limit, as in the Go tests (which check
 /// it only at the end). That is enough for a service that checks the size occasionally, and for a leader
 /// that accepts commands without a majority.
-const TIMES_LIMIT: usize = 8;
+pub(super) const TIMES_LIMIT: usize = 8;
 
 #[derive(Clone, Copy, Default)]
 pub(super) struct Sizes {

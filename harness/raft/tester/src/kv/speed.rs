@@ -8,14 +8,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use labrpc::NetEventKind;
+use labrt::node::Node;
 use labrt::rand::stream;
-use labrt::time::{Duration, Instant};
+use labrt::time::{self, Duration, Instant};
 use labrt::{event, sim};
 use labworld::choices::StoryFault;
+use parking_lot::Mutex;
+use raftapi::ServerId;
 use rand::RngExt as _;
 
 use super::premises::{ASKED_WITHOUT_A_LEADER, LEADER_STUTTERS};
-use super::{Client, KvCluster};
+use super::{Client, KvCluster, before_steps_in};
 use crate::Resource;
 use crate::report::Failure;
 use crate::text::{at, span};
@@ -35,6 +38,9 @@ const CALLS_FOR_TEN: u64 = 13;
 
 /// The length of a leader's pause: long enough for a reply to arrive during it.
 const STUTTER: Duration = Duration::from_millis(2);
+
+/// The longest hold-up of a single task. Even a Raft that gathers commands commits one sooner.
+const HOLD_UP: Duration = Duration::from_millis(30);
 
 /// The limit on channels and condition variables that ten operations leave behind.
 const LEFT_BY_TEN: usize = 1;
@@ -133,6 +139,8 @@ impl KvCluster {
     /// Pauses the leader for a moment after half of the requests that it sends, while one client writes. So the
     /// leader's next step and its handling of the reply begin at the same time, in any order, and an entry may be
     /// committed before the leader begins to wait for it. Its operation must still be answered, and quickly.
+    ///
+    /// In every third operation, one task of the leader's service is held up as well.
     pub fn expect_speed_of_a_leader_that_stutters(&self, operations: u32) {
         let leader = self.expect_settled_leader();
         let mut client = self.client();
@@ -155,11 +163,38 @@ impl KvCluster {
                 event::after(STUTTER, move || node.resume());
             }
         });
+        let is_due = self.hold_up_on_demand(leader);
         for n in 0..operations {
+            is_due.store(n % 3 == 0, Ordering::Relaxed);
             client.put("x", &n.to_string());
         }
+        is_due.store(false, Ordering::Relaxed);
         over.store(true, Ordering::Relaxed);
         client.get("x");
+    }
+
+    /// Returns a flag. Soon after it is set, it is cleared, and a task of this server's service is held up while it
+    /// holds no lock.
+    fn hold_up_on_demand(&self, server: ServerId) -> Arc<AtomicBool> {
+        let flag = Arc::new(AtomicBool::new(false));
+        let what = format!("from now on, tasks of {server} are held up while they hold no lock");
+        if !self.world().injects(StoryFault::HOLD_UP, &what) {
+            return flag;
+        }
+        let (is_due, name) = (Arc::clone(&flag), server.to_string());
+        let dice = Mutex::new(self.dice("hold-ups"));
+        let hold_up = move || {
+            if is_due.load(Ordering::Relaxed)
+                && *Node::current().name() == *name
+                && dice.lock().random_bool(0.3)
+            {
+                is_due.store(false, Ordering::Relaxed);
+                let length = HOLD_UP.mul_f64(dice.lock().random());
+                time::sleep(length);
+            }
+        };
+        before_steps_in("kvraft/src", Box::new(hold_up));
+        flag
     }
 
     /// Restarts all servers without links between them, so that there is no leader. A client must pause between its

@@ -1,0 +1,163 @@
+//! Every server goes on taking snapshots, whatever has happened to it, and however short its lives are.
+//!
+//! After faults, a long log proves nothing: its service may have had no chance to shorten it. So the tester gives it
+//! that chance, with small writes and pauses. Most services need only a few of them.
+
+use labrt::sim;
+use labrt::time::Duration;
+use labworld::task::poll;
+use raftapi::ServerId;
+use raftapi::harness::Disk as _;
+
+use super::sizes::TIMES_LIMIT;
+use crate::cluster::{Cluster, ServiceKind};
+use crate::report::Failure;
+use crate::text::{at, span};
+
+/// The limit of the Go tests, in bytes. A smaller one gets as much room, since a design may need that for any limit.
+const USUAL_LIMIT: usize = 1000;
+
+/// A service may look at the size only after many entries, and a Raft may keep some that its snapshot includes.
+const FEWEST_WRITES: u64 = 200;
+
+/// Enough for the smallest entries to fill any log that is never shortened.
+const MOST_WRITES: u64 = 3000;
+
+/// A service may also look at the size only this often.
+const REST: Duration = Duration::from_secs(1);
+
+/// The time that a follower may need to catch up.
+const LAST_REST: Duration = Duration::from_secs(10);
+
+/// How long servers live while their logs are filled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lives {
+    /// None restarts.
+    Long,
+    /// All restart whenever a log has grown by about half of its limit.
+    Short,
+}
+
+impl Cluster {
+    /// Calls `write` until every server has saved a new snapshot, and checks that logs are short at rest. Does nothing
+    /// if they have no limit.
+    ///
+    /// All servers must be up and connected, and all clients idle. `write` must change the state by one small
+    /// operation, within a time limit of its own. Shrinking must not leave that out.
+    #[doc(hidden)]
+    pub fn expect_compaction(&self, lives: Lives, write: &mut dyn FnMut()) {
+        let ServiceKind::Kv { max_raft_state: Some(limit) } = self.setup().service else { return };
+        let _check = self.world().check("every server takes a new snapshot");
+        let mut filling = Filling {
+            cluster: self,
+            limit,
+            write,
+            writes: 0,
+            began: sim::elapsed(),
+            restarts: self.restarts(),
+            snapshots: self.servers().map(|it| self.persister(it).snapshots()).collect(),
+        };
+        while !filling.is_over() && filling.writes < MOST_WRITES {
+            if lives == Lives::Short {
+                self.servers().for_each(|server| self.crash(server));
+                self.servers().for_each(|server| self.reboot(server));
+            }
+            filling.write_a_batch();
+            if self.largest_state().0 >= limit {
+                filling.rest(REST);
+            }
+            if filling.writes >= FEWEST_WRITES {
+                filling.expect_short_logs();
+            }
+        }
+    }
+}
+
+struct Filling<'a> {
+    cluster: &'a Cluster,
+    limit: usize,
+    write: &'a mut dyn FnMut(),
+    writes: u64,
+    began: Duration,
+    /// The number of restarts at the beginning.
+    restarts: u64,
+    /// The number of each server's snapshots at the beginning.
+    snapshots: Vec<u64>,
+}
+
+impl Filling<'_> {
+    fn most_bytes(&self) -> usize {
+        TIMES_LIMIT * self.limit.max(USUAL_LIMIT)
+    }
+
+    fn are_logs_short(&self) -> bool {
+        self.cluster.largest_state().0 <= self.most_bytes()
+    }
+
+    fn is_over(&self) -> bool {
+        let is_renewed =
+            |it: ServerId| self.cluster.persister(it).snapshots() > self.snapshots[it.0];
+        self.cluster.servers().all(is_renewed) && self.are_logs_short()
+    }
+
+    fn write_one(&mut self) {
+        (self.write)();
+        self.writes += 1;
+    }
+
+    fn write_a_batch(&mut self) {
+        let goal = self.cluster.largest_state().0 + self.limit.max(USUAL_LIMIT / 2) / 2;
+        for _ in 0..FEWEST_WRITES {
+            self.write_one();
+            if self.is_over() || self.cluster.largest_state().0 >= goal {
+                return;
+            }
+        }
+    }
+
+    /// Waits for snapshots twice, with a write in between: a service may look at its clock only when it applies an entry.
+    fn rest(&mut self, length: Duration) {
+        poll(length, REST / 20, || self.is_over());
+        if !self.is_over() {
+            self.write_one();
+            poll(length, REST / 20, || self.is_over());
+        }
+    }
+
+    fn expect_short_logs(&mut self) {
+        if !self.are_logs_short() {
+            self.rest(LAST_REST);
+        }
+        if !self.are_logs_short() {
+            self.cluster.world().fail(self.cluster.accuser()(self.log_too_large()));
+        }
+    }
+
+    fn log_too_large(&self) -> Failure {
+        let (bytes, server) = self.cluster.largest_state();
+        let faults = match self.cluster.restarts() - self.restarts {
+            0 => "no server has restarted".to_owned(),
+            1 => "one server has restarted".to_owned(),
+            restarts => format!("servers have restarted {restarts} times"),
+        };
+        Failure::budget("the log is too large")
+            .servers([server])
+            .expected(format!(
+                "with a limit of {} bytes, an idle server holds at most {} bytes of Raft state (Raft 7)",
+                self.limit,
+                self.most_bytes()
+            ))
+            .observed(format!(
+                "{server} holds {bytes} bytes {}, after a pause of {}. The last {} operations were small writes, \
+                 which began {}; since then, {faults}",
+                at(sim::elapsed()),
+                span(LAST_REST),
+                self.writes,
+                at(self.began)
+            ))
+            .hint(
+                "that the whole size of the Raft state decides on a snapshot: on followers too, after a restart, \
+                 after a snapshot from Raft, and after one that has left the log long",
+            )
+    }
+}

@@ -1,0 +1,90 @@
+//! A request that fails leaves nothing behind on its server.
+
+use labrt::sim;
+use labrt::time::Duration;
+use labworld::client::PATIENCE;
+use labworld::task::poll;
+
+use super::{Begun, KvCluster};
+use crate::report::Failure;
+use crate::text::{at, span};
+
+/// The number of clients whose requests fail.
+const CLIENTS: usize = 4;
+
+/// Long enough for a hundred requests to time out.
+const ISOLATION: Duration = Duration::from_secs(20);
+
+/// A design may keep this many channels and condition variables for each client on each server.
+const KEPT_FOR_A_CLIENT: usize = 2;
+
+/// More than the isolated leader has appended. A waiter may stay until another entry is applied at its index.
+const MOST_WRITES: usize = 2000;
+
+/// A design may also remove old waiters only this often.
+const SWEEP: Duration = Duration::from_mins(1);
+
+impl KvCluster {
+    /// Lets an isolated leader give up requests, and a follower refuse them. Their channels and condition variables
+    /// must be freed in the end. All servers must be up and connected.
+    #[doc(hidden)]
+    pub fn expect_failed_requests_to_be_freed(&self) {
+        if !sim::active() {
+            return;
+        }
+        self.set_patience(PATIENCE);
+        let began = sim::elapsed();
+        let left = self.left_by_a_partition(CLIENTS);
+        let allowed = self.allowed_waitables();
+        // What Raft leaves behind even without requests does not count.
+        if left <= allowed || left <= allowed + 2 * self.left_by_a_partition(0) {
+            return;
+        }
+        let failure = Failure::budget("channels or condition variables pile up")
+            .expected("the channel or condition variable of a request is freed even if the request fails")
+            .observed(format!(
+                "{CLIENTS} clients began to wait {}, and reached only an isolated leader and one other server for {}. \
+                 Long after they were served, there were {left} more channels and condition variables than before",
+                at(began),
+                span(ISOLATION)
+            ))
+            .hint("that a request leaves the table of waiting requests if start refuses it, and if it times out");
+        self.world().fail_given_the_faults(failure);
+    }
+
+    fn allowed_waitables(&self) -> usize {
+        KEPT_FOR_A_CLIENT * (CLIENTS + 1) * self.len()
+    }
+
+    /// Isolates the leader while this many clients ask it. Returns how many channels and condition variables that
+    /// leaves behind, or a number within the allowance as soon as there is one.
+    fn left_by_a_partition(&self, clients: usize) -> usize {
+        let leader = self.expect_settled_leader();
+        let before = sim::waitables().unwrap_or_default();
+        let left = || sim::waitables().unwrap_or_default().saturating_sub(before);
+
+        self.disturb();
+        self.split_off(&[leader]);
+        let asked = [leader, self.after(leader, 1)];
+        let begin = |n| self.client_of(&asked).begin(move |it| it.put("late", &format!("{n}")));
+        let puts: Vec<Begun<()>> = (0..clients).map(begin).collect();
+        // The clients would be served if the other server were elected.
+        let mute = self.lose_requests_of(&asked[1..]);
+        self.sleep(ISOLATION);
+        drop(mute);
+        self.heal();
+        self.settle();
+        for put in &puts {
+            put.reach(&self.all_but(&[]));
+        }
+        puts.into_iter().for_each(Begun::wait);
+
+        let is_tidy = || left() <= self.allowed_waitables();
+        let mut client = self.client().unshrinkable();
+        for n in (0..MOST_WRITES).take_while(|_| !is_tidy()) {
+            client.put("later", &n.to_string());
+        }
+        poll(SWEEP, Duration::from_secs(1), is_tidy);
+        left()
+    }
+}
