@@ -10,6 +10,7 @@ use labrt::node::Node;
 use labrt::sim;
 use labrt::time::Instant;
 use labtester::KvCluster;
+use labtester::kv::Lives;
 use labworld::text::{at, span};
 use labworld::{Env, Failure, ServerId, World};
 use parking_lot::Mutex;
@@ -152,6 +153,23 @@ impl Counters {
             }
             self.sleep(Duration::from_millis(20));
         }
+    }
+
+    /// Submits `count` operations with `bytes` of ballast to whichever server leads, one after the other. They need
+    /// not succeed.
+    pub(crate) fn offer(&self, count: usize, bytes: usize) {
+        for _ in 0..count {
+            let leader = self.leader_now().map_or_else(|| self.expect_one_leader(), |(_, it)| it);
+            let submit = self.submit_with(leader, ".".repeat(bytes));
+            submit.ends_by(Instant::now() + Duration::from_millis(200));
+        }
+    }
+
+    /// Increments the counter until every server has taken a new snapshot, before its log is too large.
+    pub(crate) fn expect_new_snapshots(&self, lives: Lives) {
+        self.expect_compaction(lives, &mut || {
+            self.increment();
+        });
     }
 
     /// Returns what has happened to a call so far.

@@ -9,7 +9,7 @@ use labrt::node::Node;
 use labrt::rand::Rng;
 use labrt::{sim, time};
 use labtester::KvCluster;
-use labtester::kv::{Campaign, Workload};
+use labtester::kv::{Campaign, Workload, before_steps_in};
 use labworld::World;
 use labworld::choices::StoryFault;
 use parking_lot::Mutex;
@@ -35,6 +35,7 @@ pub(crate) fn shape(world: &World) -> Shape {
         max_raft_state: [None, Some(LIMIT / 2), Some(LIMIT)][dice.random_range(0..3)],
         conditions,
         as_in_go: false,
+        padding: 0,
     }
 }
 
@@ -96,11 +97,7 @@ pub(crate) fn hold_up_tasks(
     let dice = Mutex::new(world.dice("hold-ups"));
     let length = Mutex::new(length);
     let held_until = world.singleton(Arc::<HeldUntil>::default);
-    // Every folder, so that the moment after a call of Raft counts too.
-    sim::at_gaps_and_wakeups("", move |gap| {
-        if !gap.before.file().contains("rsm/src") {
-            return;
-        }
+    let hold_up = move || {
         let length = length.lock()(&mut dice.lock());
         if length > MOMENT {
             let mut until = held_until.0.lock();
@@ -109,5 +106,6 @@ pub(crate) fn hold_up_tasks(
         if !length.is_zero() {
             time::sleep(length);
         }
-    });
+    };
+    before_steps_in("rsm/src", Box::new(hold_up));
 }

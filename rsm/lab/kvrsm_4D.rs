@@ -9,10 +9,12 @@ use labrpc::Conditions;
 use labrt::sim;
 use labrt::time::Instant;
 use labrun::Test;
+use labstress::generated::OtherService;
 use labtester::kv::Campaign;
 use labtester::premises::SNAPSHOT_INSTALLED;
 use labworld::text::{at, span};
 use labworld::{Begun, Client, Failure, ServerId, World};
+use rand::RngExt as _;
 
 use crate::generated;
 use crate::premises::{
@@ -21,6 +23,7 @@ use crate::premises::{
 };
 use crate::servers::{LOSSY, Shape, lab};
 use crate::service::{LONGEST_PAUSE, Service};
+use crate::visitors::Visitors;
 
 const FIVE: Shape = Shape::of(5);
 
@@ -43,7 +46,7 @@ fn run(world: &World, shape: Shape, campaign: Campaign, keys: usize) {
         if shape.max_raft_state.is_some() {
             service.fill_logs();
         }
-        let load = Load { longest_pause: LONGEST_PAUSE, ..Load::on_keys(keys) };
+        let load = Load { longest_pause: 2 * LONGEST_PAUSE, ..Load::on_keys(keys) };
         campaign.as_in_go().run_workload(service, &mut service.racers(load));
     });
 }
@@ -112,7 +115,7 @@ fn concurrent() {
 fn unreliable() {
     let premises = &[PUT_ACKNOWLEDGED, PUTS_RACE, ANSWERED_DESPITE_LOSS];
     lab_4d("unreliable net, many clients").worth(2, premises).run(|world| {
-        run(world, FIVE.unreliable(), Campaign::of(5).rounds(2), 1);
+        run(world, FIVE.unreliable(), Campaign::of(5).rounds(1), 1);
     });
 }
 
@@ -192,7 +195,7 @@ fn many_partitions_one_client() {
 fn many_partitions_many_clients() {
     let premises = &[PUT_ACKNOWLEDGED, PUTS_RACE, TWO_LEADERS_ANSWER];
     lab_4d("partitions, many clients").worth(2, premises).run(|world| {
-        run(world, FIVE, Campaign::of(5).rounds(2).partitions(), 1);
+        run(world, FIVE, Campaign::of(5).rounds(1).partitions(), 1);
     });
 }
 
@@ -208,7 +211,7 @@ fn persist_one_client() {
 #[test]
 fn persist_concurrent() {
     lab_4d("restarts, many clients").worth(2, &[READ_AFTER_RESTART, PUTS_RACE]).run(|world| {
-        run(world, FIVE, Campaign::of(5).rounds(2).crashes(), 1);
+        run(world, FIVE, Campaign::of(5).rounds(1).crashes(), 1);
     });
 }
 
@@ -217,7 +220,7 @@ fn persist_concurrent() {
 fn persist_concurrent_unreliable() {
     let premises = &[READ_AFTER_RESTART, PUTS_RACE, ANSWERED_DESPITE_LOSS];
     lab_4d("unreliable net, restarts, many clients").worth(2, premises).run(|world| {
-        run(world, FIVE.unreliable(), Campaign::of(5).rounds(2).crashes(), 1);
+        run(world, FIVE.unreliable(), Campaign::of(5).rounds(1).crashes(), 1);
     });
 }
 
@@ -226,7 +229,7 @@ fn persist_concurrent_unreliable() {
 fn persist_partition() {
     let premises = &[READ_AFTER_RESTART, PUTS_RACE, TWO_LEADERS_ANSWER];
     lab_4d("restarts, partitions, many clients").worth(2, premises).run(|world| {
-        run(world, FIVE, Campaign::of(5).rounds(2).crashes().partitions(), 1);
+        run(world, FIVE, Campaign::of(5).rounds(1).crashes().partitions(), 1);
     });
 }
 
@@ -235,7 +238,7 @@ fn persist_partition() {
 fn persist_partition_unreliable() {
     let premises = &[READ_AFTER_RESTART, TWO_LEADERS_ANSWER, ANSWERED_DESPITE_LOSS];
     lab_4d("unreliable net, restarts, partitions").worth(3, premises).run(|world| {
-        run(world, FIVE.unreliable(), Campaign::of(5).crashes().partitions(), 1);
+        run(world, FIVE.unreliable(), Campaign::of(5).rounds(2).crashes().partitions(), 1);
     });
 }
 
@@ -247,7 +250,7 @@ fn persist_partition_unreliable_linearizable() {
         run(
             world,
             Shape::of(7).unreliable(),
-            Campaign::of(15).rounds(2).crashes().partitions(),
+            Campaign::of(15).rounds(1).crashes().partitions(),
             100,
         );
     });
@@ -345,7 +348,7 @@ fn snapshot_recover() {
 fn snapshot_recover_many_clients() {
     let premises = &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT, PUTS_RACE];
     lab_4d("restarts, snapshots, many clients").worth(2, premises).run(|world| {
-        run(world, FIVE.snapshots(), Campaign::of(20).rounds(2).crashes(), 1);
+        run(world, FIVE.snapshots(), Campaign::of(20).rounds(1).crashes(), 1);
     });
 }
 
@@ -354,7 +357,7 @@ fn snapshot_recover_many_clients() {
 fn snapshot_unreliable() {
     let premises = &[PUT_ACKNOWLEDGED, RESTART_FROM_SNAPSHOT, ANSWERED_DESPITE_LOSS];
     lab_4d("unreliable net, snapshots, many clients").worth(2, premises).run(|world| {
-        run(world, FIVE.snapshots().unreliable(), Campaign::of(5).rounds(2), 1);
+        run(world, FIVE.snapshots().unreliable(), Campaign::of(5).rounds(1), 1);
     });
 }
 
@@ -363,7 +366,7 @@ fn snapshot_unreliable() {
 fn snapshot_unreliable_recover() {
     let premises = &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT, ANSWERED_DESPITE_LOSS];
     lab_4d("unreliable net, restarts, snapshots").worth(2, premises).run(|world| {
-        run(world, FIVE.snapshots().unreliable(), Campaign::of(5).crashes(), 1);
+        run(world, FIVE.snapshots().unreliable(), Campaign::of(5).rounds(2).crashes(), 1);
     });
 }
 
@@ -373,7 +376,12 @@ fn snapshot_unreliable_recover_concurrent_partition() {
     let premises =
         &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT, TWO_LEADERS_ANSWER, ANSWERED_DESPITE_LOSS];
     lab_4d("unreliable net, restarts, partitions, snapshots").worth(3, premises).run(|world| {
-        run(world, FIVE.snapshots().unreliable(), Campaign::of(5).crashes().partitions(), 1);
+        run(
+            world,
+            FIVE.snapshots().unreliable(),
+            Campaign::of(5).rounds(2).crashes().partitions(),
+            1,
+        );
     });
 }
 
@@ -387,7 +395,7 @@ fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
         run(
             world,
             Shape::of(7).snapshots().unreliable(),
-            Campaign::of(15).rounds(2).crashes().partitions(),
+            Campaign::of(15).rounds(1).crashes().partitions(),
             100,
         );
     });
@@ -477,12 +485,23 @@ fn a_client_finds_the_new_leader() {
 #[test]
 fn generated_runs() {
     let premises = &[PUT_ACKNOWLEDGED, RESTART_FROM_SNAPSHOT];
-    lab_4d("generated runs").worth(5, premises).runs_per_seed(4).virtual_time_only().run(|world| {
-        Service::play(world, generated::shape(world), |service| {
+    lab_4d("generated runs").worth(5, premises).runs_per_seed(8).virtual_time_only().run(|world| {
+        let scenes = world.dice("scenes or a campaign").random_bool(0.7).then(OtherService::draw);
+        let shape = match &scenes {
+            Some(run) => Shape { max_raft_state: run.max_raft_state(), ..Shape::of(run.servers()) },
+            None => generated::shape(world),
+        };
+        Service::play(world, shape, |service| {
             world.set_patience(WITH_ELECTIONS);
             let load = Load::generate(&mut world.dice("load"), LONGEST_PAUSE);
             let stock = service.stock();
-            generated::run(service, &mut service.racers(load));
+            if let Some(run) = scenes {
+                let load = Load { longest_pause: Duration::ZERO, ..load };
+                run.play(service, Visitors::new(service, load));
+                service.settle();
+            } else {
+                generated::run(service, &mut service.racers(load));
+            }
             stock.read_all(&service.client());
         });
     });

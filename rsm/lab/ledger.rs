@@ -64,6 +64,8 @@ pub(crate) struct Ledger {
     first_to_succeed: Option<ServerId>,
     /// `false` if the two errors of `submit` count as one, like `ErrWrongLeader` in Go.
     tells_errors_apart: bool,
+    /// The end of every snapshot, which only makes it longer.
+    padding: String,
     /// Set as soon as the cluster exists, whose servers need the ledger to start.
     pub(crate) cluster: Option<WeakCluster>,
 }
@@ -178,13 +180,14 @@ impl StateMachine for Counter {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        format!("count {}", self.count).into_bytes()
+        format!("count {}{}", self.count, self.ledger.lock().padding).into_bytes()
     }
 
     fn restore(&mut self, snapshot: &[u8]) {
         let mut ledger = self.ledger.lock();
         let text = String::from_utf8_lossy(snapshot);
-        let count = text.strip_prefix("count ").and_then(|count| count.parse().ok());
+        let count = text.strip_prefix("count ").and_then(|rest| rest.strip_suffix(&ledger.padding));
+        let count = count.and_then(|count| count.parse().ok());
         let Some(count) = count.filter(|count| *count <= ledger.order.len()) else {
             Failure::safety("restore got bytes that are no snapshot")
                 .servers([self.server])
@@ -225,6 +228,7 @@ impl Ledger {
             peaks: vec![0; shape.servers],
             first_to_succeed: None,
             tells_errors_apart: !shape.as_in_go,
+            padding: " ".repeat(shape.padding),
             cluster: None,
         }
     }

@@ -4,7 +4,8 @@
 //! - `counters.rs` replicates a counter with `rsm`, and `ledger.rs` checks what it executes.
 //! - `service.rs` runs `kvrsm` and its clients; `kvcheck` checks what the clients see.
 //! - `premises.rs` lists what must happen in the tests; `ledger.rs` and `evidence.rs` see most of it.
-//! - `generated.rs` makes up the settings and faults of generated runs.
+//! - `generated.rs` makes up the settings and faults of generated runs; `scenes.rs` and `visitors.rs` play those of Lab 4.
+//! - `slow_restore.rs` holds up an apply loop.
 
 #![expect(non_snake_case, reason = "`cargo test 4C` finds a part by its module's name")]
 
@@ -18,5 +19,7 @@ mod rsm_4C;
 mod scenes;
 mod servers;
 mod service;
+mod slow_restore;
+mod visitors;
 
 use labheap as _;

@@ -11,7 +11,7 @@ use labrt::{sim, thread};
 use labrun::Test;
 use labstress::generated::OtherService;
 use labtester::KvCluster;
-use labtester::kv::Workload;
+use labtester::kv::{Lives, Workload};
 use labworld::task::poll;
 use labworld::text::at;
 use labworld::{Begun, Failure, ServerId};
@@ -23,12 +23,15 @@ use crate::premises::{
     SUBMIT_SUCCEEDS, TWO_SERVERS_SUCCEED,
 };
 use crate::servers::{LIMIT, Shape, lab, restart_all};
-use crate::{generated, scenes};
+use crate::{generated, scenes, slow_restore};
 
 const THREE: Shape = Shape::of(3);
 
 /// Enough increments for a log of more than twice the limit, however small its entries are.
 const MANY: usize = 600;
+
+/// The number of calls with which each of two leaders uses the same indexes.
+const CALLS: usize = 4;
 
 #[track_caller]
 const fn lab_4c(title: &'static str) -> Test {
@@ -212,7 +215,7 @@ fn kill_ends_waiting_calls() {
     });
 }
 
-/// A log that has grown far beyond its limit becomes short again (Raft 7).
+/// A log that has grown far beyond its limit becomes short again, and stays so if servers often restart (Raft 7).
 #[test]
 fn snapshots_resume_after_a_burst() {
     lab_4c("a burst of operations").worth(1, &[CALL_IS_STRANDED, RESTORED_AT_START]).run(|world| {
@@ -224,6 +227,7 @@ fn snapshots_resume_after_a_burst() {
             world.sleep(Duration::from_millis(10));
             counters.connect(leader);
             expect_short_logs_after_many_calls(counters);
+            counters.expect_new_snapshots(Lives::Short);
             restart_all(counters);
         });
     });
@@ -281,8 +285,24 @@ fn an_old_leader_catches_up_by_a_snapshot() {
             let when = "after its server has stopped leading";
             counters.expect_returns(&stranded, PATIENCE, when, hint);
             counters.expect_agreement();
+
+            fall_behind_repeatedly(counters);
+            counters.expect_agreement();
         });
     });
+}
+
+/// Lets snapshots and commands queue up for a follower, whose apply loop is still busy with the first snapshot.
+fn fall_behind_repeatedly(counters: &Counters) {
+    let slow = counters.after(counters.expect_one_leader(), 1);
+    let _held = slow_restore::hold_up_at_a_snapshot(counters, slow);
+    for _ in 0..3 {
+        counters.disconnect(slow);
+        counters.offer(8, LIMIT / 3);
+        counters.connect(slow);
+        counters.offer(2, 0);
+        counters.sleep(Duration::from_millis(600));
+    }
 }
 
 /// A restarted server restores its snapshot before it executes anything, whichever of its tasks runs
@@ -327,7 +347,6 @@ fn a_call_gets_no_other_operations_output() {
     let premises = &[CALL_IS_STRANDED, TWO_SERVERS_SUCCEED];
     let lab = lab_4c("two leaders use the same indexes").worth(3, premises).virtual_time_only();
     lab.run(|world| {
-        const CALLS: usize = 4;
         Counters::play(world, THREE, |counters| {
             for round in 0..5 {
                 let old = counters.expect_one_leader();
@@ -348,8 +367,32 @@ fn a_call_gets_no_other_operations_output() {
                 restart_all(counters);
             }
             counters.expect_agreement();
+            for _ in 0..2 {
+                let submits = replace_by_older_entries(counters);
+                let when = "on a connected server";
+                counters.expect_returns(&submits, PATIENCE, when, AFTER_STEPPING_DOWN);
+                counters.expect_agreement();
+            }
         });
     });
+}
+
+/// Lets an old leader be elected again, so that its entries replace those of a later term. Returns the calls.
+fn replace_by_older_entries(counters: &Counters) -> Vec<Submit> {
+    let old = counters.expect_one_leader();
+    counters.disconnect(old);
+    let mut submits = counters.strand(old, CALLS);
+    let new = counters.expect_one_leader();
+    counters.disconnect(new);
+    counters.connect(old);
+    // It believes for a moment that it still leads its first term.
+    counters.sleep(Duration::from_millis(300));
+    counters.offer(1, 0);
+
+    submits.extend(counters.strand(new, CALLS));
+    counters.connect(new);
+    counters.offer(1, 0);
+    submits
 }
 
 /// All servers execute the same operations, and every call ends with its own output or a truthful
@@ -370,7 +413,7 @@ fn generated_runs() {
 fn generated_scenes() {
     let lab = lab_4c("generated runs with aimed faults")
         .worth(2, &[SUBMIT_SUCCEEDS, RESTORED_AT_START])
-        .runs_per_seed(30);
+        .runs_per_seed(20);
     lab.time_limit(Duration::from_mins(15))
         .virtual_time_only()
         .run(|world| scenes::play(world, OtherService::draw()));

@@ -7,6 +7,7 @@ use std::time::Duration;
 use labrt::rand::Rng;
 use labrt::time::Instant;
 use labstress::generated::{Load, OtherService, pick};
+use labtester::kv::Lives;
 use labworld::{ServerId, World};
 use rand::RngExt as _;
 
@@ -21,8 +22,12 @@ const LONGEST_STOP: Duration = Duration::from_secs(5);
 pub(crate) fn play(world: &World, run: OtherService) {
     // An increment is a fraction of the size of an operation of Lab 4.
     let max_raft_state = run.max_raft_state().map(|limit| limit / 24);
-    let shape = Shape { max_raft_state, ..Shape::of(run.servers()) };
-    Counters::play(world, shape, |counters| play_with_stops(counters, run));
+    let padding = pick(&mut world.dice("padding"), &[(7, 0), (1, 12_000)]);
+    let shape = Shape { max_raft_state, padding, ..Shape::of(run.servers()) };
+    Counters::play(world, shape, |counters| {
+        play_with_stops(counters, run);
+        counters.expect_new_snapshots(Lives::Long);
+    });
 }
 
 fn play_with_stops(counters: &Counters, run: OtherService) {

@@ -41,12 +41,14 @@ pub(crate) struct Shape {
     pub(crate) conditions: &'static Conditions,
     /// `true` in a test with one of MIT's names, which demands no more than the Go test.
     pub(crate) as_in_go: bool,
+    /// The number of bytes that are added to each snapshot of a counter.
+    pub(crate) padding: usize,
 }
 
 impl Shape {
     /// Returns the shape of `servers` servers without snapshots, on a reliable network.
     pub(crate) const fn of(servers: usize) -> Shape {
-        Shape { servers, max_raft_state: None, conditions: &RELIABLE, as_in_go: false }
+        Shape { servers, max_raft_state: None, conditions: &RELIABLE, as_in_go: false, padding: 0 }
     }
 
     pub(crate) const fn as_in_go(self) -> Shape {
@@ -110,7 +112,7 @@ pub(crate) fn start(
     shape: Shape,
     boot: impl Fn(Env) -> Server + Send + Sync + 'static,
 ) -> KvCluster {
-    let Shape { servers, max_raft_state, conditions: &conditions, as_in_go } = shape;
+    let Shape { servers, max_raft_state, conditions: &conditions, as_in_go, .. } = shape;
     let system = System::of_raft(|peers, me, persister, apply| {
         Arc::new(OurRaft(Raft::new(peers, me, persister, apply)))
     });

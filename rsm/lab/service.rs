@@ -20,7 +20,7 @@ use crate::evidence;
 use crate::premises::RESTART_FROM_SNAPSHOT;
 use crate::servers::{self, LIMIT, Server, Shape};
 
-/// The longest pause of a client in a campaign. Half of its pauses are zero, so operations come in bursts.
+/// The longest pause of a client in a generated campaign. Half of its pauses are zero, so operations come in bursts.
 pub(crate) const LONGEST_PAUSE: Duration = Duration::from_millis(200);
 
 /// A cluster of the service, to which it dereferences, and the history of its clients.

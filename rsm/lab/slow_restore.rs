@@ -1,0 +1,34 @@
+//! A server that takes long over a snapshot from Raft.
+
+use std::time::Duration;
+
+use labrt::time;
+use labtester::Cluster;
+use labtester::service::Hooks;
+use labworld::ServerId;
+use labworld::choices::StoryFault;
+use labworld::token::{Hold, Token};
+use raft::ApplyMsg;
+
+/// Stops the apply loop of a server at its next snapshot from Raft, until the result is dropped. This sets the
+/// cluster's hooks.
+pub(crate) fn hold_up_at_a_snapshot(cluster: &Cluster, server: ServerId) -> Option<Hold> {
+    let token = Token::default();
+    cluster.set_hooks(Box::new(SlowRestore { server, token: token.clone() }));
+    let what = format!("the apply loop of {server} is held up at its next snapshot from Raft");
+    cluster.world().injects(StoryFault::HOLD_UP, &what).then(|| token.hold())
+}
+
+struct SlowRestore {
+    server: ServerId,
+    token: Token,
+}
+
+impl Hooks for SlowRestore {
+    fn on_message(&self, server: ServerId, message: &ApplyMsg) {
+        let stops = server == self.server && matches!(message, ApplyMsg::Snapshot { .. });
+        while stops && self.token.is_held() {
+            time::sleep(Duration::from_millis(10));
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! The scenes of Lab 4's generated runs, played on the service with versions.
+
+use std::time::Duration;
+
+use kvapi::KvClerk as _;
+use kvcheck::KvClient;
+use labrt::rand::Rng;
+use labstress::generated::Load;
+use labworld::choices::StoryFault;
+use labworld::task::poll;
+use labworld::{Begun, ServerId};
+use rand::RngExt as _;
+use rand::seq::IteratorRandom as _;
+
+use crate::service::Service;
+
+/// The largest number of clients whose operations overlap.
+const CLIENTS: usize = 6;
+
+/// How long a clerk may need to find the one server that it reaches.
+const SEARCH: Duration = Duration::from_secs(1);
+
+/// Clients that visit the servers which a scene chooses.
+pub(crate) struct Visitors {
+    service: Service,
+    load: kvcheck::Load,
+    all: Vec<Visitor>,
+    /// The position of the one that was last given operations.
+    last: usize,
+}
+
+struct Visitor {
+    client: KvClient,
+    task: Option<Begun<()>>,
+}
+
+impl Visitor {
+    fn is_idle(&self) -> bool {
+        self.task.as_ref().is_none_or(Begun::has_ended)
+    }
+}
+
+impl Visitors {
+    /// Creates all clerks. There must be no faults yet, since their constructors may wait for servers.
+    pub(crate) fn new(service: &Service, load: kvcheck::Load) -> Visitors {
+        let visitor = |_| Visitor { client: service.client(), task: None };
+        let all = (0..CLIENTS).map(visitor).collect();
+        service.disturb();
+        Visitors { service: service.clone(), load, all, last: 0 }
+    }
+
+    /// Lets an idle client act, which reaches only this server. Does nothing if all are busy.
+    fn send(
+        &mut self,
+        server: ServerId,
+        dice: &mut Rng,
+        action: impl FnOnce(&KvClient) + Send + 'static,
+    ) {
+        let idle = self.all.iter_mut().enumerate().filter(|(_, it)| it.is_idle());
+        let Some((position, visitor)) = idle.choose(dice) else { return };
+        visitor.client.client().reach(self.service.group(), &[server]);
+        visitor.task = Some(visitor.client.begin(action));
+        self.last = position;
+    }
+}
+
+impl Load for Visitors {
+    fn give(&mut self, server: ServerId, count: u64, dice: &mut Rng) {
+        let load = self.load.clone();
+        let mut own_dice = self.service.dice(&format!("visit {}", dice.random::<u64>()));
+        // Each round is a get and a put.
+        let mut rounds = 0..count.div_ceil(2);
+        self.send(server, dice, move |it| load.run(it, &mut own_dice, || rounds.next().is_some()));
+    }
+
+    fn wait(&mut self, patience: Duration) {
+        poll(patience + SEARCH, Duration::from_millis(10), || self.all[self.last].is_idle());
+    }
+
+    fn lose_reply(&mut self, server: ServerId, dice: &mut Rng) {
+        let (found, version) = labrt::channel::bounded(1);
+        let key = self.load.keys[0].clone();
+        let read = key.clone();
+        self.send(server, dice, move |client| {
+            let _ = found.send(client.get(&read).unwrap_or_default().version);
+        });
+        let Ok(version) = version.recv_timeout(SEARCH) else { return };
+
+        let (world, visitor) = (self.service.world(), &mut self.all[self.last]);
+        let node = visitor.client.client();
+        let what = format!("the replies of {server} to {} are lost", node.name());
+        if world.injects(StoryFault::DEAFEN_CLIENT, &what) {
+            world.network().set_link(self.service.name_of(server), node.name(), false);
+        }
+        visitor.task = Some(visitor.client.begin(move |client| {
+            let _ = client.put(&key, "unanswered", version); // the history's check judges the result
+        }));
+        world.sleep(Duration::from_millis(30));
+        node.reach(self.service.group(), &[]);
+    }
+
+    fn release(&mut self) {
+        for visitor in &self.all {
+            visitor.client.client().reach(self.service.group(), &self.service.all_but(&[]));
+        }
+    }
+
+    fn ask(&mut self, leader: ServerId, dice: &mut Rng) {
+        let load = self.load.clone();
+        self.send(leader, dice, move |client| load.read_all(client));
+        self.wait(Duration::ZERO);
+        self.give(leader, 1, dice);
+        self.wait(Duration::ZERO);
+    }
+
+    fn expect_progress(&mut self, servers: &[ServerId], _: &mut Rng) {
+        // Every test of this part ends with the majorities.
+        if servers.len() < self.service.len() {
+            return;
+        }
+        self.release();
+        self.service.settle();
+        // Waiting operations must end without the help of new ones.
+        self.all.iter_mut().filter_map(|it| it.task.take()).for_each(Begun::wait);
+        let client = &self.all[self.last].client;
+        self.load.read_all(client);
+        client.overwrite(&self.load.keys[0], "after the faults");
+        self.service.disturb();
+    }
+}
