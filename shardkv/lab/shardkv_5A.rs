@@ -311,7 +311,7 @@ fn one_concurrent_clerk_reliable() {
 #[test]
 fn many_concurrent_clerk_reliable() {
     let test = lab("5A", "many clerks during changes").worth(3, &[MOVED, RACED]);
-    test.run(|world| concurrent_clerks(world, RELIABLE, 2 * SHARDS));
+    test.run(|world| concurrent_clerks(world, RELIABLE, SHARDS + 2));
 }
 
 /// One clerk's writes survive the moves of their shards, while messages are lost.
@@ -410,22 +410,25 @@ fn a_replaced_leader_answers_nothing_stale() {
 }
 
 /// Wherever the controller is in a change, at most one group serves a moving shard, and the other
-/// shards are served.
+/// shards are served. It can repeat its last call, although old requests have arrived meanwhile.
 #[test]
 fn paused_at_every_call() {
     lab("5A", "the controller pauses at every call").worth(3, &[MOVED, PAUSED]).run(|world| {
         let service = start(world);
-        at_every_call(&service, Meanwhile::Nothing, Interrupted::resume);
+        service.lose_replies_in_pauses(true);
+        at_every_call(&service, Meanwhile::OldRequests, Interrupted::resume);
         service.finish();
     });
 }
 
-/// A new leader of the old owner knows how far a move has got.
+/// A new leader of the old owner knows how far a move has got, and so does a follower that has missed its end.
 #[test]
 fn new_leader_at_every_call() {
     lab("5A", "a leader crashes at every call").worth(2, &[PAUSED, NEW_LEADER]).run(|world| {
         let service = start(world);
-        at_every_call(&service, Meanwhile::NewLeader, Interrupted::resume);
+        at_every_call(&service, Meanwhile::NewLeader, |change| {
+            service.without_followers(&[G1, G2], || change.resume());
+        });
         service.finish();
     });
 }

@@ -6,7 +6,7 @@ use labworld::{Failure, World};
 use rand::RngExt;
 use shardapi::{Config, GroupId, SHARDS};
 use shardcheck::generated::{self, Fate};
-use shardcheck::interrupted::{Meanwhile, at_every_call};
+use shardcheck::interrupted::{Interrupted, Meanwhile, at_every_call};
 use shardcheck::premises::{MOVED, PAUSED, RECOVERED, WAITED};
 use shardcheck::{Job, Sharded};
 
@@ -49,6 +49,20 @@ fn changes_wait(
     service.finish();
 }
 
+/// Kills a controller in the middle of a move, one of whose groups is then down for long. A put waits meanwhile.
+fn recovery_waits(world: &World, service: &Sharded) {
+    service.start_group(G2);
+    let new = service.with_joined(G2);
+    let step = service.query().moves_to(&new)[0];
+    let clerk = service.old_clerk(step.shard);
+    // By then, most controllers have frozen the first shard.
+    let change = Interrupted::at_call(service, &new, 7);
+    let put = service.begin_write(&clerk.clerk, step.shard);
+    change.kill_and_recover(None, Some(if world.dice("outage").random() { G1 } else { G2 }));
+    put.expect_end();
+    service.change_to(&service.with_left(G2));
+}
+
 fn has_returned(change: &Job) -> Option<&'static str> {
     change.has_returned().then_some("change_config_to has returned")
 }
@@ -62,11 +76,12 @@ fn join_leave() {
     });
 }
 
-/// A change is neither given up nor published while a group is down, however long that takes.
+/// A change, or its recovery, is neither given up nor published while a group is down, however long that takes.
 #[test]
 fn a_change_outlasts_a_long_outage() {
     lab("5B", "a group is down for a long time").worth(2, &[MOVED, WAITED]).run(|world| {
         let service = start(world).with_recovery();
+        recovery_waits(world, &service);
         changes_wait(world, &service, Duration::from_secs(20), |change, new| {
             let is_published = service.query().num == new.num;
             is_published.then_some("query returns it").or(has_returned(change))

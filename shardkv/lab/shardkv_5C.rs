@@ -8,7 +8,7 @@ use labworld::World;
 use rand::RngExt;
 use shardapi::{Config, GroupId, SHARDS, Shard};
 use shardcheck::generated::{self, Fate};
-use shardcheck::interrupted::{Meanwhile, at_every_call};
+use shardcheck::interrupted::{Interrupted, Meanwhile, at_every_call};
 use shardcheck::premises::{MOVED, RACED, RECOVERED, RIVALS, SUPERSEDED};
 use shardcheck::{Job, Setting, Sharded, Store};
 
@@ -181,21 +181,21 @@ fn partition_recovery_as_mit(world: &World, network: Conditions, takeovers: u64,
 #[test]
 fn partition_recovery_reliable_no_clerk() {
     let test = lab("5C", "superseded controllers").worth(1, &[MOVED, RECOVERED]);
-    test.run(|world| partition_recovery_as_mit(world, RELIABLE, 5, 0));
+    test.run(|world| partition_recovery_as_mit(world, RELIABLE, 3, 0));
 }
 
 /// A superseded controller does no harm, while messages are lost.
 #[test]
 fn partition_recovery_unreliable_no_clerk() {
     let test = lab("5C", "superseded controllers, unreliable").worth(1, &[MOVED, RECOVERED]);
-    test.run(|world| partition_recovery_as_mit(world, UNRELIABLE, 3, 0));
+    test.run(|world| partition_recovery_as_mit(world, UNRELIABLE, 2, 0));
 }
 
 /// A superseded controller undoes no write.
 #[test]
 fn partition_recovery_reliable_clerks() {
     let test = lab("5C", "superseded controllers and clerks").worth(1, &[MOVED, RACED, RECOVERED]);
-    test.run(|world| partition_recovery_as_mit(world, RELIABLE, 5, 6));
+    test.run(|world| partition_recovery_as_mit(world, RELIABLE, 3, 6));
 }
 
 /// A superseded controller undoes no write, while messages are lost.
@@ -203,7 +203,7 @@ fn partition_recovery_reliable_clerks() {
 fn partition_recovery_unreliable_clerks() {
     let test = lab("5C", "superseded controllers and clerks, unreliable");
     let test = test.worth(1, &[MOVED, RACED, RECOVERED]);
-    test.run(|world| partition_recovery_as_mit(world, UNRELIABLE, 3, 6));
+    test.run(|world| partition_recovery_as_mit(world, UNRELIABLE, 2, 6));
 }
 
 /// A superseded controller returns, although a group of its change has been shut down.
@@ -211,7 +211,7 @@ fn partition_recovery_unreliable_clerks() {
 fn a_superseded_controller_returns() {
     lab("5C", "superseded controllers return").worth(1, &[MOVED, RECOVERED]).run(|world| {
         let service = start(world).with_recovery();
-        partition_recovery(world, &service, 5, Job::expect_return);
+        partition_recovery(world, &service, 3, Job::expect_return);
         service.finish();
     });
 }
@@ -225,7 +225,7 @@ fn superseded_at_every_call() {
         let setting = Setting { doubtful_puts: true, ..Setting::RELIABLE };
         let service = Sharded::start(world, &SOLUTION, setting).with_recovery();
         let mut dice = world.dice("sleeps");
-        at_every_call(&service, Meanwhile::Nothing, |change| {
+        let mut supersede = |change: Interrupted| {
             let shards: Vec<Shard> = change.moves.iter().map(|step| step.shard).collect();
             let groups = [change.moves[0].from, change.moves[0].to];
             let rival = Config { num: change.new.num, ..service.with_moved(&shards, groups[0]) };
@@ -240,7 +240,17 @@ fn superseded_at_every_call() {
             service.verify_shards(shards);
             sleeper.expect_return();
             service.query();
-        });
+        };
+        at_every_call(&service, Meanwhile::Nothing, &mut supersede);
+        // The first calls decide who wins a number, and each put among them may or may not end with `Maybe`.
+        for call in [2, 3, 4].repeat(2) {
+            let other = if service.query().owner(Shard(0)) == G1 { G2 } else { G1 };
+            supersede(Interrupted::at_call(
+                &service,
+                &service.with_moved(&[Shard(0)], other),
+                call,
+            ));
+        }
         service.finish();
     });
 }

@@ -45,15 +45,13 @@ impl Sharded {
     /// Returns the controller for a change that it may not survive. In 5B and 5C that is a new one,
     /// so that none of its calls are left over from an earlier change.
     pub fn controller_to_interrupt(&self) -> Operator {
-        let with_recovery = self.controllers.charge.lock().with_recovery;
-        if with_recovery { self.start_controller().0 } else { self.controller() }
+        if self.has_recovery() { self.start_controller().0 } else { self.controller() }
     }
 
     /// Starts a new controller, and puts it in charge. Also returns the result of its first `query`.
     pub fn start_controller(&self) -> (Operator, Config) {
         let operator = self.new_controller();
-        let with_recovery = self.controllers.charge.lock().with_recovery;
-        if with_recovery {
+        if self.has_recovery() {
             self.begin_recovery(&operator, None).expect_return();
         }
         self.put_in_charge(&operator);
@@ -65,6 +63,10 @@ impl Sharded {
     pub fn query(&self) -> Config {
         let mut observer = self.controllers.observer.lock();
         self.query_of(observer.get_or_insert_with(|| self.new_controller()))
+    }
+
+    pub(crate) fn has_recovery(&self) -> bool {
+        self.controllers.charge.lock().with_recovery
     }
 
     pub(crate) fn is_in_charge(&self, controller: &str) -> bool {

@@ -208,6 +208,15 @@ impl Sharded {
         self.put_at(clerk, key, value, version);
     }
 
+    /// Like [`put`](Self::put), and reads the key unless that has shown the version for the next put.
+    pub(crate) fn overwrite(&self, clerk: &KvClient, key: &str, value: &str) {
+        let version = self.journal.lock().version_of(key);
+        self.put_at(clerk, key, value, version);
+        if self.journal.lock().version_of(key) == version {
+            self.get(clerk, key);
+        }
+    }
+
     fn put_at(&self, clerk: &KvClient, key: &str, value: &str, version: Version) {
         let (result, visit) = self.visit(clerk, key, true, || clerk.put(key, value, version));
         let repliers = self.expect_served_by_owner(key, &visit, None);
@@ -245,8 +254,7 @@ impl Sharded {
                 service.put(clerk, hot, "first");
                 // Twice, since version 1 is also what a key gets if a move creates it anew.
                 for value in ["first", cold_value] {
-                    service.put(clerk, cold, value);
-                    service.get(clerk, cold);
+                    service.overwrite(clerk, cold, value);
                 }
             }
         });

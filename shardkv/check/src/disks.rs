@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use labdisk::harness::Disk as _;
 use labrt::sim;
+use labtester::kv::Lives;
 use labworld::ServerId;
 use labworld::task::poll;
 use shardapi::{GroupId, Shard};
@@ -29,9 +30,12 @@ const ATTEMPTS: usize = 3;
 /// The same, if only some servers have the keys: they may be followers that lag behind.
 const ATTEMPTS_FOR_SOME: usize = 8;
 
+/// Enough for most followers that have been away.
+const TO_CATCH_UP: Duration = Duration::from_millis(300);
+
 impl Sharded {
-    /// Writes to a group until each of its servers has saved a new snapshot, and returns whether
-    /// they have. The group must be up, and no shard may be moving.
+    /// Writes to a group until each of its connected servers has saved a new snapshot, and returns
+    /// whether they have. The group must be up, and no shard may be moving.
     ///
     /// Returns `false` without trying if the group owns no shard, or takes no snapshots.
     pub fn force_snapshot(&self, group: GroupId) -> bool {
@@ -40,8 +44,10 @@ impl Sharded {
             return false;
         };
         let cluster = self.group(group);
-        let counts =
-            || -> Vec<u64> { cluster.persisters().iter().map(|disk| disk.snapshots()).collect() };
+        let servers = cluster.reachable();
+        let counts = || -> Vec<u64> {
+            servers.iter().map(|it| cluster.persister(*it).snapshots()).collect()
+        };
         let before = counts();
         let have_saved = || counts().iter().zip(&before).all(|(now, before)| now > before);
 
@@ -59,6 +65,42 @@ impl Sharded {
         }
         poll(IDLE, IDLE / 20, have_saved);
         have_saved()
+    }
+
+    /// Plays `story`, which must complete all changes, while these groups have bare majorities. Each follower that was
+    /// away then gets what it has missed, in a snapshot if there are any. It is made the leader, since only that shows
+    /// its state.
+    #[doc(hidden)]
+    pub fn without_followers(&self, groups: &[GroupId], story: impl FnOnce()) {
+        let mut away = Vec::new();
+        for &group in groups {
+            self.disconnect_follower(group);
+            let cluster = self.group(group);
+            away.extend(
+                cluster.servers().find(|it| !cluster.is_connected(*it)).map(|it| (group, it)),
+            );
+        }
+        story();
+        for &group in groups {
+            self.force_snapshot(group);
+            self.heal(group);
+        }
+        self.world.sleep(TO_CATCH_UP);
+        for (group, follower) in away {
+            self.depose_in_favour_of(group, follower);
+            self.leader_of(group);
+        }
+    }
+
+    /// Checks that the servers of a shard's owner go on taking snapshots. All faults must be over.
+    pub(crate) fn expect_compaction(&self, shard: Shard, lives: Lives) {
+        let owner = self.journal.lock().current().owner(shard);
+        self.group(owner).expect_compaction(lives, &mut || {
+            self.leader_of(owner);
+            self.run(move |service, clerk| {
+                service.overwrite(clerk, &service.keys.of(shard).hot, "");
+            });
+        });
     }
 
     /// Checks that no group of the configuration keeps a shard that it has given away. All changes

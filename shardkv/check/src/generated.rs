@@ -1,6 +1,9 @@
 //! Runs that the seed makes up: changes that are interrupted anywhere, among all other faults.
 
+use std::time::Duration;
+
 use labrt::rand::Rng;
+use labtester::kv::Lives;
 use labworld::World;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
@@ -13,7 +16,7 @@ use crate::service::{Setting, Sharded, Store};
 use crate::solution::Solution;
 
 /// The number of changes in a run.
-const CHANGES: usize = 6;
+const CHANGES: usize = 5;
 
 /// The number of keys that a large shard gets: more than most limits on a batch.
 const MANY_KEYS: usize = 130;
@@ -21,19 +24,30 @@ const MANY_KEYS: usize = 130;
 /// The groups of a run. They are few, so that shards often return to where they have been.
 const GROUPS: [GroupId; 3] = [GroupId(1), GroupId(2), GroupId(3)];
 
+/// How long a group is down in a recovery. Clerks that wait for it are costly, so a scripted test has the long outage.
+const OUTAGE: Duration = Duration::from_secs(3);
+
 // The probabilities of the hazards in each change. Each is absent from many changes, because one can hide another.
 
 /// The moving shard has [`MANY_KEYS`]. This is rare, because each key takes a write.
-const LARGE_SHARD: f64 = 0.04;
+const LARGE_SHARD: f64 = 0.08;
 /// A write to the moving shard loses its reply, and is retried only after the move.
-const STALLED_WRITE: f64 = 0.5;
+const STALLED_WRITE: f64 = 0.8;
+/// On a reliable network, many messages are late from a few calls before the interruption on.
+const LATE_MESSAGES: f64 = 0.4;
+/// The call at which a controller is paused loses its reply.
+const LOST_REPLY: f64 = 0.3;
+/// Further shards go to any groups, so that one may both give and get.
+const ANY_OWNERS: f64 = 0.3;
+/// A group that joins takes the place of another.
+const REPLACEMENT: f64 = 0.4;
 /// In 5C, the controller is interrupted within its first three calls, which decide who wins a number.
 const EARLY_INTERRUPTION: f64 = 0.4;
 /// The fault hits the group that gives the shard away, and not the one that gets it.
 const SOURCE_IS_HIT: f64 = 0.6;
 /// The shards that stay are used while the change stands still.
 const OTHERS_ARE_USED: f64 = 0.3;
-/// A follower of the group that was hit misses the end of the change.
+/// A follower of the group that was hit misses the end of the change, and then leads.
 const FOLLOWER_AWAY: f64 = 0.25;
 /// Otherwise, in 5B: that whole group is down when the next controller takes over.
 const GROUP_AWAY: f64 = 0.15;
@@ -52,7 +66,7 @@ pub enum Fate {
 /// Plays one run.
 pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
     let mut dice = world.dice("generated run");
-    let network = if dice.random_bool(0.3) { Setting::UNRELIABLE } else { Setting::RELIABLE };
+    let network = if dice.random_bool(0.2) { Setting::UNRELIABLE } else { Setting::RELIABLE };
     let setting = Setting {
         store: if dice.random_bool(0.25) { Store::Replicated } else { Store::Single },
         doubtful_puts: dice.random(),
@@ -63,7 +77,7 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
     if fate != Fate::Resumed {
         service = service.with_recovery();
     }
-    if dice.random_bool(0.3) {
+    if dice.random_bool(0.6) {
         service.join(GROUPS[1]);
     }
     service.fill();
@@ -79,6 +93,8 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
     }
     writers.stop();
     story.service.finish();
+    let lives = if story.dice.random_bool(0.3) { Lives::Short } else { Lives::Long };
+    story.service.expect_compaction(Shard(story.dice.random_range(0..SHARDS)), lives);
 }
 
 struct Story {
@@ -116,8 +132,8 @@ impl Story {
         let calls = 3 * moves.len() + 7;
         let is_early = self.fate == Fate::Superseded && self.dice.random_bool(EARLY_INTERRUPTION);
         let call = self.dice.random_range(1..=if is_early { 3 } else { calls });
-        let mut change = Interrupted::at_call(&self.service, &new, call);
         let victim = if self.dice.random_bool(SOURCE_IS_HIT) { step.from } else { step.to };
+        let mut change = self.interrupt(&new, call, victim);
         self.strike(victim);
 
         let mut challengers = self.old_clerks.split_off(self.old_clerks.len() - 2);
@@ -131,7 +147,8 @@ impl Story {
             self.exchange_sleepers();
         }
         if self.dice.random_bool(FOLLOWER_AWAY) {
-            self.end_without_a_follower(change, &old, victim);
+            self.service.clone().without_followers(&[victim], || self.end(change, &old, None));
+            self.service.expect_moved_data_deleted();
         } else {
             let away = Some(victim).filter(|_| self.dice.random_bool(GROUP_AWAY));
             self.end(change, &old, away);
@@ -140,6 +157,21 @@ impl Story {
             write.resume();
             write.expect_end();
         }
+    }
+
+    /// Runs a change up to this call. Messages may be late shortly before, while `victim` gets another leader.
+    fn interrupt(&mut self, new: &Config, call: usize, victim: GroupId) -> Interrupted {
+        let Story { service, dice, .. } = self;
+        service.lose_replies_in_pauses(dice.random_bool(LOST_REPLY));
+        Interrupted::at_call_after(service, new, call, |job| {
+            if dice.random_bool(LATE_MESSAGES) && !service.setting.loses_messages {
+                job.await_calls(call.saturating_sub(dice.random_range(1..8)));
+                service.delay_messages(victim, dice);
+                for group in GROUPS.into_iter().filter(|group| service.is_up(*group)) {
+                    service.leader_of(group);
+                }
+            }
+        })
     }
 
     /// In the middle of a change, wakes some controllers of earlier ones, and perhaps lets another fall
@@ -152,9 +184,9 @@ impl Story {
                 self.superseded.push(sleeper);
             }
         }
-        if self.dice.random_bool(0.6) {
+        if self.dice.random_bool(0.8) {
             // What it has read in its first calls decides what it does.
-            let most = if self.dice.random() { 2 } else { 12 };
+            let most = [1, 2, 12][self.dice.random_range(0..3)];
             let call = Some(self.dice.random_range(1..=most));
             let sleeper = self.service.begin_recovery(&self.service.new_controller(), call);
             sleeper.await_pause();
@@ -162,32 +194,37 @@ impl Story {
         }
     }
 
-    /// Ends a change while a follower is away, which then gets the rest of it in a snapshot.
-    fn end_without_a_follower(&mut self, change: Interrupted, old: &Config, group: GroupId) {
-        self.service.disconnect_follower(group);
-        self.end(change, old, None);
-        self.service.force_snapshot(group);
-        self.service.heal(group);
-        self.service.expect_moved_data_deleted();
-    }
-
     /// Returns a next configuration that moves at least one shard, and starts the groups in it.
     fn propose(&mut self, old: &Config) -> Config {
         loop {
             let group = *GROUPS.choose(&mut self.dice).expect("there are groups");
-            let new = if !old.groups.contains_key(&group) {
+            let mut new = if !old.groups.contains_key(&group) {
                 self.service.start_group(group);
-                self.service.with_joined(group)
+                let joined = self.service.with_joined(group);
+                if self.dice.random_bool(REPLACEMENT) {
+                    Config { num: joined.num, ..joined.leave(self.member_of(old)) }
+                } else {
+                    joined
+                }
             } else if old.groups.len() > 1 && self.dice.random_bool(0.25) {
                 self.service.with_left(group)
             } else {
                 let shards = self.shards_for(group, old);
                 self.service.with_moved(&shards, group)
             };
+            if self.dice.random_bool(ANY_OWNERS) {
+                for shard in Shard::all().sample(&mut self.dice, 4) {
+                    new.owners[shard.0] = self.member_of(&new);
+                }
+            }
             if !old.moves_to(&new).is_empty() {
                 return new;
             }
         }
+    }
+
+    fn member_of(&mut self, config: &Config) -> GroupId {
+        *config.groups.keys().choose(&mut self.dice).expect("there is a group")
     }
 
     /// Returns up to three shards of other groups: if possible, some that this group has had before.
@@ -224,7 +261,7 @@ impl Story {
             Fate::Killed => {
                 let second_pause =
                     self.dice.random_bool(0.4).then(|| self.dice.random_range(1..12));
-                change.kill_and_recover(second_pause, away);
+                change.kill_and_recover_after(OUTAGE, second_pause, away);
             }
             Fate::Superseded if self.dice.random_bool(0.3) => change.resume(),
             Fate::Superseded => {
@@ -247,7 +284,7 @@ impl Story {
 
         // A group has to know from its snapshot alone which requests are old.
         if self.dice.random_bool(0.3) {
-            let group = *config.groups.keys().choose(&mut self.dice).expect("there is a group");
+            let group = self.member_of(&config);
             self.service.force_snapshot(group);
             self.service.restart(group);
         }

@@ -33,8 +33,19 @@ pub struct Interrupted {
 impl Interrupted {
     /// Begins a change, and waits until its controller has sent this many calls.
     pub fn at_call(service: &Sharded, new: &Config, call: usize) -> Interrupted {
+        Interrupted::at_call_after(service, new, call, |_| {})
+    }
+
+    /// Like [`at_call`](Self::at_call), and calls `meanwhile` as soon as the change has begun.
+    pub(crate) fn at_call_after(
+        service: &Sharded,
+        new: &Config,
+        call: usize,
+        meanwhile: impl FnOnce(&Job),
+    ) -> Interrupted {
         let moves = service.query().moves_to(new);
         let job = service.begin_change(&service.controller_to_interrupt(), new, Some(call));
+        meanwhile(&job);
         let was_paused = job.await_pause();
         if was_paused {
             service.world.count("a controller is interrupted");
@@ -103,7 +114,17 @@ impl Interrupted {
     /// Kills the controller, and lets a new one take over. If `second_pause` is given, the first
     /// successor is killed as well, after that many calls. The group `away` is down for the first
     /// part of the recovery.
-    pub fn kill_and_recover(mut self, second_pause: Option<usize>, away: Option<GroupId>) {
+    pub fn kill_and_recover(self, second_pause: Option<usize>, away: Option<GroupId>) {
+        self.kill_and_recover_after(OUTAGE, second_pause, away);
+    }
+
+    /// Like [`kill_and_recover`](Self::kill_and_recover), with an outage of this length.
+    pub(crate) fn kill_and_recover_after(
+        mut self,
+        outage: Duration,
+        second_pause: Option<usize>,
+        away: Option<GroupId>,
+    ) {
         let job = self.take_job();
         let has_begun = job.has_called_a_group();
         job.kill();
@@ -113,7 +134,7 @@ impl Interrupted {
             successor.await_pause();
             successor.kill();
         }
-        self.service.take_over_despite(away, &self.new, has_begun);
+        self.service.take_over_despite(away, outage, &self.new, has_begun);
         self.expect_waiting_served();
     }
 
@@ -138,13 +159,26 @@ impl Interrupted {
 }
 
 impl Sharded {
+    /// Sets whether replies to paused controllers are lost. Such a controller repeats its call when it continues, after
+    /// all that has happened in its pause.
+    #[doc(hidden)]
+    pub fn lose_replies_in_pauses(&self, are_lost: bool) {
+        self.wire.lose_replies_in_pauses(are_lost);
+    }
+
     /// Starts a new controller, which must get a configuration with the number of `proposal`
     /// published. `has_begun` is `true` if its predecessor had called a group for that number.
     pub fn take_over(&self, proposal: &Config, has_begun: bool) {
-        self.take_over_despite(None, proposal, has_begun);
+        self.take_over_despite(None, Duration::ZERO, proposal, has_begun);
     }
 
-    fn take_over_despite(&self, away: Option<GroupId>, proposal: &Config, has_begun: bool) {
+    fn take_over_despite(
+        &self,
+        away: Option<GroupId>,
+        outage: Duration,
+        proposal: &Config,
+        has_begun: bool,
+    ) {
         let was_unfinished = self.query().num < proposal.num;
         let successor = self.new_controller();
         if let Some(group) = away {
@@ -153,7 +187,7 @@ impl Sharded {
         let recovery = self.begin_recovery(&successor, None);
         let when = "recover() has returned, and an earlier controller had called a group";
         if let Some(group) = away {
-            recovery.give_time(OUTAGE);
+            recovery.give_time(outage);
             self.restart(group);
         }
         recovery.expect_return();
@@ -212,7 +246,10 @@ pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMu
             change.challenge(step, challengers.iter_mut().filter_map(Vec::pop).collect());
         }
         service.heal(owner);
-        change.expect_others_served();
+        // Part 5A checks this at every call.
+        if !service.has_recovery() || call % 4 == 0 {
+            change.expect_others_served();
+        }
         // Once the change is published, its shards are no longer moving.
         if service.query().num == change.new.num {
             service.verify_shards(shards.clone());

@@ -201,6 +201,14 @@ impl Journal {
         journeys
     }
 
+    pub(crate) fn add_contact(&mut self, client: &str, contact: Contact) {
+        // Not `entry`, which would copy the name for every message.
+        match self.contacts.get_mut(client) {
+            Some(contacts) => contacts.push(contact),
+            None => drop(self.contacts.insert(client.to_owned(), vec![contact])),
+        }
+    }
+
     /// Returns the messages of a client from a moment on.
     pub(crate) fn contacts_since(&self, client: &str, since: Duration) -> &[Contact] {
         let all = self.contacts.get(client).map_or(&[][..], Vec::as_slice);

@@ -20,7 +20,8 @@
 //!   what a solution must be seen to do.
 //! - [`Operator`] runs a controller, `wire.rs` and `store.rs` watch its calls, and `charge.rs`
 //!   chooses the one for the next change.
-//! - [`interrupted`] is a change that stops in the middle, and [`generated`] makes up whole runs.
+//! - [`interrupted`] is a change that stops in the middle, and [`generated`] makes up whole runs,
+//!   with the late messages of `delays.rs`.
 //! - `journal.rs` remembers what happened. `explain.rs` turns it into reports, and `picture.rs`
 //!   into tracks of the timeline.
 //! - Out of scope: the student's crates, so that editing them does not recompile this one.
@@ -30,6 +31,7 @@
 mod changes;
 mod charge;
 mod clerks;
+mod delays;
 mod disks;
 mod explain;
 pub mod generated;

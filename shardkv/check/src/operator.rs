@@ -199,6 +199,13 @@ impl Job {
         self.expect(|| self.has_called_a_group() || self.has_returned());
     }
 
+    /// Waits until the controller has sent this many calls, or has returned.
+    pub(crate) fn await_calls(&self, count: usize) {
+        self.expect(|| {
+            self.service.wire.calls_of(self.controller()) >= count || self.has_returned()
+        });
+    }
+
     /// Waits until the controller is paused, and its last request has had time to take effect.
     /// Returns `false` if the method has returned before that call. If shrinking leaves out the
     /// pause, this waits until the method returns.

@@ -180,6 +180,8 @@ impl Sharded {
         let echo = world.client();
         let resender = echo.name().to_owned();
         world.record(move |run| picture::draw(&for_picture.lock(), &resender, run));
+        let ended = world.clone();
+        world.at_end(move || count_late_messages(&ended));
 
         Sharded {
             world: world.clone(),
@@ -288,6 +290,15 @@ impl Sharded {
         }
     }
 
+    /// Tries to make a server the leader of its group, by losing the requests of the others for a while. Calls that
+    /// the old leader has accepted wait meanwhile.
+    pub(crate) fn depose_in_favour_of(&self, group: GroupId, server: ServerId) {
+        let cluster = self.group(group);
+        let _mute = cluster.lose_requests_of(&cluster.all_but(&[server]));
+        let leads = wait_until(Duration::from_secs(2), || cluster.leads(server));
+        self.world.measures().count("chosen-leaders", u64::from(leads));
+    }
+
     /// Ends the faults of a group's servers.
     pub fn heal(&self, group: GroupId) {
         let cluster = self.group(group);
@@ -337,6 +348,13 @@ impl Sharded {
     fn note(&self, kind: EventKind, group: GroupId) {
         self.journal.lock().events.push(Event { at: sim::elapsed(), kind, group });
     }
+}
+
+/// Adds the late messages to the counts of the run. No group does, since all share the network.
+fn count_late_messages(world: &World) {
+    let stats = world.network().stats();
+    world.measures().count("late-requests", stats.late_requests);
+    world.measures().count("late-replies", stats.late_replies);
 }
 
 fn start_cluster(

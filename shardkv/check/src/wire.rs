@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use labrpc::{Decision, MessageKind, Outgoing};
 use labrt::node::Node;
@@ -15,15 +16,20 @@ use shardapi::{ConfigNum, GroupId};
 
 use crate::journal::{Contact, Journal};
 
+/// How many equal requests in a row count as steps. A controller that sends more is waiting for its group.
+const ATTEMPTS: usize = 6;
+
 pub(crate) struct Wire {
     journal: Arc<Mutex<Journal>>,
     choices: Arc<Choices>,
     controllers: Mutex<BTreeMap<String, Watched>>,
     /// The clerks that are paused when they have sent their next request to a group.
     clerks_to_pause: Mutex<BTreeMap<String, Node>>,
+    /// `true` if replies to paused controllers are lost.
+    loses_replies: AtomicBool,
     /// Every request of a controller to a group so far, each once.
     old_requests: Mutex<Vec<OldRequest>>,
-    /// Notified whenever a controller calls a group.
+    /// Notified whenever a controller calls a group, except after many [`ATTEMPTS`].
     step: Condvar,
     /// Guards nothing; a condition variable needs one.
     step_lock: labrt::sync::Mutex<()>,
@@ -35,10 +41,24 @@ struct Watched {
     /// The number of the change that is under way.
     num: ConfigNum,
     calls: usize,
+    /// Its last request to a group, and how often it has sent that in a row.
+    last_request: Vec<u8>,
+    attempts: usize,
     /// The number of the call after which it is paused, from 1.
     pause_at: Option<usize>,
     /// `true` if shrinking has left out that pause.
     is_spared: bool,
+}
+
+impl Watched {
+    /// Returns how often it has now sent this request in a row.
+    fn count_attempt(&mut self, request: &[u8]) -> usize {
+        if self.last_request != request {
+            (self.last_request, self.attempts) = (request.to_vec(), 0);
+        }
+        self.attempts += 1;
+        self.attempts
+    }
 }
 
 /// A request that a controller has sent to a group.
@@ -61,6 +81,7 @@ impl Wire {
             choices,
             controllers: Mutex::default(),
             clerks_to_pause: Mutex::default(),
+            loses_replies: AtomicBool::new(false),
             old_requests: Mutex::default(),
             step: Condvar::new(),
             step_lock: labrt::sync::Mutex::new(()),
@@ -74,7 +95,15 @@ impl Wire {
             let about = || format!("controller {}, after call {call}", node.name());
             !self.choices.story_fault(StoryFault::PAUSE_CLIENT, about)
         });
-        let watched = Watched { node: node.clone(), num, calls: 0, pause_at, is_spared };
+        let watched = Watched {
+            node: node.clone(),
+            num,
+            calls: 0,
+            last_request: Vec::new(),
+            attempts: 0,
+            pause_at,
+            is_spared,
+        };
         self.controllers.lock().insert(node.name().to_string(), watched);
     }
 
@@ -89,6 +118,10 @@ impl Wire {
         node.resume();
     }
 
+    pub(crate) fn lose_replies_in_pauses(&self, are_lost: bool) {
+        self.loses_replies.store(are_lost, Ordering::Relaxed);
+    }
+
     /// Returns `true` if a controller is paused.
     pub(crate) fn has_paused(&self, controller: &str) -> bool {
         self.has_reached_pause(controller) && !self.controllers.lock()[controller].is_spared
@@ -99,6 +132,11 @@ impl Wire {
         let controllers = self.controllers.lock();
         let watched = &controllers[controller];
         watched.pause_at.is_some_and(|call| watched.calls >= call)
+    }
+
+    /// Returns how many calls a controller has sent in its latest change or recovery.
+    pub(crate) fn calls_of(&self, controller: &str) -> usize {
+        self.controllers.lock()[controller].calls
     }
 
     /// Ensures that a controller is not paused later on.
@@ -122,7 +160,7 @@ impl Wire {
         self.old_requests.lock().clone()
     }
 
-    /// Records a message that is about to be sent. Runs in the task that sends it.
+    /// Records a message that is about to be sent, and decides its fate. Runs in the task that sends it.
     pub(crate) fn intercept(&self, message: &Outgoing<'_>) -> Decision {
         let (client, server) = match message.kind {
             MessageKind::Request => (message.from, message.to),
@@ -134,15 +172,27 @@ impl Wire {
         let group = group_of(server);
         let Outgoing { kind, method, bytes, .. } = *message;
         let contact = Contact { at: sim::elapsed(), kind, group, method, bytes: bytes.len() };
-        self.journal.lock().contacts.entry(client.to_owned()).or_default().push(contact);
+        self.journal.lock().add_contact(client, contact);
         if message.kind == MessageKind::Request {
             self.count_if_of_controller(message, group);
             let to_pause = group.and_then(|_| self.clerks_to_pause.lock().remove(client));
             if let Some(node) = to_pause {
                 node.pause();
             }
+        } else if self.loses_reply_to(client) {
+            self.journal.lock().note(client, &format!("loses the reply to {method} from {server}"));
+            return Decision::Lost;
         }
         Decision::Default
+    }
+
+    fn loses_reply_to(&self, client: &str) -> bool {
+        let is_controller = || self.controllers.lock().contains_key(client);
+        let about = || format!("a reply to controller {client}, in its pause");
+        self.loses_replies.load(Ordering::Relaxed)
+            && is_controller()
+            && self.has_paused(client)
+            && self.choices.story_fault(StoryFault::DEAFEN_CLIENT, about)
     }
 
     fn count_if_of_controller(&self, request: &Outgoing<'_>, group: Option<GroupId>) {
@@ -153,6 +203,7 @@ impl Wire {
         let num = watched.num;
         let to_pause =
             (watched.pause_at == Some(call) && !watched.is_spared).then(|| watched.node.clone());
+        let is_step = group.is_some() && watched.count_attempt(request.bytes) <= ATTEMPTS;
         drop(controllers); // what follows may let other tasks run
 
         if let Some(group) = group {
@@ -164,6 +215,8 @@ impl Wire {
                 by: request.from.to_owned(),
                 at: sim::elapsed(),
             });
+        }
+        if is_step {
             self.wake_all();
         }
         if let Some(node) = to_pause {
@@ -186,7 +239,7 @@ impl Wire {
 }
 
 /// Returns the group of a server such as `G2.S0`, or `None` for a server of the store.
-fn group_of(server: &str) -> Option<GroupId> {
+pub(crate) fn group_of(server: &str) -> Option<GroupId> {
     let (group, _) = names::split(server);
     group.strip_prefix('G')?.parse().ok().map(GroupId)
 }

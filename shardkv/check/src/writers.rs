@@ -13,8 +13,8 @@ use shardapi::{SHARDS, Shard};
 use crate::clerks::Request;
 use crate::service::Sharded;
 
-/// The longest time between two writes of a writer whose shards do not move.
-const IDLE: Duration = Duration::from_secs(2);
+/// The longest time between two writes of a writer whose shards do not move, and whose groups are up.
+const IDLE: Duration = Duration::from_secs(8);
 
 /// About the time that a call takes on a reliable network.
 const ROUND_TRIP: Duration = Duration::from_micros(1200);
@@ -54,7 +54,9 @@ impl Sharded {
                 let journal = self.journal.lock();
                 shards.iter().copied().filter(|&shard| journal.is_moving(shard)).choose(&mut dice)
             } else {
-                shards.iter().copied().choose(&mut dice)
+                idle_until = Instant::now() + IDLE / 2;
+                let is_up = |&shard: &Shard| self.is_up(self.journal.lock().current().owner(shard));
+                shards.iter().copied().filter(is_up).choose(&mut dice)
             };
             let Some(shard) = shard else { continue };
 

@@ -1,0 +1,65 @@
+//! A spell in which many messages are late: they outlast timeouts, an election, or a whole change.
+//!
+//! Deadlines do not allow for such a network, so a story expects nothing until the spell is over.
+
+use std::time::Duration;
+
+use labrpc::harness::{await_late_requests, hasten};
+use labrpc::{Conditions, DelayRange, Outgoing};
+use labrt::rand::Rng;
+use rand::RngExt;
+use shardapi::GroupId;
+
+use crate::service::Sharded;
+use crate::wire::group_of;
+
+const DELAY: DelayRange = DelayRange::millis(100, 2500);
+
+const LATE: Conditions = Conditions {
+    late_request: 0.2,
+    late_request_delay: DELAY,
+    late_reply: 0.2,
+    late_reply_delay: DELAY,
+    ..Conditions::reliable()
+};
+
+/// The probability that the caller of a late request waits for the reply.
+const AWAITED: f64 = 0.7;
+
+/// Messages that arrive sooner than they would have are spread over this time.
+const SPREAD: Duration = Duration::from_millis(5);
+
+impl Sharded {
+    /// Delays messages for a few seconds, in which this group gets another leader. The network must be reliable, and
+    /// is so again afterwards; only messages of clerks may still be under way.
+    pub(crate) fn delay_messages(&self, group: GroupId, dice: &mut Rng) {
+        let cluster = self.group(group);
+        await_late_requests(self.world.network(), AWAITED);
+        self.world.set_conditions(LATE);
+        // A few calls, so that the leader is deposed at any point of one.
+        self.world.sleep(Duration::from_micros(dice.random_range(0..3000)));
+        self.depose_in_favour_of(group, cluster.after(self.leader_of(group), 1));
+        let arrived = self.let_arrive(0.5, dice, |message| group_of(message.to) == Some(group));
+        self.world.measures().count("late-messages-at-a-change", arrived);
+
+        self.world.sleep(Duration::from_millis(dice.random_range(0..1000)));
+        self.world.set_conditions(Conditions::reliable());
+        // A message cannot arrive sooner than one that is not late.
+        self.world.sleep(SPREAD);
+        let is_clerk = |name: &str| self.journal.lock().awaited.contains_key(name);
+        self.let_arrive(1.0, dice, |message| !is_clerk(message.from) && !is_clerk(message.to));
+        self.world.sleep(2 * SPREAD);
+    }
+
+    /// Lets this share of the chosen late messages arrive now, and returns their number.
+    fn let_arrive(
+        &self,
+        share: f64,
+        dice: &mut Rng,
+        is_chosen: impl Fn(&Outgoing<'_>) -> bool,
+    ) -> u64 {
+        hasten(self.world.network(), |message| {
+            (is_chosen(message) && dice.random_bool(share)).then(|| SPREAD.mul_f64(dice.random()))
+        })
+    }
+}
