@@ -94,7 +94,7 @@ impl State {
     /// candidate may have a newer one, in which this server votes (§4.1).
     pub(super) fn on_vote(&mut self, args: &VoteArgs, now: Time) -> RequestVoteReply {
         let VoteArgs { term, candidate_id, last_log, .. } = *args;
-        if self.has_working_leader(now) && !args.transfer {
+        if self.has_working_leader(now) && !self.is_successor(args) {
             debug!(target: "vote", "refuses {candidate_id} {term}: there is a leader");
             return RequestVoteReply { term: self.current_term, vote_granted: false };
         }
@@ -116,6 +116,12 @@ impl State {
     pub(crate) fn hear_from_leader(&mut self, now: Time) {
         self.extensions.heard_from_leader = now;
         self.extensions.poll = None;
+    }
+
+    /// Returns `true` if the candidate is the target of a transfer that can still succeed. If it lacks
+    /// entries, its TimeoutNow was late: the leader has gone on, and may even have removed it.
+    fn is_successor(&self, args: &VoteArgs) -> bool {
+        args.transfer && args.last_log >= self.log.last_entry()
     }
 
     /// Counts a vote or a pre-vote.

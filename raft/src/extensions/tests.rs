@@ -95,3 +95,23 @@ fn the_only_voter_does_not_commit_a_joint_configuration_alone() -> Result<(), Re
     assert_eq!((state.commit_index, state.log.last_entry().index), (LogIndex(2), LogIndex(3)));
     Ok(())
 }
+
+#[test]
+fn a_late_timeout_now_at_a_removed_server_deposes_no_leader() -> Result<(), Refused> {
+    let mut leader = sole_voter(&Persister::new());
+    // S1 has the leader's term and log, and believes that it votes.
+    let mut target = State::new(S1, 3, Arc::new(Persister::new()), 0);
+    target.extend(Options::new(2));
+    (target.current_term, target.log) = (leader.current_term, leader.log.clone());
+    target.extensions.told_to_campaign = Some(leader.current_term);
+    let Request::ExtendedVote(args, _) = target.on_timer(NOW).remove(0).request else {
+        panic!("the target campaigns");
+    };
+    assert!(sole_voter(&Persister::new()).on_vote(&args, NOW).vote_granted);
+
+    change(&mut leader, add(S1, ""))?;
+    change(&mut leader, Change::RemoveLearner(S1))?;
+    assert!(!leader.on_vote(&args, NOW).vote_granted);
+    assert!(leader.is_leader());
+    Ok(())
+}
