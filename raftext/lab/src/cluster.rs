@@ -1,5 +1,6 @@
 //! A cluster of servers with extensions: how it starts, and how the tester calls and waits for it.
 
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -17,12 +18,14 @@ use labtester::text::{at, span};
 use labtester::{Cluster, Extension, Failure, Quorum, task, topic};
 use labworld::token::{Hold, Token};
 use labworld::{Env, World};
-use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
+use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId, Term};
 use raftext::{Configuration, Options};
 
 use crate::configurations::Configurations;
 use crate::ending::Asked;
+use crate::round_trips::RoundTrips;
 use crate::server::{SYSTEM, Server};
+use crate::tenure::{self, Tenure};
 use crate::traffic::{Counts, Traffic};
 use crate::transfers::Transfer;
 use crate::{explanations, tracks};
@@ -74,6 +77,7 @@ pub(crate) struct Shared {
     relaxes_deadlines: AtomicBool,
     requests: Requests,
     traffic: Traffic,
+    pub(crate) round_trips: parking_lot::Mutex<RoundTrips>,
 }
 
 /// One life of a server.
@@ -87,6 +91,10 @@ pub(crate) struct Life {
 pub(crate) struct History {
     pub(crate) configurations: Configurations,
     pub(crate) transfers: Vec<Transfer>,
+    /// The newest term in which a transfer was requested, whatever the answer; T0 if none was.
+    pub(crate) last_transfer_term: Term,
+    /// Of the servers that led when they were last seen.
+    pub(crate) tenures: BTreeMap<ServerId, Tenure>,
     /// The calls of `read_index` that have returned an index. Empty unless the run is recorded.
     pub(crate) reads: Vec<Operation>,
     pub(crate) asked: Asked,
@@ -128,6 +136,8 @@ impl ExtCluster {
             reads: Vec::new(),
             configurations: Configurations::new(plan.servers, options.initial.clone()),
             transfers: Vec::new(),
+            last_transfer_term: Term(0),
+            tenures: BTreeMap::new(),
             asked: Asked::default(),
             takes_single_steps: false,
             suspicion: None,
@@ -140,6 +150,7 @@ impl ExtCluster {
             relaxes_deadlines: AtomicBool::new(false),
             requests: Requests::default(),
             traffic: Traffic::new(plan.servers),
+            round_trips: parking_lot::Mutex::new(RoundTrips::new(plan.servers)),
         });
 
         let setup = Setup {
@@ -175,6 +186,9 @@ impl ExtCluster {
         let shared = Arc::clone(&self.shared);
         self.network().observe(move |event| {
             shared.traffic.record(event);
+            if matches!(event.kind, NetEventKind::RequestSent | NetEventKind::ReplyDelivered) {
+                shared.round_trips.lock().record(event);
+            }
             if event.kind == NetEventKind::RequestSent {
                 shared.wake_soon();
             }
@@ -371,6 +385,10 @@ struct StoryHooks {
 }
 
 impl Hooks for StoryHooks {
+    fn on_change(&self, server: ServerId, state: (Term, bool)) {
+        tenure::on_change(&self.shared, server, state);
+    }
+
     fn takes_snapshot_at(&self, _server: ServerId, index: LogIndex) -> bool {
         matches!(self.snapshots, Snapshots::Every(entries) if index.0.is_multiple_of(entries))
     }

@@ -34,6 +34,25 @@ pub(crate) fn describe(change: &Change) -> String {
     }
 }
 
+/// The bounds of some sets of voters, and so of all single steps between them.
+pub(crate) struct PossibleVoters {
+    pub(crate) always: BTreeSet<ServerId>,
+    pub(crate) ever: BTreeSet<ServerId>,
+}
+
+impl PossibleVoters {
+    pub(crate) fn of(sets: &[&BTreeSet<ServerId>]) -> PossibleVoters {
+        let ever: BTreeSet<_> = sets.iter().copied().flatten().copied().collect();
+        let is_in_all = |voter: &ServerId| sets.iter().all(|set| set.contains(voter));
+        PossibleVoters { always: ever.iter().copied().filter(is_in_all).collect(), ever }
+    }
+
+    /// Returns `true` if these servers include a majority of every set within the bounds.
+    pub(crate) fn have_a_majority_in(&self, servers: &BTreeSet<ServerId>) -> bool {
+        self.always.intersection(servers).count() > self.ever.difference(servers).count()
+    }
+}
+
 /// A call of `change_membership` that has not been refused.
 #[derive(Debug, Clone)]
 pub(crate) struct Request {
@@ -93,6 +112,27 @@ impl Configurations {
     /// Returns the configuration at `index`, and all later ones.
     pub(crate) fn since(&self, index: LogIndex) -> impl Iterator<Item = &Committed> {
         self.committed.range(self.at(index).id.index..).map(|(_, committed)| committed)
+    }
+
+    /// Returns the voters that a server may have counted since it applied `index`, committed or not.
+    pub(crate) fn possible_voters(&self, index: LogIndex) -> PossibleVoters {
+        let committed = self.since(index).map(|committed| &committed.configuration);
+        let committed = committed.flat_map(|it| [&it.voters, &it.old_voters]);
+        // An entry of an earlier term cannot follow that configuration in a log.
+        let oldest = self.at(index).id.term;
+        let requests = self.requests().filter(|it| it.term.is_none_or(|term| term >= oldest));
+        let requested = requests.filter_map(|request| match &request.change {
+            Change::SetVoters(voters) => Some(voters),
+            _ => None,
+        });
+        let sets: Vec<_> = committed.chain(requested).filter(|set| !set.is_empty()).collect();
+        PossibleVoters::of(&sets)
+    }
+
+    /// Returns `true` if a joint configuration has changed several voters at a time.
+    pub(crate) fn has_a_large_step(&self) -> bool {
+        let mut all = self.committed.values().map(|committed| &committed.configuration);
+        all.any(|it| it.is_joint() && (&it.voters ^ &it.old_voters).len() > 1)
     }
 
     pub(crate) fn requests(&self) -> impl DoubleEndedIterator<Item = &Request> {
@@ -300,6 +340,14 @@ mod tests {
         // The next leader completes the change without being asked.
         let steps = [(1, joint(&[0, 1, 2], &[0, 3, 4])), (2, joint(&[], &[0, 3, 4]))];
         assert_eq!(failure(&[0, 3, 4], &steps), None);
+    }
+
+    #[test]
+    fn a_majority_of_two_sets_may_be_none_of_a_step_between_them() {
+        let voters = PossibleVoters::of(&[&ids(&[0, 1, 2]), &ids(&[0, 1, 3])]);
+        assert!(voters.have_a_majority_in(&ids(&[0, 1, 3])));
+        assert!(!voters.have_a_majority_in(&ids(&[0, 2, 3])));
+        assert!(!voters.have_a_majority_in(&ids(&[0, 1])));
     }
 
     #[test]

@@ -39,20 +39,25 @@ pub(crate) fn play(cluster: &ExtCluster) {
     }
 
     if asked.transfer {
-        // A late TimeoutNow could still replace the leader.
-        cluster.sleep(LATEST);
-        let leader = cluster.expect_calm();
+        let mut leader = cluster.expect_calm();
+        let term = cluster.term_of(leader);
+        if asked.change || cluster.history().last_transfer_term >= term {
+            // A late TimeoutNow could still replace the leader.
+            cluster.sleep(LATEST);
+            leader = cluster.expect_calm();
+        }
         if let Some(target) = cluster.other_voters(leader).pop() {
             cluster.expect_transfer(leader, target, SLOW_TRANSFER);
         }
     }
-    if asked.read {
-        cluster.expect_reads_outside_the_log(cluster.expect_calm());
+    let reader = asked.read.then(|| cluster.expect_calm());
+    if let Some(leader) = reader {
+        cluster.expect_reads_outside_the_log(leader);
     }
     if asked.change {
         cluster.expect_new_voters_to_decide();
     } else {
-        replace(cluster, cluster.expect_calm(), asked);
+        replace(cluster, reader.unwrap_or_else(|| cluster.expect_calm()), asked);
     }
 }
 

@@ -1,5 +1,6 @@
 //! Faults that the stories of this lab have in common.
 
+use labrpc::{DelayRange, Outgoing};
 use labrt::time::Duration;
 use labtester::choices::Verb;
 use labtester::cluster::LinkConditions;
@@ -11,6 +12,12 @@ use crate::ExtCluster;
 /// The rate of a slow clock if no bound is stated. A leader with such a clock believes in itself
 /// for seconds after it has lost its majority.
 const UNBOUNDED_SLOW: f64 = 0.1;
+
+/// The longest time for which the network keeps a caller waiting, as in Lab 3.
+pub(crate) const LONGEST_CALL: Duration = Duration::from_secs(7);
+
+/// A message that is held back can be released this long after it was sent.
+pub(crate) const IN_TRANSIT: Duration = Duration::from_millis(11);
 
 /// Clocks that are wrong until this is dropped.
 #[must_use = "dropping this corrects the clocks"]
@@ -46,6 +53,29 @@ impl ExtCluster {
     pub fn cut_between(&self, pairs: &[(ServerId, ServerId)]) -> LinkConditions {
         let links = pairs.iter().flat_map(|&(one, other)| [(one, other), (other, one)]);
         self.lose_messages_on(links.collect())
+    }
+
+    /// Holds back the messages from one server to another, if `is_held` returns `true` for the two.
+    /// They outlast the faults of a story unless it [releases](Self::release) them.
+    pub(crate) fn hold_messages(
+        &self,
+        is_held: impl Fn(ServerId, ServerId) -> bool,
+    ) -> LinkConditions {
+        let links = self.servers().flat_map(|from| self.servers().map(move |to| (from, to)));
+        let links = links.filter(|&(from, to)| from != to && is_held(from, to));
+        let by = DelayRange { min: LONGEST_CALL, max: LONGEST_CALL };
+        self.group().hold_back_messages_on(links.collect(), by)
+    }
+
+    /// Lets the chosen late messages arrive now, in the order in which they were sent.
+    pub(crate) fn release(&self, mut is_chosen: impl FnMut(&Outgoing<'_>) -> bool) {
+        let mut delay = Duration::ZERO;
+        labrpc::harness::hasten(self.network(), |message| {
+            is_chosen(message).then(|| {
+                delay += Duration::from_micros(100);
+                delay
+            })
+        });
     }
 
     /// Crashes a server if it is up, starts it, and connects it.

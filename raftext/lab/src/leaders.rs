@@ -18,6 +18,8 @@ pub(crate) const STEPS_DOWN: Duration = TIMEOUT.saturating_mul(3);
 /// Longer than a heartbeat interval, and than a call over a dead link takes to fail.
 pub const HEARTBEAT: Duration = Duration::from_millis(300);
 
+pub(crate) const DEPOSED: &str = "a working leader lost its leadership";
+
 impl ExtCluster {
     /// Waits until the connected members have a leader, have applied a new command, and have all
     /// heard from the leader since. Returns the leader. All faults must be over.
@@ -84,12 +86,19 @@ impl ExtCluster {
         let _checking = self.recorder().check(&format!("{leader} leads for {}", span(length)));
         let term = self.term_of(leader);
         let is_deposed = || (self.look(leader) != Some((term, true))).then_some(());
-        if self.wait_for(length, is_deposed).is_none() {
+        if self.wait_for(length, is_deposed).is_some() {
+            self.expect_to_lead(leader, term, situation, hint);
+        }
+    }
+
+    /// Checks that a server still leads `term`. `situation` completes "while".
+    pub(crate) fn expect_to_lead(&self, leader: ServerId, term: Term, situation: &str, hint: &str) {
+        if self.look(leader) == Some((term, true)) {
             return;
         }
         let now = at(sim::elapsed());
         let states = self.describe_states();
-        Failure::liveness("a working leader lost its leadership")
+        Failure::liveness(DEPOSED)
             .servers([leader])
             .term(term)
             .expected(format!(

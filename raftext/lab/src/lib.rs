@@ -19,6 +19,7 @@
 //! - [`lab`] declares a test, and gives its story an [`ExtCluster`].
 //! - Its methods are in one file for each part: `leaders`, `transfers`, `reads` with `service`, and
 //!   `membership` with `configurations` and `majorities`. `faults` has what all parts use.
+//! - `tenure` checks in every story that no leader goes without a reason, given the `round_trips`.
 //! - A graded test names its [`premises`], and its story is followed by the `ending`.
 //! - `explanations` adds this lab's causes to the failures of Lab 3, and `tracks` draws members and
 //!   leases in the timeline.
@@ -38,8 +39,10 @@ mod majorities;
 mod membership;
 pub mod premises;
 mod reads;
+mod round_trips;
 mod server;
 mod service;
+mod tenure;
 mod tracks;
 mod traffic;
 mod transfers;

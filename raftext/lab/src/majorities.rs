@@ -6,13 +6,14 @@ use labrt::rand::Rng;
 use labrt::sim;
 use labrt::time::Duration;
 use labtester::Failure;
-use labtester::text::{at, command as show, list};
+use labtester::text::{at, command as show, list, span};
 use raftapi::{EntryId, LogIndex, ServerId, Term};
 use raftext::Configuration;
 use rand::seq::SliceRandom as _;
 
 use crate::configurations::{can_decide, quorums};
 use crate::hints::{WHO_COUNTS, WHO_DECIDES, WRONG_CONFIGURATION};
+use crate::leaders::STEPS_DOWN;
 use crate::premises::NEW_VOTERS_DECIDE;
 use crate::{ExtCluster, HEARTBEAT, TIMEOUT};
 
@@ -82,6 +83,53 @@ impl ExtCluster {
         );
     }
 
+    /// Checks that the servers on this `side` of a partition apply an entry after `highest`, or else
+    /// stop accepting commands. That holds whichever configuration they act on: a majority that
+    /// elects a leader, or keeps it in power, also commits.
+    pub(crate) fn expect_to_commit_or_refuse(&self, side: &[ServerId], highest: LogIndex) {
+        let began = sim::elapsed();
+        let has_committed = || {
+            let is_ahead = |server: &ServerId| {
+                self.checker().ask(|history| history.applied.progress(*server)) > Some(highest)
+            };
+            side.iter().any(is_ahead).then_some(())
+        };
+        while has_committed().is_none() && sim::elapsed() < began + STEPS_DOWN + TIMEOUT {
+            let now = sim::elapsed();
+            let accepted = side.iter().find_map(|server| Some((*server, self.propose(*server)?)));
+            self.sleep(TIMEOUT / 4);
+            let Some((leader, id)) = accepted.filter(|_| now > began + STEPS_DOWN) else {
+                continue;
+            };
+            if self.wait_for(2 * TIMEOUT, has_committed).is_some() {
+                return;
+            }
+            return self.fail_given_the_faults(
+                Failure::liveness("a leader neither commits nor gives up")
+                    .servers([leader])
+                    .term(id.term)
+                    .expected(format!(
+                        "servers that are too few to commit elect no leader, and keep none for \
+                         more than {} (dissertation 4.3, 6.2)",
+                        span(STEPS_DOWN)
+                    ))
+                    .observed(format!(
+                        "a partition had cut off {} {}, and a change was requested there; \
+                         {leader} accepted a command as {id} {}, but that side has applied \
+                         nothing after {highest} {}",
+                        list(side),
+                        at(began),
+                        at(now),
+                        at(sim::elapsed())
+                    ))
+                    .hint(format!(
+                        "that elections and check-quorum need the same majorities as \
+                         commits\ncheck {WHO_COUNTS}"
+                    )),
+            );
+        }
+    }
+
     /// Checks that exactly the majorities of the latest configuration decide: the leader commits
     /// nothing with a minority and all servers that do not vote, no other leader is elected among
     /// these, and a bare majority makes progress alone. All servers must be up and connected.
@@ -112,7 +160,7 @@ impl ExtCluster {
     /// becomes the only voter.
     pub(crate) fn expect_new_voters_to_decide(&self) {
         let voters = if self.len() > 3 {
-            let leader = self.expect_calm();
+            let leader = self.expect_quiet_recovery();
             iter::once(leader).chain(self.all_but(&[leader]).into_iter().rev().take(2)).collect()
         } else {
             vec![ServerId(self.len() - 1)]
@@ -184,6 +232,28 @@ impl ExtCluster {
                 ))
                 .hint(hint),
         );
+    }
+
+    /// Checks for `length` that a learner, which has applied its configuration, is not the first to
+    /// enter a term. All servers must be up.
+    pub(crate) fn expect_no_campaign_of(&self, learner: ServerId, length: Duration) {
+        let others = self.all_but(&[learner]);
+        let own_term = || {
+            let term = self.term_of(learner);
+            others.iter().all(|other| self.term_of(*other) < term).then_some(term)
+        };
+        let Some(term) = self.wait_for(length, own_term) else { return };
+        Failure::liveness("a server that is not a voter campaigns")
+            .servers([learner])
+            .term(term)
+            .expected("a learner starts no election, whatever arrives late (dissertation 4.2.1)")
+            .observed(format!(
+                "{learner} has applied the configuration {}, and is the first server in {term} {}",
+                self.configuration(),
+                at(sim::elapsed())
+            ))
+            .hint(WHO_CAMPAIGNS)
+            .raise();
     }
 
     /// Checks that a leader can be a voter by its own log.

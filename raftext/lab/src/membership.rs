@@ -287,6 +287,10 @@ impl ExtCluster {
                 }
                 continue;
             }
+            // A leader may have queued its removal.
+            if !self.configuration().is_member(server) {
+                continue;
+            }
             let has = self.checker().ask(|history| history.applied.progress(server));
             self.fail_given_the_faults(
                 Failure::liveness("a member does not get the log")

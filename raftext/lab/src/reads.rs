@@ -95,15 +95,16 @@ impl ExtCluster {
     }
 
     /// Checks that an idle leader answers reads, and witnesses [`READS_OUTSIDE_THE_LOG`] unless they
-    /// add entries. All faults must be over, and the leader must have committed a command.
+    /// add entries. A majority must answer the leader, which must have committed a command.
     pub(crate) fn expect_reads_outside_the_log(&self, leader: ServerId) {
+        const SITUATION: &str = "a majority answers the leader";
         const HINT: &str = "when a leader refuses a read, and what remains of earlier reads, \
             rounds and terms when a server leads again";
-        self.expect_read(leader, "all faults are over", HINT);
+        self.expect_read(leader, SITUATION, HINT);
         let highest = self.highest_applied();
         // An entry for the first of these would be applied by the end of the second.
         for _ in 0..2 {
-            self.expect_read(leader, "all faults are over", HINT);
+            self.expect_read(leader, SITUATION, HINT);
         }
         if self.highest_applied() == highest {
             self.witness(READS_OUTSIDE_THE_LOG);

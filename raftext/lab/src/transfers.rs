@@ -34,6 +34,8 @@ impl ExtCluster {
         self.allow(Extension::Transfer);
         self.history().asked.transfer = true;
         let term = self.term_of(server);
+        let newest = self.history().last_transfer_term.max(term);
+        self.history().last_transfer_term = newest;
         let at = sim::elapsed();
         let answer =
             self.call(server, "transfer_leadership", |raft| raft.transfer_leadership(target));
@@ -77,7 +79,7 @@ impl ExtCluster {
     }
 
     /// Checks that a transfer makes `target` the leader of the next term within `patience`, and
-    /// that it then commits a command. No message may be lost meanwhile.
+    /// that it then commits a command. Both must be in a majority that loses no message.
     pub fn expect_transfer(&self, leader: ServerId, target: ServerId, patience: Duration) {
         let _checking = self.recorder().check(&format!("{target} takes over from {leader}"));
         let (term, began) = (self.term_of(leader), sim::elapsed());
@@ -124,8 +126,8 @@ impl ExtCluster {
             .servers([leader, target])
             .term(term)
             .expected(format!(
-                "on a network that loses nothing, the target of a transfer leads the next term \
-                 within {} (dissertation 3.10)",
+                "in a majority that loses no message, the target of a transfer leads the next \
+                 term within {} (dissertation 3.10)",
                 span(patience)
             ))
             .observed(format!(

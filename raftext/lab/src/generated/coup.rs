@@ -1,7 +1,7 @@
 //! A leader is replaced behind its back. The seed combines the means: slow clocks, late messages,
-//! a rival that it does not reach, a transfer, restarts, a pause.
+//! a rival that it does not reach, a transfer, restarts, a pause, replies from an earlier term.
 
-use labrpc::DelayRange;
+use labrpc::{DelayRange, MessageKind};
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use labstress::generated::pick;
@@ -10,7 +10,8 @@ use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 
 use super::{Part, Setting};
-use crate::{Drift, ExtCluster, TIMEOUT};
+use crate::ending::LATEST;
+use crate::{Drift, ExtCluster, HEARTBEAT, TIMEOUT};
 
 pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     let has_reads = setting.part >= Part::Reads;
@@ -21,6 +22,9 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     let mut others = cluster.all_but(&[old]);
     others.shuffle(dice);
     let rival = others[0];
+    if has_reads && dice.random_bool(0.25) {
+        lead_again(cluster, old, rival);
+    }
 
     // One follower may have been trying for a while.
     let head_start = dice.random_bool(0.4).then(|| cluster.cut_between(&[(old, rival)]));
@@ -69,8 +73,31 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
         cluster.propose(new);
     }
     drop(pause);
+    if has_reads && dice.random_bool(0.7) {
+        // Late replies find one read waiting, and another follows them.
+        cluster.release(|it| it.kind == MessageKind::Reply && it.to == cluster.name_of(old));
+        cluster.sleep(Duration::from_millis(5));
+        cluster.begin_read(old);
+    }
     cluster.sleep(late.max.mul_f64(dice.random_range(0.0..0.5)));
     drop((soft_cut, head_start));
+}
+
+/// Lets a leader hand over and take over again, while replies of its first term are under way.
+fn lead_again(cluster: &ExtCluster, leader: ServerId, other: ServerId) {
+    let late = DelayRange { min: LATEST, max: LATEST };
+    let delay = |follower| cluster.delay_replies(follower, leader, late);
+    let delayed: Vec<_> = cluster.all_but(&[leader]).into_iter().map(delay).collect();
+    cluster.begin_read(leader);
+    cluster.propose(leader);
+    cluster.sleep(Duration::from_millis(5));
+    drop(delayed);
+    if cluster.try_transfer(leader, other, HEARTBEAT)
+        && cluster.try_transfer(other, leader, HEARTBEAT)
+    {
+        cluster.propose(leader);
+        cluster.sleep(Duration::from_millis(5));
+    }
 }
 
 fn slow_down(cluster: &ExtCluster, old: ServerId, setting: &Setting) -> Drift {

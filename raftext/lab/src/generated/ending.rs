@@ -1,37 +1,63 @@
 //! What must hold once the faults of a generated run are over.
 
 use labrt::rand::Rng;
+use raftapi::ServerId;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
-use super::Part;
 use super::requests::other_voters;
+use super::{Part, Scene, Setting};
 use crate::ending::LATEST;
 use crate::{ExtCluster, SLOW_TRANSFER};
 
-pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
+    let part = setting.part;
     cluster.expect_recovery();
     if part >= Part::Membership {
         cluster.expect_changes_to_end();
     }
-    if !matches!(part, Part::PreVote | Part::Rivals) {
+    let has_aftermath = setting.is_rough || setting.scenes.contains(&Scene::Coup);
+    if has_aftermath && part != Part::PreVote {
         // A late TimeoutNow could still replace the leader.
         cluster.sleep(LATEST);
     }
 
     match part {
-        Part::PreVote => cluster.look_for_pre_vote(),
+        Part::PreVote if setting.is_rough || dice.random_bool(0.5) => cluster.look_for_pre_vote(),
+        Part::PreVote => {
+            let leader = cluster.expect_calm();
+            cluster.disconnect(leader);
+            cluster.expect_to_give_up(leader, &[leader]);
+        }
         Part::Transfer => {
             let leader = cluster.expect_calm();
             let target = cluster.after(leader, dice.random_range(1..cluster.len()));
+            maybe_leave_a_bare_majority(cluster, &[leader, target], dice);
             cluster.expect_transfer(leader, target, SLOW_TRANSFER);
         }
-        Part::Reads => cluster.expect_reads_outside_the_log(cluster.expect_calm()),
-        Part::Membership => {
-            examine_members(cluster, dice);
-            cluster.expect_new_voters_to_decide();
+        Part::Reads => {
+            let leader = cluster.expect_calm();
+            maybe_leave_a_bare_majority(cluster, &[leader], dice);
+            cluster.expect_reads_outside_the_log(leader);
         }
-        Part::Rivals => cluster.expect_new_voters_to_decide(),
+        Part::Membership | Part::Rivals => {
+            if setting.is_rough {
+                examine_members(cluster, dice);
+            }
+            if dice.random_bool(0.6) {
+                cluster.expect_new_voters_to_decide();
+            }
+        }
+    }
+}
+
+/// In half of the runs, disconnects as many servers as a majority can spare, but none that is `needed`.
+fn maybe_leave_a_bare_majority(cluster: &ExtCluster, needed: &[ServerId], dice: &mut Rng) {
+    if dice.random_bool(0.5) {
+        let spare = cluster.len() - cluster.quorum().needed();
+        for &server in cluster.all_but(needed).sample(dice, spare) {
+            cluster.disconnect(server);
+        }
     }
 }
 

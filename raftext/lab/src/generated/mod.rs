@@ -3,22 +3,30 @@
 //!
 //! ```text
 //!  seed ─▶ Setting ─▶ scenes, perhaps under the faults of Lab 3 ─▶ the faults end ─▶ ending
-//!           servers     links       a leader among cut links                progress, and then
-//!           voters      coup        a leader is replaced behind its back    transfers, reads and
-//!           leases      rivals      short-lived leaders begin changes       changes, as far as the
-//!           snapshots   random      faults and requests at any time         part has taught them
+//!           servers     links          a leader among cut links             progress, and then
+//!           voters      slow_election  messages outlast timeouts and roles  transfers, reads and
+//!           leases      coup           a leader is replaced unawares        changes, as far as the
+//!           snapshots   rivals         short-lived leaders begin changes    part has taught them
+//!                       changes        one leader makes many changes
+//!                       half_change    only the old or the new voters
+//!                       demotion       a learner gets a voter's messages
+//!                       random         faults and requests at any time
 //! ```
 //!
 //! A scene is not a script for one bug. It steers the cluster towards a kind of situation, and does
-//! nothing if the servers take another way. Only `links` expects anything; the rules of every run
-//! judge the others.
+//! nothing if the servers take another way. The rules of every run judge `coup`, `rivals` and
+//! `random`. The others have expectations of their own, and so run without the faults of Lab 3.
 
+mod changes;
 mod coup;
+mod demotion;
 mod ending;
+mod half_change;
 mod links;
 mod requests;
 mod rivals;
 mod setting;
+mod slow_election;
 
 use labrt::rand::{Rng, seed};
 use labrt::sim;
@@ -41,10 +49,17 @@ pub fn play(cluster: &ExtCluster, part: Part) {
     let background = setting
         .is_rough
         .then(|| Background::begin(cluster, setting.scenes.contains(&Scene::RandomFaults)));
+    if !setting.is_rough {
+        labrpc::harness::await_late_requests(cluster.network(), 1.0);
+    }
     let clients = setting.has_clients.then(|| cluster.start_clients(3, Duration::from_millis(400)));
 
     play_scenes(cluster, &setting.scenes, |scene, dice| match scene {
         Scene::Links => links::play(cluster, dice),
+        Scene::SlowElection => slow_election::play(cluster, part, dice),
+        Scene::Changes => changes::play(cluster, dice),
+        Scene::HalfChange => half_change::play(cluster, dice),
+        Scene::Demotion => demotion::play(cluster, dice),
         Scene::Coup => coup::play(cluster, &setting, dice),
         Scene::Rivals => rivals::play(cluster, &setting, dice),
         Scene::RandomFaults => random_faults(cluster, part, dice),
@@ -57,7 +72,7 @@ pub fn play(cluster: &ExtCluster, part: Part) {
     if let Some(clients) = clients {
         clients.expect_linearizable();
     }
-    ending::play(cluster, part, &mut cluster.dice("generated/ending"));
+    ending::play(cluster, &setting, &mut cluster.dice("generated/ending"));
 }
 
 /// Makes random requests while the background has all its faults.

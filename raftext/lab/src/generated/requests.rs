@@ -53,6 +53,12 @@ fn change_any(cluster: &ExtCluster, leader: ServerId, dice: &mut Rng) {
     }
 }
 
+/// Makes a learner of every server that does not vote, and returns the leader. Nothing may fail.
+pub(super) fn add_all_as_learners(cluster: &ExtCluster) -> ServerId {
+    let voters = cluster.voters();
+    cluster.expect_members(&voters, &cluster.all_but(&voters))
+}
+
 /// Returns the voters of a configuration, with one or more members added or removed.
 pub(super) fn other_voters(configuration: &Configuration, dice: &mut Rng) -> Vec<ServerId> {
     let members = Vec::from_iter(configuration.members());

@@ -11,10 +11,20 @@ use rand::seq::SliceRandom as _;
 
 use super::requests::{self, other_voters};
 use super::{Part, Setting};
+use crate::configurations::can_decide;
 use crate::{ExtCluster, TIMEOUT, configuration};
 
 /// Time for a few round trips on a reliable network.
 const MOMENT: Duration = Duration::from_millis(3);
+
+/// What a leader was given.
+#[derive(Default)]
+struct Reign {
+    /// The servers that it reached, itself first.
+    side: Vec<ServerId>,
+    /// The voters that it was asked for.
+    voters: Vec<ServerId>,
+}
 
 pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     let all = cluster.all_but(&[]);
@@ -29,33 +39,36 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     let _stalls: Vec<_> =
         cluster.servers().filter(is_slow).map(|it| cluster.stall_service(it)).collect();
 
-    let mut last_side = Vec::new();
+    let mut last = Reign::default();
     for _ in 0..dice.random_range(3..7) {
-        let others = cluster.all_but(&last_side);
+        let others = cluster.all_but(&last.side);
         let leader = cluster.wait_for_leader(&others, 3 * TIMEOUT / 2).or_else(|| {
             cluster.heal();
             cluster.wait_for_leader(&all, 2 * TIMEOUT)
         });
         let Some(leader) = leader else { continue };
-        last_side = reign(cluster, leader, &last_side, setting.part, dice);
+        last = reign(cluster, leader, &last, setting.part, dice);
     }
 }
 
-/// Lets a leader work with a few servers, and returns these. It prefers those that were not on the
+/// Lets a leader work with a few servers. It prefers those that were not on the
 /// side of the last leader.
 fn reign(
     cluster: &ExtCluster,
     leader: ServerId,
-    last_side: &[ServerId],
+    last: &Reign,
     part: Part,
     dice: &mut Rng,
-) -> Vec<ServerId> {
+) -> Reign {
     // Some leaders have committed an entry of their term by then, and others have sent nothing.
     cluster.sleep(pick(dice, &[(3, Duration::ZERO), (2, MOMENT)]));
     let has_changes = part >= Part::Membership;
-    let voters =
-        if has_changes { other_voters(&cluster.configuration(), dice) } else { cluster.voters() };
-    let mut side = choose_side(cluster, leader, &voters, last_side, dice);
+    let Reign { mut side, voters } = if has_changes {
+        choose_change(cluster, leader, last, dice)
+    } else {
+        let voters = cluster.voters();
+        Reign { side: choose_side(cluster, leader, &voters, &last.side, dice), voters }
+    };
     cluster.split_off(&side);
 
     for step in 0..pick(dice, &[(3, 1), (1, 2)]) {
@@ -78,7 +91,32 @@ fn reign(
     for server in cluster.servers().filter(|_| dice.random_bool(0.08)) {
         cluster.reboot(server);
     }
-    side
+    Reign { side, voters }
+}
+
+/// Draws a change and a side. It often looks for the smallest change that could split the cluster:
+/// this side is a majority of its voters, and the other side one of the last leader's.
+fn choose_change(cluster: &ExtCluster, leader: ServerId, last: &Reign, dice: &mut Rng) -> Reign {
+    let current = cluster.configuration();
+    let attempts = pick(dice, &[(1, 0), (2, 20)]);
+    let mut draw = || {
+        let voters = other_voters(&current, dice);
+        Reign { side: choose_side(cluster, leader, &voters, &last.side, dice), voters }
+    };
+    let theirs = configuration(&last.voters, &[]);
+    let is_pending = !last.voters.is_empty() && theirs.voters != current.voters;
+    let is_promising = |Reign { side, voters }: &Reign| {
+        let others = cluster.all_but(side);
+        if !is_pending {
+            return can_decide(&current, &others); // they can elect a rival
+        }
+        can_decide(&configuration(voters, &[]), side)
+            && can_decide(&theirs, &others)
+            && others.contains(&last.side[0])
+    };
+    let size = |reign: &Reign| (&configuration(&reign.voters, &[]).voters ^ &current.voters).len();
+    let found = (0..attempts).map(|_| draw()).filter(is_promising).take(3).min_by_key(size);
+    found.unwrap_or_else(draw)
 }
 
 /// Returns the leader and some other servers: often none, or just enough for a majority of `voters`.

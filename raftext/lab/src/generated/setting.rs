@@ -29,6 +29,14 @@ pub enum Part {
 pub(crate) enum Scene {
     /// Random links are cut for some seconds, in one direction or both.
     Links,
+    /// Messages are held back for longer than an election timeout.
+    SlowElection,
+    /// One leader makes many changes, often with a bare majority.
+    Changes,
+    /// A change is begun with a majority of only the old voters, or only the new ones.
+    HalfChange,
+    /// A voter becomes a learner while its messages are held back.
+    Demotion,
     /// A leader is replaced, and may not know it.
     Coup,
     /// Short-lived leaders on the two sides of partitions.
@@ -52,7 +60,7 @@ pub(crate) struct Setting {
 impl Setting {
     pub(crate) fn draw(seed: u64, part: Part) -> Setting {
         let dice = &mut Stream::new(seed, "generated/lab 6").fixed_rng();
-        let mut servers = pick(dice, &[(1, 2), (6, 3), (2, 4), (6, 5), (1, 7)]);
+        let mut servers = pick(dice, &[(3, 2), (8, 3), (9, 4), (5, 5), (2, 6), (1, 7)]);
         let mut voters = servers;
         if part >= Part::Membership {
             // With an even number of voters, a change of one server alters the most majorities.
@@ -60,22 +68,9 @@ impl Setting {
             servers = (voters + pick(dice, &[(2, 0), (2, 1), (3, 2)])).clamp(3, 6);
         }
 
-        let mix: &[(u32, Scene)] = match part {
-            Part::PreVote => &[(5, Scene::Links), (2, Scene::RandomFaults), (1, Scene::Rivals)],
-            Part::Transfer => &[(3, Scene::RandomFaults), (2, Scene::Coup), (1, Scene::Rivals)],
-            Part::Reads => &[(1, Scene::RandomFaults), (3, Scene::Coup)],
-            Part::Membership => &[(3, Scene::RandomFaults), (1, Scene::Coup), (3, Scene::Rivals)],
-            Part::Rivals => &[(1, Scene::Rivals)],
-        };
-        let (scenes, is_rough) = match pick(dice, mix) {
-            Scene::Links => (vec![Scene::Links; 2], false),
-            Scene::RandomFaults => (vec![Scene::RandomFaults], true),
-            Scene::Coup if part == Part::Membership => (vec![Scene::Rivals, Scene::Coup], true),
-            Scene::Coup => (vec![Scene::Coup; 4], dice.random_bool(0.3)),
-            Scene::Rivals => (vec![Scene::Rivals], part != Part::Rivals),
-        };
+        let (scenes, is_rough) = draw_scenes(part, dice);
         let has_reads = matches!(part, Part::Reads | Part::Membership);
-        let ratio = pick(dice, &[(3, None), (1, Some(1.0)), (2, Some(2.0))]);
+        let ratio = pick(dice, &[(2, None), (1, Some(1.0)), (2, Some(2.0))]);
         let interval = pick(dice, &[(2, 1), (1, 3), (3, 100)]);
         let plan = Plan {
             servers,
@@ -87,16 +82,61 @@ impl Setting {
             part,
             plan,
             is_rough,
-            has_clients: has_reads && (part == Part::Membership || dice.random_bool(0.5)),
+            has_clients: if part == Part::Membership {
+                is_rough
+            } else {
+                has_reads && dice.random_bool(0.5)
+            },
             scenes,
         }
     }
+}
+
+/// Returns the scenes of a run, and whether it is [rough](Setting::is_rough).
+///
+/// About half of the runs must meet each premise of their test, or a seed could lack one by chance.
+fn draw_scenes(part: Part, dice: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
+    use Scene::{Changes, Coup, Demotion, HalfChange, Links, RandomFaults, Rivals, SlowElection};
+    let rough = |scenes: &'static [Scene]| (scenes, true);
+    let calm = |scenes: &'static [Scene]| (scenes, false);
+    let mix: &[_] = match part {
+        Part::PreVote => &[
+            (8, calm(&[Links, SlowElection, SlowElection])),
+            (2, rough(&[RandomFaults])),
+            (1, rough(&[Rivals])),
+        ],
+        Part::Transfer => &[
+            (3, rough(&[RandomFaults])),
+            (3, calm(&[SlowElection, SlowElection, Coup, Coup])),
+            (1, rough(&[Coup; 3])),
+            (1, rough(&[Rivals])),
+        ],
+        Part::Reads => &[
+            (1, rough(&[RandomFaults])),
+            (3, calm(&[SlowElection, Coup, Coup, Coup])),
+            (1, rough(&[Coup; 3])),
+        ],
+        Part::Membership => &[
+            (3, rough(&[RandomFaults])),
+            (1, rough(&[Rivals, Coup])),
+            (2, rough(&[Rivals])),
+            (3, calm(&[Demotion, Changes])),
+            (3, calm(&[SlowElection, HalfChange])),
+        ],
+        Part::Rivals => &[(1, calm(&[Rivals]))],
+    };
+    let (scenes, is_rough) = pick(dice, mix);
+    (scenes.to_vec(), is_rough)
 }
 
 impl fmt::Display for Scene {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Scene::Links => "cut links",
+            Scene::SlowElection => "a slow election",
+            Scene::Changes => "many changes under one leader",
+            Scene::HalfChange => "a change with only the old or the new voters",
+            Scene::Demotion => "a voter becomes a learner",
             Scene::Coup => "a leader is replaced behind its back",
             Scene::Rivals => "short-lived leaders",
             Scene::RandomFaults => "random faults",

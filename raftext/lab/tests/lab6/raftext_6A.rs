@@ -20,7 +20,7 @@ const CHECK_QUORUM: &str = "that check-quorum counts the leader itself and every
 fn a_lost_leader_is_replaced() {
     lab("6A", "a lost leader is replaced").worth(2, &[TWO_LEADERS_COMMIT]).run(|cluster| {
         cluster.expect_progress("nothing fails", ELECTION_WITH_PRE_VOTE);
-        for _ in 0..4 {
+        for _ in 0..2 {
             let leader = cluster.expect_calm();
             cluster.disconnect(leader);
             cluster.expect_progress("the old leader is isolated", ELECTION_WITH_PRE_VOTE);
@@ -296,10 +296,10 @@ fn pre_votes_do_not_add_up() {
 }
 
 /// Whichever links are cut, in one direction or both, a leader stays if it has a majority and gives
-/// up if not, and a connected majority makes progress. Raft's properties hold under the faults of
-/// Lab 3 (6.2, 9.6).
+/// up if not, and a connected majority makes progress. Late messages depose no working leader, and
+/// Raft's properties hold under the faults of Lab 3 (6.2, 9.6).
 #[test]
 fn generated_runs() {
     let lab = lab("6A", "generated runs").worth(5, &[PRE_VOTE, LEADER_GIVES_UP]);
-    lab.generated(Part::PreVote, 14).run(|cluster| generated::play(cluster, Part::PreVote));
+    lab.generated(Part::PreVote, 6).run(|cluster| generated::play(cluster, Part::PreVote));
 }

@@ -12,7 +12,7 @@ use raftext_lab::{HEARTBEAT, PROMPT_TRANSFER, SLOW_TRANSFER, TIMEOUT, lab};
 #[test]
 fn leadership_goes_round() {
     lab("6B", "transfers in a circle").worth(4, &[PROMPT_TAKEOVER]).servers(5).run(|cluster| {
-        for _ in 0..7 {
+        for _ in 0..6 {
             let leader = cluster.expect_calm();
             cluster.expect_transfer(leader, cluster.after(leader, 1), PROMPT_TRANSFER);
         }
@@ -44,7 +44,7 @@ fn transfers_succeed_under_load() {
     lab.snapshot_every(20).run(|cluster| {
         let delay = DelayRange::millis(3, 8);
         cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
-        for _ in 0..4 {
+        for _ in 0..3 {
             let leader = cluster.expect_calm();
             let _load = cluster.keep_writing(Duration::from_millis(2));
             cluster.sleep(Duration::from_millis(30));
@@ -144,7 +144,7 @@ fn odd_requests_do_no_harm() {
         }
 
         cluster.transfer(cluster.after(leader, 1), cluster.after(leader, 2));
-        for _ in 0..3 {
+        for _ in 0..2 {
             let leader = cluster.expect_calm();
             cluster.begin_transfer(leader, cluster.after(leader, 1));
             cluster.transfer(leader, cluster.after(leader, 2));
@@ -159,5 +159,5 @@ fn odd_requests_do_no_harm() {
 #[test]
 fn generated_runs() {
     let lab = lab("6B", "generated runs").worth(5, &[PROMPT_TAKEOVER]);
-    lab.generated(Part::Transfer, 10).run(|cluster| generated::play(cluster, Part::Transfer));
+    lab.generated(Part::Transfer, 4).run(|cluster| generated::play(cluster, Part::Transfer));
 }

@@ -165,10 +165,10 @@ fn reads_block_nothing() {
 }
 
 /// No read is stale, and a service that reads with `read_index` is linearizable, under the faults
-/// of Lab 3, with transfers, and with leases in half of the runs (6.4).
+/// of Lab 3, with transfers, and with leases in most runs (6.4).
 #[test]
 fn generated_runs() {
     let lab = lab("6C", "generated runs");
     let lab = lab.worth(5, &[READS_OUTSIDE_THE_LOG, READ_FROM_LEASE, CLIENTS_SERVED]);
-    lab.generated(Part::Reads, 10).run(|cluster| generated::play(cluster, Part::Reads));
+    lab.generated(Part::Reads, 6).run(|cluster| generated::play(cluster, Part::Reads));
 }

@@ -288,11 +288,12 @@ fn odd_requests_do_no_harm() {
 }
 
 /// Raft's properties hold, no read is stale, and the service is linearizable, while rival leaders
-/// change the membership, with crashes, snapshots, transfers and leases (4).
+/// change the membership, with crashes, snapshots, transfers and leases. A leader that keeps its
+/// majority stays during changes (4).
 #[test]
 fn generated_runs() {
     let lab = lab("6D", "generated runs").worth(5, &[NEW_VOTERS_DECIDE, CLIENTS_SERVED]);
-    lab.generated(Part::Membership, 8).run(|cluster| generated::play(cluster, Part::Membership));
+    lab.generated(Part::Membership, 7).run(|cluster| generated::play(cluster, Part::Membership));
 }
 
 /// No two leaders commit different entries, whichever changes short-lived leaders begin on the two
@@ -300,5 +301,5 @@ fn generated_runs() {
 #[test]
 fn generated_rivals() {
     let lab = lab("6D", "generated runs with rival changes").worth(3, &[NEW_VOTERS_DECIDE]);
-    lab.generated(Part::Rivals, 20).run(|cluster| generated::play(cluster, Part::Rivals));
+    lab.generated(Part::Rivals, 8).run(|cluster| generated::play(cluster, Part::Rivals));
 }

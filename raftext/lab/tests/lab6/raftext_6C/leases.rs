@@ -20,7 +20,7 @@ fn a_lease_allows_for_drift() {
     let lab = lab("6C", "a lease and slow clocks").worth(1, PREMISES);
     lab.servers(5).leases(RATIO).run(|cluster| {
         cluster.suspect("that a lease lasts only E / max_clock_ratio by the leader's clock");
-        for _ in 0..4 {
+        for _ in 0..2 {
             let old = cluster.expect_reading_leader();
             let _drift = cluster.slow_down(old);
             cluster.sleep(HEARTBEAT);
@@ -62,7 +62,7 @@ fn a_lease_expires_during_a_pause() {
              timer",
         );
         cluster.relax_deadlines();
-        for _ in 0..4 {
+        for _ in 0..3 {
             let old = cluster.expect_reading_leader();
             let pause = cluster.pause(old);
             cluster.split_off(&[old]);

@@ -29,6 +29,10 @@ fn an_isolated_leader_cannot_shrink_its_cluster() {
             cluster.sleep(HEARTBEAT);
             cluster.heal();
             cluster.expect_members_to_follow();
+            // If it leads again, it must have forgotten the changes that were lost.
+            if cluster.voters() == S[..5] {
+                cluster.try_transfer(cluster.expect_quiet_recovery(), old, HEARTBEAT);
+            }
         }
     });
 }

@@ -1,0 +1,80 @@
+//! A leader makes one change after the other, often with a bare majority. None of them removes it or
+//! takes its majority away, so it must stay (dissertation 4.2.3, 6.2).
+
+use labrpc::{Conditions, DelayRange};
+use labrt::rand::Rng;
+use labstress::generated::pick;
+use raftapi::ServerId;
+use raftext::Configuration;
+use rand::RngExt as _;
+use rand::seq::SliceRandom as _;
+
+use super::requests::{add_all_as_learners, other_voters};
+use crate::configurations::{PossibleVoters, can_decide};
+use crate::hints::{PROTECTED, QUORUM_DURING_A_CHANGE, WHO_DECIDES};
+use crate::{ExtCluster, HEARTBEAT, TIMEOUT, configuration};
+
+pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
+    let leader = add_all_as_learners(cluster);
+    let term = cluster.term_of(leader);
+    let mut away = cluster.other_voters(leader);
+    away.shuffle(dice);
+    away.truncate(pick(dice, &[(3, cluster.voters().len() - cluster.quorum().needed()), (1, 0)]));
+    let present = cluster.all_but(&away);
+    cluster.disconnect_each(&away);
+    if dice.random_bool(0.9) {
+        let delay = DelayRange::millis(18, 20);
+        cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
+    }
+    // What the leader knows from its election, or of those that are away, grows old.
+    cluster.sleep(TIMEOUT);
+
+    // The other servers stay removed, and keep running.
+    let most_learners = pick(dice, &[(3, 1), (1, 3)]);
+    for _ in 0..dice.random_range(26..40) {
+        let Some(voters) = draw_voters(cluster, leader, &present, dice) else { break };
+        let learners: Vec<_> =
+            present.iter().copied().filter(|it| !voters.contains(it)).take(most_learners).collect();
+        let situation = format!(
+            "the configuration changes from {} to {}",
+            cluster.configuration(),
+            configuration(&voters, &learners)
+        );
+        if dice.random_bool(0.15) {
+            cluster.begin_read(leader);
+        }
+        cluster.expect_change_to(&voters, &learners);
+        cluster.expect_to_lead(leader, term, &situation, QUORUM_DURING_A_CHANGE);
+    }
+    cluster.expect_read(leader, "a majority of the voters is connected", WHO_DECIDES);
+
+    cluster.set_conditions(Conditions::reliable());
+    cluster.connect_each(&away);
+    cluster.sleep(if away.is_empty() { HEARTBEAT } else { TIMEOUT });
+    let hint = format!("{PROTECTED}\ncheck {QUORUM_DURING_A_CHANGE}");
+    cluster.expect_to_lead(leader, term, "all servers are connected after changes", &hint);
+}
+
+/// Returns other voters that the `present` servers can change to. It prefers those among which they
+/// have the smallest majority.
+fn draw_voters(
+    cluster: &ExtCluster,
+    leader: ServerId,
+    present: &[ServerId],
+    dice: &mut Rng,
+) -> Option<Vec<ServerId>> {
+    let current = cluster.configuration();
+    let takes_large_steps = cluster.history().configurations.has_a_large_step();
+    let is_possible = |voters: &Vec<ServerId>| {
+        let next = Configuration::of_voters(voters.iter().copied());
+        // Single steps may be taken in any order.
+        let between = PossibleVoters::of(&[&current.voters, &next.voters]);
+        let keeps_majority = between.have_a_majority_in(&present.iter().copied().collect())
+            || takes_large_steps && can_decide(&next, present);
+        keeps_majority && next.is_voter(leader) && next.voters != current.voters
+    };
+    let to_spare = |voters: &Vec<ServerId>| {
+        voters.iter().filter(|voter| present.contains(voter)).count() - voters.len() / 2 - 1
+    };
+    (0..30).map(|_| other_voters(&current, dice)).filter(is_possible).take(4).min_by_key(to_spare)
+}

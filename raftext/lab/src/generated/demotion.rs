@@ -1,0 +1,24 @@
+//! A voter is removed, and returns as a learner. Only then do the messages arrive that it was sent as
+//! a voter, or has sent, among them those of a transfer (dissertation 3.10, 4.2.1).
+
+use labrt::rand::Rng;
+use rand::seq::IndexedRandom as _;
+
+use crate::{ExtCluster, HEARTBEAT};
+
+pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
+    let leader = cluster.expect_calm();
+    let Some(&server) = cluster.other_voters(leader).choose(dice) else { return };
+    let others = cluster.other_voters(server);
+    if !cluster.is_majority(&others) {
+        return;
+    }
+    let held = cluster.hold_messages(|from, to| from == server || to == server);
+    cluster.begin_transfer(leader, server);
+    cluster.expect_change_to(&others, &[]);
+    drop(held);
+
+    cluster.expect_members(&others, &[server]);
+    cluster.release(|_| true);
+    cluster.expect_no_campaign_of(server, HEARTBEAT);
+}

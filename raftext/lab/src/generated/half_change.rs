@@ -1,0 +1,66 @@
+//! A leader begins a change, cut off with a majority of only the old voters, or only the new ones.
+//! Commits, elections, check-quorum, reads and leases must all agree on whether that is enough.
+
+use labrt::rand::Rng;
+use raftapi::ServerId;
+use raftext::Configuration;
+use rand::RngExt as _;
+
+use super::requests::{add_all_as_learners, other_voters};
+use crate::configurations::can_decide;
+use crate::{ExtCluster, HEARTBEAT, configuration};
+
+pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
+    let leader = add_all_as_learners(cluster);
+    let highest = cluster.highest_applied();
+    let has_old_voters = dice.random_bool(0.4);
+    let fits = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
+        can_decide(old, side) == has_old_voters && can_decide(new, side) != has_old_voters
+    };
+    if let Some(side) = begin_change(cluster, leader, fits, dice) {
+        cluster.expect_no_commit_by_a_minority(leader, &side);
+        cluster.expect_to_commit_or_refuse(&side, highest);
+        cluster.heal();
+        cluster.expect_recovery();
+    }
+
+    // This comes last, because a timer that was set by a slow clock upsets deadlines.
+    // With three voters, a leader and the learners can outnumber those that replace it.
+    let servers = cluster.all_but(&[]);
+    let leader = cluster.expect_members(&servers[..3], &servers[3..]);
+    let is_outvoted = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
+        can_decide(new, side) && can_decide(old, &cluster.all_but(side))
+    };
+    if begin_change(cluster, leader, is_outvoted, dice).is_some() {
+        let _drift = match cluster.clock_ratio() {
+            Some(_) => cluster.slow_down(leader),
+            None => cluster.set_clocks(&[(leader, 0.3)]),
+        };
+        cluster.write_behind(leader);
+        cluster.sleep(HEARTBEAT);
+    }
+}
+
+/// Draws new voters and a side that `fits` the old and the new configuration. Cuts the leader off
+/// with that side, asks it for the change, and returns the side.
+fn begin_change(
+    cluster: &ExtCluster,
+    leader: ServerId,
+    fits: impl Fn(&Configuration, &Configuration, &[ServerId]) -> bool,
+    dice: &mut Rng,
+) -> Option<Vec<ServerId>> {
+    let old = cluster.configuration();
+    let (voters, side) = (0..100).find_map(|_| {
+        let voters = other_voters(&old, dice);
+        let side: Vec<_> = cluster
+            .servers()
+            .filter(|it| {
+                *it == leader || dice.random_bool(if old.is_voter(*it) { 0.5 } else { 0.75 })
+            })
+            .collect();
+        fits(&old, &configuration(&voters, &[]), &side).then_some((voters, side))
+    })?;
+    cluster.split_off(&side);
+    cluster.change_voters(leader, &voters);
+    Some(side)
+}

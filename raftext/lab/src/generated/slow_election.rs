@@ -1,0 +1,224 @@
+//! All messages are held back, and only those of one campaign at a time get through. The others
+//! arrive when their receivers have other roles, and must not depose a leader that works by then.
+
+use labrpc::{MessageKind, Outgoing};
+use labrt::rand::Rng;
+use labrt::sim;
+use labrt::time::Duration;
+use labstress::generated::pick;
+use raftapi::{ServerId, Term};
+use rand::RngExt as _;
+use rand::seq::{IndexedRandom as _, SliceRandom as _};
+
+use super::{Part, requests};
+use crate::faults::IN_TRANSIT;
+use crate::hints::OLD_ROUNDS;
+use crate::{ExtCluster, HEARTBEAT, TIMEOUT};
+
+/// Time for a server to handle a message.
+const MOMENT: Duration = Duration::from_micros(200);
+
+const TERM_NOT_ADOPTED: &str = "that the leader, and a server that has heard from it within the \
+    shortest election timeout, refuse a real vote as well, and do not adopt the candidate's term";
+
+/// How far things get before the network works again.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// The replies to a pre-vote are under way.
+    Poll,
+    /// The requests of a candidate are under way. It stays cut off.
+    Candidacy,
+    /// The leader has given up.
+    Vacancy,
+    /// A candidate has won, perhaps with votes that took longer than its timeout.
+    Victory,
+    /// After that, the requests of an earlier candidate have arrived.
+    Rivalry,
+}
+
+pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
+    use Stage::{Candidacy, Poll, Rivalry, Vacancy, Victory};
+    let stage = pick(dice, &[(2, Poll), (2, Candidacy), (1, Vacancy), (3, Victory), (3, Rivalry)]);
+    let mut old = cluster.expect_calm();
+    if part == Part::Transfer {
+        // What a transfer leaves behind must not affect later elections.
+        let other = cluster.after(old, 1);
+        cluster.try_transfer(old, other, HEARTBEAT);
+        cluster.try_transfer(other, old, HEARTBEAT);
+        old = cluster.expect_calm();
+    }
+    let held = cluster.hold_messages(|_, _| true);
+    if dice.random_bool(0.4) {
+        requests::make_any(cluster, old, part.min(Part::Reads), dice);
+    }
+    let first = wait_for_call(cluster, &cluster.other_voters(old));
+    if let Some(first) = first {
+        advance(cluster, stage, old, first, dice);
+    }
+    drop(held);
+
+    let outcast =
+        first.filter(|it| stage == Candidacy && cluster.is_majority(&cluster.all_but(&[*it])));
+    let _cut = outcast.map(|outcast| {
+        let others = cluster.all_but(&[outcast]).into_iter();
+        cluster.cut_between(&others.map(|other| (outcast, other)).collect::<Vec<_>>())
+    });
+    if stage == Vacancy || stage == Victory && dice.random_bool(0.3) {
+        cluster.release(|_| dice.random_bool(0.7));
+    }
+    if let Some(outcast) = outcast.filter(|_| part >= Part::Membership) {
+        cluster.expect_change_to(&cluster.other_voters(outcast), &[]);
+    }
+
+    let leader = wait_for_working_leader(cluster, &cluster.all_but(outcast.as_slice()));
+    cluster.release(|_| true);
+    match (leader, outcast) {
+        (Some(leader), None) => {
+            let situation = "late requests and replies arrive, and all members follow it";
+            cluster.expect_to_stay(leader, HEARTBEAT, situation, OLD_ROUNDS);
+        }
+        (Some(leader), Some(outcast)) if cluster.all_faults_applied() => {
+            let situation = format!("late requests of {outcast} arrive, which is cut off");
+            cluster.expect_to_stay(leader, HEARTBEAT, &situation, TERM_NOT_ADOPTED);
+        }
+        _ => cluster.sleep(HEARTBEAT),
+    }
+}
+
+/// Lets messages through until `stage` is reached. `first` has just asked for pre-votes.
+fn advance(cluster: &ExtCluster, stage: Stage, old: ServerId, first: ServerId, dice: &mut Rng) {
+    let term = cluster.term_of(old);
+    let early = Campaign { cluster, server: first, term, heard: cluster.other_voters(first) };
+    match stage {
+        Stage::Poll => early.deliver_requests(),
+        Stage::Candidacy => early.run_until(Campaign::has_begun),
+        Stage::Vacancy => {
+            early.deliver_requests();
+            wait_until_given_up(cluster, old);
+        }
+        Stage::Victory => {
+            let winner = Campaign::draw(cluster, &cluster.voters(), term, dice);
+            winner.run_until(Campaign::has_begun);
+            if dice.random_bool(0.7) {
+                winner.deliver_requests();
+                wait_for_call(cluster, &[winner.server]);
+                winner.deliver_requests();
+            }
+            winner.run_until(Campaign::has_won);
+        }
+        Stage::Rivalry => {
+            early.run_until(Campaign::has_begun);
+            let winner = Campaign::draw(cluster, &cluster.other_voters(first), term, dice);
+            winner.run_until(Campaign::has_won);
+            if dice.random_bool(0.9) {
+                wait_until_given_up(cluster, winner.server);
+            }
+            early.deliver_requests();
+            while early.deliver_next() && !early.has_won() {}
+        }
+    }
+}
+
+/// The attempts of a server to lead a term after `term`.
+struct Campaign<'a> {
+    cluster: &'a ExtCluster,
+    server: ServerId,
+    term: Term,
+    /// The servers whose replies get through.
+    heard: Vec<ServerId>,
+}
+
+impl<'a> Campaign<'a> {
+    /// Chooses one of these voters, which hears a bare majority among them, or all of them.
+    fn draw(cluster: &'a ExtCluster, among: &[ServerId], term: Term, dice: &mut Rng) -> Self {
+        let server = among.choose(dice).copied().unwrap_or(ServerId(0));
+        let mut heard: Vec<_> = among.iter().copied().filter(|it| *it != server).collect();
+        heard.shuffle(dice);
+        if dice.random_bool(0.7) {
+            heard.truncate(cluster.quorum().needed() - 1);
+        }
+        Campaign { cluster, server, term, heard }
+    }
+
+    fn has_begun(&self) -> bool {
+        self.cluster.term_of(self.server) > self.term
+    }
+
+    fn has_won(&self) -> bool {
+        self.has_begun() && self.cluster.leads(self.server)
+    }
+
+    /// Delivers its messages one by one, until the goal is reached or seems out of reach.
+    fn run_until(&self, is_reached: fn(&Self) -> bool) {
+        let deadline = sim::elapsed() + 2 * TIMEOUT;
+        while !is_reached(self) && sim::elapsed() < deadline {
+            if self.deliver_next() {
+                continue;
+            }
+            let calls = self.cluster.traffic(self.server).calls;
+            self.cluster.sleep(IN_TRANSIT);
+            if !is_reached(self) && !self.deliver_next() {
+                let has_called = || (self.cluster.traffic(self.server).calls > calls).then_some(());
+                self.cluster.wait_for(HEARTBEAT, has_called);
+            }
+        }
+    }
+
+    /// Delivers the requests that it has sent, but no reply.
+    fn deliver_requests(&self) {
+        self.cluster.sleep(IN_TRANSIT);
+        self.cluster.release(|message| self.is_request(message));
+        self.cluster.sleep(IN_TRANSIT);
+    }
+
+    /// Delivers the oldest of its requests and their replies. Returns `false` if there is none.
+    fn deliver_next(&self) -> bool {
+        let mut is_found = false;
+        self.cluster.release(|message| {
+            let is_next = !is_found && (self.is_request(message) || self.is_reply(message));
+            is_found |= is_next;
+            is_next
+        });
+        if is_found {
+            self.cluster.sleep(MOMENT);
+        }
+        is_found
+    }
+
+    fn is_request(&self, message: &Outgoing<'_>) -> bool {
+        message.kind == MessageKind::Request && message.from == self.cluster.name_of(self.server)
+    }
+
+    fn is_reply(&self, message: &Outgoing<'_>) -> bool {
+        message.kind == MessageKind::Reply
+            && message.to == self.cluster.name_of(self.server)
+            && self.heard.iter().any(|voter| message.from == self.cluster.name_of(*voter))
+    }
+}
+
+/// Waits until one of these servers begins a call, as it does when it times out, and returns it.
+fn wait_for_call(cluster: &ExtCluster, among: &[ServerId]) -> Option<ServerId> {
+    // Calls that were about to begin do not count.
+    cluster.sleep(IN_TRANSIT);
+    let before: Vec<_> = cluster.servers().map(|server| cluster.traffic(server).calls).collect();
+    let has_called = |server: &ServerId| cluster.traffic(*server).calls > before[server.0];
+    cluster.wait_for(TIMEOUT, || among.iter().copied().find(has_called))
+}
+
+fn wait_until_given_up(cluster: &ExtCluster, leader: ServerId) {
+    cluster.wait_for(2 * TIMEOUT, || (!cluster.leads(leader)).then_some(()));
+}
+
+/// Returns a leader that has no reason to go, if one emerges: all members among these servers have
+/// applied a new command of its term, none is in a newer one, and no transfer was requested in it.
+fn wait_for_working_leader(cluster: &ExtCluster, among: &[ServerId]) -> Option<ServerId> {
+    cluster.sleep(IN_TRANSIT);
+    let leader = cluster.wait_for_leader(among, 2 * TIMEOUT)?;
+    let id = cluster.propose(leader)?;
+    let configuration = cluster.configuration();
+    let mut members = among.iter().filter(|server| configuration.is_member(**server));
+    let all_follow = members.all(|it| cluster.wait_until_applied(*it, id.index, 2 * HEARTBEAT));
+    let is_newest = among.iter().all(|server| cluster.term_of(*server) <= id.term);
+    let may_hand_over = cluster.history().last_transfer_term >= id.term;
+    (all_follow && is_newest && !may_hand_over && cluster.leads(leader)).then_some(leader)
+}

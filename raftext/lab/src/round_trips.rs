@@ -1,0 +1,82 @@
+//! Which servers answer each other promptly. The names and contents of messages play no part.
+
+use std::collections::VecDeque;
+
+use labrpc::{NetEvent, NetEventKind};
+use labrt::sim;
+use labrt::time::Duration;
+use labtester::nemesis::server;
+use raftapi::ServerId;
+
+/// A call that takes longer counts as failed. Every leader must tolerate round trips of 40 ms.
+const PROMPT: Duration = Duration::from_millis(41);
+
+pub(crate) struct RoundTrips {
+    /// The calls that may still be answered promptly, the oldest first.
+    open: VecDeque<Call>,
+    /// By the caller, and then by the server that it calls.
+    links: Vec<Vec<Link>>,
+}
+
+struct Call {
+    number: u64,
+    from: ServerId,
+    to: ServerId,
+    sent: Duration,
+}
+
+#[derive(Clone, Default)]
+struct Link {
+    /// When the last call was sent that has failed.
+    last_failure: Option<Duration>,
+    /// When the first prompt reply arrived that has not been forgotten.
+    first_answer: Option<Duration>,
+}
+
+impl RoundTrips {
+    pub(crate) fn new(servers: usize) -> RoundTrips {
+        RoundTrips { open: VecDeque::new(), links: vec![vec![Link::default(); servers]; servers] }
+    }
+
+    pub(crate) fn record(&mut self, event: &NetEvent<'_>) {
+        self.expire(event.at);
+        if event.kind == NetEventKind::RequestSent
+            && let (Some(from), Some(to)) = (server(event.from), server(event.to))
+        {
+            self.open.push_back(Call { number: event.call, from, to, sent: event.at });
+        } else if event.kind == NetEventKind::ReplyDelivered
+            && let Some(place) = self.open.iter().rposition(|call| call.number == event.call)
+            && let Some(call) = self.open.remove(place)
+        {
+            self.links[call.from.0][call.to.0].first_answer.get_or_insert(event.at);
+        }
+    }
+
+    /// Makes only those replies to `caller` count that arrive from now on.
+    pub(crate) fn forget_answers_to(&mut self, caller: ServerId) {
+        for link in &mut self.links[caller.0] {
+            link.first_answer = None;
+        }
+    }
+
+    /// Returns `true` if `caller` has had time to handle a reply of `other`, and no call between the
+    /// two has failed `since` then. Both directions count, because an answer may be a call of its own.
+    pub(crate) fn are_prompt(
+        &mut self,
+        caller: ServerId,
+        other: ServerId,
+        since: Duration,
+    ) -> bool {
+        let now = sim::elapsed();
+        self.expire(now);
+        let (there, back) = (&self.links[caller.0][other.0], &self.links[other.0][caller.0]);
+        there.first_answer.is_some_and(|at| at + PROMPT < now)
+            && there.last_failure.max(back.last_failure) < Some(since)
+    }
+
+    fn expire(&mut self, now: Duration) {
+        while let Some(call) = self.open.pop_front_if(|call| call.sent + PROMPT < now) {
+            self.links[call.from.0][call.to.0].last_failure = Some(call.sent);
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! A rule of every run: a leader that nothing hinders stays (dissertation 4.2.3, 6.2, 9.6).
+//!
+//! When a server is seen to lead no more, the rule looks for a reason: a crash, a pause, a transfer,
+//! its removal, a newer term elsewhere, or calls that failed. A possible reason is enough, so a story
+//! that knows better checks more. The rule does not apply while tasks may be stopped or clocks wrong.
+
+use std::collections::BTreeSet;
+
+use labrt::node::Node;
+use labrt::sim;
+use labrt::time::Duration;
+use labtester::text::{at, list};
+use labtester::{Cluster, Failure};
+use raftapi::{LogIndex, ServerId, Term};
+
+use crate::cluster::Shared;
+use crate::faults::LONGEST_CALL;
+use crate::hints::{OLD_ROUNDS, QUORUM_DURING_A_CHANGE};
+use crate::leaders::DEPOSED;
+
+/// Less than any election timeout. A server that has led for no longer has not timed out since.
+const JUST_ELECTED: Duration = Duration::from_millis(100);
+
+/// The time for which one server leads one term.
+pub(crate) struct Tenure {
+    leader: ServerId,
+    node: Node,
+    term: Term,
+    since: Duration,
+    /// The leader acts on no older configuration than that at this index.
+    applied: LogIndex,
+}
+
+/// Records that a server has another term or role, and checks the tenure that this ends.
+pub(crate) fn on_change(shared: &Shared, server: ServerId, (term, leads): (Term, bool)) {
+    let (Some(cluster), Some(life)) = (shared.cluster(), shared.latest_life(server)) else {
+        return;
+    };
+    let ended = shared.history.lock().tenures.remove(&server);
+    if let Some(ended) = ended.filter(|tenure| tenure.node == life.node) {
+        ended.check_end(&cluster, shared, term);
+    }
+    if leads {
+        let delivered = sim::observe(|| cluster.checker().ask(|it| it.applied.progress(server)));
+        // The last entry that was delivered may not have taken effect yet.
+        let applied = LogIndex(delivered.flatten().unwrap_or_default().0.saturating_sub(1));
+        let since = sim::elapsed();
+        let tenure = Tenure { leader: server, node: life.node, term, since, applied };
+        shared.history.lock().tenures.insert(server, tenure);
+        shared.round_trips.lock().forget_answers_to(server);
+    }
+}
+
+impl Tenure {
+    fn check_end(&self, cluster: &Cluster, shared: &Shared, new_term: Term) {
+        let &Tenure { leader, term, since, .. } = self;
+        let was_paused = self.node.resumed_at().is_some_and(|at| at >= since);
+        let may_hand_over = shared.history.lock().last_transfer_term >= term;
+        if was_paused || may_hand_over || cluster.relaxes_deadlines() {
+            return;
+        }
+        let may_be_ahead = |other| match cluster.observe_state(other) {
+            Some((own, _)) => own > term,
+            None => new_term > term,
+        };
+        let voters = shared.history.lock().configurations.possible_voters(self.applied);
+        if !voters.always.contains(&leader)
+            || cluster.all_but(&[leader]).into_iter().any(may_be_ahead)
+        {
+            return;
+        }
+
+        let now = sim::elapsed();
+        let answering = self.answering(cluster, shared);
+        let evidence = if voters.have_a_majority_in(&answering) {
+            let answering = Vec::from_iter(&answering & &voters.ever);
+            format!("it had a majority in {}, with no call lost or late", list(&answering))
+        } else if new_term > term && now < since + JUST_ELECTED {
+            "no election timeout had passed".to_owned()
+        } else {
+            return;
+        };
+        let (outcome, hint) = if new_term > term {
+            (format!("was the first server in {new_term}"), OLD_ROUNDS)
+        } else if voters.always == voters.ever {
+            ("had stepped down".to_owned(), STEPS_DOWN_WHEN)
+        } else {
+            ("had stepped down".to_owned(), QUORUM_DURING_A_CHANGE)
+        };
+        Failure::liveness(DEPOSED)
+            .servers([leader])
+            .term(term)
+            .expected(
+                "a leader stays until it learns of a newer term, hands over, is removed, or has \
+                 no answers from a majority for an election timeout (dissertation 4.2.3, 6.2)",
+            )
+            .observed(format!(
+                "{leader} led {term} {}, and {outcome} {}, although {evidence}",
+                at(since),
+                at(now)
+            ))
+            .hint(hint)
+            .always()
+            .raise();
+    }
+
+    /// Returns the leader, and the servers that have answered it without fail.
+    fn answering(&self, cluster: &Cluster, shared: &Shared) -> BTreeSet<ServerId> {
+        // A task may still have waited for a call from before the election.
+        let since = self.since.saturating_sub(LONGEST_CALL);
+        let mut round_trips = shared.round_trips.lock();
+        let answers = |server: &ServerId| {
+            *server == self.leader || round_trips.are_prompt(self.leader, *server, since)
+        };
+        cluster.servers().filter(answers).collect()
+    }
+}
+
+const STEPS_DOWN_WHEN: &str = "what makes a leader step down within its term, and that \
+    check-quorum counts the leader itself and every reply of the last election timeout";
