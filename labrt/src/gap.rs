@@ -16,22 +16,36 @@ pub struct Gap {
     pub before: &'static Location<'static>,
 }
 
+/// A gap or a wake-up. In code that takes its lock in one function, the places alone do not tell them apart.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Opening {
+    pub gap: Gap,
+    pub is_wakeup: bool,
+}
+
 pub(crate) struct Hook {
     folder: &'static str,
     /// `true` if a task's first operation after its start or a wait counts as the end of a gap.
     after_waits: bool,
-    call: Arc<dyn Fn(Gap) + Send + Sync>,
+    call: Arc<dyn Fn(Opening) + Send + Sync>,
 }
 
 /// Calls `hook` at every [`Gap`] that begins from now on, in source files whose path contains `folder`. The hook runs in
 /// the task, and may sleep. Does nothing outside a simulation.
 pub fn at_gaps(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static) {
-    install(Hook { folder, after_waits: false, call: Arc::new(hook) });
+    install(Hook { folder, after_waits: false, call: Arc::new(move |opening| hook(opening.gap)) });
 }
 
 /// Like [`at_gaps`], but also calls `hook` before a task's first operation after its start or a wait: what made it run may
 /// be out of date by then. Both places of such a gap are the same. Tasks that only visit a node are left alone there.
 pub fn at_gaps_and_wakeups(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static) {
+    at_openings(folder, move |opening| hook(opening.gap));
+}
+
+/// Like [`at_gaps_and_wakeups`], and tells `hook` which of the two it is called for.
+#[doc(hidden)]
+pub fn at_openings(folder: &'static str, hook: impl Fn(Opening) + Send + Sync + 'static) {
     install(Hook { folder, after_waits: true, call: Arc::new(hook) });
 }
 
@@ -54,12 +68,13 @@ pub(crate) fn offer(before: &'static Location<'static>) {
         } else {
             task.released.take_if(|after| inside(before) && inside(after))?
         };
-        Some((Arc::clone(&kernel.gap_hook.as_ref()?.call), Gap { after, before }))
+        let opening = Opening { gap: Gap { after, before }, is_wakeup: has_woken };
+        Some((Arc::clone(&kernel.gap_hook.as_ref()?.call), opening))
     };
-    if let Some((hook, gap)) = kernel::with(find)
+    if let Some((hook, opening)) = kernel::with(find)
         && !task::must_not_block()
     {
-        blame::on_the_harness(|| hook(gap));
+        blame::on_the_harness(|| hook(opening));
     }
 }
 
@@ -92,6 +107,18 @@ mod tests {
             drop(lock.lock());
         };
         assert_eq!((gaps("labrt/src", nested), gaps("labrt/src", waiting)), (0, 0));
+    }
+
+    #[test]
+    fn a_gap_at_one_place_is_no_wakeup() {
+        let run = sim::run(Config::default(), || {
+            let seconds = |opening: Opening| if opening.is_wakeup { 10 } else { 1 };
+            at_openings("labrt/src/gap.rs", move |it| sleep(Duration::from_secs(seconds(it))));
+            let lock = Mutex::new(());
+            (0..3).for_each(|_| drop(lock.lock()));
+            sim::elapsed().as_secs()
+        });
+        assert_eq!(run.result.unwrap(), 12);
     }
 
     #[test]

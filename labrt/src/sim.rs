@@ -13,7 +13,7 @@ use crate::budget::heap;
 pub use crate::channel::tap::{tap, tap_real};
 pub use crate::config::{Backend, Config, Engine, Fork, Preempt, Schedule};
 use crate::foreign::Registered;
-pub use crate::gap::{Gap, at_gaps, at_gaps_and_wakeups};
+pub use crate::gap::{Gap, Opening, at_gaps, at_gaps_and_wakeups, at_openings};
 use crate::kernel::{self, Kernel, Trace};
 use crate::mode::{Mode, ask, mode};
 pub use crate::observe::observe;

@@ -7,7 +7,7 @@ use labrpc::NetEventKind;
 use labrt::channel::{self, Receiver, Sender};
 use labrt::node::Node;
 use labrt::rand::{Rng, Stream, stream};
-use labrt::sim::{self, Gap};
+use labrt::sim::{self, Gap, Opening};
 use labrt::time::{self, Duration};
 use labrunner::StoppedTask;
 use labtester::checker::Measures;
@@ -30,7 +30,7 @@ const LONGEST_STOP: Duration = Duration::from_secs(2);
 
 /// A gap in the code, by the order in which the run has met it. Line numbers would change the run with every edit.
 struct Site {
-    gap: Gap,
+    opening: Opening,
     /// `false` if this run never stops there, so that the other gaps are reached in the usual way.
     is_chosen: bool,
     visits: u64,
@@ -54,7 +54,7 @@ pub(crate) struct Trap {
 
 pub(super) struct OpenTrap {
     server: ServerId,
-    passed: Vec<Gap>,
+    passed: Vec<Opening>,
     dice: Rng,
     release: Receiver<()>,
 }
@@ -101,24 +101,24 @@ impl FaultInjector {
                 let _ = bell.send(());
             }
         });
-        sim::at_gaps_and_wakeups(crate::PREEMPTED_SOURCES, move |gap| stops.reach(gap));
+        sim::at_openings(crate::PREEMPTED_SOURCES, move |opening| stops.reach(opening));
     }
 }
 
 impl Stops {
-    fn reach(&self, gap: Gap) {
+    fn reach(&self, opening: Opening) {
         if self.shared.is_over() {
             return;
         }
-        if let Some((server, release)) = self.is_trapped(gap)
-            && self.begins_a_stop(server, gap)
+        if let Some((server, release)) = self.is_trapped(opening)
+            && self.begins_a_stop(server, opening.gap)
         {
             let _ = release.recv_timeout(LONGEST_STOP);
             return;
         }
-        let Some(mut dice) = self.draws_a_stop(gap) else { return };
+        let Some(mut dice) = self.draws_a_stop(opening) else { return };
         let Some(server) = server(&Node::current().name()) else { return };
-        if !self.begins_a_stop(server, gap) {
+        if !self.begins_a_stop(server, opening.gap) {
             return;
         }
         if dice.random_bool(0.3) {
@@ -152,27 +152,29 @@ impl Stops {
     }
 
     /// Decides whether an open trap catches the running task. If so, returns its server, and what it must wait for.
-    fn is_trapped(&self, gap: Gap) -> Option<(ServerId, Receiver<()>)> {
+    fn is_trapped(&self, opening: Opening) -> Option<(ServerId, Receiver<()>)> {
         let mut trap = self.shared.trap.lock();
-        let trap = trap.as_mut().filter(|trap| !trap.passed.contains(&gap))?;
+        let trap = trap.as_mut().filter(|trap| !trap.passed.contains(&opening))?;
         if server(&Node::current().name()) != Some(trap.server) {
             return None;
         }
-        trap.passed.push(gap);
+        trap.passed.push(opening);
         // There are many more wake-ups than gaps, and the server must be able to go on without these tasks.
-        let probability = if gap.after == gap.before { 0.08 } else { 0.5 };
+        let probability = if opening.is_wakeup { 0.08 } else { 0.5 };
         trap.dice.random_bool(probability).then(|| (trap.server, trap.release.clone()))
     }
 
     /// Decides whether the running task stops. The first visits of a gap are the likeliest, so that one in an election
     /// has about as many stops as one in a heartbeat.
-    fn draws_a_stop(&self, gap: Gap) -> Option<Rng> {
+    fn draws_a_stop(&self, opening: Opening) -> Option<Rng> {
         let mut sites = self.sites.lock();
-        let is_same = |site: &Site| site.gap.after.line() == gap.after.line() && site.gap == gap;
+        let line = opening.gap.after.line();
+        let is_same =
+            |site: &Site| site.opening.gap.after.line() == line && site.opening == opening;
         let number = sites.iter().position(is_same).unwrap_or_else(|| {
             let share = self.shared.environment.stopping_gaps;
             let is_chosen = self.fate.at(sites.len() as u64).random_bool(share);
-            sites.push(Site { gap, is_chosen, visits: 0 });
+            sites.push(Site { opening, is_chosen, visits: 0 });
             sites.len() - 1
         });
         let site = &mut sites[number];
