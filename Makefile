@@ -120,8 +120,8 @@ methods: #: print how soon each way of testing finds each bug: make methods ONLY
 	$(MUTANTS) methods $(METHODS)
 
 CRATE ?= raft
-cargo-mutants: #: run the tests on every mutant that cargo-mutants generates: make cargo-mutants CRATE=kvraft
-	$(MUTANTS) --wrong-runs 10 --limit 120 cargo-mutants $(CRATE)
+cargo-mutants: #: run the tests on every mutant that cargo-mutants generates: make cargo-mutants CRATE=raft DESIGN=timers
+	$(MUTANTS) --wrong-runs 10 --limit 120 cargo-mutants $(CRATE) $(addprefix --design=,$(DESIGN))
 
 third-party: RUNS := 100
 third-party: #: run the tests on third-party Rafts: make third-party NAMES=tikv RUNS=100 ONLY=3A

@@ -5,7 +5,7 @@
 //! here all edits share one build, behind switches.
 //!
 //! A survivor needs a better test, or a line in its lab's SURVIVORS.md that says why no test can notice it. A line that
-//! names only a file leaves that file out.
+//! names only a file leaves that file out. The files of a design have its name in front: `timers/raft/src/vote.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -14,9 +14,9 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use grade::cargo;
 use grade::labs::{Lab, Labs};
 use grade::print::print;
+use grade::{cargo, workspace};
 use serde::Deserialize;
 
 use crate::mutant::Mutant;
@@ -35,11 +35,22 @@ struct Edit {
 
 /// Tries every edit that cargo-mutants makes to a crate. Returns true if the survivors are those that SURVIVORS.md
 /// explains.
-pub(crate) fn run(options: &Options, package: &str, sources: &Sources) -> Result<bool> {
+pub(crate) fn run(
+    options: &Options,
+    package: &str,
+    design: Option<&str>,
+    sources: &Sources,
+) -> Result<bool> {
+    let mut edited = options.root.clone();
+    if let Some(design) = design {
+        let home = &lab_of(package, &options.root, &sources.labs)?.mutants;
+        edited = options.copy(sources, 0).folder;
+        workspace::write(sources.design(&format!("{home}/designs/{design}"))?, &edited)?;
+    }
     let list = ["mutants", "--list", "--json", "--diff", "--no-config", "-p", package];
-    let list = cargo::run(&options.root, &list, &[]);
+    let list = cargo::run(&edited, &list, &[]);
     let list = list.context("cargo-mutants is needed: cargo install --locked cargo-mutants")?;
-    let edits = patches(serde_json::from_slice(&list)?, &options.root, &sources.labs)?;
+    let edits = patches(serde_json::from_slice(&list)?, design, &options.root, &sources.labs)?;
     let survivors = survivors(&options.root, &sources.labs);
     let explained = explained(&survivors);
     let is_chosen = |edit: &&Mutant| {
@@ -74,13 +85,15 @@ fn survivors(root: &Path, labs: &Labs) -> String {
     homes.into_iter().filter_map(read).collect()
 }
 
-fn patches(list: Vec<Edit>, root: &Path, labs: &Labs) -> Result<Vec<Mutant>> {
+fn patches(list: Vec<Edit>, design: Option<&str>, root: &Path, labs: &Labs) -> Result<Vec<Mutant>> {
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
+    let (folder, header) =
+        design.map(|name| (format!("{name}/"), format!("design: {name}\n"))).unwrap_or_default();
     let patch = |Edit { name, file, diff }| {
         let part = &lab_of(&file, root, labs)?.parts[0];
         // Line and column change often, so equal names are numbered instead.
         let what = name.splitn(4, ':').nth(3).unwrap_or(&name).trim();
-        let what = format!("{file}: {what}");
+        let what = format!("{folder}{file}: {what}");
         let count = seen.entry(what.clone()).or_default();
         *count += 1;
         let what = if *count == 1 { what } else { format!("{what} #{count}") };
@@ -89,7 +102,7 @@ fn patches(list: Vec<Edit>, root: &Path, labs: &Labs) -> Result<Vec<Mutant>> {
         let hunks = diff.find("\n@@").map_or("", |start| &diff[start..]);
         Mutant::parse(
             format!(
-                "number: E\nname: {:016x}\nwhat: {what}\npart: {part}\npaper: -\ntype: -\ngo: -\n\n\
+                "number: E\nname: {:016x}\nwhat: {what}\npart: {part}\npaper: -\ntype: -\ngo: -\n{header}\n\
              --- a/{file}\n+++ b/{file}{hunks}",
                 hasher.finish()
             ),
@@ -173,13 +186,21 @@ mod tests {
     #[test]
     fn edits_become_patches() {
         let (root, labs) = workspace();
-        let patches = patches(vec![edit(1), edit(2)], &root, &labs).unwrap();
+        let patches = patches(vec![edit(1), edit(2)], None, &root, &labs).unwrap();
         let changed = patches[0].apply(|_| Some("a < b\nc < d\n")).unwrap();
         assert_eq!(changed["raft/src/a.rs"], "a < b\nc == d\n");
         let names: Vec<&str> = patches.iter().map(|patch| patch.what.as_str()).collect();
         let name = "raft/src/a.rs: replace < with == in f";
         assert_eq!(names, [name, &format!("{name} #2")]);
         assert_ne!(patches[0].id(), patches[1].id());
+    }
+
+    #[test]
+    fn an_edit_of_a_design_names_it() {
+        let (root, labs) = workspace();
+        let patches = patches(vec![edit(1)], Some("timers"), &root, &labs).unwrap();
+        assert_eq!(patches[0].what, "timers/raft/src/a.rs: replace < with == in f");
+        assert_eq!(patches[0].design.as_deref(), Some("timers"));
     }
 
     #[test]
@@ -204,7 +225,10 @@ mod tests {
             let path = change.rsplit_once(" in ").map_or(change, |(_, path)| path);
             let path = path.split(" -> ").next().unwrap().split(" with ").next().unwrap();
             let function = path.split(" #").next().unwrap().rsplit([':', ' ']).next().unwrap();
-            let source = fs::read_to_string(root.join(file)).unwrap_or_default();
+            let source = [root.clone(), root.join("raft/mutants/designs")]
+                .iter()
+                .find_map(|folder| fs::read_to_string(folder.join(file)).ok())
+                .unwrap_or_default();
             !["(", "<"].iter().any(|next| source.contains(&format!("fn {function}{next}")))
         };
         let edits = explained(&survivors);

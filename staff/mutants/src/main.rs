@@ -133,6 +133,9 @@ enum Command {
     CargoMutants {
         /// A crate of a lab, such as `raft`.
         package: String,
+        /// Edit this design of the crate, such as `timers`, instead of the reference.
+        #[arg(long)]
+        design: Option<String>,
     },
     /// Create workspaces with third-party Rafts in `target/third-party`, and print their paths.
     ThirdParty {
@@ -190,8 +193,8 @@ fn run(options: &Options) -> Result<bool> {
     let sources = Sources::read(&options.root)?;
     match &options.command {
         Command::ThirdParty { names } => return third_party::run(&options.root, names, &sources),
-        Command::CargoMutants { package } => {
-            return cargo_mutants::run(options, package, &sources);
+        Command::CargoMutants { package, design } => {
+            return cargo_mutants::run(options, package, design.as_deref(), &sources);
         }
         _ => {}
     }

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use grade::process::{self, Limits};
 use grade::suite::TestBinary;
 use grade::{parallel, trial};
@@ -115,6 +115,7 @@ impl Tests {
         for is_in_step in steps {
             let is_in = |test: &&String| is_in_step(test) && options.selects(test);
             let names: Vec<String> = all.iter().filter(is_in).cloned().collect();
+            ensure!(!names.is_empty(), "no test of its lab is selected");
             let abouts = process::describe(self.binary.command(), &names)?;
             let mut tested: Vec<Tested> = abouts.into_iter().map(Tested::new).collect();
             let mut runs = first;

@@ -46,6 +46,7 @@ impl Share {
     ) -> Result<Share> {
         let mut names = tests.binary.tests(|_| true)?;
         names.retain(|test| mutant.is_of_its_part(test) && options.selects(test));
+        ensure!(!names.is_empty(), "no test of its part is selected");
         let mut part = process::describe(tests.binary.command(), &names)?;
         let rank = |about: &About| known.iter().position(|test| *test == about.test);
         part.sort_by_key(|about| rank(about).unwrap_or(usize::MAX));

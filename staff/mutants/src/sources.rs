@@ -71,12 +71,12 @@ impl Sources {
 
     /// Returns the files that a patch is applied to.
     fn files_of(&self, mutant: &Mutant) -> Result<&Files> {
-        match &mutant.design_folder() {
-            None => Ok(&self.files),
-            Some(name) => {
-                self.designs.get(name).with_context(|| format!("there is no design {name}"))
-            }
-        }
+        mutant.design_folder().map_or(Ok(&self.files), |folder| self.design(&folder))
+    }
+
+    /// Returns the workspace with the design in this folder.
+    pub(crate) fn design(&self, folder: &str) -> Result<&Files> {
+        self.designs.get(folder).with_context(|| format!("there is no design {folder}"))
     }
 
     /// Returns a hash of the patch and of the sources that affect its tests.
