@@ -91,7 +91,7 @@ fn an_old_leader_steps_down_when_answered() {
             let _no_heartbeats = cluster.lose_messages_on(vec![(old, rival)]);
             cluster.sleep(2 * ELECTION_TIMEOUT);
             // The voter may also be loyal to its leader.
-            if cluster.leads(rival) {
+            if cluster.leads(rival) && cluster.look(rival) > cluster.look(old) {
                 cluster.expect_to_step_down(old);
             }
         },

@@ -70,12 +70,14 @@ fn replies_to_an_earlier_leadership_are_ignored() {
             let a = cluster.expect_settled_leader();
             let witness = cluster.after(a, 1);
             let others = cluster.all_but(&[a, witness]);
-            // The witness gets entries that A will lose. Its replies come seconds late, whatever happens to the link.
-            let late_replies = cluster.delay_replies(witness, a, OVER_ELECTIONS);
+            // The witness gets entries that A will lose. Its reply to the last comes seconds late, whatever happens to the link.
             cluster.split_off(&others);
-            for _ in 0..8 {
+            for _ in 0..7 {
                 cluster.propose(a);
             }
+            cluster.sleep(SETTLED / 10);
+            let late_replies = cluster.delay_replies(witness, a, OVER_ELECTIONS);
+            cluster.propose(a);
             let (_, new) = accepted_by_one_of(cluster, &others, 3);
             cluster.disconnect(witness);
             drop(late_replies);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  seed ─▶ Setting ─▶ scenes, under the faults of the setting ─▶ the faults end ─▶ ending
-//!           servers     random faults, reign, rivals, comeback, idle                quiet recovery, then a command:
+//!           servers     random faults, reign, rivals, repair, comeback, ...         quiet recovery, then a command:
 //!           payload     (only safety is checked)                                    a majority, all, chosen leaders
 //! ```
 //!

@@ -134,7 +134,7 @@ impl Setting {
         };
         let servers = if is_heavy || is_long {
             pick(dice, &[(1, 2), (5, 3)])
-        } else if is_hurried && !scenes.contains(&Scene::Overtaken) {
+        } else if is_hurried && !matches!(scenes[0], Scene::Overtaken | Scene::Repair) {
             pick(dice, &[(3, 3), (4, 4), (3, 5), (2, 6)])
         } else {
             pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)])
@@ -146,7 +146,7 @@ impl Setting {
         environment.conditions = network(part, is_long, dice);
         environment.lateness = Lateness::draw(dice);
         environment.has_pauses = is_hurried;
-        if scenes.contains(&Scene::Rivals) {
+        if scenes.contains(&Scene::Rivals) || scenes.contains(&Scene::Repair) {
             environment.lateness = Lateness::AWAITED;
         }
         limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), dice);
@@ -157,7 +157,9 @@ impl Setting {
         } else {
             choose_delays(&mut environment, part, dice);
             environment.crashes_between_saves = part.has_crashes() && dice.random_bool(0.3);
-            environment.has_slow_snapshots = part == Part::Snapshots && dice.random_bool(0.35);
+            if part == Part::Snapshots && dice.random_bool(0.45) {
+                environment.slow_snapshots = 0.8;
+            }
         }
         if scenes.contains(&Scene::Overtaken) {
             // The scene chooses its own stops, which others would get in the way of.
@@ -242,9 +244,10 @@ fn scenes(part: Part, is_hurried: bool, dice: &mut Rng) -> Vec<Scene> {
     let rivals = u32::from(is_hurried);
     let mix = [(3, Scene::Reign), (comeback, Scene::Comeback), (rivals, Scene::Rivals)];
     match dice.random_range(0..100) {
-        0..50 if is_hurried => vec![Scene::Reign; dice.random_range(8..20)],
-        50..70 if is_hurried => vec![Scene::Rivals; 4],
-        70..90 if is_hurried => vec![Scene::Overtaken; 5],
+        0..25 if is_hurried && part.has_commands() => vec![Scene::Repair; 6],
+        25..60 if is_hurried => vec![Scene::Reign; dice.random_range(8..20)],
+        0..70 if is_hurried => vec![Scene::Rivals; 4],
+        70..95 if is_hurried => vec![Scene::Overtaken; 5],
         0..25 => vec![Scene::RandomFaults],
         25..55 => vec![Scene::Reign; dice.random_range(4..10)],
         55..60 => vec![Scene::Overtaken; 3],

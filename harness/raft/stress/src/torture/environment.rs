@@ -60,8 +60,8 @@ pub(crate) struct Environment {
     pub(crate) snapshot_lags: Vec<u64>,
     /// Probability that an entry applied for the first time is looked for on the disks.
     pub(crate) tried_on_disks: f64,
-    /// `true` if heartbeats overtake most snapshots.
-    pub(crate) has_slow_snapshots: bool,
+    /// The share of snapshots that are so slow that heartbeats overtake them.
+    pub(crate) slow_snapshots: f64,
     /// `true` if a server may crash between two saves that follow each other immediately.
     pub(crate) crashes_between_saves: bool,
     /// `true` if the story itself pauses servers, or puts their clocks forward.
@@ -272,7 +272,7 @@ impl fmt::Display for Environment {
                 .then(|| format!("requests {} more", millis(c.extra_request_delay))),
             (c.per_kilobyte > Duration::ZERO)
                 .then(|| format!("each 1,000 bytes {:?}", c.per_kilobyte)),
-            self.has_slow_snapshots.then(|| "snapshots are slow".to_owned()),
+            share(self.slow_snapshots, "slow snapshots"),
             share(c.request_loss, "requests lost"),
             share(c.reply_loss, "replies lost"),
             share(c.duplicate, &format!("requests again after {}:", millis(c.duplicate_delay))),

@@ -7,7 +7,7 @@ use labtester::coverage::Situation;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use crate::generated::setting::{Payload, pick};
+use crate::generated::setting::{Cuts, Payload, pick};
 use crate::generated::stage::{Stage, TIMEOUT};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -38,6 +38,10 @@ pub(in crate::generated) fn comeback(
     }
     if let Some(leader) = stage.wait_for_leader(&all, TIMEOUT) {
         stage.load.lose_reply(leader, dice);
+    }
+
+    if !stage.setting.part.is_service() && dice.random_bool(0.3) {
+        fall_silent(stage, server, dice);
     }
 
     let down = if stage.setting.part.has_crashes() { 4 } else { 0 };
@@ -90,6 +94,27 @@ pub(in crate::generated) fn comeback(
         stage.cluster.sleep(2 * stage.round_trip());
         drop(held);
         stage.load.ask(server, dice);
+    }
+}
+
+/// Lets a follower get further than its leader knows, perhaps with a snapshot that the leader has yet to take. When its
+/// replies arrive again, it has also missed an entry.
+fn fall_silent(stage: &mut Stage, server: ServerId, dice: &mut Rng) {
+    let others = stage.cluster.all_but(&[server]);
+    let Some(leader) = stage.wait_for_leader(&others, Duration::ZERO) else { return };
+    let heartbeats = Duration::from_millis(250);
+    let held = stage.injector.hold_service(leader);
+    stage.cut_links_with(Cuts::Lossy, |from, _| from == server);
+    stage.load.give(leader, pick(dice, &[(1, 2), (1, 10)]), dice);
+    stage.cluster.sleep(heartbeats);
+    stage.split_off(&[server]);
+    stage.load.give(leader, 1, dice);
+    stage.cluster.sleep(Duration::from_millis(15));
+    stage.heal();
+    stage.cluster.sleep(heartbeats);
+    drop(held);
+    if stage.injector.shared.is_over() {
+        stage.cluster.expect_quiet_recovery();
     }
 }
 

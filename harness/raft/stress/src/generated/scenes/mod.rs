@@ -3,6 +3,7 @@
 mod comeback;
 mod overtaken;
 mod reign;
+mod repair;
 mod rivals;
 
 use std::fmt;
@@ -25,6 +26,8 @@ pub(super) enum Scene {
     Rivals,
     /// A server is away while the others go on. It returns, and has to lead.
     Comeback,
+    /// A former leader's log is being repaired, and it has to lead before that is done.
+    Repair,
     /// Tasks of a server are stopped while its role and its log change.
     Overtaken,
     /// Like a comeback, but the server and some clients are away for minutes.
@@ -42,6 +45,7 @@ impl Scene {
             Scene::Reign => reign::reign(stage, dice),
             Scene::Rivals => rivals::rivals(stage, dice),
             Scene::Comeback => comeback(stage, anybody, Duration::ZERO, dice),
+            Scene::Repair => repair::repair(stage, dice),
             Scene::Overtaken => overtaken::overtaken(stage, anybody, dice),
             Scene::Outage => comeback(stage, anybody, minutes, dice),
             Scene::Idle => idle(stage, minutes, dice),
@@ -83,6 +87,7 @@ impl fmt::Display for Scene {
             Scene::Reign => "short-lived leaders",
             Scene::Rivals => "several candidates in one term",
             Scene::Comeback => "a server returns and leads",
+            Scene::Repair => "interrupted repairs of a log",
             Scene::Overtaken => "stopped tasks are overtaken",
             Scene::Outage => "a server returns after minutes",
             Scene::Idle => "idle minutes",

@@ -16,7 +16,7 @@ pub(super) fn overtaken(stage: &mut Stage, server: ServerId, dice: &mut Rng) {
     stage.elect(&all);
 
     let trap = stage.injector.set_trap(server, dice);
-    if dice.random_bool(0.25) {
+    if dice.random_bool(0.4) {
         stage.crown(server);
     }
     stage.write(&all, dice.random_range(1..6), dice);
@@ -25,20 +25,25 @@ pub(super) fn overtaken(stage: &mut Stage, server: ServerId, dice: &mut Rng) {
 
     if dice.random_bool(0.7) {
         stage.split_off(&[server]);
+        stage.load.give(server, dice.random_range(0..3), dice);
     } else {
         stage.crown(others[0]);
     }
     stage.write(&others, pick(dice, &[(1, 1), (2, 5), (2, 12)]), dice);
     stage.cluster.sleep(Duration::from_millis(15));
     stage.heal();
+    // A deposed leader then learns the new term from replies, and keeps its log.
+    let is_deaf = stage.cluster.leads(server) && dice.random_bool(0.5);
+    let deaf = is_deaf.then(|| stage.cluster.lose_requests_to(server));
     settle(stage);
     // A task that only checks the role must not mistake a later term for its own.
-    if dice.random_bool(0.25) {
+    if !is_deaf && dice.random_bool(0.25) {
         stage.crown(server);
     }
 
     drop(stopped);
     stage.cluster.sleep(Duration::from_millis(15));
+    drop(deaf);
     if dice.random_bool(0.5) {
         stage.crown(server);
     }

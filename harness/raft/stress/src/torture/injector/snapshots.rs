@@ -13,7 +13,7 @@ use super::FaultInjector;
 
 impl FaultInjector {
     pub(super) fn slow_the_snapshots(&self) {
-        if !self.shared.environment.has_slow_snapshots {
+        if self.shared.environment.slow_snapshots == 0.0 {
             return;
         }
         let (cluster, shared) = (self.cluster.downgrade(), Arc::clone(&self.shared));
@@ -24,7 +24,7 @@ impl FaultInjector {
                 && !shared.is_over()
                 && let Some(cluster) = cluster.upgrade()
                 && cluster.purpose(message.method) == Purpose::Snapshot
-                && dice.lock().random_bool(0.8)
+                && dice.lock().random_bool(shared.environment.slow_snapshots)
                 && cluster.choices().fault(Verb::HoldBack, about)
             {
                 return Decision::Late(Duration::from_millis(dice.lock().random_range(0..600)));
