@@ -149,6 +149,12 @@ fn snapshots_are_taken_near_the_limit() {
             "even one for every two operations is more than the limit of the Raft state requires",
         );
 
+        // Entries that change nothing fill a log too.
+        let mut reader = kv.client();
+        for _ in 0..2 * ROUNDS {
+            reader.get(&"absent".repeat(8));
+        }
+
         kv.allow_long_logs();
         kv.client().put("x", &".".repeat(10 * LIMIT));
         overwrite_one_key(kv, ROUNDS);

@@ -35,6 +35,8 @@ const LARGE_SHARD: f64 = 0.08;
 const STALLED_WRITE: f64 = 0.8;
 /// On a reliable network, many messages are late from a few calls before the interruption on.
 const LATE_MESSAGES: f64 = 0.4;
+/// Otherwise: the controller meets a leader that can commit nothing, and is replaced.
+const DOOMED_LEADER: f64 = 0.4;
 /// The call at which a controller is paused loses its reply.
 const LOST_REPLY: f64 = 0.3;
 /// Further shards go to any groups, so that one may both give and get.
@@ -159,7 +161,7 @@ impl Story {
         }
     }
 
-    /// Runs a change up to this call. Messages may be late shortly before, while `victim` gets another leader.
+    /// Runs a change up to this call. Meanwhile `victim` may get another leader, and messages may be late.
     fn interrupt(&mut self, new: &Config, call: usize, victim: GroupId) -> Interrupted {
         let Story { service, dice, .. } = self;
         service.lose_replies_in_pauses(dice.random_bool(LOST_REPLY));
@@ -170,6 +172,9 @@ impl Story {
                 for group in GROUPS.into_iter().filter(|group| service.is_up(*group)) {
                     service.leader_of(group);
                 }
+            } else if dice.random_bool(DOOMED_LEADER) {
+                service.await_other_leader(victim, service.isolate_leader(victim));
+                service.heal(victim);
             }
         })
     }

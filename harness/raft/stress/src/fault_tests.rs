@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
 use raftapi::{LogIndex, ServerId};
 
-use crate::generated::clocks::hurry;
+use crate::generated::hurry;
 use crate::torture::effects::Effects;
 use crate::torture::environment::{Environment, Every};
 use crate::torture::injector::FaultInjector;

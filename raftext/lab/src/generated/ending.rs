@@ -30,7 +30,12 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
             cluster.expect_to_give_up(leader, &[leader]);
         }
         Part::Transfer => {
-            let leader = cluster.expect_calm();
+            // Whatever the scenes have left on a server matters when it leads.
+            let mut leader = cluster.expect_calm();
+            for _ in 0..cluster.len().min(4) - 1 {
+                cluster.expect_transfer(leader, cluster.after(leader, 1), SLOW_TRANSFER);
+                leader = cluster.expect_calm();
+            }
             let target = cluster.after(leader, dice.random_range(1..cluster.len()));
             maybe_leave_a_bare_majority(cluster, &[leader, target], dice);
             cluster.expect_transfer(leader, target, SLOW_TRANSFER);

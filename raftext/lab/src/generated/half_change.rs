@@ -8,13 +8,19 @@ use rand::RngExt as _;
 
 use super::requests::{add_all_as_learners, other_voters};
 use crate::configurations::can_decide;
-use crate::{ExtCluster, HEARTBEAT, configuration};
+use crate::faults::IN_TRANSIT;
+use crate::{ExtCluster, HEARTBEAT, TIMEOUT, configuration};
 
 pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
     let leader = add_all_as_learners(cluster);
     let highest = cluster.highest_applied();
-    let has_old_voters = dice.random_bool(0.4);
+    let (is_leaving, has_old_voters) = (dice.random_bool(0.35), dice.random_bool(0.4));
     let fits = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
+        if is_leaving {
+            // The side would be a majority if the leader kept its vote.
+            let votes = side.iter().filter(|server| new.is_voter(**server)).count();
+            return (&old.voters ^ &new.voters) == [leader].into() && votes == new.voters.len() / 2;
+        }
         can_decide(old, side) == has_old_voters && can_decide(new, side) != has_old_voters
     };
     if let Some(side) = begin_change(cluster, leader, fits, dice) {
@@ -24,13 +30,22 @@ pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
         cluster.expect_recovery();
     }
 
-    // This comes last, because a timer that was set by a slow clock upsets deadlines.
     // With three voters, a leader and the learners can outnumber those that replace it.
     let servers = cluster.all_but(&[]);
-    let leader = cluster.expect_members(&servers[..3], &servers[3..]);
+    let mut leader = cluster.expect_members(&servers[..3], &servers[3..]);
     let is_outvoted = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
         can_decide(new, side) && can_decide(old, &cluster.all_but(side))
     };
+    if dice.random_bool(0.6)
+        && let Some(side) = begin_change(cluster, leader, is_outvoted, dice)
+    {
+        inherit(cluster, leader, &side);
+        cluster.expect_recovery();
+        cluster.expect_changes_to_end();
+        leader = cluster.expect_members(&servers[..3], &servers[3..]);
+    }
+
+    // This comes last, because a timer that was set by a slow clock upsets deadlines.
     if begin_change(cluster, leader, is_outvoted, dice).is_some() {
         let _drift = match cluster.clock_ratio() {
             Some(_) => cluster.slow_down(leader),
@@ -39,6 +54,25 @@ pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
         cluster.write_behind(leader);
         cluster.sleep(HEARTBEAT);
     }
+}
+
+/// Lets a leader restart, win another term with the unfinished change in its log, and be cut off
+/// with its side again. Both sides then get a command.
+fn inherit(cluster: &ExtCluster, leader: ServerId, side: &[ServerId]) {
+    cluster.sleep(IN_TRANSIT);
+    cluster.reboot(leader);
+    let mute = cluster.lose_requests_of(&cluster.all_but(&[leader]));
+    cluster.heal();
+    cluster.wait_for_leader(&[leader], 2 * TIMEOUT);
+    cluster.split_off(side);
+    drop(mute);
+
+    cluster.propose(leader);
+    if let Some(rival) = cluster.wait_for_leader(&cluster.all_but(side), 2 * TIMEOUT) {
+        cluster.propose(rival);
+        cluster.sleep(HEARTBEAT);
+    }
+    cluster.heal();
 }
 
 /// Draws new voters and a side that `fits` the old and the new configuration. Cuts the leader off

@@ -5,7 +5,7 @@ use labrpc::{MessageKind, Outgoing};
 use labrt::rand::Rng;
 use labrt::sim;
 use labrt::time::Duration;
-use labstress::generated::pick;
+use labstress::generated::{hurry, pick};
 use raftapi::{ServerId, Term};
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
@@ -38,7 +38,7 @@ enum Stage {
 
 pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
     use Stage::{Candidacy, Poll, Rivalry, Vacancy, Victory};
-    let stage = pick(dice, &[(2, Poll), (2, Candidacy), (1, Vacancy), (3, Victory), (3, Rivalry)]);
+    let stage = pick(dice, &[(2, Poll), (2, Candidacy), (1, Vacancy), (3, Victory), (5, Rivalry)]);
     let mut old = cluster.expect_calm();
     if part == Part::Transfer {
         // What a transfer leaves behind must not affect later elections.
@@ -109,8 +109,15 @@ fn advance(cluster: &ExtCluster, stage: Stage, old: ServerId, first: ServerId, d
         Stage::Rivalry => {
             early.run_until(Campaign::has_begun);
             let winner = Campaign::draw(cluster, &cluster.other_voters(first), term, dice);
+            // Either the voters time out before the early candidate does, or the winner gives up.
+            let is_quick = cluster.clock_ratio().is_none() && dice.random_bool(0.5);
+            if is_quick {
+                time_out(cluster, &[winner.server]);
+            }
             winner.run_until(Campaign::has_won);
-            if dice.random_bool(0.9) {
+            if is_quick {
+                time_out(cluster, &early.heard);
+            } else {
                 wait_until_given_up(cluster, winner.server);
             }
             early.deliver_requests();
@@ -203,6 +210,13 @@ fn wait_for_call(cluster: &ExtCluster, among: &[ServerId]) -> Option<ServerId> {
     let before: Vec<_> = cluster.servers().map(|server| cluster.traffic(server).calls).collect();
     let has_called = |server: &ServerId| cluster.traffic(*server).calls > before[server.0];
     cluster.wait_for(TIMEOUT, || among.iter().copied().find(has_called))
+}
+
+/// Lets the election timeouts of these servers expire now. No lease may be allowed.
+fn time_out(cluster: &ExtCluster, servers: &[ServerId]) {
+    for &server in servers.iter().filter(|server| !cluster.leads(**server)) {
+        hurry(cluster, server);
+    }
 }
 
 fn wait_until_given_up(cluster: &ExtCluster, leader: ServerId) {

@@ -1,7 +1,7 @@
 //! Lets the timeouts of one server expire early, so that a scene chooses who acts next, whatever their lengths are.
 //!
 //! Raft's safety does not depend on clocks (Raft 5.6). Its progress does, so no clock jumps while that is expected.
-//! A service may have leases, so only runs of Lab 3 are hurried.
+//! Leases depend on clocks too, so runs in which a solution may have them are not hurried.
 
 use labrt::sim;
 use labrt::time::{self, Duration};
@@ -17,7 +17,7 @@ const LONGEST_JUMP: Duration = Duration::from_secs(3);
 const REACTION: Duration = Duration::from_micros(40);
 
 /// Puts a server's clock forward until it sends a request: a heartbeat if it leads, or else one for votes.
-pub(crate) fn hurry(cluster: &Cluster, server: ServerId) {
+pub fn hurry(cluster: &Cluster, server: ServerId) {
     let since = sim::elapsed();
     jump(cluster, server, LONGEST_JUMP, || cluster.has_called_since(server, since));
 }

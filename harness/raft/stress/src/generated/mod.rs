@@ -12,7 +12,7 @@
 
 mod background;
 mod clients;
-pub(crate) mod clocks;
+mod clocks;
 mod commands;
 mod ending;
 mod leaders;
@@ -30,6 +30,8 @@ use labtester::{Cluster, KvCluster, topic};
 
 pub use self::background::Background;
 use self::clients::Clients;
+#[doc(hidden)]
+pub use self::clocks::hurry;
 use self::commands::Commands;
 pub use self::other_service::OtherService;
 use self::setting::Setting;

@@ -5,7 +5,7 @@ use labrt::time::Duration;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use crate::generated::setting::pick;
+use crate::generated::setting::{Part, pick};
 use crate::generated::stage::Stage;
 
 pub(super) fn overtaken(stage: &mut Stage, server: ServerId, dice: &mut Rng) {
@@ -23,13 +23,17 @@ pub(super) fn overtaken(stage: &mut Stage, server: ServerId, dice: &mut Rng) {
     settle(stage);
     let stopped = trap.close();
 
-    if dice.random_bool(0.7) {
+    let mut writers = &others;
+    if stage.setting.part == Part::Snapshots && stage.cluster.leads(server) && dice.random_bool(0.6)
+    {
+        writers = &all; // it stays the leader, and compacts its log
+    } else if dice.random_bool(0.7) {
         stage.split_off(&[server]);
         stage.load.give(server, dice.random_range(0..3), dice);
     } else {
         stage.crown(others[0]);
     }
-    stage.write(&others, pick(dice, &[(1, 1), (2, 5), (2, 12)]), dice);
+    stage.write(writers, pick(dice, &[(1, 1), (2, 5), (2, 12)]), dice);
     stage.cluster.sleep(Duration::from_millis(15));
     stage.heal();
     // A deposed leader then learns the new term from replies, and keeps its log.
