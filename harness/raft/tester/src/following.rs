@@ -58,8 +58,8 @@ impl Following {
         Following { servers: vec![Server::default(); servers] }
     }
 
-    /// Records that a server starts. It cannot know what it heard before a crash, and may campaign immediately.
-    pub(crate) fn on_start(&mut self, server: ServerId) {
+    /// Records that a server may campaign immediately: it has restarted, or its clock has jumped.
+    pub(crate) fn forget_answer(&mut self, server: ServerId) {
         self.servers[server.0].last_answer = None;
     }
 
@@ -255,7 +255,7 @@ mod tests {
     fn a_server_may_campaign_if_it_decided_before_it_answered_or_long_after() {
         // What happens after the answer at 1.1 s, and when S1 campaigns.
         let allowed: [(fn(&mut Following), _); 6] = [
-            (|following| following.on_start(S1), 1150),
+            (|following| following.forget_answer(S1), 1150),
             (|_| {}, 1200),
             (|_| {}, 1101),
             // It has asked before.

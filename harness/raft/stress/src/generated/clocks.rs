@@ -36,6 +36,7 @@ pub(super) fn jump(
     }
     tracing::info!(target: topic::FAULT, "{}", ClockJump(server));
     while !most.is_zero() && !is_done() {
+        cluster.note_clock_jump(server);
         most = most.saturating_sub(node.skip_wait(most) + REACTION);
         time::sleep(REACTION);
     }

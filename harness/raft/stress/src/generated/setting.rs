@@ -156,7 +156,9 @@ impl Setting {
             environment.tried_on_disks = 0.0;
         } else {
             choose_delays(&mut environment, part, dice);
-            environment.crashes_between_saves = part.has_crashes() && dice.random_bool(0.3);
+            if part.has_crashes() && dice.random_bool(0.3) {
+                environment.crash_between_saves = 0.33;
+            }
             if part == Part::Snapshots && dice.random_bool(0.45) {
                 environment.slow_snapshots = 0.8;
             }

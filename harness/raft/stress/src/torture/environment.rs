@@ -62,8 +62,8 @@ pub(crate) struct Environment {
     pub(crate) tried_on_disks: f64,
     /// The share of snapshots that are so slow that heartbeats overtake them.
     pub(crate) slow_snapshots: f64,
-    /// `true` if a server may crash between two saves that follow each other immediately.
-    pub(crate) crashes_between_saves: bool,
+    /// Probability that a server crashes between its first two saves that follow each other immediately.
+    pub(crate) crash_between_saves: f64,
     /// `true` if the story itself pauses servers, or puts their clocks forward.
     pub(crate) has_pauses: bool,
     /// For Lab 4, the limit of the saved Raft state.
@@ -283,7 +283,7 @@ impl fmt::Display for Environment {
             often(Situation::CrashesAnyTime, "any time"),
             leader(Situation::CrashesAnyTime, "the leader", self.crash_leader),
             chance(Situation::CrashesAtSave, "after a save"),
-            self.crashes_between_saves.then(|| "between two saves".to_owned()),
+            share(self.crash_between_saves, "between two saves, at first"),
             chance(Situation::CrashesAtSend, "after a send"),
             chance(Situation::CrashesAtReply, "when a reply arrives"),
             chance(Situation::CrashesAtVote, "when the first reply in a term arrives"),

@@ -101,7 +101,7 @@ impl Monitor for Owner {
             hooks.on_start(server, node);
         }
         cluster.recorder().started(server);
-        cluster.following().on_start(server);
+        cluster.following().forget_answer(server);
         cluster.checker().tell(|history, now| {
             history.elections.started(server, incarnation);
             match cluster.setup().service {

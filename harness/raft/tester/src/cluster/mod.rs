@@ -251,6 +251,12 @@ impl Cluster {
         self.shared.following.lock()
     }
 
+    /// Records that a server's clock has jumped, so that it may campaign although it has just heard from its leader.
+    #[doc(hidden)]
+    pub fn note_clock_jump(&self, server: ServerId) {
+        self.following().forget_answer(server);
+    }
+
     pub(crate) fn commits(&self) -> &Commits {
         &self.shared.commits
     }

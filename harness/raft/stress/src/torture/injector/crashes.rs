@@ -142,7 +142,8 @@ impl FaultInjector {
 
     /// Crashes a server before the second save of a step, and has what the first has left behind tried.
     pub(super) fn crash_between_saves(&self, server: ServerId) {
-        if !self.shared.environment.crashes_between_saves {
+        let probability = self.shared.environment.crash_between_saves;
+        if probability == 0.0 {
             return;
         }
         let (shared, choices) = (Arc::clone(&self.shared), Arc::clone(self.cluster.choices()));
@@ -155,7 +156,9 @@ impl FaultInjector {
             }
             // Less and less often, because some designs save twice in most steps.
             let n = seconds.fetch_add(1, Ordering::Relaxed);
-            if fate.at(n).random_range(0..n + 6) < 2
+            let mut dice = fate.at(n);
+            if dice.random_range(0..n + 6) < 6
+                && dice.random_bool(probability)
                 && choices.fault(Verb::Strike, || format!("{server}, between two saves"))
             {
                 if shared.environment.tried_on_disks > 0.0 {
