@@ -28,5 +28,6 @@ impl Background {
         // A fault that began at the last moment ends now.
         self.0.cluster.sleep(labrt::time::Duration::from_millis(1));
         self.0.cluster.connect_all();
+        self.0.shared.coverage.count_history(&self.0.cluster);
     }
 }
