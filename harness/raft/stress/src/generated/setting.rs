@@ -134,8 +134,11 @@ impl Setting {
         };
         let servers = if is_heavy || is_long {
             pick(dice, &[(1, 2), (5, 3)])
-        } else if is_hurried && !matches!(scenes[0], Scene::Overtaken | Scene::Repair) {
-            pick(dice, &[(3, 3), (4, 4), (3, 5), (2, 6)])
+        } else if is_hurried && matches!(scenes[0], Scene::Overtaken | Scene::Repair) {
+            // These scenes harm one server, which a large cluster outvotes.
+            pick(dice, &[(3, 3), (2, 4)])
+        } else if is_hurried {
+            pick(dice, &[(2, 3), (5, 4), (3, 5), (2, 6)])
         } else {
             pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)])
         };
@@ -159,7 +162,7 @@ impl Setting {
             if part.has_crashes() && dice.random_bool(0.3) {
                 environment.crash_between_saves = 0.33;
             }
-            if part == Part::Snapshots && dice.random_bool(0.45) {
+            if part == Part::Snapshots && (scenes[0] == Scene::Repair || dice.random_bool(0.35)) {
                 environment.slow_snapshots = 0.8;
             }
         }
@@ -305,7 +308,7 @@ fn limit_faults(
     environment.chances.retain(|what, _| is_taught(*what) && dice.random_bool(share));
     environment.length /= 2;
     // Lab 3 has tried the disks of the Raft below a service.
-    environment.tried_on_disks = if part.has_crashes() && !part.is_service() { 0.04 } else { 0.0 };
+    environment.tried_on_disks = if part.has_crashes() && !part.is_service() { 0.03 } else { 0.0 };
     if !part.has_commands() {
         environment.commands = 0;
     }
@@ -316,8 +319,11 @@ fn choose_delays(environment: &mut Environment, part: Part, dice: &mut Rng) {
     if dice.random_bool(0.45) {
         environment.stopping_gaps = dice.random_range(0.08..0.35);
     }
-    if part.has_crashes() && dice.random_bool(0.2) {
+    let slow_disks = if part == Part::Persistence { 0.3 } else { 0.2 };
+    if part.has_crashes() && dice.random_bool(slow_disks) {
         environment.chances.insert(Situation::SlowDisk, dice.random_range(0.1..0.9));
+        // That is when a reply can overtake its save.
+        environment.tried_on_disks *= 5.0;
     }
     if part.has_commands() && dice.random_bool(0.2) {
         environment.longest_apply =

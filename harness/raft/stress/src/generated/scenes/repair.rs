@@ -44,7 +44,7 @@ pub(super) fn repair(stage: &mut Stage, dice: &mut Rng) {
         exchange(stage, leader, old, dice.random_range(1..4));
     } else {
         stage.heal();
-        stage.beat(leader, dice.random_range(1..5));
+        stage.beat(leader, dice.random_range(2..6));
     }
     drop((held, others_held));
 
@@ -58,7 +58,7 @@ pub(super) fn repair(stage: &mut Stage, dice: &mut Rng) {
 
 fn give(stage: &mut Stage, leader: ServerId, commands: u64, dice: &mut Rng) {
     stage.load.give(leader, commands, dice);
-    stage.beat(leader, 1);
+    stage.beat(leader, 2);
     stage.cluster.sleep(MOMENT);
 }
 

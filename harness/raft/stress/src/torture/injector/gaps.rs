@@ -54,6 +54,7 @@ pub(crate) struct Trap {
 
 pub(super) struct OpenTrap {
     server: ServerId,
+    wakeups: f64,
     passed: Vec<Opening>,
     dice: Rng,
     release: Receiver<()>,
@@ -69,11 +70,12 @@ impl Trap {
 }
 
 impl FaultInjector {
-    /// Opens a trap, which works only in an environment that stops tasks at gaps.
-    pub(crate) fn set_trap(&self, server: ServerId, dice: &mut Rng) -> Trap {
+    /// Opens a trap at half of the gaps, and at this share of the wake-ups. The environment must stop tasks at gaps.
+    pub(crate) fn set_trap(&self, server: ServerId, wakeups: f64, dice: &mut Rng) -> Trap {
         let (sender, release) = channel::bounded(0);
         let dice = stream("torture/traps").at(dice.random());
-        *self.shared.trap.lock() = Some(OpenTrap { server, passed: Vec::new(), dice, release });
+        *self.shared.trap.lock() =
+            Some(OpenTrap { server, wakeups, passed: Vec::new(), dice, release });
         Trap { shared: Arc::clone(&self.shared), release: sender }
     }
 
@@ -159,8 +161,7 @@ impl Stops {
             return None;
         }
         trap.passed.push(opening);
-        // There are many more wake-ups than gaps, and the server must be able to go on without these tasks.
-        let probability = if opening.is_wakeup { 0.08 } else { 0.5 };
+        let probability = if opening.is_wakeup { trap.wakeups } else { 0.5 };
         trap.dice.random_bool(probability).then(|| (trap.server, trap.release.clone()))
     }
 
