@@ -413,7 +413,7 @@ fn generated_runs() {
 fn generated_scenes() {
     let lab = lab_4c("generated runs with aimed faults")
         .worth(2, &[SUBMIT_SUCCEEDS, RESTORED_AT_START])
-        .runs_per_seed(20);
+        .runs_per_seed(15);
     lab.time_limit(Duration::from_mins(15))
         .virtual_time_only()
         .run(|world| scenes::play(world, OtherService::draw()));

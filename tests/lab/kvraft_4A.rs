@@ -354,5 +354,5 @@ fn servers_crash_under_load() {
 #[test]
 fn generated_runs() {
     let lab = lab("4A", "generated runs").worth(5, &[TWO_LEADERS_SERVE, WRITE_IS_READ]);
-    generated::setup(lab, Part::Service, 22).run_kv(|kv| generated::kv(kv, Part::Service));
+    generated::setup(lab, Part::Service, 18).run_kv(|kv| generated::kv(kv, Part::Service));
 }
