@@ -13,7 +13,7 @@ DIR :=
 SECRET :=
 ASSIGNMENT :=
 
-list = grep -hE '^[0-9A-Za-z-]+: $(1) ' Makefile | sed 's/: $(1) /\t/' | expand -t 19
+list = grep -hE '^[0-9A-Za-z-]+: $(1) ' Makefile | awk -F ': $(1) ' '{ printf "%-19s%s\n", $$1, $$2 }'
 COMMON := \#\#
 MAINTAINERS := \#:
 
@@ -181,7 +181,7 @@ figures: #: run the benchmarks (needs valgrind; CLEAN=yes: also time builds)
 	@cargo run --release -p labbench -- figures $(if $(CLEAN),--clean)
 
 book: ## build the lab book: target/book/index.html (needs mdBook: cargo install mdbook --locked)
-	book/build
+	$(GRADE) book
 	cargo run -p scenarios -- pages target/book/runs
 	$(BOOK) pages
 	$(BOOK) quotes

@@ -13,7 +13,6 @@
 use std::env;
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::process::parent_id;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
@@ -52,11 +51,18 @@ fn main() -> ExitCode {
 /// Returns `true` if every filter matches a test, and the tests that it has run have passed.
 fn run() -> io::Result<bool> {
     let (mut filters, exact) = filters(env::args().skip(1));
+    let is_variable = |it: &mut String| it.starts_with("LAB_") && it.contains('=');
+    let variables: Vec<String> = filters.extract_if(.., is_variable).collect();
+    if filters.is_empty() && !variables.is_empty() {
+        let example = format!("cargo test PART -- {}", variables.join(" "));
+        return Err(io::Error::other(format!("name the tests as well: {example}")));
+    }
+
     // Cargo runs a test in the folder of its package.
     let here = env::current_dir()?;
     let workspace = here.ancestors().find(|it| it.join("Cargo.lock").exists()).unwrap_or(&here);
     let packages = packages(workspace);
-    let cargo = Cargo::parent();
+    let cargo = Cargo::parent(workspace);
     let runs_all = cargo.has(&["--workspace", "--all"]);
     let own = packages.iter().find(|package| package.folder == here);
     if outdate_builds_of_others(workspace, &here, &packages)?
@@ -150,7 +156,7 @@ fn outdate_builds_of_others(
     packages: &[Package],
 ) -> io::Result<bool> {
     let tmp = Path::new(env!("CARGO_TARGET_TMPDIR"));
-    let program = env::current_exe()?;
+    let program = env::current_exe()?.canonicalize()?;
     let is_where_it_was_built =
         tmp.with_file_name("").canonicalize().is_ok_and(|build| program.starts_with(build));
     if !is_where_it_was_built {
@@ -170,7 +176,8 @@ fn outdate_builds_of_others(
     if !is_ours {
         let now = fs::metadata(&note)?.modified()?;
         let crates = packages.iter().flat_map(|package| &package.crates);
-        for root in crates.flat_map(|folder| File::open(folder.join("src/lib.rs"))) {
+        let open = |path| File::options().read(true).write(cfg!(windows)).open(path);
+        for root in crates.flat_map(|folder| open(folder.join("src/lib.rs"))) {
             root.set_modified(now)?;
         }
     }
@@ -211,8 +218,15 @@ struct Cargo {
 }
 
 impl Cargo {
-    fn parent() -> Cargo {
-        let id = parent_id().to_string();
+    /// Windows has no safe call for the arguments of another process, so cargo is assumed to have none.
+    #[cfg(not(unix))]
+    fn parent(workspace: &Path) -> Cargo {
+        Cargo { arguments: Vec::new(), folder: workspace.to_owned() }
+    }
+
+    #[cfg(unix)]
+    fn parent(workspace: &Path) -> Cargo {
+        let id = std::os::unix::process::parent_id().to_string();
         let ps = || Command::new("ps").args(["-o", "args=", "-p", &id]).output();
         let (line, separator) = match fs::read(format!("/proc/{id}/cmdline")) {
             Ok(line) => (line, '\0'),
@@ -225,7 +239,7 @@ impl Cargo {
         let folder = folder.or_else(|| env::var_os("PWD").map(PathBuf::from));
         Cargo {
             arguments: arguments.map(str::to_owned).collect(),
-            folder: folder.unwrap_or_else(|| ".".into()),
+            folder: folder.unwrap_or_else(|| workspace.to_owned()),
         }
     }
 

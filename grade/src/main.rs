@@ -5,9 +5,10 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use grade::commands::{
-    diff, doctor, handout, learn, luck, merge, points, run, scan, similar, submit, sweep, switch,
-    term,
+    book, diff, doctor, handout, learn, lint, luck, merge, points, run, scan, similar, submit,
+    sweep, switch, term,
 };
+#[cfg(unix)]
 use grade::sandbox;
 
 /// Sweep many seeds, compute scores, and grade submissions that may cheat.
@@ -36,12 +37,17 @@ enum Command {
     Luck(luck::Options),
     /// Check the toolchain, the machine, its speed, and whether runs repeat.
     Doctor,
+    #[cfg(unix)]
     #[command(hide = true)]
     Confine(sandbox::Options),
     Submit(submit::Options),
     Use(switch::Options),
     /// List code that graders may reject. `grade submit` and `grade run` use the same scan.
     Scan,
+    /// Check format and clippy, and find code that escapes the simulation, or that graders reject.
+    Lint,
+    /// Build the lab book in both languages: target/book/index.html (needs mdBook).
+    Book,
 }
 
 fn main() -> ExitCode {
@@ -58,9 +64,12 @@ fn main() -> ExitCode {
         Command::Similar(options) => similar::run(&options, &root),
         Command::Luck(options) => luck::run(&options, &root),
         Command::Doctor => doctor::run(&root),
+        #[cfg(unix)]
         Command::Confine(options) => sandbox::run(&options),
         Command::Submit(options) => submit::run(&options, &root),
         Command::Use(options) => switch::run(&options, &root),
+        Command::Lint => lint::run(&root),
+        Command::Book => book::run(&root),
         Command::Scan => scan::run(&root),
     };
     result.unwrap_or_else(|error| {

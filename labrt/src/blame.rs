@@ -11,6 +11,7 @@ pub use crate::hook::set_panic_hook;
 use crate::hook::{Panic, frames_of_lab_code};
 use crate::kernel;
 use crate::mode::{Mode, mode};
+use crate::place::file_line;
 
 /// In the message of a panic inside the standard library or a third-party crate, this precedes the innermost line of
 /// the workspace, if the program has line numbers.
@@ -56,14 +57,14 @@ impl Drop for Claim {
             let Some(place) = panic.place.take_if(|place| !is_in_workspace(place)) else { return };
             let message = panic.message.split(IN_A_CALL_AT).next().unwrap_or_default();
             panic.message = format!("{message}, at {place}");
-            panic.place = Some(kernel::file_line(self.0));
+            panic.place = Some(file_line(self.0));
         });
     }
 }
 
 /// Returns the panic that the hook has been called for.
 pub(crate) fn describe(info: &PanicHookInfo<'_>) -> Panic {
-    let place = PLACE.take().or(info.location()).map(kernel::file_line);
+    let place = PLACE.take().or(info.location()).map(file_line);
     let mut message = kernel::panic_message(info.payload());
 
     // A check of the harness fails with a payload of its own, and needs no backtrace.
@@ -82,5 +83,5 @@ pub(crate) fn describe(info: &PanicHookInfo<'_>) -> Panic {
 fn caller() -> Option<String> {
     let mut places = frames_of_lab_code().into_iter().map(|(_function, place)| place);
     let place = places.find(|place| is_in_workspace(place))?;
-    Some(place.rsplit_once(':')?.0.to_owned())
+    Some(place.split(':').take(2).collect::<Vec<_>>().join(":"))
 }

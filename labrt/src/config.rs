@@ -29,7 +29,7 @@ pub struct Config {
     /// How much CPU time a task may use between context switches, or how long it may block outside labrt, before
     /// the run fails as stuck. Tasks of the main node, which run the test itself, may compute four times as long,
     /// except in [`Node::run`](crate::node::Node::run). Where the system does not measure a thread (blocking needs
-    /// `/proc` on Linux; neither is measured on Windows), the limit is twenty times as long, on the wall clock.
+    /// `/proc` on Linux), the limit is twenty times as long, on the wall clock.
     /// Default: 3 s.
     pub patience: Duration,
     /// Set to print nothing when a task panics. The message is still in the [`Failure`](crate::sim::Failure).

@@ -2,20 +2,21 @@
 //! labrt call fails the run.
 //!
 //! On Linux, a new thread inherits the name of the thread that started it, unless it is given another. The thread of
-//! each run has a unique name, which therefore identifies the run. On other systems, locks work as
-//! they do outside a run, and most other calls panic.
+//! each run has a unique name, which therefore identifies the run. Other systems do not tell who has started a thread;
+//! nor does Linux without `/proc`, or with the backend of threads. Such a thread is a *stray*, and [`tracing_strays`]
+//! finds its run by repeating the suspects alone. Until then, its locks work as outside a run, and most other calls panic.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::fs;
 use std::panic::{self, Location};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 
 use crate::hook;
-use crate::kernel::file_line;
+use crate::place::file_line;
 use crate::sim::{Failure, FailureKind};
 use crate::watchdog::Progress;
 
@@ -29,6 +30,54 @@ const PREFIX: &str = "run ";
 /// failed only because virtual time did not wait for that thread.
 const GRACE: Duration = Duration::from_millis(100);
 
+/// The name of the threads of tasks, with the backend of threads.
+pub(crate) const WORKER: &str = "simulation";
+
+/// The number of strays so far.
+static STRAYS: AtomicU64 = AtomicU64::new(0);
+
+/// The run that is being repeated alone, and so is to blame for any new stray.
+static SUSPECT: Mutex<Option<String>> = Mutex::new(None);
+
+thread_local! {
+    /// `true` if the runs of this thread are repetitions of a suspect.
+    static REPEATS: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Calls `play`, which makes a run. If a stray appears meanwhile, calls it again while no other such call is in progress.
+pub fn tracing_strays<T>(play: impl Fn() -> T, has_failed: impl Fn(&T) -> bool) -> T {
+    static TURNS: RwLock<()> = RwLock::new(());
+    // Waiting after every failure would make shrinking and sweeps slow.
+    static HAS_WAITED: AtomicBool = AtomicBool::new(cfg!(target_os = "linux"));
+
+    let shared = TURNS.read();
+    let before = STRAYS.load(Relaxed);
+    let has_stray = || STRAYS.load(Relaxed) != before;
+    let result = play();
+    if has_failed(&result) && (before > 0 || !HAS_WAITED.load(Relaxed)) {
+        wait_until(has_stray);
+        HAS_WAITED.store(true, Relaxed);
+    }
+    if !has_stray() {
+        return result;
+    }
+    drop(shared);
+
+    let _alone = TURNS.write();
+    REPEATS.set(true);
+    let result = play();
+    REPEATS.set(false);
+    result
+}
+
+/// Waits for the [`GRACE`] at most.
+fn wait_until(is_over: impl Fn() -> bool) {
+    let began = Instant::now();
+    while began.elapsed() < GRACE && !is_over() {
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
 /// The registration of a run.
 pub(crate) struct Registered {
     pub(crate) name: String,
@@ -40,18 +89,20 @@ impl Registered {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let name = format!("{PREFIX}{}", NEXT.fetch_add(1, Relaxed) % 10_000_000_000); // Linux keeps 15 bytes
         RUNS.lock().push((name.clone(), progress.clone()));
+        if REPEATS.get() {
+            *SUSPECT.lock() = Some(name.clone());
+        }
         Registered { name, progress: progress.clone() }
     }
 
     /// Returns the failure if a thread that the run started called labrt. `at` is the time at which the run ended, and
     /// `failed` is `true` if it failed.
     pub(crate) fn failure(&self, at: Duration, failed: bool) -> Option<Failure> {
-        let began = Instant::now();
-        while failed && began.elapsed() < GRACE && self.has_threads() {
-            if self.progress.foreign_call.lock().is_some() {
-                break;
-            }
-            std::thread::sleep(Duration::from_millis(1));
+        let has_called = || self.progress.foreign_call.lock().is_some();
+        if REPEATS.get() {
+            wait_until(has_called);
+        } else if failed {
+            wait_until(|| has_called() || !self.has_threads());
         }
         let message = self.progress.foreign_call.lock().take()?;
         Some(Failure {
@@ -78,6 +129,7 @@ impl Registered {
 impl Drop for Registered {
     fn drop(&mut self) {
         RUNS.lock().retain(|(name, _)| *name != self.name);
+        SUSPECT.lock().take_if(|name| *name == self.name);
     }
 }
 
@@ -94,11 +146,7 @@ pub(crate) fn end_this_thread() {
         return;
     }
     let caller = Location::caller();
-    let name = || {
-        let name = fs::read_to_string("/proc/thread-self/comm").unwrap_or_default();
-        name.starts_with(PREFIX).then(|| name.trim().to_owned())
-    };
-    let Some(run) = RUN.with(|run| run.get_or_init(name).clone()) else { return };
+    let Some(run) = RUN.with(|run| run.get_or_init(run_of_this_thread).clone()) else { return };
     // If there is no entry, the run is over.
     if let Some((_, run)) = RUNS.lock().iter().find(|(name, _)| *name == run) {
         run.foreign_call.lock().get_or_insert_with(|| {
@@ -111,5 +159,16 @@ pub(crate) fn end_this_thread() {
     }
     if !std::thread::panicking() {
         panic::resume_unwind(Box::new("this thread is not part of the simulation"));
+    }
+}
+
+/// Returns the name of the run that has started this thread, if one is known to have.
+fn run_of_this_thread() -> Option<String> {
+    match fs::read_to_string("/proc/thread-self/comm").as_deref().map(str::trim) {
+        Ok(WORKER) | Err(_) => {
+            STRAYS.fetch_add(1, Relaxed);
+            SUSPECT.lock().clone()
+        }
+        Ok(name) => name.starts_with(PREFIX).then(|| name.to_owned()),
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::blame;
 use crate::kernel::{self, Kernel};
+use crate::place;
 use crate::task;
 
 /// The moment after a task has released its last lock, and before its next operation. It has not waited in between.
@@ -60,7 +61,7 @@ pub(crate) fn offer(before: &'static Location<'static>) {
     let find = |kernel: &mut Kernel| {
         let Hook { folder, after_waits, .. } = *kernel.gap_hook.as_ref()?;
         let slot = kernel.current.filter(|slot| !kernel.holds_a_lock(*slot))?;
-        let inside = |place: &Location<'_>| place.file().contains(folder);
+        let inside = |at: &Location<'_>| place::is_in(at, folder);
         let task = kernel.task_mut(slot);
         let has_woken = after_waits && task.released.is_none() && task.nodes.len() == 1;
         let after = if has_woken {

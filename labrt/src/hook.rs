@@ -13,6 +13,7 @@ use crate::blame;
 use crate::kernel;
 use crate::mode::{Mode, mode};
 use crate::outcome::seconds;
+use crate::place::{file_line, with_slashes};
 use crate::real;
 
 /// A panic, as the hook saw it.
@@ -84,7 +85,7 @@ fn backtrace() -> String {
     text
 }
 
-/// Returns the function and the place (`file:line:column`) of each frame of the calling thread, except frames in the
+/// Returns the function and the place (`file:line:column`; on Windows, no column) of each frame of the calling thread, except frames in the
 /// standard library, labrt, labrpc, and crates from a registry. This takes a few milliseconds.
 pub(crate) fn frames_of_lab_code() -> Vec<(String, String)> {
     const RUNTIME: [&str; 7] = [
@@ -103,12 +104,13 @@ pub(crate) fn frames_of_lab_code() -> Vec<(String, String)> {
     let all = Backtrace::force_capture().to_string();
     let lines: Vec<&str> = all.lines().collect();
     let frame = |pair: &[&str]| {
-        let place = pair[1].trim_start().strip_prefix("at ")?;
+        let place = with_slashes(pair[1].trim_start().strip_prefix("at ")?);
         let place = here.join(place.trim_start_matches("./"));
         let function = pair[0].split_once(": ").map_or(pair[0], |(_number, function)| function);
-        let is_runtime = RUNTIME.iter().any(|path| place.to_string_lossy().contains(path));
+        let whole = with_slashes(&place.to_string_lossy());
+        let is_runtime = RUNTIME.iter().any(|path| whole.contains(path));
         let relative = roots.iter().flatten().find_map(|root| place.strip_prefix(root).ok());
-        let place = relative.unwrap_or(&place).display().to_string();
+        let place = relative.map_or(whole, |path| with_slashes(&path.to_string_lossy()));
         (!is_runtime).then(|| (function.to_owned(), place))
     };
     lines.windows(2).filter_map(frame).collect()
@@ -126,7 +128,7 @@ fn note(panic: Panic) -> Option<String> {
         kernel.last_panic = Some((panic.clone(), task.clone()));
         if let Some(slot) = kernel.current {
             kernel.task_mut(slot).unwinding = true;
-            if let Some(place) = kernel.just_woken_at(slot).map(kernel::file_line) {
+            if let Some(place) = kernel.just_woken_at(slot).map(file_line) {
                 kernel.warnings.insert(format!(
                     "the task that panicked had just waited on a condition variable, at {place}: unless that wait \
                      is in a loop, its condition may be false"

@@ -93,6 +93,8 @@ mod observe;
 pub mod oneshot;
 mod outcome;
 #[doc(hidden)]
+pub mod place;
+#[doc(hidden)]
 pub mod print;
 pub mod rand;
 mod real;

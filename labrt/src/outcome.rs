@@ -3,8 +3,8 @@ use std::fmt;
 use std::panic::Location;
 use std::time::Duration;
 
-use crate::kernel;
 use crate::node::LiveTask;
+use crate::place::file_line;
 
 /// The payload of the panic with which the real engine ends a task if the system refuses to start another thread.
 #[derive(Debug)]
@@ -99,7 +99,7 @@ impl fmt::Display for TaskInfo {
         if let Some(name) = &self.name {
             write!(f, " '{name}'")?;
         }
-        write!(f, " ({}, spawned at {})", self.node, kernel::file_line(self.spawned_at))
+        write!(f, " ({}, spawned at {})", self.node, file_line(self.spawned_at))
     }
 }
 

@@ -13,6 +13,8 @@ use crate::budget::heap;
 pub use crate::channel::tap::{tap, tap_real};
 pub use crate::config::{Backend, Config, Engine, Fork, Preempt, Schedule};
 use crate::foreign::Registered;
+#[doc(hidden)]
+pub use crate::foreign::tracing_strays;
 pub use crate::gap::{Gap, Opening, at_gaps, at_gaps_and_wakeups, at_openings};
 use crate::kernel::{self, Kernel, Trace};
 use crate::mode::{Mode, ask, mode};

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use self::gauge::Gauge;
 pub(crate) use self::gauge::cpu_time;
-use crate::kernel::file_line;
+use crate::place::file_line;
 use crate::sim::{Failure, FailureKind, TaskInfo};
 
 /// State that the simulation's thread shares with the watchdog.
@@ -303,5 +303,5 @@ impl Watchdog {
     }
 }
 
-#[cfg(all(test, any(target_os = "linux", target_os = "macos")))]
+#[cfg(all(test, any(target_os = "linux", target_os = "macos", windows)))]
 mod tests;

@@ -23,7 +23,6 @@ fn overflows() {
 }
 
 #[test]
-#[cfg(unix)]
 fn the_task_whose_stack_overflows_is_named() {
     let text = errors_of("overflows");
     let expected = "[0.020003s] task #1 'deep' (S5, spawned at labrt/tests/process.rs:";

@@ -7,7 +7,7 @@ GRADE := cargo run -p grade --
 .DEFAULT_GOAL := help
 
 help: ## list these commands
-	@grep -hE '^[0-9A-Za-z% -]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
+	@grep -hE '^[0-9A-Za-z% -]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "%-16s%s\n", $$1, $$2 }'
 
 points: ## show your points in all labs, and what to do next
 	$(GRADE) points
@@ -17,9 +17,7 @@ $(PARTS):
 	cargo test $@
 
 lint: ## check format and clippy, and find code that escapes the simulation, or that graders reject
-	cargo fmt --all --check
-	cargo clippy $(addprefix -p ,$(CRATES)) -- -D warnings
-	$(GRADE) scan
+	$(GRADE) lint
 
 sweep: ## run every test on many seeds: make sweep PART={{first part}} RUNS=1000
 	$(GRADE) sweep $(PART) $(ONLY) --fresh --runs $(RUNS)
@@ -53,7 +51,7 @@ submit: ## check your work as it will be graded, and pack it into submission.tar
 	$(GRADE) submit
 
 book: ## build the lab book in both languages: target/book/index.html (needs mdBook: cargo install mdbook --locked)
-	bash book/build
+	$(GRADE) book
 
 doc: ## open the documentation of the lab's crates in a browser
 	cargo doc --open --no-deps $(addprefix -p ,$(CRATES) {{libraries}} labrt labrpc labgob)

@@ -1,5 +1,6 @@
 //! The grade of a submission, from which all output files are made.
 
+mod at_home;
 mod remarks;
 
 use std::collections::BTreeMap;
@@ -269,7 +270,7 @@ impl TestGrade {
         {
             let _ = write!(text, "\n{}", labrecord::labelled_line("warning", note));
         }
-        if let Some(report) = self.first_failure().and_then(|record| record.report.as_ref()) {
+        if let Some(Record { report: Some(report), verdict, .. }) = self.first_failure() {
             let _ = match (self.terms.detail, &self.analysis) {
                 (Detail::Rule, _) => {
                     write!(text, "\n\n{}\n  expected   {}", report.title, report.expected)
@@ -277,6 +278,9 @@ impl TestGrade {
                 (Detail::Everything, Some(analysis)) => write!(text, "\n\n{analysis}"),
                 _ => write!(text, "\n\n{report}"),
             };
+            if self.terms.detail != Detail::Rule {
+                text += &at_home::lines(*verdict, report);
+            }
         }
         text
     }

@@ -1,6 +1,7 @@
 mod platforms;
 mod tables;
 
+#[cfg(unix)]
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::{env, fs};
@@ -127,6 +128,7 @@ fn the_roster_names_students_and_namesakes_are_not_confused() {
 }
 
 #[test]
+#[cfg(unix)]
 fn links_in_a_students_folder_are_not_submissions() {
     let folder = Scratch::new(&env::temp_dir()).unwrap();
     let files =

@@ -53,8 +53,12 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     tell(good(String::from_utf8_lossy(&rustc.stdout).trim().to_owned()));
     tell(cores(jobs, read_number("/proc/loadavg", "")));
     tell(memory(jobs, read_number("/proc/meminfo", "MemAvailable")));
-    confinement()?.into_iter().for_each(&mut tell);
-    sandboxed_build(&root)?.into_iter().for_each(&mut tell);
+    if cfg!(unix) {
+        confinement()?.into_iter().for_each(&mut tell);
+        sandboxed_build(&root)?.into_iter().for_each(&mut tell);
+    } else {
+        tell(note(sandbox::NEEDS_UNIX, "so do real clusters; the labs need neither"));
+    }
 
     let labs = Labs::of_course(&root)?;
     let build = Build { root };

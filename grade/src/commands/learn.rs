@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use labrecord::shell::MAKE;
 
 use self::git::Git;
 use super::handout::update::{Changes, Deleted, Handout};
@@ -64,7 +65,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     print(&format!("{}: {}\n", folder.display(), handout::titled(&labs.chosen())));
     if !labs.supplied().is_empty() {
         let has_both = !labs.placed(Place::Beside).is_empty();
-        let switch = if has_both { "; `make use-supplied` switches from yours" } else { "" };
+        let switch =
+            if has_both { &format!("; `{MAKE} use-supplied` switches from yours") } else { "" };
         print(&format!("  supplied  {}{switch}\n", labs.supplied().join(", ")));
     }
     if !is_new {
@@ -76,7 +78,10 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         warn_of_earlier_work(&root);
     }
     if let Some(lab) = labs.chosen().iter().find(|lab| !earlier.contains(&lab.name)) {
-        print(&format!("In that folder, read book/en/src/{}, and run `make points`.\n", lab.page));
+        print(&format!(
+            "In that folder, read book/en/src/{}, and run `{MAKE} points`.\n",
+            lab.page
+        ));
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -1,9 +1,11 @@
 //! One module for each command, with its `Options`, its `run`, and the parts that only it needs.
 
+pub mod book;
 pub mod diff;
 pub mod doctor;
 pub mod handout;
 pub mod learn;
+pub mod lint;
 pub mod luck;
 pub mod merge;
 pub mod points;

@@ -110,6 +110,7 @@ pub struct Options {
 
 /// Grades submissions. One that cannot be graded is not an error: its grade contains the reason.
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
+    ensure!(cfg!(unix), sandbox::NEEDS_UNIX);
     // A list needs no workspace.
     let root = workspace::find(root);
     let all = root.as_deref().map_or_else(|_| Ok(Labs::default()), Labs::read)?;

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Result;
+use labrecord::shell::MAKE;
 
 use crate::files::workspace;
 use crate::labs::Labs;
@@ -44,7 +45,7 @@ pub(crate) fn report(submission: &Submission, labs: &Labs, most: usize) -> Strin
         findings.iter().take(most).map(|found| format!("{found}: graders may reject it\n")),
     );
     if findings.len() > most {
-        lines.push(format!("and {} more, which `make lint` lists\n", findings.len() - most));
+        lines.push(format!("and {} more, which `{MAKE} lint` lists\n", findings.len() - most));
     }
     if !at_risk.is_empty() {
         lines.push(format!(

@@ -38,6 +38,7 @@ pub struct Options {
     runs: Option<u64>,
     /// Use new random seeds instead of those of `cargo test`. The first line of output has the WORD that repeats them.
     #[arg(long, value_name = "WORD", num_args = 0..=1, require_equals = true, default_missing_value = "")]
+    #[arg(overrides_with = "fresh")] // `cargo sweep` has it already
     fresh: Option<String>,
     /// Number of processes to run at the same time [default: number of cores].
     #[arg(long, short)]
@@ -61,6 +62,7 @@ pub struct Options {
     /// Hunt instead: steer faults towards rare states, for --time [default: 1m]. TESTS are `raft`, `snapshots` and `kv`.
     /// A hunt continues from the corpus in FOLDER [default: target/hunt].
     #[arg(long, value_name = "FOLDER", num_args = 0..=1, require_equals = true, default_missing_value = "target/hunt")]
+    #[arg(overrides_with = "hunt")]
     #[arg(conflicts_with_all = ["runs", "jobs", "until_fail", "shard", "out", "log"])]
     hunt: Option<PathBuf>,
 }

@@ -91,7 +91,7 @@ pub(crate) fn build_script(name: &str) -> String {
 }
 
 fn notice(name: &str) -> String {
-    format!("the supplied {name} is in use, not your {name}/src: `make use-own` goes back")
+    format!("the supplied {name} is in use, not your {name}/src: `cargo use-own` goes back")
 }
 
 /// A key of a crate's manifest, with its value while the supplied version is in use.

@@ -2,7 +2,9 @@
 //!
 //! They are in its build folder and not in `/tmp`, so that the next grading can delete those that a killed one has left.
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File};
+use std::io;
+#[cfg(unix)]
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -29,16 +31,27 @@ impl Drop for Scratch {
 }
 
 pub(crate) fn create_folder(folder: &Path, mode: u32) -> Result<()> {
-    const STICKY: u32 = 0o1000;
-    let is_shared = fs::metadata(folder).is_ok_and(|it| it.permissions().mode() & STICKY != 0);
-    anyhow::ensure!(
-        !is_shared,
-        "{} is shared by all users: use a folder below it",
-        folder.display()
-    );
+    #[cfg(unix)]
+    {
+        const STICKY: u32 = 0o1000;
+        let is_shared = fs::metadata(folder).is_ok_and(|it| it.permissions().mode() & STICKY != 0);
+        anyhow::ensure!(
+            !is_shared,
+            "{} is shared by all users: use a folder below it",
+            folder.display()
+        );
+    }
     fs::create_dir_all(folder)
-        .and_then(|()| fs::set_permissions(folder, Permissions::from_mode(mode)))
+        .and_then(|()| set_mode(folder, mode))
         .with_context(|| folder.display().to_string())
+}
+
+/// Sets the permissions of a file, on a system that has those of Unix.
+#[cfg_attr(not(unix), expect(unused_variables, clippy::unnecessary_wraps, reason = "it has none"))]
+pub(crate) fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
+    #[cfg(unix)]
+    fs::set_permissions(path, fs::Permissions::from_mode(mode))?;
+    Ok(())
 }
 
 /// Copies a folder, except for the paths in `skipped`. Files keep their times, so that cargo does not rebuild them.
@@ -50,7 +63,8 @@ pub(crate) fn copy(from: &Path, to: &Path, skipped: &[&Path]) -> Result<()> {
             fs::create_dir_all(&copy)
         } else {
             let time = entry.metadata()?.modified()?;
-            fs::copy(entry.path(), &copy).and_then(|_| File::open(&copy)?.set_modified(time))
+            let open = || File::options().read(true).write(cfg!(windows)).open(&copy);
+            fs::copy(entry.path(), &copy).and_then(|_| open()?.set_modified(time))
         };
         copied.with_context(|| copy.display().to_string())?;
     }

@@ -41,7 +41,8 @@ pub fn find(start: &Path) -> Result<PathBuf> {
 pub fn resolved(path: &Path) -> io::Result<PathBuf> {
     let path = std::path::absolute(path)?;
     let there = path.ancestors().find(|folder| folder.exists()).unwrap_or(Path::new("/"));
-    let mut resolved = there.canonicalize()?;
+    // On Windows, std's result begins with `\\?\`, which cargo and git do not always accept.
+    let mut resolved = dunce::canonicalize(there)?;
     for part in path.strip_prefix(there).unwrap_or(&path).components() {
         match part {
             Component::ParentDir => drop(resolved.pop()),

@@ -1,16 +1,14 @@
 //! The test binary of a submission.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
-use nix::unistd::geteuid;
 
 use super::real;
-use crate::files::scratch::Scratch;
-use crate::sandbox::Sandbox;
+use crate::files::scratch::{Scratch, set_mode};
+use crate::sandbox::{Sandbox, user};
 
 /// A copy of a test binary that can be run but not read, in a folder of its own.
 pub(crate) struct Binary(Scratch);
@@ -28,12 +26,12 @@ impl Binary {
         fs::copy(built, &path).with_context(|| path.display().to_string())?;
         // If `grade` is not root, the binary runs as its owner, who must not read it either. The loader of macOS may
         // have to.
-        let mode = match (cfg!(target_os = "linux"), geteuid().is_root()) {
+        let mode = match (cfg!(target_os = "linux"), user::is_root()) {
             (true, true) => 0o711,
             (true, false) => 0o111,
             (false, _) => 0o755,
         };
-        Ok(fs::set_permissions(&path, Permissions::from_mode(mode))?)
+        Ok(set_mode(&path, mode)?)
     }
 
     pub(crate) fn folder(&self) -> &Path {

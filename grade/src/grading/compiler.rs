@@ -71,6 +71,8 @@ impl Compiler {
     ) -> Result<Output> {
         let mut sandbox = self.sandbox.clone();
         sandbox.read.push(root.to_owned());
+        // Cargo fails if it cannot read one of these, such as the aliases of the staff's workspace.
+        sandbox.read.extend(root.ancestors().map(|folder| folder.join(".cargo/config.toml")));
         sandbox.write.push(root.join("target"));
         let cargo = which(&cargo::program())?;
         let mut command;

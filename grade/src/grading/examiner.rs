@@ -1,8 +1,7 @@
 //! Runs one test of one submission in the sandbox: for its points, or again for a replay and a timeline.
 
-use std::fs::{File, Permissions};
+use std::fs::File;
 use std::io::Read as _;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::atomic::AtomicBool;
@@ -14,7 +13,7 @@ use labrecord::{Record, Seed, Verdict};
 use super::binary::Binary;
 use super::real;
 use crate::class::grade::TestGrade;
-use crate::files::scratch::create_folder;
+use crate::files::scratch::{create_folder, set_mode};
 use crate::files::{Files, hash};
 use crate::labs::test_names;
 use crate::sandbox::Sandbox;
@@ -114,8 +113,9 @@ impl Examiner<'_> {
         // The process can write these files but create none. They stay open here, so no link can replace them.
         let endings = ["json", "html", "txt", "replay"];
         let [record, files @ ..] = endings.map(|ending| -> Result<_> {
-            let file = File::create_new(binary.folder().join(path(ending)))?;
-            file.set_permissions(Permissions::from_mode(0o622))?;
+            let path = binary.folder().join(path(ending));
+            let file = File::create_new(&path)?;
+            set_mode(&path, 0o622)?;
             Ok((ending, file))
         });
         let user = User::reserve()?;

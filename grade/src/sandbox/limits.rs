@@ -1,50 +1,16 @@
 //! Sets resource limits, as far as the machine allows.
 
-use std::fmt;
-
 use anyhow::{Context as _, Result};
 use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use serde::{Deserialize, Serialize};
+
+use super::Deviation;
 
 /// The limit on processes, which `nix` does not have for macOS.
 #[cfg(target_os = "linux")]
 const PROCESSES: Option<Resource> = Some(Resource::RLIMIT_NPROC);
 #[cfg(not(target_os = "linux"))]
 const PROCESSES: Option<Resource> = None;
-
-/// A limit of the policy that the machine does not grant.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Deviation {
-    LessMemory { mib: u64, wanted: u64 },
-    LessCpu { seconds: u64, wanted: u64 },
-    FewerProcesses { count: u64, wanted: u64 },
-    UnlimitedMemory,
-}
-
-impl Deviation {
-    /// Returns `true` if it can stop a submission that keeps to the policy.
-    pub(crate) fn is_stricter(self) -> bool {
-        self != Deviation::UnlimitedMemory
-    }
-}
-
-impl fmt::Display for Deviation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Deviation::LessMemory { mib, wanted } => {
-                write!(f, "this machine allows {mib} MiB of memory, not {wanted} (ulimit -v)")
-            }
-            Deviation::LessCpu { seconds, wanted } => {
-                write!(f, "this machine allows {seconds} s of CPU time, not {wanted} (ulimit -t)")
-            }
-            Deviation::FewerProcesses { count, wanted } => {
-                write!(f, "this machine allows {count} processes, not {wanted} (ulimit -u)")
-            }
-            Deviation::UnlimitedMemory => f.write_str("this system cannot limit memory"),
-        }
-    }
-}
 
 /// The limits of a process and of those that it starts.
 pub(super) struct Limits {

@@ -17,27 +17,59 @@
 //! Mechanisms that a machine lacks are skipped. [`probe`] reports them, and each grade lists them. A
 //! [cluster](Sandbox::cluster) of real processes needs all of them.
 
+#[cfg(unix)]
+mod confine;
+#[cfg(unix)]
 mod limits;
 pub(crate) mod rustc;
 pub(crate) mod user;
 
-use std::env;
 use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, ExitStatus};
+use std::process::Command;
+use std::{env, fmt};
 
 use anyhow::{Context as _, Result};
-use nix::sys::resource::{Resource, setrlimit};
-use nix::sys::signal::{Signal, raise};
-use nix::unistd::geteuid;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::limits::Deviation;
-use self::limits::Limits;
-use crate::print::print;
+#[cfg(unix)]
+pub use self::confine::run;
+
+pub(crate) const NEEDS_UNIX: &str = "grading submissions needs Linux, macOS or WSL";
+
+/// A limit of the policy that the machine does not grant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Deviation {
+    LessMemory { mib: u64, wanted: u64 },
+    LessCpu { seconds: u64, wanted: u64 },
+    FewerProcesses { count: u64, wanted: u64 },
+    UnlimitedMemory,
+}
+
+impl Deviation {
+    /// Returns `true` if it can stop a submission that keeps to the policy.
+    pub(crate) fn is_stricter(self) -> bool {
+        self != Deviation::UnlimitedMemory
+    }
+}
+
+impl fmt::Display for Deviation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Deviation::LessMemory { mib, wanted } => {
+                write!(f, "this machine allows {mib} MiB of memory, not {wanted} (ulimit -v)")
+            }
+            Deviation::LessCpu { seconds, wanted } => {
+                write!(f, "this machine allows {seconds} s of CPU time, not {wanted} (ulimit -t)")
+            }
+            Deviation::FewerProcesses { count, wanted } => {
+                write!(f, "this machine allows {count} processes, not {wanted} (ulimit -u)")
+            }
+            Deviation::UnlimitedMemory => f.write_str("this system cannot limit memory"),
+        }
+    }
+}
 
 /// Which mechanisms work on this machine.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,16 +100,6 @@ struct Probe {
     confinement: Confinement,
     /// A confined process can move files between the folders that it may write.
     moves_files: bool,
-}
-
-/// What the kernel's Landlock does.
-#[derive(PartialEq, Eq)]
-#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux has it"))]
-enum Landlock {
-    Missing,
-    /// It works, but forbids moving a file to another folder.
-    First,
-    Later,
 }
 
 /// `grade confine`, which only `grade` itself runs.
@@ -147,17 +169,6 @@ impl Sandbox {
     pub(crate) fn lower_limit(&self) -> Result<Option<Deviation>> {
         Ok(self.deviations()?.into_iter().find(|deviation| deviation.is_stricter()))
     }
-
-    fn limits(&self, own_users: bool) -> Limits {
-        Limits {
-            cpu_seconds: self.cpu_seconds,
-            memory_mib: self.memory_mib,
-            file_mib: self.file_mib,
-            open_files: if self.cluster { 8192 } else { 1024 },
-            // This limit counts all processes of a user. Without a separate user, these include the grader's own.
-            processes: (self.uid.is_some() || own_users).then_some(self.processes),
-        }
-    }
 }
 
 /// Returns which mechanisms work on this machine. They are tried in a separate process.
@@ -199,190 +210,4 @@ pub(crate) fn which(program: &OsStr) -> Result<PathBuf> {
     let found =
         env::split_paths(&path).map(|folder| folder.join(program)).find(|path| path.is_file());
     found.with_context(|| format!("{} is not on the PATH", program.display()))
-}
-
-/// Restricts this process, and runs the program, which inherits the restrictions.
-pub fn run(options: &Options) -> Result<ExitCode> {
-    let Some(sandbox) = &options.sandbox else {
-        let (user, namespaces) = (geteuid().is_root(), system::isolate());
-        let landlock = system::restrict_files(None, &[], &[], false)?;
-        let confinement = Confinement { user, namespaces, files: landlock != Landlock::Missing };
-        return report(&Probe { confinement, moves_files: landlock != Landlock::First });
-    };
-    let mut sandbox: Sandbox = serde_json::from_str(sandbox)?;
-    let Some((program, arguments)) = options.command.split_first() else {
-        return report(&sandbox.limits(options.own_users).apply()?);
-    };
-    if options.compiler {
-        return rustc::wrap(&sandbox, program, arguments);
-    }
-    if !options.inside {
-        return run_isolated();
-    }
-    system::end_with_parent();
-    if sandbox.cluster {
-        system::prepare_cluster()?;
-        sandbox.write.push("/tmp".into());
-    }
-    let mut command = Command::new(program);
-    command.args(arguments);
-    if let Some(uid) = sandbox.uid {
-        command.uid(uid).gid(uid);
-    }
-    sandbox.limits(options.own_users).apply()?;
-    if !options.any_files {
-        let Sandbox { read, write, cluster, .. } = &sandbox;
-        system::restrict_files(Some(Path::new(program)), read, write, *cluster)?;
-    }
-    let status = command.status().with_context(|| program.display().to_string())?;
-    Ok(ExitCode::from(code(status)))
-}
-
-fn report(answer: &impl Serialize) -> Result<ExitCode> {
-    print(&format!("{}\n", serde_json::to_string(answer)?));
-    Ok(ExitCode::SUCCESS)
-}
-
-/// Runs this command again, in new namespaces if that is allowed.
-fn run_isolated() -> Result<ExitCode> {
-    let users = || fs::read_link("/proc/self/ns/user").ok();
-    let before = users();
-    system::isolate();
-    system::end_with_parent();
-    // This is the first process of the namespace: when it ends, the kernel kills all others in it.
-    let mut inside = Command::new(this_program()?);
-    inside.args(["confine", "--inside"]);
-    if users() != before {
-        inside.arg("--own-users");
-    }
-    end_like(inside.args(env::args_os().skip(2)).status()?)
-}
-
-/// Ends this process as the program of `grade confine --inside` has ended.
-fn end_like(status: ExitStatus) -> Result<ExitCode> {
-    // The first process of a namespace cannot kill itself with a signal, so it returns the signal's number.
-    if let Ok(signal) = Signal::try_from(i32::from(code(status)) - 128) {
-        setrlimit(Resource::RLIMIT_CORE, 0, 0)?;
-        raise(signal)?;
-    }
-    Ok(ExitCode::from(code(status)))
-}
-
-/// Returns the exit status as a shell reports it: 128 plus the number of the signal that killed the process.
-fn code(status: ExitStatus) -> u8 {
-    let code = status.code().or(status.signal().map(|signal| 128 + signal));
-    code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)
-}
-
-#[cfg(target_os = "linux")]
-mod system {
-    use std::path::{Path, PathBuf};
-    use std::process::Command;
-
-    use anyhow::{Context as _, Result, ensure};
-    use landlock::{
-        ABI, Access as _, AccessFs, AccessNet, LandlockStatus, Ruleset, RulesetAttr as _,
-        RulesetCreatedAttr as _, RulesetStatus, Scope, path_beneath_rules,
-    };
-    use nix::sched::{CloneFlags, CpuSet, sched_getcpu, sched_setaffinity, unshare};
-
-    use super::Landlock;
-
-    /// Libraries, and what every program opens.
-    const LIBRARIES: [&str; 6] =
-        ["/lib", "/lib64", "/usr/lib", "/usr/lib64", "/etc/ld.so.cache", "/nix"];
-
-    /// Isolates this process from the network and from other processes. Returns whether that worked.
-    pub(super) fn isolate() -> bool {
-        let flags = CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWIPC;
-        unshare(flags).or_else(|_| unshare(flags | CloneFlags::CLONE_NEWUSER)).is_ok()
-    }
-
-    /// Gives this process one core, a network with nothing but loopback, and an empty `/tmp` in memory.
-    pub(super) fn prepare_cluster() -> Result<()> {
-        ensure!(std::process::id() == 1, "there is no process namespace");
-        // Otherwise a thousand busy threads could starve the tests of other submissions.
-        let mut core = CpuSet::new();
-        core.set(sched_getcpu()?)?;
-        sched_setaffinity(nix::unistd::Pid::this(), &core)?;
-        unshare(CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS)
-            .context("cannot create namespaces")?;
-        for (program, arguments) in [
-            ("ip", "link set lo up"),
-            ("mount", "-n --make-rprivate /"),
-            ("mount", "-n -t tmpfs -o size=256m,nr_inodes=1k,noexec,nosuid,nodev tmpfs /tmp"),
-        ] {
-            let mut command = Command::new(program);
-            command.args(arguments.split(' ')).env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
-            let status = command.status().with_context(|| format!("cannot run `{program}`"))?;
-            ensure!(status.success(), "`{program} {arguments}` has failed");
-        }
-        Ok(())
-    }
-
-    /// Has this process killed when its parent ends, so that the sandbox does not outlive a grader that is killed.
-    pub(super) fn end_with_parent() {
-        let _ = nix::sys::prctl::set_pdeathsig(super::Signal::SIGKILL);
-    }
-
-    /// Restricts this process: it can execute `run`, read and execute libraries and the paths in `read`, and also
-    /// write the paths in `write`. It can use TCP only if `tcp` is set.
-    pub(super) fn restrict_files(
-        run: Option<&Path>,
-        read: &[PathBuf],
-        write: &[PathBuf],
-        tcp: bool,
-    ) -> Result<Landlock> {
-        let abi = ABI::V6;
-        let reading = AccessFs::from_read(abi);
-        let everything = AccessFs::from_all(abi);
-        let mut ruleset = Ruleset::default().handle_access(everything)?;
-        if !tcp {
-            ruleset = ruleset.handle_access(AccessNet::from_all(abi))?;
-        }
-        let status = ruleset
-            .scope(Scope::from_all(abi))?
-            .create()?
-            .add_rules(path_beneath_rules(LIBRARIES, reading))?
-            // The kernel requires both rights. The file's mode prevents reading it.
-            .add_rules(path_beneath_rules(run, AccessFs::Execute | AccessFs::ReadFile))?
-            .add_rules(path_beneath_rules(read, reading))?
-            .add_rules(path_beneath_rules(write, everything))?
-            .add_rules(path_beneath_rules(["/dev/null"], everything))?
-            .restrict_self()?;
-        Ok(match status.landlock {
-            _ if status.ruleset == RulesetStatus::NotEnforced => Landlock::Missing,
-            LandlockStatus::Available { effective_abi: ABI::V1, .. } => Landlock::First,
-            _ => Landlock::Later,
-        })
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-mod system {
-    use std::path::{Path, PathBuf};
-
-    use anyhow::Result;
-
-    use super::Landlock;
-
-    pub(super) fn isolate() -> bool {
-        false
-    }
-
-    pub(super) fn prepare_cluster() -> Result<()> {
-        anyhow::bail!("only Linux has namespaces")
-    }
-
-    pub(super) fn end_with_parent() {}
-
-    #[expect(clippy::unnecessary_wraps, reason = "it can fail on Linux")]
-    pub(super) fn restrict_files(
-        _run: Option<&Path>,
-        _read: &[PathBuf],
-        _write: &[PathBuf],
-        _tcp: bool,
-    ) -> Result<Landlock> {
-        Ok(Landlock::Missing)
-    }
 }

@@ -2,27 +2,37 @@
 //! share the limit on processes as well.
 
 use std::io;
-use std::os::unix::net::UnixDatagram;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use anyhow::{Context as _, Result};
-use nix::unistd::geteuid;
 
 const FIRST: u32 = 64_000;
 const COUNT: u32 = 1000;
+
+#[cfg(target_os = "linux")]
+type Reservation = std::os::unix::net::UnixDatagram;
+#[cfg(not(target_os = "linux"))]
+type Reservation = std::convert::Infallible;
+
+pub(crate) fn is_root() -> bool {
+    #[cfg(unix)]
+    return nix::unistd::geteuid().is_root();
+    #[cfg(not(unix))]
+    false
+}
 
 /// A user id that is reserved until this is dropped.
 pub(crate) struct User {
     /// `None` if `grade` does not run as root.
     pub(crate) uid: Option<u32>,
-    _reservation: Option<UnixDatagram>,
+    _reservation: Option<Reservation>,
 }
 
 impl User {
     pub(crate) fn reserve() -> Result<User> {
         // Ids are used in turn, because the processes of a killed test take a moment to end.
         static NEXT: AtomicU32 = AtomicU32::new(0);
-        if !geteuid().is_root() {
+        if !is_root() {
             return Ok(User { uid: None, _reservation: None });
         }
         let user = (0..COUNT).find_map(|_| {
@@ -38,12 +48,12 @@ impl User {
 
 /// Binds an abstract socket, which leaves nothing behind if this process is killed, unlike a lock file.
 #[cfg(target_os = "linux")]
-fn reservation(uid: u32) -> io::Result<UnixDatagram> {
+fn reservation(uid: u32) -> io::Result<Reservation> {
     use std::os::{linux::net::SocketAddrExt as _, unix::net::SocketAddr};
-    UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(format!("raftlab-user-{uid}"))?)
+    Reservation::bind_addr(&SocketAddr::from_abstract_name(format!("raftlab-user-{uid}"))?)
 }
 
 #[cfg(not(target_os = "linux"))]
-fn reservation(_uid: u32) -> io::Result<UnixDatagram> {
+fn reservation(_uid: u32) -> io::Result<Reservation> {
     Err(io::ErrorKind::Unsupported.into())
 }

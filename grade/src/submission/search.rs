@@ -75,8 +75,7 @@ impl Search<'_> {
         let mut entries = WalkDir::new(root).min_depth(1).sort_by_file_name().into_iter();
         while let Some(entry) = entries.next() {
             let entry = entry?;
-            let path = entry.path().strip_prefix(root)?.as_os_str();
-            let path = names::of_file(path.as_encoded_bytes());
+            let path = names::of_path(entry.path().strip_prefix(root)?);
             let kind = entry.file_type();
             self.spent.budget.count_files(1)?;
             if !is_wanted(&path) {

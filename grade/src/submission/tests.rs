@@ -1,4 +1,5 @@
 use std::io::Write as _;
+#[cfg(unix)]
 use std::os::unix::fs::symlink;
 use std::{env, fs};
 
@@ -172,6 +173,7 @@ fn the_list_of_ignored_files_is_short() {
 }
 
 #[test]
+#[cfg(unix)]
 fn links_are_not_followed() {
     let scratch = Scratch::new(&env::temp_dir()).unwrap();
     let work =

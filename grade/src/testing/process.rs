@@ -1,9 +1,10 @@
 //! Supervises a test process: sends it the order, checks and collects its answers, and enforces limits.
 
+#[cfg_attr(unix, path = "process/unix.rs")]
+#[cfg_attr(windows, path = "process/windows.rs")]
+mod system;
+
 use std::io::{self, BufRead as _, BufReader, Read, Write as _};
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream;
-use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,8 +13,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use labrecord::{About, Message, Order, Seed};
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
 use parking_lot::Mutex;
 
 use crate::files::hash;
@@ -53,27 +52,24 @@ pub enum End {
 impl End {
     /// Returns `true` if the process was killed by a signal that neither its own code nor a limit causes.
     pub(crate) fn is_from_outside(&self) -> bool {
-        let outside = [Signal::SIGKILL, Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP];
-        matches!(self, End::Ended(status) if outside.iter().any(|one| status.signal() == Some(*one as i32)))
+        matches!(self.signal(), Some("SIGKILL" | "SIGTERM" | "SIGINT" | "SIGHUP"))
     }
 
     /// Returns `true` if the process was stopped at the limit on wall time or CPU time.
     pub(crate) fn is_timeout(&self) -> bool {
-        match self {
-            End::Ended(status) => status.signal() == Some(Signal::SIGXCPU as i32),
-            end => *end == End::OutOfTime,
-        }
+        *self == End::OutOfTime || self.signal() == Some("SIGXCPU")
+    }
+
+    fn signal(&self) -> Option<&'static str> {
+        if let End::Ended(status) = self { system::signal(*status) } else { None }
     }
 
     /// Describes the end in a few words, without numbers that differ between runs.
     pub fn words(&self, limits: &Limits) -> String {
         match self {
-            End::Ended(status) => match (status.code(), status.signal()) {
+            End::Ended(status) => match (status.code(), self.signal()) {
                 (Some(code), _) => format!("the process exited with status {code}"),
-                (None, Some(signal)) => {
-                    let name = Signal::try_from(signal).map_or("a signal", Signal::as_str);
-                    format!("the process was killed by {name}")
-                }
+                (None, Some(signal)) => format!("the process was killed by {signal}"),
                 (None, None) => "the process ended".to_owned(),
             },
             End::OutOfTime => format!("more than {} s of wall time", limits.wall.as_secs()),
@@ -116,16 +112,11 @@ pub(crate) fn supervise(
     limits: &Limits,
     mut message: impl FnMut(Message) -> Result<(), String>,
 ) -> Result<(End, String)> {
-    let (mut socket, theirs) = UnixStream::pair()?;
-    // macOS refuses this once the other end is closed.
-    socket.set_read_timeout(Some(POLL))?;
     command
         .args(["--exact", "--test-threads=1", "--nocapture"])
         .args(tests)
         .env("LAB_SUPERVISOR", "stdin")
-        .env("RUST_BACKTRACE", "0")
-        .stdin(OwnedFd::from(theirs))
-        .process_group(0);
+        .env("RUST_BACKTRACE", "0");
     let printed = Arc::new(Mutex::new(Printed::default()));
     if limits.print == 0 {
         command.stdout(Stdio::null()).stderr(Stdio::null());
@@ -135,23 +126,24 @@ pub(crate) fn supervise(
         let printed = Arc::clone(&printed);
         thread::spawn(move || drain(read, &printed));
     }
-    let child = command.spawn();
+    let (token, seeds) = (hash::secret()?, seeds.to_vec());
+    let (mut orders, answers) = system::connect(&mut command, &token)?;
+    let child = system::spawn(&mut command);
     let mut process = Process(child.with_context(|| command.get_program().display().to_string())?);
     // Closes our copies of its ends of the socket and the pipe, so that we notice when it closes them.
     drop(command);
 
-    let (token, seeds) = (hash::secret()?, seeds.to_vec());
     let order = Order { token, seeds, keep_going: true, check_determinism };
     // If the process has ended already, reading its answers fails.
-    let _ = socket.write_all(format!("{}\n", serde_json::to_string(&order)?).as_bytes());
-    let mut socket = BufReader::new(socket);
+    let _ = orders.write_all(format!("{}\n", serde_json::to_string(&order)?).as_bytes());
+    let mut answers = BufReader::new(answers);
     let began = Instant::now();
     let mut line = Vec::new();
     let end = loop {
         let status = process.0.try_wait()?;
         // An error is usually a timeout, after which `line` has what was read. If the socket is broken, the process
         // ends soon.
-        let received = socket.by_ref().take(LONGEST_LINE).read_until(b'\n', &mut line);
+        let received = answers.by_ref().take(LONGEST_LINE).read_until(b'\n', &mut line);
         if line.ends_with(b"\n") {
             let answer = Message::from_line(&String::from_utf8_lossy(&line), &order.token)
                 .ok_or_else(|| "a line that is not from the tester".to_owned());
@@ -161,8 +153,8 @@ pub(crate) fn supervise(
             line.clear();
         } else if line.len() as u64 >= LONGEST_LINE {
             break End::Forged("a line that does not end".to_owned());
-        } else if let Some(status) = status {
-            // By now, everything that the process sent before it ended has been read.
+        } else if let Some(status) = status.filter(|_| cfg!(unix) || received.is_ok()) {
+            // By now, all that the process has sent is read. On Windows, only the end of the pipe shows that.
             break End::Ended(status);
         } else if received.is_ok() {
             thread::sleep(CLOSED_POLL);
@@ -184,7 +176,7 @@ pub(crate) fn supervise(
 
 /// Runs a process that takes no order, until it ends or has to be killed. Its output is not counted.
 pub(crate) fn run(mut command: Command, limits: &Limits) -> Result<End> {
-    let mut process = Process(command.stdin(Stdio::null()).process_group(0).spawn()?);
+    let mut process = Process(system::spawn(command.stdin(Stdio::null()))?);
     let began = Instant::now();
     loop {
         match process.0.try_wait()? {
@@ -215,15 +207,13 @@ pub(crate) fn stop_after(time: Option<Duration>, stop: &Arc<AtomicBool>) {
     });
 }
 
-/// A running process. It is killed, with its process group, when this is dropped.
+/// A running process. It is killed when this is dropped.
 struct Process(Child);
 
 impl Drop for Process {
     fn drop(&mut self) {
-        if let Ok(pid) = i32::try_from(self.0.id()) {
-            // It may have ended already.
-            let _ = killpg(Pid::from_raw(pid), Signal::SIGKILL);
-        }
+        // It may have ended already.
+        let _ = system::kill(&mut self.0);
         let _ = self.0.wait();
     }
 }

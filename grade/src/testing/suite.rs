@@ -22,6 +22,11 @@ impl TestBinary {
     pub fn command(&self) -> Command {
         let mut command = Command::new(&self.path);
         command.current_dir(&self.folder).env_clear().stdin(Stdio::null());
+        if cfg!(windows) {
+            // A program finds its libraries with these.
+            let needed = ["PATH", "SystemRoot"].into_iter();
+            command.envs(needed.filter_map(|name| Some((name, std::env::var_os(name)?))));
+        }
         command
     }
 

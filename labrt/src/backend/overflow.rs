@@ -6,6 +6,8 @@
 
 use std::cell::Cell;
 
+use crate::kernel;
+
 thread_local! {
     /// The lowest address of the coroutine stack on which this thread runs; 0 while it runs on its own stack.
     pub(super) static LOWEST: Cell<usize> = const { Cell::new(0) };
@@ -13,10 +15,52 @@ thread_local! {
 
 #[cfg(unix)]
 pub(crate) use unix::install;
+#[cfg(windows)]
+pub(crate) use windows::install;
 
-/// Does nothing: there is only the system's own message.
-#[cfg(not(unix))]
-pub(crate) fn install() {}
+/// Passes the message about the running task to `write`, and ends the process. Allocates nothing, and takes no lock
+/// except the kernel's, which is free whenever lab code runs. If it is not free, the task is not named.
+fn report(write: impl FnOnce(&[u8])) -> ! {
+    let mut text = [0_u8; 1024];
+    let mut rest = &mut text[..];
+    let named = kernel::try_with_unborrowed(|kernel| kernel.write_overflow(&mut rest).is_ok());
+    let left = rest.len();
+    let used = text.len() - left;
+    write(if named == Some(true) { &text[..used] } else { b"\na task overflowed its stack\n" });
+    std::process::abort()
+}
+
+#[cfg(windows)]
+#[expect(unsafe_code, reason = "an exception handler is the only way to see the fault")]
+mod windows {
+    use std::fs::File;
+    use std::io::{self, Write as _};
+    use std::os::windows::io::AsHandle as _;
+
+    use windows_sys::Win32::Foundation::EXCEPTION_STACK_OVERFLOW;
+    use windows_sys::Win32::System::Diagnostics::Debug::{
+        AddVectoredExceptionHandler, EXCEPTION_CONTINUE_SEARCH, EXCEPTION_POINTERS,
+    };
+
+    use super::{LOWEST, report};
+
+    /// Installs the handler before that of std. It runs in the room that std reserves at the end of a stack.
+    pub(crate) fn install() {
+        // SAFETY: the handler is a function of the right type, and does not unwind.
+        unsafe { AddVectoredExceptionHandler(1, Some(on_exception)) };
+    }
+
+    unsafe extern "system" fn on_exception(info: *mut EXCEPTION_POINTERS) -> i32 {
+        // SAFETY: the system passes valid pointers to a handler.
+        let code = unsafe { (*(*info).ExceptionRecord).ExceptionCode };
+        if code == EXCEPTION_STACK_OVERFLOW && LOWEST.get() != 0 {
+            // Not through std's stderr, which this thread may be using.
+            let stderr = io::stderr().as_handle().try_clone_to_owned();
+            report(|message| drop(stderr.and_then(|it| File::from(it).write_all(message))));
+        }
+        EXCEPTION_CONTINUE_SEARCH
+    }
+}
 
 #[cfg(unix)]
 mod unix {
@@ -24,8 +68,7 @@ mod unix {
     use std::ptr;
     use std::sync::OnceLock;
 
-    use super::LOWEST;
-    use crate::kernel;
+    use super::{LOWEST, report};
 
     /// At least the size of a page on any supported machine.
     const GUARD: usize = 64 * 1024;
@@ -44,7 +87,7 @@ mod unix {
             SIGNALS.map(|signal| {
                 // SAFETY: all zeros is a valid `sigaction`, and its three fields are then set to a handler
                 // of the right type, its flags, and an empty mask. Both pointers point to live locals. The
-                // documentation of `on_fault` says why it is safe as a signal handler.
+                // documentation of `report` says why it is safe as a signal handler.
                 unsafe {
                     let mut action: libc::sigaction = MaybeUninit::zeroed().assume_init();
                     let handler: extern "C" fn(i32, *mut libc::siginfo_t, *mut libc::c_void) =
@@ -61,16 +104,13 @@ mod unix {
         });
     }
 
-    /// Handles a fault. Allocates nothing, and takes no lock except the kernel's, which is free whenever lab
-    /// code runs. If it is not free, the task is not named.
     #[expect(unsafe_code, reason = "the signal's information comes as a pointer")]
     extern "C" fn on_fault(signal: i32, info: *mut libc::siginfo_t, _: *mut libc::c_void) {
         // SAFETY: the system passes a valid pointer to a handler installed with `SA_SIGINFO`.
         let address = unsafe { (*info).si_addr() } as usize;
         let lowest = LOWEST.get();
         if lowest != 0 && (lowest.saturating_sub(GUARD)..lowest + GUARD).contains(&address) {
-            print_task();
-            std::process::abort();
+            report(print);
         }
         let place = SIGNALS.iter().position(|&other| other == signal);
         let previous = PREVIOUS.get().zip(place).map_or(ptr::null(), |(all, n)| &raw const all[n]);
@@ -86,14 +126,7 @@ mod unix {
     }
 
     #[expect(unsafe_code, reason = "std's stderr has a lock, which this thread may hold")]
-    fn print_task() {
-        let mut text = [0_u8; 1024];
-        let mut rest = &mut text[..];
-        let named = kernel::try_with_unborrowed(|kernel| kernel.write_overflow(&mut rest).is_ok());
-        let left = rest.len();
-        let used = text.len() - left;
-        let unnamed = b"\na task overflowed its stack\n";
-        let message = if named == Some(true) { &text[..used] } else { &unnamed[..] };
+    fn print(message: &[u8]) {
         // SAFETY: the pointer and the length are those of a live slice.
         let _ = unsafe { libc::write(libc::STDERR_FILENO, message.as_ptr().cast(), message.len()) };
     }

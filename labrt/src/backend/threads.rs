@@ -72,7 +72,7 @@ impl Worker {
         let (give_back, baton_back) = channel();
         let ends = Ends { orders: take_orders, baton_back: give_back };
         thread::Builder::new()
-            .name("simulation".to_owned())
+            .name(crate::foreign::WORKER.to_owned())
             .stack_size(stack_size)
             .spawn(move || work(ends))?;
         Ok(Worker { orders, baton_back })

@@ -12,6 +12,7 @@ use super::tasks::State;
 use super::waits::Key;
 use crate::node::LiveTask;
 use crate::outcome::seconds;
+use crate::place::file_line;
 use crate::sim::FailureKind;
 
 /// Maximum number of tasks that are listed one by one.
@@ -98,7 +99,7 @@ impl Kernel {
     }
 
     /// Writes a message about the task that overflowed its stack. Allocates nothing: see `overflow`.
-    #[cfg(all(coroutines, unix))]
+    #[cfg(coroutines)]
     pub(crate) fn write_overflow(&self, to: &mut dyn std::io::Write) -> std::io::Result<()> {
         let slot = self.current.ok_or(std::io::ErrorKind::NotFound)?;
         let task = self.task(slot);
@@ -115,10 +116,11 @@ impl Kernel {
         let (file, line) = (task.spawned_at.file(), task.spawned_at.line());
         let node = &self.nodes[task.node().0].name;
         let size = self.config.stack_size / 1024;
-        writeln!(
-            to,
-            " ({node}, spawned at {file}:{line}) overflowed its {size} KiB stack: is it an endless recursion?"
-        )?;
+        write!(to, " ({node}, spawned at ")?;
+        for c in file.chars() {
+            write!(to, "{}", if std::path::is_separator(c) { '/' } else { c })?;
+        }
+        writeln!(to, ":{line}) overflowed its {size} KiB stack: is it an endless recursion?")?;
         let name = if self.config.name.is_empty() { "this run" } else { &self.config.name };
         writeln!(
             to,
@@ -292,8 +294,4 @@ impl Kernel {
         let calls: Vec<_> = self.held_by(slot).map(describe).collect();
         self.locked_calls.extend(calls);
     }
-}
-
-pub(crate) fn file_line(location: &Location<'_>) -> String {
-    format!("{}:{}", location.file(), location.line())
 }

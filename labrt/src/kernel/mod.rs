@@ -28,12 +28,12 @@ use crate::foreign;
 use crate::gap;
 use crate::hook::Panic;
 use crate::mode::{Mode, set_mode};
+use crate::place::file_line;
 use crate::rand::{BRANCH, mix};
 use crate::sim::{Config, Failure, FailureKind, OutOfThreads, Summary, TaskInfo};
 use crate::watchdog::Progress;
 
 pub(crate) use clock::{Rate, to_nanos};
-pub(crate) use diagnose::file_line;
 pub(crate) use nodes::{MAIN_NODE, NodeId};
 pub(crate) use tasks::{State, Task, TaskRef, Waiting};
 pub(crate) use timers::EventFn;

@@ -7,6 +7,7 @@ use crate::foreign;
 use crate::kernel::{self, Key};
 use crate::mode::{Mode, mode};
 use crate::observe;
+use crate::place::file_line;
 use crate::real;
 use crate::sim::FailureKind;
 use crate::task::{self, Woken, park};
@@ -85,7 +86,7 @@ fn wait_for(lock: Key, what: &'static str) {
         assert!(
             again,
             "a destructor needs a lock that another task holds, at {}",
-            kernel::file_line(location)
+            file_line(location)
         );
         return;
     }
@@ -96,7 +97,7 @@ fn wait_for(lock: Key, what: &'static str) {
         kernel::with(|kernel| kernel.fail_with_tasks(FailureKind::Deadlock, trouble, wait));
         task::end_this_task();
     }
-    assert!(!event, "an event must not block: {} waits for {what}", kernel::file_line(location));
+    assert!(!event, "an event must not block: {} waits for {what}", file_line(location));
     if park(what, &[lock], None) == Woken::Refused {
         task::wait_while_unwinding();
     }

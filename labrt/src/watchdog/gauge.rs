@@ -5,6 +5,7 @@
 //! | Linux | the thread's clock | `/proc` | `/proc` |
 //! | Linux without `/proc`, as in the grader's sandbox | the thread's clock | | |
 //! | macOS | `thread_info` | | `thread_info` |
+//! | Windows | `GetThreadTimes` | | assumed, if it gets almost no CPU time |
 //! | others | | | |
 
 use std::fs;
@@ -128,7 +129,48 @@ mod system {
     }
 }
 
-#[cfg(not(any(target_os = "linux", target_os = "macos")))]
+#[cfg(windows)]
+#[expect(unsafe_code, reason = "std has no clock for the CPU time of a thread")]
+mod system {
+    use std::os::windows::io::{AsRawHandle as _, HandleOrNull, OwnedHandle};
+    use std::time::Duration;
+
+    use windows_sys::Win32::Foundation::FILETIME;
+    use windows_sys::Win32::System::Threading::{
+        GetCurrentThreadId, GetThreadTimes, OpenThread, THREAD_QUERY_LIMITED_INFORMATION,
+    };
+
+    pub(crate) type Thread = u32;
+
+    pub(super) fn this_thread() -> Option<Thread> {
+        // SAFETY: it has no preconditions.
+        let id = unsafe { GetCurrentThreadId() };
+        (id != 0).then_some(id)
+    }
+
+    pub(super) fn used(id: Thread) -> Option<Duration> {
+        // SAFETY: the call returns a new handle, or null if the thread has ended.
+        let thread = unsafe {
+            HandleOrNull::from_raw_handle(OpenThread(THREAD_QUERY_LIMITED_INFORMATION, 0, id))
+        };
+        let thread = OwnedHandle::try_from(thread).ok()?;
+        let [began, ended, system, user] =
+            &mut [FILETIME { dwLowDateTime: 0, dwHighDateTime: 0 }; 4];
+        // SAFETY: the handle is open, and the pointers point to live locals.
+        let succeeded =
+            unsafe { GetThreadTimes(thread.as_raw_handle(), began, ended, system, user) };
+        let ticks =
+            |it: &FILETIME| u64::from(it.dwHighDateTime) << 32 | u64::from(it.dwLowDateTime);
+        (succeeded != 0).then(|| Duration::from_nanos((ticks(system) + ticks(user)) * 100))
+    }
+
+    /// Windows has no documented call for this. The watchdog believes it only of a thread that has been idle.
+    pub(super) fn is_asleep(id: Thread) -> Option<bool> {
+        used(id).map(|_| true)
+    }
+}
+
+#[cfg(not(any(target_os = "linux", target_os = "macos", windows)))]
 mod system {
     use std::time::Duration;
 

@@ -13,8 +13,10 @@ use crate::labs::packages::Packages;
 use crate::labs::{Lab, Labs, crates_of, sections};
 
 /// What every tree has, besides the packages that its labs need.
-const COMMON: [&str; 18] = [
+const COMMON: [&str; 20] = [
+    ".cargo/config.toml",
     ".config/",
+    ".devcontainer/",
     ".gitattributes",
     ".gitignore",
     ".vscode/",

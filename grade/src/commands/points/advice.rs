@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
+use labrecord::shell::{self, MAKE};
 use walkdir::WalkDir;
 
 use super::{Standing, Test, points};
 use crate::commands::learn::git::Git;
+use crate::files::archive::names;
 use crate::labs::{Lab, Labs};
 
 /// The most lines that are shown of the compiler's errors, and of a report.
@@ -35,7 +37,7 @@ pub(super) fn next_step(standings: &[Standing], root: &Path) -> String {
             return for_part(lab, part, &of_part, root);
         }
     }
-    "next: all tests pass; `make sweep` looks for rare failures on more seeds\n".to_owned()
+    format!("next: all tests pass; `{MAKE} sweep` looks for rare failures on more seeds\n")
 }
 
 fn for_part(lab: &Lab, part: &str, tests: &[&Test], root: &Path) -> String {
@@ -50,7 +52,7 @@ fn for_part(lab: &Lab, part: &str, tests: &[&Test], root: &Path) -> String {
             "next: {count} of {} tests of part {part} fail; the first is {test}\n{}  rerun      {}\n{read}",
             tests.len(),
             excerpt(&report.title),
-            report.rerun
+            shell::local(&report.rerun)
         ),
         None => format!("next: write part {part}\n{read}  run        cargo test {part}\n"),
     }
@@ -69,7 +71,7 @@ fn page(lab: &Lab, part: &str, root: &Path) -> Option<String> {
         Some(own) if part != lab.parts[0] => own.into_path(),
         _ => root.join(book).join(&lab.page),
     };
-    Some(page.strip_prefix(root).ok().filter(|_| page.exists())?.display().to_string())
+    page.strip_prefix(root).ok().filter(|_| page.exists()).map(names::of_path)
 }
 
 /// Returns the command that adds the next lab, if `grade learn` has made this folder and has more.
@@ -81,20 +83,11 @@ pub(super) fn more_labs(labs: &Labs, root: &Path) -> Option<String> {
     let missing: Vec<&str> = offered.iter().copied().filter(|name| !is_here(name)).collect();
     let later = offered.iter().skip_while(|name| !is_here(name)).find(|name| !is_here(name));
     let next = later.or(missing.first())?;
-    Some(format!(
-        "more labs ({}): make -C {} learn DIR={} LABS={next}\n",
-        missing.join(", "),
-        quoted(&source),
-        quoted(root)
-    ))
-}
-
-/// Returns a path as one word of a shell.
-fn quoted(path: &Path) -> String {
-    let path = path.to_string_lossy();
-    if path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
-        path.into_owned()
+    let [source, root] = [&source, root].map(|path| shell::quoted(&path.to_string_lossy()));
+    let command = if cfg!(windows) {
+        format!("in {source}, run cargo learn {root} --labs {next}")
     } else {
-        format!("'{}'", path.replace('\'', r"'\''"))
-    }
+        format!("make -C {source} learn DIR={root} LABS={next}")
+    };
+    Some(format!("more labs ({}): {command}\n", missing.join(", ")))
 }

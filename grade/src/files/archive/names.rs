@@ -4,6 +4,7 @@
 //! is not UTF-8 is written as in `\xD0`. Control characters are too, since names are printed.
 
 use std::fmt::Write as _;
+use std::path::Path;
 
 /// Returns a name or a path of the file system as text.
 pub(crate) fn of_file(name: &[u8]) -> String {
@@ -19,6 +20,11 @@ pub(crate) fn of_file(name: &[u8]) -> String {
         escape(chunk.invalid(), &mut text);
     }
     text
+}
+
+/// Returns a relative path of this system as text, with `/` between names.
+pub(crate) fn of_path(path: &Path) -> String {
+    path.iter().map(|name| of_file(name.as_encoded_bytes())).collect::<Vec<_>>().join("/")
 }
 
 fn escape(bytes: &[u8], text: &mut String) {

@@ -31,6 +31,7 @@ fn only_a_file_that_is_as_it_was_written_is_replaced() {
 }
 
 #[test]
+#[cfg(unix)]
 fn what_others_have_put_there_stays() {
     let folder = folder();
     let path = |name: &str| folder.0.join(name);

@@ -40,8 +40,9 @@ pub fn labelled_line(label: &str, text: &str) -> String {
 /// Formats a shell command. A long one continues after a backslash, so that it can still be pasted.
 #[must_use]
 pub fn command_line(label: &str, command: &str) -> String {
-    let line = format!("  {label:<10} {command}");
-    if line.chars().count() <= WIDTH {
+    let line = format!("  {label:<10} {}", crate::shell::local(command));
+    // Each shell of Windows continues a line in another way.
+    if line.chars().count() <= WIDTH || cfg!(windows) {
         return line;
     }
     let continued = format!(" \\\n{:TEXT$}", "");

@@ -30,6 +30,8 @@ pub mod raft;
 mod record;
 mod report;
 mod risk;
+#[doc(hidden)]
+pub mod shell;
 mod shrunk;
 mod text;
 mod track;
@@ -46,9 +48,9 @@ pub use order::{About, Message, Order};
 pub use passes::Passes;
 pub use quorum::Quorum;
 pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, Seed, effort_line, fail_line};
-#[doc(hidden)]
-pub use report::TOO_LONG;
 pub use report::{ENDLESS_OPERATION, Report, SLOW_OPERATION, Verdict};
+#[doc(hidden)]
+pub use report::{STUCK_TASK, TOO_LONG};
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
 #[doc(hidden)]
 pub use text::{MAX_FILE_MIB, ensure_memory, excerpt, read_text, read_text_within};

@@ -6,6 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use labrecord::Seed;
+use labrt::place::with_slashes;
 use labworld::report::Attachment;
 
 use crate::settings::{Seeds, Settings, Timelines};
@@ -58,10 +59,14 @@ fn write_one(test: &str, seed: Seed, ending: &str, contents: &str) -> String {
     let path = folder.join(format!("{}-{seed}.{ending}", stem(test)));
     let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&path, contents));
     match written {
-        // Relative to the workspace, as a user would type it.
-        Ok(()) => path.strip_prefix(workspace()).unwrap_or(&path).display().to_string(),
+        Ok(()) => as_typed(&path, &workspace()),
         Err(error) => format!("{} was not written: {error}", path.display()),
     }
+}
+
+/// Returns a path as a user would type it in the workspace.
+pub(crate) fn as_typed(path: &Path, workspace: &Path) -> String {
+    with_slashes(&path.strip_prefix(workspace).unwrap_or(path).to_string_lossy())
 }
 
 /// Resolves a path that a user typed in the workspace, because cargo runs tests in their package's directory.

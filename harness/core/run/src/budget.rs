@@ -4,11 +4,11 @@
 
 use std::cmp::Reverse;
 use std::fmt::Write as _;
-use std::panic::Location;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use labrt::budget::{self, Ruling, Share, Usage};
+use labrt::place::file_line;
 use labrt::sim;
 use labrt::time::Duration;
 use labworld::text::at;
@@ -159,13 +159,12 @@ fn list(heading: &str, shares: &[Share], amount: impl Fn(&Share) -> u64, unit: &
     let mut shares: Vec<&Share> = shares.iter().filter(|share| amount(share) > 0).collect();
     shares.sort_by_key(|share| Reverse(amount(share)));
 
-    let place = |at: &Location<'_>| format!("{}:{}", at.file(), at.line());
     let mut text = if shares.is_empty() { String::new() } else { format!("; {heading}:") };
     for share in shares.into_iter().take(3) {
-        let (amount, spawned) = (amount(share), place(share.spawned_at));
+        let (amount, spawned) = (amount(share), file_line(share.spawned_at));
         let _ = write!(text, "\n  {amount} {unit}: spawned at {spawned} ({} alive)", share.alive);
         if let Some(waited_at) = share.waited_at {
-            let _ = write!(text, ", last waited at {}", place(waited_at));
+            let _ = write!(text, ", last waited at {}", file_line(waited_at));
         }
     }
     text

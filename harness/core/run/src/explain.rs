@@ -3,6 +3,7 @@
 use std::panic::{self, AssertUnwindSafe};
 
 use labrecord::model::{FailureReport, micros};
+use labrecord::shell::{self, MAKE};
 use labrecord::{DOES_NOT_REPEAT, HAPPENED, Record, Report, Seed};
 use labrt::sim::Engine;
 use labworld::report::Attachment;
@@ -51,7 +52,7 @@ impl Case {
         let command = self.rerun(&which, record, &Values::from_env());
         record.warnings.push(format!(
             "{DOES_NOT_REPEAT}the same seed gave another run, so `rerun` may pass. Look for std's HashMap, HashSet, \
-             clock or threads, other randomness, and statics; `make lint` finds most of them. This shows the first \
+             clock or threads, other randomness, and statics; `{MAKE} lint` finds most of them. This shows the first \
              step that differs:\n{command}"
         ));
     }
@@ -194,7 +195,7 @@ fn verdict(run: &Run, record: &Record) -> Option<FailureReport> {
         expected,
         observed,
         hint,
-        rerun,
+        rerun: shell::local(&rerun),
         at,
         subject,
     })

@@ -51,7 +51,7 @@ pub(crate) fn unforeseen(end: &sim::Failure, test: &Test) -> Failure {
                  returns\ncheck what makes each step slow: elections, retries, or how long it \
                  takes a server to catch up after it was away",
             ),
-        FailureKind::Stuck => Failure::new(Verdict::Stuck, "a task is stuck")
+        FailureKind::Stuck => Failure::new(Verdict::Stuck, labrecord::STUCK_TASK)
             .expected("tasks block only in labrt calls, and no loop runs forever without one")
             .observed(format!("{} {message}", of(task)))
             .hint(

@@ -2,7 +2,8 @@
 
 use std::env;
 
-use labrecord::{Record, Shrunk, Verdict, command_line, effort_line, labelled_line, wrap};
+use labrecord::{Record, Shrunk, Verdict, command_line, effort_line, labelled_line, shell, wrap};
+use labrt::place;
 
 use crate::kit::Refusal;
 use crate::run::Case;
@@ -18,6 +19,11 @@ pub(crate) fn first_lines(record: &Record) -> String {
 /// Returns the line of a test whose failure has the title of an earlier one.
 pub(crate) fn failed_like(Record { part, title, seed, .. }: &Record, like: &str) -> String {
     wrap(&format!("Test ({part}): {title} ... Failed like {like}, on seed {seed}"), 2) + "\n"
+}
+
+/// Returns the variable that replays a file, as a word of a command.
+pub(crate) fn replay_variable(file: &str) -> String {
+    format!("LAB_REPLAY={}", shell::quoted(file))
 }
 
 impl Case {
@@ -39,8 +45,8 @@ impl Case {
             lines.extend(warnings.map(|warning| labelled_line("warning", warning)));
             lines.extend(record.environment.iter().map(|setup| labelled_line("setup", setup)));
             // In this form, editors turn it into a link.
-            let (file, number) = (self.test.place.file(), self.test.place.line());
-            lines.push(labelled_line("test", &format!("{file}:{number}: {}", report.title)));
+            let place = place::file_line(self.test.place);
+            lines.push(labelled_line("test", &format!("{place}: {}", report.title)));
         }
         lines.extend(record.explanation_lines());
         lines.extend(pages.into_iter().map(file_line));
@@ -51,7 +57,7 @@ impl Case {
     }
 
     pub(crate) fn replay_command(&self, shrunk: &Shrunk, record: &Record) -> String {
-        self.rerun(&format!("LAB_REPLAY={}", shrunk.replay), record, &Values::from_env())
+        self.rerun(&replay_variable(&shrunk.replay), record, &Values::from_env())
     }
 
     /// Returns the command that repeats a run, with `which` and every other variable that affects the run or its verdict.

@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use labrecord::wrap;
 use parking_lot::Mutex;
 
-use crate::log;
 use crate::repeat::now;
 use crate::run::Case;
 use crate::settings::{Seeds, Settings};
+use crate::{log, summary};
 
 /// The time between two lines of progress.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -135,8 +135,8 @@ impl Progress {
 
 impl Drop for Progress {
     fn drop(&mut self) {
-        let mut suite = SUITE.lock();
-        let Some(suite) = suite.as_mut() else { return };
+        let mut locked = SUITE.lock();
+        let Some(suite) = locked.as_mut() else { return };
         suite.runs += self.seeds - self.runs;
         suite.finished += 1;
         suite.running.remove(&self.name);
@@ -145,8 +145,12 @@ impl Drop for Progress {
             *earned += self.earned;
             *possible += self.possible;
         }
-        if suite.finished == suite.tests && suite.tests > 1 && !suite.points.is_empty() {
-            log::print(&points_line(&suite.points));
+        if suite.finished == suite.tests && suite.tests > 1 {
+            if !suite.points.is_empty() {
+                log::print(&points_line(&suite.points));
+            }
+            drop(locked);
+            summary::after_the_last_test();
         }
     }
 }

@@ -14,6 +14,7 @@ use labworld::{World, view};
 use parking_lot::Mutex;
 
 use crate::method::Method;
+use crate::print::replay_variable;
 use crate::progress::Progress;
 use crate::repeat::TESTED;
 use crate::replay::Replay;
@@ -179,10 +180,8 @@ impl Case {
                 fails: failure.title.clone(),
                 kept: how.kept.clone(),
             };
-            format!(
-                "LAB_REPLAY={}",
-                artefacts::replay(&self.name, seed, &replay.with_points(&run.happened.points))
-            )
+            let text = replay.with_points(&run.happened.points);
+            replay_variable(&artefacts::replay(&self.name, seed, &text))
         } else {
             log::print(&format!("{}: {summary}\n", self.name));
             format!("LAB_SEED={seed}")
@@ -192,7 +191,7 @@ impl Case {
     }
 
     fn replay(&self, file: &Path, settings: &Settings) {
-        let which = format!("LAB_REPLAY={}", file.display());
+        let which = replay_variable(&file.to_string_lossy());
         let text = labrecord::read_text_within(&artefacts::place(file), Replay::MAX_MIB)
             .unwrap_or_else(|error| give_up(&format!("{which}: {error}")));
         let replay: Replay =

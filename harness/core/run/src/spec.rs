@@ -1,6 +1,7 @@
 //! `LAB_SPEC`: checks the steps of a run against the formal specification of its protocol.
 
 use labrecord::{Passes, Seed};
+use labrt::sim;
 
 use crate::kit::{Conformance, Refusal};
 use crate::log;
@@ -11,7 +12,7 @@ const UNCHECKED: &str = "the specification did not check";
 impl Case {
     /// Makes a run. With `LAB_SPEC=yes`, one that passes still fails if the specification refuses one of its steps.
     pub(crate) fn run(&self, seed: Seed, how: &How) -> Run {
-        let run = self.play(seed, how);
+        let run = sim::tracing_strays(|| self.play(seed, how), |run| run.failure.is_some());
         if !how.settings.spec || run.failure.is_some() {
             return run;
         }

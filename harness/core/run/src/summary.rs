@@ -16,6 +16,9 @@ use crate::{halt, log};
 /// How many kinds of failures are explained at the end. Further ones mostly follow from these.
 const EXPLAINED: usize = 5;
 
+/// On Windows, libtest ends the process without them.
+const RUNS_EXIT_HANDLERS: bool = !cfg!(windows);
+
 static KINDS: Mutex<Vec<Kind>> = Mutex::new(Vec::new());
 
 /// Returns the full report of a failure. That may take a while.
@@ -75,7 +78,7 @@ impl Failed {
 /// Counts a failure.
 pub(crate) fn add(failed: Failed) -> Standing {
     let mut kinds = KINDS.lock();
-    if kinds.is_empty() {
+    if kinds.is_empty() && RUNS_EXIT_HANDLERS {
         atexit(at_exit);
     }
     add_to(&mut kinds, failed)
@@ -114,14 +117,23 @@ unsafe extern "C" {
     safe fn atexit(handler: extern "C" fn()) -> c_int;
 }
 
+/// Prints the summary now, unless it can follow what libtest prints.
+pub(crate) fn after_the_last_test() {
+    if !RUNS_EXIT_HANDLERS {
+        at_exit();
+    }
+}
+
 extern "C" fn at_exit() {
-    // The thread-local variables of this thread are gone, and a panic must not leave this function.
+    // This thread is unwinding, or its thread-local variables are gone. A panic must not leave this function.
     #[expect(clippy::disallowed_methods, reason = "a thread outside the runs")]
     let _ = thread::Builder::new().spawn(conclude).map(thread::JoinHandle::join);
 }
 
 fn conclude() {
-    labrt::blame::set_panic_hook();
+    if RUNS_EXIT_HANDLERS {
+        labrt::blame::set_panic_hook();
+    }
     let mut kinds = mem::take(&mut *KINDS.lock());
     kinds.sort_by(|a, b| a.simplest.rank.cmp(&b.simplest.rank));
     for kind in kinds.iter_mut().take(EXPLAINED) {

@@ -6,20 +6,19 @@
 //! passed on to other programs; and each answer contains the order's token, which is stored nowhere else.
 
 use std::env;
-use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, Write as _};
-use std::os::fd::AsFd as _;
-use std::os::unix::net::UnixStream;
+use std::io::{self, Write};
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use labrecord::{About, Message, Order, Record, Seed};
 use parking_lot::Mutex;
 
+type Answers = Box<dyn Write + Send>;
+
 /// The connection to the supervisor, and its order.
 pub(crate) struct Supervisor {
     pub(crate) order: Order,
-    socket: Mutex<UnixStream>,
+    answers: Mutex<Answers>,
 }
 
 impl Supervisor {
@@ -29,9 +28,9 @@ impl Supervisor {
         static THIS: OnceLock<Result<Supervisor, String>> = OnceLock::new();
         let this = THIS.get_or_init(|| {
             let open = || {
-                let (line, socket) = take_stdin()?;
+                let (line, answers) = connect()?;
                 let order = serde_json::from_str(&line)?;
-                Ok(Supervisor { order, socket: Mutex::new(socket) })
+                Ok(Supervisor { order, answers: Mutex::new(answers) })
             };
             open().map_err(|e: io::Error| format!("LAB_SUPERVISOR=stdin: no order came: {e}"))
         });
@@ -40,7 +39,7 @@ impl Supervisor {
 
     pub(crate) fn send(&self, message: &Message) -> Result<(), String> {
         let line = message.to_line(&self.order.token);
-        let sent = self.socket.lock().write_all(line.as_bytes());
+        let sent = self.answers.lock().write_all(line.as_bytes());
         sent.map_err(|error| format!("LAB_SUPERVISOR=stdin: {error}"))
     }
 }
@@ -65,12 +64,24 @@ pub(crate) fn patience() -> Option<Duration> {
     env::var(Order::PATIENCE_MS).ok()?.parse().ok().map(Duration::from_millis)
 }
 
-/// Reads a line from the socket on standard input, and replaces standard input with an empty file.
-fn take_stdin() -> io::Result<(String, UnixStream)> {
+/// Returns the order's line, and the socket on standard input, which it replaces with an empty file.
+#[cfg(unix)]
+fn connect() -> io::Result<(String, Answers)> {
+    use std::io::{BufRead as _, BufReader};
+    use std::os::{fd::AsFd as _, unix::net::UnixStream};
+
     // The copy is closed in any program that this process starts.
     let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-    nix::unistd::dup2_stdin(File::open("/dev/null")?)?;
+    nix::unistd::dup2_stdin(std::fs::File::open("/dev/null")?)?;
     let mut line = String::new();
     BufReader::new(&socket).read_line(&mut line)?;
-    Ok((line, socket))
+    Ok((line, Box::new(socket)))
+}
+
+/// Returns the order's line, and standard output. Only students supervise here, so nothing needs to be hidden.
+#[cfg(not(unix))]
+fn connect() -> io::Result<(String, Answers)> {
+    let mut line = String::new();
+    io::stdin().read_line(&mut line)?;
+    Ok((line, Box::new(io::stdout())))
 }

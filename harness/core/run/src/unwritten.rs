@@ -72,7 +72,7 @@ fn list(workspace: &Path, solution: &[&str], part: &str) -> Vec<String> {
     let mut places = Vec::new();
     for path in files {
         let Ok(text) = fs::read_to_string(&path) else { continue };
-        let name = path.strip_prefix(workspace).unwrap_or(&path).display();
+        let name = artefacts::as_typed(&path, workspace);
         let todos = todos(&text).into_iter().filter(|(_, todo, _)| *todo == part);
         places.extend(todos.map(|(line, _, work)| format!("{name}:{line}  {work}")));
     }

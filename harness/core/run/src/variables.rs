@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use std::env;
 use std::str::FromStr;
 
+use labrecord::shell;
+
 /// An environment variable.
 #[derive(Debug, Clone, Copy)]
 pub struct Variable {
@@ -91,9 +93,15 @@ impl Values {
         Values(variables.into_iter().filter(is_set).collect())
     }
 
+    /// Reads the environment, and then arguments such as `LAB_SEED=1`. To libtest, these are filters that match nothing.
     pub(crate) fn from_env() -> Values {
         let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
-        Values::new(env::vars_os().map(|(name, value)| (text(name), text(value))))
+        let mut all: BTreeMap<String, String> =
+            env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
+        for argument in env::args_os().map(text) {
+            all.extend(shell::variable(&argument).map(|(name, value)| (name.into(), value.into())));
+        }
+        Values::new(all)
     }
 
     /// Returns an error for the first name that is unknown, or word that its variable does not take.
@@ -131,6 +139,11 @@ impl Values {
             .filter_map(|Variable { name, .. }| Some(format!("{name}={} ", self.get(name)?)))
             .collect()
     }
+}
+
+/// Returns `true` if the user has set this variable.
+pub fn is_set(name: &str) -> bool {
+    Values::from_env().get(name).is_some()
 }
 
 pub(crate) fn not_understood(name: &str, value: &str, why: &str) -> String {

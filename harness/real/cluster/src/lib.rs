@@ -11,6 +11,7 @@
 //! - [`page`] shows a cluster in a browser, with buttons for faults.
 //! - Out of scope: what happens inside a process (`labhost`), and drawing schedules (`labstress`).
 
+#![cfg(unix)]
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
 
 mod cluster;

@@ -15,6 +15,7 @@
 //! - [`extended`] is what a solution with Lab 6 adds: reads outside the log, batches, and changes of membership.
 //! - Out of scope: starting processes and injecting faults (`labreal`).
 
+#![cfg(unix)]
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
 
 mod address;

@@ -1,4 +1,5 @@
 use std::fs;
+#[cfg(unix)]
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
 use super::*;
@@ -77,6 +78,7 @@ fn line_ends_are_not_edits_and_stay_as_they_are() {
         trial.write(path, PAGE.replace('\n', "\r\n"));
     }
     trial.write("edited", "\u{feff}mine\r\nb\r\nc\r\nd\r\ne\r\n");
+    #[cfg(unix)]
     fs::set_permissions(trial.path("updated"), fs::Permissions::from_mode(0o750)).unwrap();
     trial.update([("edited", "a\nb\nc\nd\nours\n"), ("same", PAGE), ("updated", "ours\n")]);
     trial.expect([
@@ -84,6 +86,7 @@ fn line_ends_are_not_edits_and_stay_as_they_are() {
         ("same", "a\r\nb\r\nc\r\nd\r\ne\r\n"),
         ("updated", "ours\r\n"),
     ]);
+    #[cfg(unix)]
     assert_eq!(trial.path("updated").metadata().unwrap().permissions().mode() & 0o777, 0o750);
 }
 
@@ -133,6 +136,7 @@ fn a_deleted_file_comes_back_only_on_request() {
 }
 
 #[test]
+#[cfg(unix)]
 fn links_are_neither_followed_nor_replaced() {
     let elsewhere = Trial::new([("file", "1"), ("gone", "1")]);
     let trial = Trial::new([("file", "1"), ("folder/file", "1"), ("folder/gone", "1")]);

@@ -9,6 +9,7 @@ use lablog::lines::Lines;
 use labrecord::Seed;
 use labrecord::model::{Awaited, BlockingLock, FailureReport, Run, Waiting, micros};
 use labrt::node::LiveTask;
+use labrt::place::{self, file_line};
 use labrt::sim::{self, Backend, Config, FailureKind};
 use labworld::choices::Choices;
 use labworld::names;
@@ -97,7 +98,7 @@ impl Drop for Stop {
 
 /// Returns `true` if a place is in the code under test. A test that names no solution may have its servers anywhere.
 fn is_under_test(solution: &[&str], at: &Location<'_>) -> bool {
-    if solution.is_empty() { !at.file().contains("harness/") } else { is_in(solution, at.file()) }
+    if solution.is_empty() { !place::is_in(at, "harness/") } else { is_in(solution, at.file()) }
 }
 
 /// Returns `true` for a task of a server, and for one of the tester that waits within a call to a server.
@@ -111,7 +112,6 @@ fn waiting(solution: &[&str], group: &str, task: &LiveTask) -> Option<Waiting> {
     if own_group != group || task.will_run {
         return None;
     }
-    let place = |at: &Location<'_>| format!("{}:{}", at.file(), at.line());
     let what = task.waits_for?;
     let own_locks = task.holds.iter().filter(|at| is_under_test(solution, at));
     Some(Waiting {
@@ -120,14 +120,14 @@ fn waiting(solution: &[&str], group: &str, task: &LiveTask) -> Option<Waiting> {
             .info
             .name
             .clone()
-            .unwrap_or_else(|| format!("from {}", place(task.info.spawned_at))),
+            .unwrap_or_else(|| format!("from {}", file_line(task.info.spawned_at))),
         what: what.to_owned(),
         awaited: match what {
             LiveTask::REPLY => Some(Awaited::Reply),
             LiveTask::CONDVAR => Some(Awaited::Condvar),
             _ => None,
         },
-        at: place(task.at?),
-        holds: own_locks.map(|at| place(at)).collect(),
+        at: file_line(task.at?),
+        holds: own_locks.map(|at| file_line(at)).collect(),
     })
 }

@@ -44,11 +44,16 @@ impl RealTest {
             return;
         }
         let test = format!("real::{}", self.name);
+        if cfg!(windows) {
+            return print(&format!(
+                "{test}: skipped, since real clusters need Linux, macOS or WSL\n"
+            ));
+        }
         let settings = Settings::from_env().unwrap_or_else(|error| panic!("{error}"));
         if settings.supervised {
             return graded::run(self).unwrap_or_else(|error| panic!("{error}"));
         }
-        let runs = if env::var_os("LAB_RUNS").is_some() { usize::MAX } else { 3 };
+        let runs = if labrun::variables::is_set("LAB_RUNS") { usize::MAX } else { 3 };
         print(&format!("{test}: building raftd (minutes at first), then 15 s for each seed\n"));
         for seed in settings.seeds_of(&test).take(runs) {
             if !self.command(seed, &self.folder()).status().expect("cargo can be run").success() {

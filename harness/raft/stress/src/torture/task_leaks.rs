@@ -87,7 +87,7 @@ fn tasks_of(cluster: &Cluster, server: ServerId) -> Vec<LiveTask> {
 fn some(tasks: &[LiveTask]) -> String {
     let one = |task: &LiveTask| match (task.waits_for, task.at) {
         (Some(what), Some(at)) => {
-            format!("{} waits for {what} at {}:{}", task.info, at.file(), at.line())
+            format!("{} waits for {what} at {}", task.info, labrt::place::file_line(at))
         }
         (Some(what), None) => format!("{} waits for {what}", task.info),
         (None, _) => format!("{} can run", task.info),

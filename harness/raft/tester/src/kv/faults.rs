@@ -77,7 +77,7 @@ pub(super) fn inject(kv: &KvCluster, campaign: Campaign, round: u64, length: Dur
 pub fn before_steps_in(folder: &'static str, hook: Box<dyn Fn() + Send + Sync>) {
     // Every folder, so that the moment after a call of Raft counts too.
     sim::at_gaps_and_wakeups("", move |gap| {
-        if gap.before.file().contains(folder) {
+        if labrt::place::is_in(gap.before, folder) {
             hook();
         }
     });

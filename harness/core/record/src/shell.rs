@@ -1,0 +1,48 @@
+//! Commands that users paste into their shells.
+//!
+//! Records have commands for `sh`: `LAB_SEED=1 cargo test NAME -- --exact`. The shells of Windows cannot set a variable
+//! for a single command, so the tests also take their variables as arguments: `cargo test NAME -- --exact LAB_SEED=1`.
+
+/// The program that runs `lint`, `points` and the other short commands on this system.
+pub const MAKE: &str = if cfg!(windows) { "cargo" } else { "make" };
+
+/// Splits an argument such as `LAB_SEED=1` into its name and its value.
+pub fn variable(argument: &str) -> Option<(&str, &str)> {
+    argument.split_once('=').filter(|(name, _)| name.starts_with("LAB_"))
+}
+
+/// Returns a text as one word of a command.
+pub fn quoted(text: &str) -> String {
+    if text.chars().all(|c| c.is_alphanumeric() || "/.:_-".contains(c)) {
+        text.to_owned()
+    } else if cfg!(windows) {
+        format!("\"{text}\"")
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
+}
+
+/// Returns a record's command in the form that every shell runs.
+pub fn portable(command: &str) -> String {
+    match command.rsplit_once(" cargo test ") {
+        Some((variables, rest)) => format!("cargo test {rest} {variables}"),
+        None => command.to_owned(),
+    }
+}
+
+/// Returns a record's command for the shells of this system.
+pub fn local(command: &str) -> String {
+    if cfg!(windows) { portable(command) } else { command.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variables_become_arguments() {
+        let command = portable("LAB_VIEW=no LAB_SEED=0x1 cargo test a::b -- --exact");
+        assert_eq!(command, "cargo test a::b -- --exact LAB_VIEW=no LAB_SEED=0x1");
+        assert_eq!(portable(&command), command);
+    }
+}

@@ -1,0 +1,39 @@
+//! Places in source files. The compiler of Windows writes `\` in their paths, which must change no run and no report.
+
+use std::panic::Location;
+
+/// Returns `file:line`, with `/` between names.
+pub fn file_line(place: &Location<'_>) -> String {
+    format!("{}:{}", with_slashes(place.file()), place.line())
+}
+
+/// Returns a path of this system with `/` between names, which every system and shell accepts.
+pub fn with_slashes(path: &str) -> String {
+    path.replace(std::path::MAIN_SEPARATOR, "/")
+}
+
+/// Returns `true` if the path of a place contains `part`, which has `/` between names.
+#[inline]
+pub fn is_in(place: &Location<'_>, part: &str) -> bool {
+    if cfg!(windows) { contains_slashed(place.file(), part) } else { place.file().contains(part) }
+}
+
+/// Allocates nothing, since nearly every step of some runs asks.
+fn contains_slashed(path: &str, part: &str) -> bool {
+    let slashed = |byte: u8| if byte == b'\\' { b'/' } else { byte };
+    let is_part = |bytes: &[u8]| bytes.iter().copied().map(slashed).eq(part.bytes().map(slashed));
+    part.is_empty() || path.as_bytes().windows(part.len()).any(is_part)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn either_separator_matches() {
+        for path in [r"kvraft\src\server.rs", r"kvraft/src\server.rs", "kvraft/src/server.rs"] {
+            assert!(contains_slashed(path, "raft/src") && contains_slashed(path, ""));
+            assert!(!contains_slashed(path, "rsm/src"));
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! Threads of `std` whose run the system does not name. With the backend of threads, no system does.
+
+use std::sync::Barrier;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use labrt::sim::{self, Backend, Config, FailureKind};
+use labrt::sync::Mutex;
+
+#[test]
+fn only_the_run_that_has_started_a_stray_fails() {
+    static TOGETHER: Barrier = Barrier::new(2);
+    let failure = |is_guilty: bool| {
+        let is_first = AtomicBool::new(true);
+        let play = || {
+            let is_first = is_first.swap(false, Relaxed);
+            sim::run(Config { backend: Backend::Threads, ..Config::default() }, move || {
+                is_first.then(|| TOGETHER.wait());
+                if is_guilty {
+                    drop(std::thread::spawn(|| drop(Mutex::new(()).lock())).join());
+                }
+                is_first.then(|| TOGETHER.wait());
+            })
+        };
+        sim::tracing_strays(play, |it| it.result.is_err()).result.err().map(|it| it.kind)
+    };
+    std::thread::scope(|scope| {
+        let innocent = scope.spawn(|| failure(false));
+        assert_eq!(failure(true), Some(FailureKind::ForeignThread));
+        assert_eq!(innocent.join().unwrap(), None);
+    });
+}

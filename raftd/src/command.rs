@@ -1,0 +1,257 @@
+//! The command line.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, Parser, Subcommand, value_parser};
+use labhost::extended::Start;
+use labhost::{Address, Config, tls};
+use labreal::trial::{self, Outcome};
+use labreal::{Cluster, Options, page};
+use labrecord::Seed;
+use labstress::real::{Schedule, verdict_line};
+use signal_hook::consts::{SIGINT, SIGTERM};
+
+use crate::remote::{self, Server};
+use crate::solution;
+
+/// Your Raft and your key/value service, with real processes, sockets and disks. Redis clients can GET, SET and APPEND.
+#[derive(Parser)]
+#[command(name = "raftd", version)]
+enum Command {
+    /// Run a cluster on this machine until Ctrl-C.
+    Cluster {
+        #[command(flatten)]
+        size: Size,
+        /// The folder for settings, logs and data.
+        #[arg(long, default_value = "target/cluster")]
+        data: PathBuf,
+        /// The first server's port for clients; 0 for any free ports.
+        #[arg(long, default_value_t = 6380)]
+        port: u16,
+        /// Serve a page that shows the cluster and injects faults.
+        #[arg(long)]
+        page: bool,
+    },
+    /// Run one server as a TOML file says.
+    ///
+    /// A server without data uses the extensions of Lab 6 if the solution has them. Later it does as it did before.
+    /// All servers of a cluster must do the same.
+    Serve {
+        file: PathBuf,
+        #[command(flatten)]
+        mode: Mode,
+    },
+    /// Print the value of a key.
+    Get {
+        key: OsString,
+        #[command(flatten)]
+        server: Server,
+    },
+    /// Set the value of a key.
+    Put(Write),
+    /// Append to the value of a key.
+    Append(Write),
+    /// List, add and remove the servers of a running cluster (needs Lab 6).
+    Member {
+        #[command(subcommand)]
+        action: Member,
+        #[command(flatten)]
+        server: Server,
+    },
+    /// Create the certificates for a cluster on several machines.
+    Certs {
+        /// The folder to write.
+        folder: PathBuf,
+        /// The IP address or name of each server, in order. List further hosts for servers that may be added later.
+        #[arg(required = true)]
+        hosts: Vec<String>,
+    },
+    /// One run of `cargo test real`. It deletes the data in its folder.
+    #[command(hide = true)]
+    Test {
+        #[command(flatten)]
+        size: Size,
+        #[arg(long)]
+        data: PathBuf,
+        #[arg(long)]
+        name: String,
+        #[arg(long)]
+        seed: Seed,
+        #[arg(long)]
+        json: bool,
+    },
+}
+
+#[derive(Args)]
+struct Size {
+    /// The number of servers.
+    #[arg(short = 'n', long, default_value_t = 3, value_parser = value_parser!(u8).range(1..=9))]
+    servers: u8,
+    /// The limit of the saved Raft state in bytes; 0 for no snapshots.
+    #[arg(long, default_value_t = Config::MAX_RAFT_STATE)]
+    max_raft_state: usize,
+}
+
+impl Size {
+    fn options(&self, folder: PathBuf) -> Result<Options> {
+        Ok(Options {
+            // In the sandbox of `grade`, only the relative path is accessible.
+            program: std::env::args_os().next().context("this program has no name")?.into(),
+            folder,
+            servers: self.servers.into(),
+            max_raft_state: self.max_raft_state,
+            port: None,
+            proxies: true,
+            checked: true,
+        })
+    }
+}
+
+#[derive(Args)]
+struct Write {
+    key: OsString,
+    value: OsString,
+    #[command(flatten)]
+    server: Server,
+}
+
+#[derive(Args)]
+#[group(multiple = false)]
+struct Mode {
+    /// Use the extensions of Lab 6 from now on. Restart each server of an older cluster with this; it cannot be undone.
+    #[arg(long)]
+    extensions: bool,
+    /// Begin without the extensions, like the servers of an older cluster.
+    #[arg(long)]
+    no_extensions: bool,
+    /// Begin as a new server, which waits for `raftd member add`.
+    #[arg(long)]
+    join: bool,
+}
+
+impl Mode {
+    fn start(&self) -> Start {
+        match self {
+            Mode { extensions: true, .. } => Start::Extended,
+            Mode { no_extensions: true, .. } => Start::Plain,
+            Mode { join: true, .. } => Start::Join,
+            _ => Start::AsBefore,
+        }
+    }
+}
+
+#[derive(Subcommand)]
+enum Member {
+    /// Print the members, as the leader knows them.
+    List,
+    /// Add a server that runs with `--join`. It votes once it has caught up.
+    Add {
+        /// Its `me`, which no other server of this cluster has had.
+        number: usize,
+        /// Where it listens for other servers.
+        address: Address,
+    },
+    /// Remove a server, which may be down. It does not stop by itself.
+    Remove { number: usize },
+}
+
+impl Member {
+    fn words(&self) -> Vec<OsString> {
+        let line = match self {
+            Member::List => "MEMBER LIST".to_owned(),
+            Member::Add { number, address } => format!("MEMBER ADD {number} {address}"),
+            Member::Remove { number } => format!("MEMBER REMOVE {number}"),
+        };
+        line.split(' ').map(OsString::from).collect()
+    }
+}
+
+pub(crate) fn main() -> ExitCode {
+    run(Command::parse()).unwrap_or_else(|error| {
+        eprintln!("raftd: {error:#}");
+        ExitCode::from(2)
+    })
+}
+
+fn run(command: Command) -> Result<ExitCode> {
+    match command {
+        Command::Cluster { size, data, port, page } => {
+            let (port, proxies) = ((port != 0).then_some(port), page || port == 0);
+            cluster(Options { port, proxies, checked: false, ..size.options(data)? }, page)?;
+        }
+        Command::Serve { file, mode } => {
+            let config = Config::read_with_names(&file)?;
+            labhost::serve_with(labsystem::SYSTEM, solution::lab6(), config, mode.start())?;
+        }
+        Command::Get { key, server } => server.call(&["GET".into(), key])?,
+        Command::Put(Write { key, value, server }) => server.call(&["SET".into(), key, value])?,
+        Command::Append(Write { key, value, server }) => {
+            server.call(&["APPEND".into(), key, value])?;
+        }
+        Command::Member { action, server } => server.call(&action.words())?,
+        Command::Certs { folder, hosts } => tls::make_certs(&folder, &hosts)?,
+        Command::Test { size, data, name, seed, json } => {
+            return test(&size.options(data)?, &name, seed, json);
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn cluster(options: Options, with_page: bool) -> Result<()> {
+    let stop = Arc::new(AtomicBool::new(false));
+    for signal in [SIGINT, SIGTERM] {
+        signal_hook::flag::register(signal, Arc::clone(&stop))?;
+    }
+    println!("data and logs are in {}; Ctrl-C stops the cluster", options.folder.display());
+    let cluster = Arc::new(Cluster::start(options)?);
+    if with_page {
+        println!("page: {}", page::serve(Arc::clone(&cluster))?);
+    }
+    let mut shown = Vec::new();
+    while !stop.load(Relaxed) {
+        if let Err(error) = cluster.ensure_running() {
+            println!("{error}");
+            ensure!(
+                cluster.servers().any(|server| cluster.pid(server).is_some()),
+                "no server is left"
+            );
+        }
+        let server = |n| {
+            let (pid, address) = cluster.pid(n).zip(cluster.address(n))?;
+            Some(format!("S{n} is process {pid}, with clients at {address}"))
+        };
+        let leader = cluster.leader().map(|(term, leader)| format!("S{leader} leads T{term}"));
+        let lines: Vec<String> = cluster.servers().filter_map(server).chain(leader).collect();
+        lines.iter().filter(|line| !shown.contains(*line)).for_each(|line| println!("{line}"));
+        shown = lines;
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    cluster.stop();
+    Ok(())
+}
+
+fn test(options: &Options, name: &str, seed: Seed, json: bool) -> Result<ExitCode> {
+    ensure!(options.servers >= 3, "a test needs at least three servers");
+    let schedule = Schedule::draw(seed.0, options.servers, 14_000);
+    let Outcome { failure, operations, leaders, .. } =
+        trial::run(&Cluster::start_empty(options.clone())?, &schedule)?;
+    let rerun = format!("LAB_SEED={seed} cargo test {name} -- --exact");
+    let failure = failure.map(|failure| (failure.verdict, failure.report(rerun)));
+    if json {
+        println!("{}", verdict_line(failure.as_ref()));
+        return Ok(ExitCode::SUCCESS);
+    }
+    let Some((_, report)) = failure else {
+        println!("{name}, seed {seed}: passed, with {operations} operations and {leaders} leaders");
+        return Ok(ExitCode::SUCCESS);
+    };
+    let files = format!("  files      {}", options.folder.display());
+    println!("{name}, seed {seed}: FAILED: {report}\n{files}\n  simulate   cargo test from_{name}");
+    Ok(ExitCode::FAILURE)
+}
