@@ -5,8 +5,8 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use grade::commands::{
-    book, diff, doctor, handout, learn, lint, luck, merge, points, run, scan, similar, submit,
-    sweep, switch, term,
+    book, debug, diff, doctor, handout, learn, lint, luck, merge, points, run, scan, similar,
+    submit, sweep, switch, term,
 };
 #[cfg(unix)]
 use grade::sandbox;
@@ -29,6 +29,7 @@ enum Command {
     Points,
     Handout(handout::Options),
     Sweep(sweep::Options),
+    Debug(debug::Options),
     Merge(merge::Options),
     Run(Box<run::Options>),
     Term(term::Options),
@@ -57,6 +58,7 @@ fn main() -> ExitCode {
         Command::Points => points::run(&root),
         Command::Handout(options) => handout::run(&options, &root),
         Command::Sweep(options) => sweep::run(&options, &root),
+        Command::Debug(options) => debug::run(&options, &root),
         Command::Merge(options) => merge::run(&options),
         Command::Run(options) => run::run(&options, &root),
         Command::Term(options) => term::run(&options, &root),

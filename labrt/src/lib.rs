@@ -81,6 +81,8 @@ pub mod budget;
 pub mod channel;
 pub mod collections;
 mod config;
+#[doc(hidden)]
+pub mod debugger;
 pub mod event;
 mod foreign;
 mod gap;

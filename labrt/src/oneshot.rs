@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use crate::debugger;
 use crate::kernel::{self, TaskRef};
 use crate::mode::{Mode, mode};
 use crate::node::LiveTask;
@@ -93,6 +94,9 @@ impl<T> Receiver<T> {
         let reply = self.try_wait_for(LiveTask::REPLY);
         if holds_a_lock && reply.is_ok() {
             kernel::with(|kernel| kernel.note_blocked_by_call(location));
+        }
+        if reply.is_ok() {
+            debugger::point();
         }
         reply
     }

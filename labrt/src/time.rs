@@ -7,6 +7,7 @@ use std::panic::Location;
 pub use std::time::Duration;
 
 pub use crate::channel::timer::Timer;
+use crate::debugger;
 use crate::kernel::to_nanos;
 use crate::mode::{Mode, ask, mode};
 use crate::real;
@@ -31,6 +32,7 @@ pub fn sleep_until(deadline: Instant) {
         return real::wait_until(Some(deadline));
     }
     park("its sleep to end", &[], Some(deadline));
+    debugger::point();
 }
 
 /// A point in time on a node's clock, like [`std::time::Instant`].

@@ -17,7 +17,7 @@ use labrecord::Seed;
 use labstress::real::{Schedule, verdict_line};
 use signal_hook::consts::{SIGINT, SIGTERM};
 
-use crate::remote::{self, Server};
+use crate::remote::Server;
 use crate::solution;
 
 /// Your Raft and your key/value service, with real processes, sockets and disks. Redis clients can GET, SET and APPEND.
@@ -172,15 +172,8 @@ impl Member {
     }
 }
 
-pub(crate) fn main() -> ExitCode {
-    run(Command::parse()).unwrap_or_else(|error| {
-        eprintln!("raftd: {error:#}");
-        ExitCode::from(2)
-    })
-}
-
-fn run(command: Command) -> Result<ExitCode> {
-    match command {
+pub(crate) fn run() -> Result<ExitCode> {
+    match Command::parse() {
         Command::Cluster { size, data, port, page } => {
             let (port, proxies) = ((port != 0).then_some(port), page || port == 0);
             cluster(Options { port, proxies, checked: false, ..size.options(data)? }, page)?;

@@ -10,11 +10,18 @@ mod remote;
 #[cfg(unix)]
 mod solution;
 
-#[cfg(unix)]
-use command::main;
+use std::process::ExitCode;
 
-#[cfg(not(unix))]
-fn main() -> std::process::ExitCode {
-    eprintln!("raftd: real clusters need Linux, macOS or WSL");
-    std::process::ExitCode::from(2)
+fn main() -> ExitCode {
+    #[cfg(unix)]
+    let result = command::run();
+    #[cfg(not(unix))]
+    let result = Err("real clusters need Linux, macOS or WSL");
+    match result {
+        Ok(code) => code,
+        Err(error) => {
+            eprintln!("raftd: {error:#}");
+            ExitCode::from(2)
+        }
+    }
 }

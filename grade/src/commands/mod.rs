@@ -1,6 +1,7 @@
 //! One module for each command, with its `Options`, its `run`, and the parts that only it needs.
 
 pub mod book;
+pub mod debug;
 pub mod diff;
 pub mod doctor;
 pub mod handout;

@@ -69,7 +69,7 @@ impl TestBinary {
         Ok(chosen)
     }
 
-    fn list(&self, more: &[&str]) -> Result<Vec<String>> {
+    pub(crate) fn list(&self, more: &[&str]) -> Result<Vec<String>> {
         let mut command = self.command();
         command.args(["--list", "--format", "terse"]).args(more);
         let path = self.path.display();

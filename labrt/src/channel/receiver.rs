@@ -10,6 +10,7 @@ use super::select::{Arm as _, Select};
 use super::timer::Ticks;
 use super::waiter::Side;
 use super::{RecvError, RecvTimeoutError, TryRecvError};
+use crate::debugger;
 use crate::mode::{Mode, mode};
 use crate::real;
 use crate::task::{self, Woken, park};
@@ -75,6 +76,14 @@ impl<T> Receiver<T> {
     #[track_caller]
     fn recv_until(&self, deadline: Option<Instant>) -> Result<T, RecvTimeoutError> {
         task::preemption_point();
+        let received = self.take(deadline);
+        debugger::point();
+        received
+    }
+
+    #[inline]
+    #[track_caller]
+    fn take(&self, deadline: Option<Instant>) -> Result<T, RecvTimeoutError> {
         if let Source::Real(receive) = &self.source {
             return receive.recv(deadline);
         }

@@ -16,6 +16,7 @@ use super::{
     Receiver, RecvError, SelectTimeoutError, SendError, Sender, TryRecvError, TrySelectError,
     TrySendError,
 };
+use crate::debugger;
 use crate::kernel::{self, Key};
 use crate::mode::{Mode, act, mode};
 use crate::real;
@@ -184,6 +185,13 @@ impl<'a> Select<'a> {
     #[track_caller]
     fn select_until(&mut self, deadline: Option<Instant>) -> Option<SelectedOperation<'_>> {
         task::preemption_point();
+        let chosen = self.choose(deadline);
+        debugger::point();
+        chosen
+    }
+
+    #[track_caller]
+    fn choose(&mut self, deadline: Option<Instant>) -> Option<SelectedOperation<'_>> {
         if mode() == Mode::Real {
             return self.select_real(deadline);
         }

@@ -8,6 +8,7 @@ use super::real::RealSender;
 use super::rendezvous::Rendezvous;
 use super::waiter::Side;
 use super::{SendError, SendTimeoutError, TrySendError};
+use crate::debugger;
 use crate::task::{self, Woken, park};
 use crate::time::Instant;
 
@@ -65,12 +66,16 @@ impl<T> Sender<T> {
     }
 
     #[track_caller]
-    fn send_until(
-        &self,
-        mut message: T,
-        deadline: Option<Instant>,
-    ) -> Result<(), SendTimeoutError<T>> {
+    fn send_until(&self, message: T, deadline: Option<Instant>) -> Result<(), SendTimeoutError<T>> {
         task::preemption_point();
+        let sent = self.put(message, deadline);
+        debugger::point();
+        sent
+    }
+
+    #[inline]
+    #[track_caller]
+    fn put(&self, mut message: T, deadline: Option<Instant>) -> Result<(), SendTimeoutError<T>> {
         let queue = match &self.target {
             Target::Rendezvous(channel) => return channel.send(message, deadline),
             Target::Queue(queue) => queue,

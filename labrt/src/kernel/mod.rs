@@ -24,6 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::budget::heap;
+use crate::debugger;
 use crate::foreign;
 use crate::gap;
 use crate::hook::Panic;
@@ -170,6 +171,7 @@ pub(crate) struct Kernel {
     /// Callbacks for received messages. The last one of each type applies; see `channel/tap.rs`.
     pub(crate) taps: Vec<Box<dyn Any + Send>>,
     pub(crate) gap_hook: Option<gap::Hook>,
+    pub(crate) debugger: Option<debugger::Hook>,
     pub(crate) failure: Option<Failure>,
     /// The latest panic, as recorded by the panic hook: the message with its source line, and the task. By the
     /// time the panic reaches the root of the task, the node on which it occurred is no longer known.
@@ -211,6 +213,7 @@ impl Kernel {
             waitables: 0,
             taps: Vec::new(),
             gap_hook: None,
+            debugger: None,
             failure: None,
             last_panic: None,
             kill_requests: Vec::new(),

@@ -3,6 +3,7 @@
 use std::panic::Location;
 use std::time::Duration;
 
+use crate::debugger;
 use crate::foreign;
 use crate::kernel::{self, Key};
 use crate::mode::{Mode, mode};
@@ -28,6 +29,7 @@ pub(super) fn acquire<G>(
         && let Some(guard) = try_take()
         && hold_if_undisturbed(lock)
     {
+        debugger::point();
         return guard;
     }
     wait(lock, what, try_take, try_take_for)
@@ -107,6 +109,7 @@ fn wait_for(lock: Key, what: &'static str) {
 pub(super) fn note(lock: Key) {
     let taken_at = Location::caller();
     kernel::with(|kernel| kernel.hold(lock, taken_at));
+    debugger::point();
 }
 
 /// Which waiting tasks a released lock wakes.

@@ -1,6 +1,6 @@
 //! The lines of a failure's report, as both the tests and the grader print them.
 //!
-//! Two parts of a report are stored among the warnings of its record, where earlier releases can read them as well.
+//! Three parts of a report are stored among the warnings of its record, where earlier releases can read them as well.
 
 use crate::layout::{command_line, labelled_line, wrap};
 use crate::record::Record;
@@ -11,7 +11,16 @@ pub const HAPPENED: &str = "what happened:\n";
 /// The beginning of the warning about a failure that its seed does not repeat. Its second line is a command.
 pub const DOES_NOT_REPEAT: &str = "this failure does not repeat: ";
 
+/// The beginning of the warning that suggests a [`Stop`](crate::Stop). If the run was shrunk, it is in the smaller run.
+pub const STOP: &str = "a debugger can stop at ";
+
 impl Record {
+    /// Returns where a debugger might stop.
+    #[doc(hidden)]
+    pub fn stop(&self) -> Option<&str> {
+        self.warnings.iter().find_map(|warning| warning.strip_prefix(STOP))
+    }
+
     /// Returns the recorded events that concern the failure, one on each line. If the run was shrunk, they are those of
     /// the smaller run.
     #[doc(hidden)]
@@ -28,11 +37,11 @@ impl Record {
             .find(|warning| warning.starts_with(DOES_NOT_REPEAT))
     }
 
-    /// Returns the warnings other than those two.
+    /// Returns the warnings other than those three.
     #[doc(hidden)]
     pub fn plain_warnings(&self) -> impl Iterator<Item = &str> {
         let is_plain =
-            |text: &&str| !text.starts_with(HAPPENED) && !text.starts_with(DOES_NOT_REPEAT);
+            |text: &&str| ![HAPPENED, DOES_NOT_REPEAT, STOP].iter().any(|it| text.starts_with(it));
         self.warnings.iter().map(String::as_str).filter(is_plain)
     }
 

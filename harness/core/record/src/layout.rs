@@ -46,7 +46,8 @@ pub fn command_line(label: &str, command: &str) -> String {
         return line;
     }
     let continued = format!(" \\\n{:TEXT$}", "");
-    let line = line.replacen(" cargo ", &format!("{continued}cargo "), 1);
+    let second = if command.starts_with("cargo ") { "LAB_" } else { "cargo " };
+    let line = line.replacen(&format!(" {second}"), &format!("{continued}{second}"), 1);
     if line.lines().all(|line| line.chars().count() <= WIDTH) {
         return line;
     }
@@ -54,7 +55,7 @@ pub fn command_line(label: &str, command: &str) -> String {
     line.replacen(
         " LAB_REPLAY=",
         &format!("{continued}LAB_REPLAY="),
-        usize::from(!command.starts_with("LAB_REPLAY=")),
+        usize::from(command.find("LAB_") != command.find("LAB_REPLAY=")),
     )
 }
 

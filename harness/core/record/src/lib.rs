@@ -33,13 +33,14 @@ mod risk;
 #[doc(hidden)]
 pub mod shell;
 mod shrunk;
+mod stop;
 mod text;
 mod track;
 #[doc(hidden)]
 pub mod words;
 
 #[doc(hidden)]
-pub use explained::{DOES_NOT_REPEAT, HAPPENED};
+pub use explained::{DOES_NOT_REPEAT, HAPPENED, STOP};
 #[doc(hidden)]
 pub use layout::{WIDTH, command_line, labelled_line, wrap};
 #[doc(hidden)]
@@ -52,5 +53,7 @@ pub use report::{ENDLESS_OPERATION, Report, SLOW_OPERATION, Verdict};
 #[doc(hidden)]
 pub use report::{STUCK_TASK, TOO_LONG};
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
+#[doc(hidden)]
+pub use stop::Stop;
 #[doc(hidden)]
 pub use text::{MAX_FILE_MIB, ensure_memory, excerpt, read_text, read_text_within};

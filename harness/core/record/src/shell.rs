@@ -35,6 +35,12 @@ pub fn local(command: &str) -> String {
     if cfg!(windows) { portable(command) } else { command.to_owned() }
 }
 
+/// Returns the command that repeats the run of a record's command in a debugger.
+pub fn debugging(command: &str, stop: &str) -> String {
+    let command = portable(command).replacen("cargo test", &format!("cargo debug {stop}"), 1);
+    command.replacen(" -- --exact", "", 1)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,10 +4,11 @@ use std::panic::{self, AssertUnwindSafe};
 
 use labrecord::model::{FailureReport, micros};
 use labrecord::shell::{self, MAKE};
-use labrecord::{DOES_NOT_REPEAT, HAPPENED, Record, Report, Seed};
+use labrecord::{DOES_NOT_REPEAT, HAPPENED, Record, Report, STOP, Seed};
 use labrt::sim::Engine;
 use labworld::report::Attachment;
 
+use crate::happened::stop;
 use crate::kit::Analysis;
 use crate::method::Method;
 use crate::run::{Case, How, Run};
@@ -142,12 +143,19 @@ impl Case {
             record.warnings.push(warning.to_owned());
         }
 
+        let at_failure = stop::at_failure(&recording).filter(|_| run.is_worth_analysing());
+
         // Rules would miss what has happened before the recording began.
         let mut analysis: Box<dyn Analysis> =
             if is_whole { self.test.kit.analyse(recording, is_same) } else { Box::new(recording) };
         if !run.is_vacuous && analysis.explain(record).names_lock {
             let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
             record.warnings.retain(|warning| Some(warning) != lock);
+        }
+        // Only the labs have `cargo debug`.
+        if is_same && !self.test.solution.is_empty() {
+            let stop = record.earlier.as_ref().and_then(stop::at_violation).or(at_failure);
+            record.warnings.extend(stop.map(|stop| format!("{STOP}{stop}")));
         }
         if depth == Depth::Words {
             return None;

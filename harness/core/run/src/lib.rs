@@ -28,6 +28,7 @@
 mod artefacts;
 mod batch;
 mod budget;
+mod debug;
 mod describe;
 mod explain;
 mod failures;

@@ -50,8 +50,11 @@ impl Case {
         }
         lines.extend(record.explanation_lines());
         lines.extend(pages.into_iter().map(file_line));
-        if let Some(shrunk) = &record.shrunk {
-            lines.push(command_line("replay", &self.replay_command(shrunk, record)));
+        let replay = record.shrunk.as_ref().map(|shrunk| self.replay_command(shrunk, record));
+        lines.extend(replay.iter().map(|replay| command_line("replay", replay)));
+        if let Some((stop, report)) = record.stop().zip(record.report.as_ref()) {
+            let command = replay.as_ref().unwrap_or(&report.rerun);
+            lines.push(command_line("debug", &shell::debugging(command, stop)));
         }
         lines.into_iter().map(|line| line + "\n").collect()
     }

@@ -2,8 +2,8 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, LazyLock};
 use std::time::Instant;
 
 use labrecord::Seed;
@@ -20,7 +20,7 @@ use crate::budget::{self, Budget};
 use crate::repeat::{GRACE, GRACE_STEPS};
 use crate::settings::Settings;
 use crate::test::Test;
-use crate::{failures, log, unwritten};
+use crate::{failures, log, unwritten, variables};
 
 type Story = Arc<dyn Fn(&World, Seed) + Send + Sync>;
 
@@ -49,6 +49,8 @@ pub(crate) struct How {
     /// The number of first steps of which a recording keeps only the faults.
     pub(crate) unrecorded_steps: u64,
     pub(crate) fork: Option<Fork>,
+    /// `true` if a debugger may hold it up.
+    pub(crate) is_stopped: bool,
 }
 
 impl How {
@@ -63,6 +65,7 @@ impl How {
             step_limit: None,
             unrecorded_steps: 0,
             fork: None,
+            is_stopped: false,
         }
     }
 
@@ -183,11 +186,15 @@ impl Case {
     }
 
     pub(crate) fn config(&self, seed: Seed, how: &How) -> Config {
+        // Code that is built for a debugger has larger frames.
+        static IS_DEBUGGED: LazyLock<bool> = LazyLock::new(|| variables::is_set("LAB_STOP"));
         let own_limit = self.test.time_limit;
         let time_limit = how.time_limit.map_or(own_limit, |limit| limit.min(own_limit));
         let usual = Config::with_seed(seed.0);
         let patience = how.settings.supervised.then(crate::supervisor::patience).flatten();
+        let patience = patience.or(how.is_stopped.then_some(Duration::from_hours(24)));
         Config {
+            stack_size: usual.stack_size * if *IS_DEBUGGED { 8 } else { 1 },
             name: self.name.clone(),
             time_limit: Some(time_limit),
             engine: how.settings.engine,

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Once};
 
-use labrecord::{Message, Passes, Seed, labelled_line};
+use labrecord::{Message, Passes, Seed, Stop, labelled_line};
 use labrt::sim::Engine;
 use labworld::report::Verdict;
 use labworld::{World, view};
@@ -77,6 +77,9 @@ impl Case {
         view::IS_STRICT.store(values.get("LAB_VIEW") == Some("strict"), Ordering::Relaxed);
         // For the command that repeats a run in which only a view has shown a violation.
         values.set("LAB_VIEW", "strict");
+        if let Some(stop) = values.parse("LAB_STOP").unwrap_or_else(|error| give_up(&error)) {
+            return self.run_for_debugger(&stop, &settings);
+        }
         let mut progress = Progress::of(self, &settings);
         if self.test.virtual_time_only && settings.engine == Engine::Real {
             progress.skipped();
@@ -190,7 +193,26 @@ impl Case {
         self.describe(seed, &how, run, &which)
     }
 
-    fn replay(&self, file: &Path, settings: &Settings) {
+    /// Makes the one run that the settings name. It is not repeated for a report, since that would hit breakpoints again.
+    fn run_for_debugger(&self, stop: &Stop, settings: &Settings) {
+        let mut how = How::usual(settings);
+        let mut seed = settings.seeds_of(&self.name).next().expect("a test has a seed");
+        if let Some(file) = &settings.replay {
+            let (replay, _) = self.read_replay(file);
+            (seed, how.kept) = (replay.seed, replay.kept);
+        }
+        let run = self.debug(stop, seed, &how).unwrap_or_else(|error| give_up(&error));
+        if let Some(failure) = run.failure {
+            give_up(&format!(
+                "{}\n{}",
+                failure.title,
+                labelled_line("observed", &failure.observed)
+            ));
+        }
+    }
+
+    /// Returns a replay of this test, and its text.
+    fn read_replay(&self, file: &Path) -> (Replay, String) {
         let which = replay_variable(&file.to_string_lossy());
         let text = labrecord::read_text_within(&artefacts::place(file), Replay::MAX_MIB)
             .unwrap_or_else(|error| give_up(&format!("{which}: {error}")));
@@ -200,6 +222,12 @@ impl Case {
             let test = labrecord::excerpt(&replay.test);
             give_up(&format!("{which} is a run of {test}: cargo test {test} -- --exact"));
         }
+        (replay, text)
+    }
+
+    fn replay(&self, file: &Path, settings: &Settings) {
+        let which = replay_variable(&file.to_string_lossy());
+        let (replay, text) = self.read_replay(file);
         let how = How { kept: replay.kept.clone(), ..How::usual(settings) };
         let mut run = self.run_alone(replay.seed, &How { record: true, ..how.clone() });
         let remarks = replay.review(&text, &mut run);

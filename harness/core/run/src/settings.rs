@@ -111,6 +111,12 @@ fn check_conflicts(values: &Values) -> Result<(), String> {
     let is_set = |name| values.get(name).is_some();
     conflict("LAB_CHECK", is_real, "no two runs on the wall clock are the same")?;
     conflict("LAB_SPEC", is_real && wants_spec, "only simulated runs are recorded")?;
+    conflict("LAB_STOP", is_real, "only virtual time can be stopped")?;
+    conflict(
+        "LAB_STOP",
+        !is_set("LAB_SEED") && !is_set("LAB_REPLAY"),
+        "it needs LAB_SEED or LAB_REPLAY",
+    )?;
     conflict("LAB_SEED", is_set("LAB_REPLAY"), "the file in LAB_REPLAY has its own seed")?;
     conflict(
         "LAB_REPLAY",

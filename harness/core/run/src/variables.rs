@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::env;
 use std::str::FromStr;
 
-use labrecord::shell;
+use labrecord::{Stop, shell};
 
 /// An environment variable.
 #[derive(Debug, Clone, Copy)]
@@ -59,6 +59,7 @@ pub const VARIABLES: &[Variable] = &[
     text("LAB_SEED", "the seed of a run, in hexadecimal (0x5eed) or decimal (24301)"),
     text("LAB_SHRINK", "`yes`, `no`, or a number of seconds"),
     word("LAB_SPEC", &["yes", "no"]),
+    text("LAB_STOP", Stop::FORM),
     word("LAB_SUPERVISOR", &["stdin"]),
     word("LAB_TRACE", &["failures", "always", "never"]),
     repeated(word("LAB_VIEW", &["yes", "no-log", "no", "strict"])),

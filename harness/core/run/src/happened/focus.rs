@@ -158,7 +158,7 @@ impl<'a> Group<'a> {
 }
 
 /// Returns the words of a text, without quoted values. `G2.S1` is one word.
-fn words(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     let unquoted = text.lines().flat_map(|line| line.split('"').step_by(2));
     let words = unquoted.flat_map(|text| text.split(|c: char| !c.is_alphanumeric() && c != '.'));
     words.map(|word| word.trim_matches('.')).filter(|word| !word.is_empty())

@@ -11,6 +11,7 @@ mod calls;
 mod content;
 mod events;
 mod focus;
+pub(crate) mod stop;
 mod waits;
 
 use labrecord::model::{Micros, Run, seconds};

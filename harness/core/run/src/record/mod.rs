@@ -97,7 +97,7 @@ impl Drop for Stop {
 }
 
 /// Returns `true` if a place is in the code under test. A test that names no solution may have its servers anywhere.
-fn is_under_test(solution: &[&str], at: &Location<'_>) -> bool {
+pub(crate) fn is_under_test(solution: &[&str], at: &Location<'_>) -> bool {
     if solution.is_empty() { !place::is_in(at, "harness/") } else { is_in(solution, at.file()) }
 }
 

@@ -1,0 +1,125 @@
+//! What a user has pasted: the line `debug` of a report, or a stop and the command of `rerun` or `replay`.
+
+use anyhow::{Context as _, Error, Result, bail, ensure};
+use labrecord::{Stop, shell};
+
+/// The words of such lines that select nothing.
+const FILLING: [&str; 10] = [
+    "cargo",
+    "test",
+    "debug",
+    "rerun",
+    "replay",
+    "--",
+    "--exact",
+    "--ignored",
+    "--nocapture",
+    "\\",
+];
+
+#[derive(Debug, PartialEq)]
+pub(super) struct Request {
+    pub(super) test: String,
+    pub(super) is_release: bool,
+    variables: Vec<String>,
+}
+
+impl Request {
+    pub(super) fn parse(arguments: &[String]) -> Result<Request> {
+        let (mut stop, mut test, mut is_release, mut variables) = (None, None, false, Vec::new());
+        for word in arguments.iter().flat_map(|argument| words(argument)) {
+            match &*word {
+                word if FILLING.contains(&word) => {}
+                "--release" => is_release = true,
+                _ if shell::variable(&word).is_some() => variables.push(word),
+                _ if word.starts_with('-') => {
+                    bail!("`{word}` is not understood here: options come first")
+                }
+                _ => {
+                    let slot = if word.contains('@') { &mut stop } else { &mut test };
+                    if let Some(other) = slot.replace(word.clone()) {
+                        bail!(
+                            "`{other}` and `{word}`: name one test, and one stop such as S1@2.996"
+                        );
+                    }
+                }
+            }
+        }
+        let stop = stop.with_context(|| format!("say where to stop: {}", Stop::FORM))?;
+        stop.parse::<Stop>().map_err(Error::msg)?;
+        let has_run =
+            variables.iter().any(|it| it.starts_with("LAB_SEED=") || it.starts_with("LAB_REPLAY="));
+        let paste =
+            format!("after {stop}, paste the command of the report's line `rerun` or `replay`");
+        ensure!(has_run, paste);
+        variables.push(format!("LAB_STOP={stop}"));
+        Ok(Request { test: test.context(paste)?, is_release, variables })
+    }
+
+    /// Returns the arguments of the test binary.
+    pub(super) fn arguments(&self) -> Vec<&str> {
+        // With one thread, libtest does not warn of a test that takes a minute.
+        let mut all = vec![
+            &*self.test,
+            "--exact",
+            "--include-ignored",
+            "--nocapture",
+            "--test-threads=1",
+            "-q",
+        ];
+        all.extend(self.variables.iter().map(String::as_str));
+        all
+    }
+}
+
+/// Splits a line that has come as one argument, as it does from an editor. A backslash is part of a path.
+fn words(argument: &str) -> Vec<String> {
+    if argument.starts_with("LAB_") && !argument.contains(" cargo ") {
+        return vec![argument.to_owned()];
+    }
+    let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
+    for c in argument.chars() {
+        match (c, quote) {
+            ('"' | '\'', None) => quote = Some(c),
+            _ if quote == Some(c) => quote = None,
+            (_, None) if c.is_whitespace() => words.push(std::mem::take(&mut word)),
+            _ => word.push(c),
+        }
+    }
+    words.into_iter().chain([word]).filter(|word| !word.is_empty()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(arguments: &[&str]) -> Result<Request> {
+        Request::parse(&arguments.iter().map(ToString::to_string).collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn every_way_of_pasting_gives_the_same_run() {
+        let usual = parse(&["S1@2", "a::b", r"LAB_REPLAY=my labs\x"]).unwrap();
+        assert_eq!(usual.variables, [r"LAB_REPLAY=my labs\x", "LAB_STOP=S1@2"]);
+        for line in [
+            r#"  debug      cargo debug S1@2 a::b LAB_REPLAY="my labs\x""#,
+            "S1@2 LAB_REPLAY='my labs\\x' \\\n   cargo test a::b -- --exact",
+        ] {
+            assert_eq!(parse(&[line]).unwrap(), usual);
+        }
+    }
+
+    #[test]
+    fn what_is_missing_or_too_much_is_named() {
+        for (line, words) in [
+            ("a::b LAB_SEED=1", "say where to stop"),
+            ("S1@soon a::b LAB_SEED=1", "`S1@soon` is not a server"),
+            ("S1@2 a::b", "paste the command"),
+            ("S1 2.9 a::b LAB_SEED=1", "`S1` and `2.9`"),
+            ("S1@2 a::b LAB_SEED=1 --with gdb", "options come first"),
+        ] {
+            let error = parse(&[line]).unwrap_err().to_string();
+            assert!(error.contains(words), "{error}");
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! What gdb and lldb are told.
+//!
+//! At each step from the requested one on, the test calls `labrt_stop` with an address in the student's code, and a text.
+//! The breakpoint there prints the text, turns itself off, and runs on to that address. `onward` turns it on again.
+
+use std::env::consts::{ARCH, OS};
+use std::path::Path;
+
+use anyhow::{Result, bail};
+
+pub(super) const GDB: &str = "start.gdb";
+pub(super) const LLDB: &str = "start.lldb";
+const ONWARD: &str = "onward.lldb";
+
+/// Returns the scripts for this folder, by their names.
+pub(super) fn all(
+    folder: &Path,
+    program: &Path,
+    arguments: &[&str],
+) -> Result<[(&'static str, String); 3]> {
+    let (address, text) = match (ARCH, OS) {
+        ("x86_64", "windows") => ("$rcx", "$rdx"),
+        ("x86_64", _) => ("$rdi", "$rsi"),
+        ("aarch64", _) => ("$x0", "$x1"),
+        _ => bail!("this needs a processor of x86-64 or ARM64"),
+    };
+    let gdb = format!(
+        r#"set print thread-events off
+set print pretty on
+break labrt_stop
+set $step = $bpnum
+commands
+  silent
+  printf "%s\n", {text}
+  disable $step
+  tbreak *{address}
+  continue
+end
+define onward
+  enable $step
+  continue
+end
+"#
+    );
+
+    let [program, onward] = [program, &folder.join(ONWARD)].map(|it| quoted(&it.to_string_lossy()));
+    let arguments = arguments.iter().map(|it| quoted(it)).collect::<Vec<_>>().join(" ");
+    let lldb = format!(
+        "target create {program}\n\
+         settings set -- target.run-args {arguments}\n\
+         breakpoint set --name labrt_stop --skip-prologue false --breakpoint-name step --auto-continue true \
+         -C 'memory read --format c-string {text}' -C 'breakpoint disable step' \
+         -C 'breakpoint set --one-shot true --address {address}'\n\
+         command alias onward command source -s true {onward}\n"
+    );
+    Ok([(GDB, gdb), (LLDB, lldb), (ONWARD, "breakpoint enable step\ncontinue\n".to_owned())])
+}
+
+/// Returns a text as one word of lldb.
+fn quoted(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', r"\\").replace('"', "\\\""))
+}

@@ -1,0 +1,126 @@
+//! `LAB_STOP`: hands a run over to the debugger that `cargo debug` has started.
+//!
+//! The run is made twice. The first time lists the steps in which the solution's code runs, so that the second can stop
+//! *before* a time at which none does. A debugger cannot go back.
+
+use std::backtrace::Backtrace;
+use std::collections::BTreeMap;
+use std::panic::Location;
+use std::sync::Arc;
+
+use labrecord::model::{Micros, micros};
+use labrecord::{Seed, Stop, words};
+use labrt::debugger::{self, Point};
+use labrt::node::Node;
+use labrt::{place, sim};
+use parking_lot::Mutex;
+
+use crate::record::is_under_test;
+use crate::run::{Case, How, Run};
+
+/// The first point of a node in a step of the run.
+#[derive(Clone, Copy)]
+struct Step {
+    at: Micros,
+    point: Point,
+}
+
+impl Case {
+    /// Makes a run in which a debugger can stop at this step, and at each later one of the same node.
+    pub(crate) fn debug(&self, stop: &Stop, seed: Seed, how: &How) -> Result<Run, String> {
+        let mut all = self.steps(seed, how);
+        let Some(steps) = all.remove(&*stop.node) else {
+            let others = if all.is_empty() { "none".to_owned() } else { words::list(all.keys()) };
+            return Err(format!(
+                "in this run, your code never calls labrt on {}; it does on {others}",
+                stop.node
+            ));
+        };
+        let times = times_from(stop, &steps);
+        let node = stop.node.clone();
+        let addresses = Mutex::new(BTreeMap::new());
+        let case = self.watched(move |name, Step { at, point: Point { place, .. } }| {
+            if **name == *node && times.binary_search(&at).is_ok() {
+                // A backtrace takes milliseconds.
+                let address =
+                    *addresses.lock().entry(place).or_insert_with(|| return_address(place));
+                if let Some(address) = address {
+                    debugger::stop(
+                        address,
+                        &format!("stopped at {}", Stop::exact(node.clone(), at)),
+                    );
+                }
+            }
+        });
+        Ok(case.run_alone(seed, &How { is_stopped: true, ..how.clone() }))
+    }
+
+    /// Returns the steps of each node.
+    fn steps(&self, seed: Seed, how: &How) -> BTreeMap<Arc<str>, Vec<Step>> {
+        let all = Arc::new(Mutex::new(BTreeMap::<_, Vec<Step>>::new()));
+        let seen = Arc::clone(&all);
+        let case = self
+            .watched(move |node, step| seen.lock().entry(Arc::clone(node)).or_default().push(step));
+        case.play(seed, &How { quiet: true, ..how.clone() });
+        std::mem::take(&mut all.lock())
+    }
+
+    /// Returns this test, with a call of `watch` for each step of each node.
+    fn watched(&self, watch: impl Fn(&Arc<str>, Step) + Send + Sync + 'static) -> Case {
+        let (story, solution) = (Arc::clone(&self.story), self.test.solution);
+        let last = Mutex::new(None);
+        let hook = Arc::new(move |point: Point| {
+            let now = (Node::current().name(), micros(sim::elapsed()));
+            if is_under_test(solution, point.place)
+                && last.lock().replace(now.clone()).as_ref() != Some(&now)
+            {
+                watch(&now.0, Step { at: now.1, point });
+            }
+        });
+        let story = Arc::new(move |world: &_, seed| {
+            debugger::at_points(hook.clone());
+            story(world, seed);
+        });
+        Case { story, ..self.clone() }
+    }
+}
+
+/// Returns the times of the steps to stop at. They begin with the first step of the stop, or else with the last before it.
+fn times_from(Stop { during, .. }: &Stop, steps: &[Step]) -> Vec<Micros> {
+    // Most visits are the tester's, which asks for the state of a server again and again.
+    let has_tasks = steps.iter().any(|step| !step.point.is_visit);
+    let counts =
+        |step: &&Step| !step.point.is_visit || !has_tasks || *during == (step.at..step.at + 1);
+    let mut times: Vec<Micros> = steps.iter().filter(counts).map(|step| step.at).collect();
+    let first = times.iter().position(|at| during.contains(at));
+    times.split_off(first.or(times.iter().rposition(|at| *at < during.start)).unwrap_or(0))
+}
+
+/// Returns the address at which this thread will be back in the file of `place`. With it, a debugger needs no scripting
+/// language to find that frame.
+fn return_address(place: &Location<'_>) -> Option<usize> {
+    // Each frame has two lines: `7: 0x55d0c0 - function`, and `at file:line`.
+    let frames = place::with_slashes(&format!("{:#}", Backtrace::force_capture()));
+    let (inner, _) = frames.split_once(&format!("{}:", place::with_slashes(place.file())))?;
+    let address =
+        inner.lines().nth_back(1)?.split_whitespace().find_map(|it| it.strip_prefix("0x"))?;
+    usize::from_str_radix(address, 16).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_debugger_stops_at_the_time_or_else_before_it() {
+        let step =
+            |(at, is_visit)| Step { at, point: Point { place: Location::caller(), is_visit } };
+        let steps =
+            [(1500, false), (3001, true), (3002, false), (3003, false), (9000, false)].map(step);
+        let first = |text: &str| times_from(&text.parse().unwrap(), &steps)[0];
+        assert_eq!(first("S0@0.003"), 3002);
+        assert_eq!(first("S0@0.003001"), 3001);
+        assert_eq!(first("S0@0.008"), 3003);
+        assert_eq!((first("S0@0"), first("S0@99")), (1500, 9000));
+    }
+}
