@@ -107,6 +107,10 @@ fn build(request: &Request, root: &Path) -> Result<TestBinary> {
         for name in crates_of(labs.all()) {
             cargo.arg(format!("--config=profile.{profile}.package.{name}.opt-level=0"));
         }
+        if cfg!(windows) {
+            // A program has no table of symbols there, in which a debugger could find `labrt_stop`.
+            cargo.arg(format!("--config=profile.{profile}.package.labrt.debug=1"));
+        }
         let binary = build.run(cargo)?;
         if binary.list(&[])?.contains(&request.test) {
             ensure!(

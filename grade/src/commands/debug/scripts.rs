@@ -12,6 +12,9 @@ pub(super) const GDB: &str = "start.gdb";
 pub(super) const LLDB: &str = "start.lldb";
 const ONWARD: &str = "onward.lldb";
 
+/// The functions that `step` does not enter.
+const LIBRARIES: &str = "^<?(std|core|alloc|labrt|labrpc|labgob|tracing|tracing_core)::";
+
 /// Returns the scripts for this folder, by their names.
 pub(super) fn all(
     folder: &Path,
@@ -26,7 +29,10 @@ pub(super) fn all(
     };
     let gdb = format!(
         r#"set print thread-events off
-set print pretty on
+skip -rfunction {LIBRARIES}
+define locked
+  print $arg0.inner.0.mutex.data.value
+end
 break labrt_stop
 set $step = $bpnum
 commands
@@ -48,6 +54,7 @@ end
     let lldb = format!(
         "target create {program}\n\
          settings set -- target.run-args {arguments}\n\
+         settings set target.process.thread.step-avoid-regexp {LIBRARIES}\n\
          breakpoint set --name labrt_stop --skip-prologue false --breakpoint-name step --auto-continue true \
          -C 'memory read --format c-string {text}' -C 'breakpoint disable step' \
          -C 'breakpoint set --one-shot true --address {address}'\n\

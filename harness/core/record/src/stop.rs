@@ -1,7 +1,6 @@
 //! Where a debugger stops.
 
 use std::fmt;
-use std::ops::Range;
 use std::str::FromStr;
 
 use crate::model::Micros;
@@ -11,27 +10,20 @@ use crate::model::Micros;
 pub struct Stop {
     /// Its name, such as `S1`, `G2.S0` or `C3`.
     pub node: String,
-    /// The times that are written in this way: a whole millisecond, unless there are more than three decimals.
-    pub during: Range<Micros>,
+    /// The time.
+    pub at: Micros,
 }
 
 impl Stop {
     /// What the text must be.
     pub const FORM: &str = "a server or client, and a time in seconds, as in S1@2.996";
 
-    /// Returns the stop in a single step, which takes a microsecond.
-    pub fn exact(node: String, at: Micros) -> Stop {
-        Stop { node, during: at..at + 1 }
-    }
-
     fn parse(text: &str) -> Option<Stop> {
         let (node, time) = text.strip_suffix('s').unwrap_or(text).split_once('@')?;
         let (seconds, decimals) = time.split_once('.').unwrap_or((time, ""));
-        let missing = 6_usize.checked_sub(decimals.len())?;
-        let start: Micros = format!("{seconds}{decimals:0<6}").parse().ok()?;
-        let end = start.checked_add([1, 10, 100, 1000][missing.min(3)])?;
-        (!node.is_empty() && !seconds.is_empty())
-            .then(|| Stop { node: node.to_owned(), during: start..end })
+        let at = format!("{seconds}{decimals:0<6}").parse().ok()?;
+        let is_whole = !node.is_empty() && !seconds.is_empty() && decimals.len() <= 6;
+        is_whole.then(|| Stop { node: node.to_owned(), at })
     }
 }
 
@@ -43,10 +35,9 @@ impl FromStr for Stop {
     }
 }
 
-/// Formats its first microsecond.
 impl fmt::Display for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let at = self.during.start;
+        let at = self.at;
         write!(f, "{}@{}.{:06}", self.node, at / 1_000_000, at % 1_000_000)
     }
 }
@@ -56,13 +47,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_stands_for_all_that_a_report_prints_alike() {
-        let during = |text| Stop::parse(text).map(|stop| stop.during);
-        assert_eq!(during("S1@2.996"), Some(2_996_000..2_997_000));
-        assert_eq!(during("G2.S0@2s"), Some(2_000_000..2_001_000));
-        assert_eq!(during("C3@0.000017"), Some(17..18));
+    fn a_time_has_up_to_six_decimals() {
+        let at = |text| Stop::parse(text).map(|stop| stop.at);
+        assert_eq!(at("S1@2.996"), Some(2_996_000));
+        assert_eq!(at("G2.S0@2s"), Some(2_000_000));
+        assert_eq!(at("C3@0.000017"), Some(17));
         for wrong in ["S1", "@1", "S1@", "S1@-1", "S1@1,5", "S1@0.1234567", "S1@5ms", "S1@1.2.3"] {
-            assert_eq!(during(wrong), None, "{wrong}");
+            assert_eq!(at(wrong), None, "{wrong}");
         }
     }
 }

@@ -47,7 +47,7 @@ impl Case {
                 if let Some(address) = address {
                     debugger::stop(
                         address,
-                        &format!("stopped at {}", Stop::exact(node.clone(), at)),
+                        &format!("stopped at {}", Stop { node: node.clone(), at }),
                     );
                 }
             }
@@ -85,12 +85,13 @@ impl Case {
     }
 }
 
-/// Returns the times of the steps to stop at. They begin with the first step of the stop, or else with the last before it.
-fn times_from(Stop { during, .. }: &Stop, steps: &[Step]) -> Vec<Micros> {
+/// Returns the times of the steps to stop at. They begin within a millisecond, which is the precision of reports, or else
+/// with the last step before the stop.
+fn times_from(stop: &Stop, steps: &[Step]) -> Vec<Micros> {
+    let during = stop.at..stop.at.saturating_add(1000);
     // Most visits are the tester's, which asks for the state of a server again and again.
     let has_tasks = steps.iter().any(|step| !step.point.is_visit);
-    let counts =
-        |step: &&Step| !step.point.is_visit || !has_tasks || *during == (step.at..step.at + 1);
+    let counts = |step: &&Step| !step.point.is_visit || !has_tasks || step.at == stop.at;
     let mut times: Vec<Micros> = steps.iter().filter(counts).map(|step| step.at).collect();
     let first = times.iter().position(|at| during.contains(at));
     times.split_off(first.or(times.iter().rposition(|at| *at < during.start)).unwrap_or(0))

@@ -8,7 +8,7 @@ use labrecord::{DOES_NOT_REPEAT, HAPPENED, Record, Report, STOP, Seed};
 use labrt::sim::Engine;
 use labworld::report::Attachment;
 
-use crate::happened::stop;
+use crate::happened::stop::Stops;
 use crate::kit::Analysis;
 use crate::method::Method;
 use crate::run::{Case, How, Run};
@@ -143,7 +143,9 @@ impl Case {
             record.warnings.push(warning.to_owned());
         }
 
-        let at_failure = stop::at_failure(&recording).filter(|_| run.is_worth_analysing());
+        // Only the labs have `cargo debug`.
+        let can_stop = is_same && run.is_worth_analysing() && !self.test.solution.is_empty();
+        let stops = can_stop.then(|| Stops::of(&recording)).flatten();
 
         // Rules would miss what has happened before the recording began.
         let mut analysis: Box<dyn Analysis> =
@@ -152,11 +154,8 @@ impl Case {
             let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
             record.warnings.retain(|warning| Some(warning) != lock);
         }
-        // Only the labs have `cargo debug`.
-        if is_same && !self.test.solution.is_empty() {
-            let stop = record.earlier.as_ref().and_then(stop::at_violation).or(at_failure);
-            record.warnings.extend(stop.map(|stop| format!("{STOP}{stop}")));
-        }
+        let stop = stops.and_then(|stops| stops.best(record));
+        record.warnings.extend(stop.map(|stop| format!("{STOP}{stop}")));
         if depth == Depth::Words {
             return None;
         }
