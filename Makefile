@@ -88,6 +88,9 @@ determinism: #: check that a seed gives the same run every time, in debug and re
 	LAB_CHECK=determinism cargo test
 	.ci/same-everywhere
 
+other-systems: #: check the builds for macOS and Windows; compare traces under wine and qemu (Debian, root): make other-systems ONLY=wine
+	.ci/other-systems $(or $(ONLY),check wine qemu)
+
 mutants: RUNS := 200
 mutants: #: check that buggy and hollow solutions fail, and correct ones pass: make mutants ONLY=R01,H,4B RUNS=200 JOBS=2 FRESH=word
 	$(MUTANTS) --runs $(RUNS) $(addprefix --fresh=,$(FRESH)) run

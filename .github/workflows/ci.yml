@@ -22,7 +22,7 @@ jobs:
           path: ~/.cargo/raftlab-tools
           key: cargo-${{ hashFiles('.ci/run') }}
       - name: Tools that are installed
-        run: sudo apt-get update -qq && sudo apt-get install -y -qq strace shellcheck mypy pyflakes3
+        run: sudo apt-get update -qq && sudo apt-get install -y -qq gdb strace shellcheck mypy pyflakes3
       - run: .ci/run
   # What students and instructors run on a Mac. The sandbox there has only resource limits.
   macos:
@@ -44,3 +44,17 @@ jobs:
           cargo run --locked -p grade -- doctor
           cargo run --locked -p grade -- run . --tests 3A --out target/graded
           grep -E '^[^:]+: ([1-9][0-9]*) of \1 points' target/graded/*/feedback/report.txt
+  # What students run on Windows.
+  windows:
+    runs-on: windows-2025
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install 1.95 --profile minimal --component clippy --component rustfmt
+      - run: rustup default 1.95
+      - run: cargo test --locked
+      - run: cargo test --locked -p labrt
+      - run: cargo doctor
+      - run: cargo learn ../my-labs --labs 3
+      - run: cargo submit
+        working-directory: ../my-labs

@@ -5,6 +5,7 @@
 
 mod child;
 mod commands;
+mod debugger;
 #[path = "solution/src/mistakes.rs"]
 mod mistakes;
 mod recorder;

@@ -1,0 +1,50 @@
+//! Tests `cargo debug` on the reference, with a real gdb.
+
+use grade::cargo;
+
+use crate::child::{GRADED, WORKSPACE, command, on_one_line};
+
+/// Returns what gdb prints for these commands, at a stop in a pasted `rerun`.
+fn gdb(stop: &str, commands: &[&str]) -> String {
+    let mut cargo = command(cargo::program());
+    cargo.current_dir(WORKSPACE).args(["debug", "--with", "gdb"]);
+    cargo.args(commands.iter().flat_map(|it| ["--ex", it])).arg(stop);
+    cargo.args("LAB_SEED=0x5eed cargo test raft_3A::initial_election -- --exact".split(' '));
+    on_one_line(cargo.output().unwrap())
+}
+
+#[test]
+#[ignore = "it needs gdb; .ci/run runs it"]
+fn gdb_stops_on_that_server_and_the_run_does_not_notice() {
+    for server in [0, 2] {
+        let commands = ["frame", "print self.state", "shell sleep 4", "onward", "continue"];
+        let printed = gdb(&format!("S{server}@1.5"), &commands);
+        let stops = printed
+            .split(&format!("stopped at S{server}@"))
+            .skip(1)
+            .map(|it| it[..8].parse().unwrap())
+            .collect::<Vec<f64>>();
+        let [first, second] = stops[..] else { panic!("{printed}") };
+        assert!((1.3..1.501).contains(&first) && first < second, "{printed}");
+        assert!(
+            printed
+                .split("#0 ")
+                .nth(1)
+                .unwrap()
+                .split("$1")
+                .next()
+                .unwrap()
+                .contains(" at raft/src/"),
+            "{printed}"
+        );
+        assert!(printed.contains(&format!("me: labdisk::ServerId ({server})")), "{printed}");
+        assert!(printed.contains("1 passed"), "{printed}");
+    }
+}
+
+#[test]
+fn a_server_that_does_not_exist_is_an_error() {
+    let arguments = ["raft_3A::initial_election", "--exact", "LAB_SEED=1", "LAB_STOP=S7@1"];
+    let printed = on_one_line(GRADED.command().args(arguments).output().unwrap());
+    assert!(printed.contains("never calls labrt on S7; it does on S0, S1 and S2"), "{printed}");
+}
