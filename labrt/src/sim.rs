@@ -102,7 +102,8 @@ fn run_job(
         let mut end = Scheduler::run(Kernel::new(config, trace, progress), main, started_at);
         let result = end.failure.take().map_or(Ok(()), Err);
         let trace = end.trace.take().unwrap_or_default();
-        let cpu = cpu_time().filter(|_| on_one_thread);
+        // Windows counts in ticks of 16 ms, which is longer than most runs.
+        let cpu = cpu_time().filter(|_| on_one_thread && !cfg!(windows));
         (Outcome { result, report: end.into_report(), cpu }, trace, heap::held())
     };
     let thread = thread::Builder::new()
