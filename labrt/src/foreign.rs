@@ -164,11 +164,12 @@ pub(crate) fn end_this_thread() {
 
 /// Returns the name of the run that has started this thread, if one is known to have.
 fn run_of_this_thread() -> Option<String> {
-    match fs::read_to_string("/proc/thread-self/comm").as_deref().map(str::trim) {
-        Ok(WORKER) | Err(_) => {
+    let name = cfg!(target_os = "linux").then(|| fs::read_to_string("/proc/thread-self/comm"));
+    match name.and_then(Result::ok).as_deref().map(str::trim) {
+        Some(WORKER) | None => {
             STRAYS.fetch_add(1, Relaxed);
             SUSPECT.lock().clone()
         }
-        Ok(name) => name.starts_with(PREFIX).then(|| name.to_owned()),
+        Some(name) => name.starts_with(PREFIX).then(|| name.to_owned()),
     }
 }
