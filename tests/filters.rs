@@ -83,6 +83,11 @@ fn run() -> io::Result<bool> {
         return Ok(!stands_for_all || cargo.run(packages.iter()));
     }
 
+    // The usual command needs no list of the tests, which would take another run of cargo.
+    if own.is_some_and(|own| filters.iter().all(|filter| own.parts.contains(filter))) {
+        return Ok(true);
+    }
+
     let own_tests = own.map_or(Ok(Vec::new()), |own| cargo.tests(own, Stdio::piped()))?;
     let mut tests = own_tests.clone();
     let mut wanted = Vec::new();

@@ -39,14 +39,18 @@ static STRAYS: AtomicU64 = AtomicU64::new(0);
 /// The run that is being repeated alone, and so is to blame for any new stray.
 static SUSPECT: Mutex<Option<String>> = Mutex::new(None);
 
+/// Is shared by the calls of [`tracing_strays`], except for a repetition.
+static TURNS: RwLock<()> = RwLock::new(());
+
 thread_local! {
+    /// `true` for a stray that is being traced. The report will say more than its panic.
+    pub(crate) static IS_TRACED: Cell<bool> = const { Cell::new(false) };
     /// `true` if the runs of this thread are repetitions of a suspect.
     static REPEATS: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Calls `play`, which makes a run. If a stray appears meanwhile, calls it again while no other such call is in progress.
 pub fn tracing_strays<T>(play: impl Fn() -> T, has_failed: impl Fn(&T) -> bool) -> T {
-    static TURNS: RwLock<()> = RwLock::new(());
     // Waiting after every failure would make shrinking and sweeps slow.
     static HAS_WAITED: AtomicBool = AtomicBool::new(cfg!(target_os = "linux"));
 
@@ -168,6 +172,7 @@ fn run_of_this_thread() -> Option<String> {
     match name.and_then(Result::ok).as_deref().map(str::trim) {
         Some(WORKER) | None => {
             STRAYS.fetch_add(1, Relaxed);
+            IS_TRACED.set(TURNS.is_locked());
             SUSPECT.lock().clone()
         }
         Some(name) => name.starts_with(PREFIX).then(|| name.to_owned()),

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use crate::backend;
 use crate::blame;
+use crate::foreign;
 use crate::kernel;
 use crate::mode::{Mode, mode};
 use crate::outcome::seconds;
@@ -53,7 +54,7 @@ pub fn set_panic_hook() {
         // An unimplemented `todo!` is not a crash: its message in the failure is enough.
         let is_todo = kernel::panic_message(info.payload()).starts_with("not yet implemented");
         let is_known = line.is_some() && is_todo;
-        if is_quiet() || is_known {
+        if is_quiet() || is_known || foreign::IS_TRACED.get() {
             return;
         }
         match line {

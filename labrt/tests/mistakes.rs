@@ -18,9 +18,12 @@ fn expect_failure<T: Send + 'static>(
     config: Config,
     kind: FailureKind,
     name: &str,
-    main: impl FnOnce() -> T + Send + 'static,
+    main: impl FnOnce() -> T + Clone + Send + 'static,
 ) {
-    let Err(failure) = run(config, main).result else { panic!("the run did not fail") };
+    let play = move || run(config.clone(), main.clone()).result;
+    let Err(failure) = labrt::sim::tracing_strays(play, Result::is_err) else {
+        panic!("the run did not fail")
+    };
     assert_eq!(failure.kind, kind);
     expect_message(name, &failure.to_string());
 }

@@ -68,11 +68,17 @@ pub(crate) fn patience() -> Option<Duration> {
 #[cfg(unix)]
 fn connect() -> io::Result<(String, Answers)> {
     use std::io::{BufRead as _, BufReader};
-    use std::os::{fd::AsFd as _, unix::net::UnixStream};
+    use std::os::fd::{AsFd as _, AsRawFd as _};
+    use std::os::unix::net::UnixStream;
 
     // The copy is closed in any program that this process starts.
     let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-    nix::unistd::dup2_stdin(std::fs::File::open("/dev/null")?)?;
+    let empty = std::fs::File::open("/dev/null")?;
+    // SAFETY: both descriptors are open, and remain so.
+    #[expect(unsafe_code, reason = "std cannot replace standard input")]
+    if unsafe { libc::dup2(empty.as_raw_fd(), libc::STDIN_FILENO) } < 0 {
+        return Err(io::Error::last_os_error());
+    }
     let mut line = String::new();
     BufReader::new(&socket).read_line(&mut line)?;
     Ok((line, Box::new(socket)))
