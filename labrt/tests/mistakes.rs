@@ -18,12 +18,9 @@ fn expect_failure<T: Send + 'static>(
     config: Config,
     kind: FailureKind,
     name: &str,
-    main: impl FnOnce() -> T + Clone + Send + 'static,
+    main: impl FnOnce() -> T + Send + 'static,
 ) {
-    let play = move || run(config.clone(), main.clone()).result;
-    let Err(failure) = labrt::sim::tracing_strays(play, Result::is_err) else {
-        panic!("the run did not fail")
-    };
+    let Err(failure) = run(config, main).result else { panic!("the run did not fail") };
     assert_eq!(failure.kind, kind);
     expect_message(name, &failure.to_string());
 }
@@ -161,7 +158,10 @@ fn mistakes_are_explained() {
         let preempt = Preempt::Probability(0.0);
         let time_limit = Some(Duration::from_secs(2));
         let config = Config { preempt, time_limit, ..Config::with_seed(1) };
-        expect_failure(config, kind, name, mistake);
+        let play = || run(config.clone(), mistake).result;
+        let failure = labrt::sim::tracing_strays(play, Result::is_err).expect_err(name);
+        assert_eq!(failure.kind, kind);
+        expect_message(name, &failure.to_string());
     }
 }
 
