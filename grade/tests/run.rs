@@ -168,9 +168,10 @@ fn students_can_run_the_scan() {
     let said = "raft/src/more.rs:2: static (shared by all servers of a cluster): graders may reject it\n\
         this can cost the points of Lab 3, Lab 4, and of no other lab\n";
     assert_eq!(text(&output.stdout), said);
-    let makefile = fs::read_to_string(root().join("staff/handout/Makefile")).unwrap();
-    let lint = makefile.split("\n\n").find(|rule| rule.starts_with("lint:")).unwrap();
-    assert!(lint.contains("$(GRADE) scan"), "{lint}");
+
+    let linted = command(&place, &["lint"]).output().unwrap();
+    assert_eq!(linted.status.code(), Some(1));
+    assert!(text(&linted.stdout).ends_with(said), "{linted:?}");
 }
 
 /// Tests that were graded before an interruption count, and are not run again.
