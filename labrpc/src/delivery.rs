@@ -9,7 +9,10 @@
 
 use std::{
     panic::Location,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -21,6 +24,7 @@ use crate::{
     calls::{Answer, Call, CallKey, Phase},
     fate::notice_delay,
     late::LateMessages,
+    order::Turn,
     reply::Execution,
     state::{Route, State},
     watch::Watch,
@@ -32,6 +36,7 @@ pub(crate) struct Shared {
     pub(crate) state: Mutex<State>,
     pub(crate) watch: Watch,
     pub(crate) late: LateMessages,
+    pub(crate) compares_contents: AtomicBool,
     pub(crate) interceptor: OnceLock<Box<Interceptor>>,
 }
 
@@ -49,9 +54,12 @@ pub(crate) struct Message {
     pub(crate) number: u64,
     /// The number of the request on its link; later, the number of the reply on the other link.
     pub(crate) on_link: u64,
-    /// The call that waits for the reply; `None` for second copies, and late requests whose caller gives up.
+    /// The call that waits for the reply; `None` for one-way messages, second copies, and late requests whose caller gives up.
     pub(crate) call: Option<CallKey>,
     pub(crate) is_second_copy: bool,
+    pub(crate) is_one_way: bool,
+    /// Its place on a link that keeps its order.
+    pub(crate) turn: Option<Arc<Turn>>,
     pub(crate) body: Body,
 }
 
@@ -77,6 +85,8 @@ pub(crate) fn report_aborted(network: &Arc<Shared>, aborted: Vec<CallKey>) {
             on_link: call.request,
             call: Some(key),
             is_second_copy: false,
+            is_one_way: false,
+            turn: None,
             body: Body::default(),
         };
         state.stats.cut_off += 1;
@@ -92,7 +102,7 @@ impl Message {
     /// Sends a request. `answer` gets the outcome, or is dropped. `connected` is `false` if the caller is dead.
     pub(crate) fn send_request(
         mut self: Box<Self>,
-        answer: oneshot::Sender<Answer>,
+        answer: Option<oneshot::Sender<Answer>>,
         connected: bool,
     ) {
         let kind = MessageKind::Request;
@@ -107,19 +117,22 @@ impl Message {
         let is_awaited = fate.late.is_some() && state.is_awaited(&self.route, request);
         let up = state.link(self.route.request_link).up;
         let has_path = connected && up && state.server(self.route.to).is_some();
-        self.call = Some(state.calls.insert(Call {
-            route: self.route.clone(),
-            method: self.method,
-            number: self.number,
-            request,
-            phase: Phase::Requested,
-            answer,
-        }));
+        self.call = answer.map(|answer| {
+            state.calls.insert(Call {
+                route: self.route.clone(),
+                method: self.method,
+                number: self.number,
+                request,
+                phase: Phase::Requested,
+                answer,
+            })
+        });
         state.stats.no_path += u64::from(!has_path);
         state.stats.requests_lost += u64::from(has_path && fate.lost);
         if !has_path {
             fate.delay = state.no_path_delay(&self.route, kind, request);
         }
+        let keeps_order = state.keeps_order;
         drop(state);
 
         self.show(NetEventKind::RequestSent);
@@ -132,6 +145,12 @@ impl Message {
             return self.answer_later(fate.delay, Answer::NoReply);
         }
         let arrival = fate.delay + fate.late.unwrap_or_default();
+        if keeps_order {
+            if fate.late.is_some() {
+                self.show(NetEventKind::RequestLate);
+            }
+            return self.deliver_in_order(arrival);
+        }
         if let Some(gap) = fate.duplicate {
             self.show(NetEventKind::RequestDuplicated);
             let copy = Box::new(Message { call: None, is_second_copy: true, ..*self.clone() });
@@ -149,7 +168,7 @@ impl Message {
         event::after(arrival, move || self.deliver_request());
     }
 
-    pub(crate) fn deliver_request(self: Box<Self>) {
+    pub(crate) fn deliver_request(mut self: Box<Self>) {
         let mut state = self.network.state.lock();
         let up = state.link(self.route.request_link).up;
         let server = state.server(self.route.to).filter(|server| up && server.node.is_alive());
@@ -168,20 +187,25 @@ impl Message {
         // server aborts the call.
         state.count_served(self.route.to);
         state.stats.duplicates += u64::from(self.is_second_copy);
-        state.stats.late_requests += u64::from(self.call.is_none() && !self.is_second_copy);
+        state.stats.late_requests +=
+            u64::from(self.call.is_none() && !self.is_second_copy && !self.is_one_way);
         if let Some(call) = self.call.and_then(|key| state.calls.get_mut(key)) {
             call.phase = Phase::Taken;
         }
         drop(state);
         self.show(NetEventKind::RequestDelivered);
         self.mix(MessageKind::Request);
+        if !self.is_one_way {
+            self.turn = None; // the handler of a call may wait for a later request
+        }
         let node = server.node.clone();
         let execution = Execution { message: Some(self), server };
         node.spawn_detached(method.name, method.at, move || execution.run(&*method.handle));
     }
 
     /// Handles a request that arrives when its server is gone or its link is down.
-    fn lose_path(self: Box<Self>) {
+    fn lose_path(mut self: Box<Self>) {
+        self.turn = None;
         self.show(NetEventKind::NoPath);
         let mut state = self.network.state.lock();
         let request = self.call.and_then(|key| state.calls.get_mut(key)).map(|call| call.request);
@@ -231,6 +255,9 @@ impl Message {
     /// Adds the message to the trace hash, with its size, so that runs with messages of different sizes have
     /// different hashes.
     pub(crate) fn mix(&self, kind: MessageKind) {
+        if self.network.compares_contents.load(Relaxed) {
+            sim::compare_message(self.method, &self.body.bytes);
+        }
         let is_reply = u64::from(kind == MessageKind::Reply);
         sim::mix_trace(self.route.trace_mark() ^ (is_reply << 63) ^ self.body.bytes.len() as u64);
     }

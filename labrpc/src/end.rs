@@ -67,11 +67,27 @@ impl ClientEnd {
         self.finish::<R>(answer)
     }
 
+    /// Sends a one-way message, and returns immediately. Nothing tells the sender whether it arrives.
+    ///
+    /// # Panics
+    ///
+    /// As [`call`](Self::call) does, but only when the message arrives.
+    #[track_caller]
+    pub fn send<R: Rpc<Reply = ()>>(&self, message: &R) {
+        if let Some(network) = self.network.upgrade() {
+            let body = encode(&network, message);
+            self.dispatch(network, R::METHOD, body, None);
+        } else if let Some(transport) = self.transport.clone() {
+            let bytes = labgob::to_bytes(message);
+            labrt::thread::spawn(move || transport.call(R::METHOD, &bytes));
+        }
+    }
+
     #[inline(never)]
     #[track_caller]
     fn begin<R: Rpc>(&self, network: Arc<Shared>, request: &R) -> oneshot::Receiver<Answer> {
-        let content = network.watch.shows_contents().then(|| content::show(request));
-        self.send(network, R::METHOD, Body { bytes: labgob::to_bytes(request), content })
+        let body = encode(&network, request);
+        self.request(network, R::METHOD, body)
     }
 
     #[inline(never)]
@@ -101,13 +117,26 @@ impl ClientEnd {
     }
 
     #[track_caller]
-    pub(crate) fn send(
+    pub(crate) fn request(
         &self,
         network: Arc<Shared>,
         method: &'static str,
         body: Body,
     ) -> oneshot::Receiver<Answer> {
         let (sender, receiver) = oneshot::channel();
+        self.dispatch(network, method, body, Some(sender));
+        receiver
+    }
+
+    #[inline]
+    #[track_caller]
+    fn dispatch(
+        &self,
+        network: Arc<Shared>,
+        method: &'static str,
+        body: Body,
+        answer: Option<oneshot::Sender<Answer>>,
+    ) {
         let message = Message {
             network,
             route: self.route.clone(),
@@ -117,10 +146,11 @@ impl ClientEnd {
             on_link: 0,
             call: None,
             is_second_copy: false,
+            is_one_way: answer.is_none(),
+            turn: None,
             body,
         };
-        Box::new(message).send_request(sender, self.owner.is_alive());
-        receiver
+        Box::new(message).send_request(answer, self.owner.is_alive());
     }
 
     #[track_caller]
@@ -128,6 +158,12 @@ impl ClientEnd {
         let Route { caller, server, .. } = &*self.route;
         panic!("{caller} called {method} of {server} with a {request}, but {refusal}");
     }
+}
+
+#[track_caller]
+fn encode<R: Rpc>(network: &Shared, request: &R) -> Body {
+    let content = network.watch.shows_contents().then(|| content::show(request));
+    Body { bytes: labgob::to_bytes(request), content }
 }
 
 impl fmt::Debug for ClientEnd {

@@ -41,7 +41,7 @@ pub fn dispatch(service: &Service, method: &str, request: &[u8]) -> Result<Vec<u
 pub fn resend(end: &ClientEnd, method: &'static str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
     let network = end.network.upgrade().ok_or(NoReply)?;
     let body = Body { bytes: request.to_vec(), content: None };
-    match end.send(network, method, body).wait() {
+    match end.request(network, method, body).wait() {
         Some(Answer::Reply(reply)) => Ok(reply),
         Some(Answer::NoReply | Answer::Refused(_)) | None => Err(NoReply),
     }
@@ -51,6 +51,11 @@ pub fn resend(end: &ClientEnd, method: &'static str, request: &[u8]) -> Result<V
 /// probability, instead of getting [`NoReply`].
 pub fn await_late_requests(network: &Network, probability: f64) {
     network.shared.state.lock().patience = probability;
+}
+
+/// From now on, a check of determinism also compares the contents of messages.
+pub fn compare_contents(network: &Network) {
+    network.shared.compares_contents.store(true, std::sync::atomic::Ordering::Relaxed);
 }
 
 /// Calls `delay_of` with each late message and second copy that is under way. If it returns a delay, the message

@@ -76,6 +76,7 @@ pub mod harness;
 mod late;
 mod message;
 mod network;
+mod order;
 mod reply;
 mod service;
 mod state;

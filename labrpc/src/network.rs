@@ -114,6 +114,15 @@ impl Network {
         self.shared.state.lock().link_between(from, to).1.conditions = conditions;
     }
 
+    /// Sets whether requests and one-way messages arrive in the order in which they were sent on their link, from now on.
+    ///
+    /// They can still be lost, but not duplicated, and a late one holds up those after it. The handler of a
+    /// [one-way message](ClientEnd::send) returns before the next handler begins. Handlers of calls run side by side, and
+    /// replies keep no order.
+    pub fn keep_order(&self, keeps_order: bool) {
+        self.shared.state.lock().keeps_order = keeps_order;
+    }
+
     /// Restricts random faults to the given messages.
     ///
     /// Other messages are not lost, duplicated or delayed, unless the conditions make a loss certain. Normal
@@ -177,7 +186,7 @@ impl fmt::Debug for Network {
 ///
 /// Second copies are counted only in `duplicates`. Every request is counted in at most one of
 /// `requests_lost`, `late_requests`, `replies`, `replies_lost`, `no_path` and `cut_off`. A request that is
-/// counted in none of them is in flight, waits for its handler, or arrived late when the server was gone.
+/// counted in none of them is one-way, is in flight, waits for its handler, or arrived late when the server was gone.
 /// `replies` includes `late_replies`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Stats {

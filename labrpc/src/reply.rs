@@ -26,11 +26,12 @@ impl Execution {
         let with_content = message.network.watch.shows_contents();
         let result = handle(&message.body.bytes, with_content).map(|reply| {
             message.body = reply;
-            message.intercept(MessageKind::Reply)
+            (!message.is_one_way).then(|| message.intercept(MessageKind::Reply))
         });
         let Some(message) = self.message.take() else { return };
         match result {
-            Ok(decision) => message.send_reply(decision, self.server.clone()),
+            Ok(None) => {}
+            Ok(Some(decision)) => message.send_reply(decision, self.server.clone()),
             Err(refusal) => message.refuse(refusal),
         }
     }

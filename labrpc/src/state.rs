@@ -1,6 +1,10 @@
 //! The mutable state of a network: plain data behind one lock.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use labrt::{collections::HashMap, node::Node, rand::Stream};
 
@@ -8,6 +12,7 @@ use crate::{
     Conditions, MessageId, MessageKind, Service, Stats,
     calls::Calls,
     fate::{self, Fate},
+    order::Turn,
 };
 
 /// The number of a name on the network.
@@ -57,6 +62,8 @@ pub(crate) struct Link {
     replies: Messages,
     /// The random stream for the delays after which callers notice that their server is gone.
     pub(crate) notices: Stream,
+    /// The turn of the latest request, if links keep their order.
+    last: Weak<Turn>,
 }
 
 /// The messages of one kind on a link.
@@ -76,6 +83,7 @@ impl Link {
             requests: messages("requests"),
             replies: messages("replies"),
             notices: stream("notices"),
+            last: Weak::new(),
         }
     }
 }
@@ -92,6 +100,7 @@ pub(crate) struct State {
     pub(crate) conditions: Conditions,
     /// Probability that the caller of a late request waits for the reply.
     pub(crate) patience: f64,
+    pub(crate) keeps_order: bool,
     /// The only messages that may have random faults; `None` for all.
     pub(crate) faulty: Option<BTreeSet<MessageId>>,
     pub(crate) calls: Calls,
@@ -141,6 +150,11 @@ impl State {
     pub(crate) fn link_between(&mut self, from: &str, to: &str) -> (LinkId, &mut Link) {
         let link = self.route(from, to).request_link;
         (link, &mut self.links[link.0])
+    }
+
+    /// Makes this the latest turn of a link, and returns the one before.
+    pub(crate) fn line_up(&mut self, link: LinkId, turn: Weak<Turn>) -> Weak<Turn> {
+        std::mem::replace(&mut self.links[link.0].last, turn)
     }
 
     fn conditions_of(&self, link: LinkId) -> &Conditions {

@@ -89,6 +89,7 @@ mod gap;
 mod hook;
 mod kernel;
 mod live;
+mod local;
 mod mode;
 pub mod node;
 mod observe;

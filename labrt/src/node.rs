@@ -204,6 +204,21 @@ impl Node {
     }
 }
 
+/// Ends the node of the calling task with all its tasks, as [`std::process::exit`] ends a process.
+///
+/// # Panics
+///
+/// Panics on the main node, and in a destructor that runs because of a kill.
+#[track_caller]
+pub fn exit() -> ! {
+    let node = Node::current();
+    assert!(node.id != kernel::MAIN_NODE, "only a server or a client can exit");
+    tracing::info!(target: "process", "exits");
+    node.kill();
+    task::yield_now();
+    panic!("a destructor cannot exit");
+}
+
 impl PartialEq for Node {
     fn eq(&self, other: &Self) -> bool {
         self.id == other.id

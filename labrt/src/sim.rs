@@ -16,7 +16,9 @@ use crate::foreign::Registered;
 #[doc(hidden)]
 pub use crate::foreign::tracing_strays;
 pub use crate::gap::{Gap, Opening, at_gaps, at_gaps_and_wakeups, at_openings};
-use crate::kernel::{self, Kernel, Trace};
+use crate::kernel::{self, Kernel, Trace, TraceStep, TraceWhat};
+#[doc(hidden)]
+pub use crate::local::local;
 use crate::mode::{Mode, ask, mode};
 pub use crate::observe::observe;
 pub use crate::outcome::{
@@ -25,6 +27,10 @@ pub use crate::outcome::{
 use crate::real;
 use crate::scheduler::Scheduler;
 use crate::watchdog::{Progress, Watchdog, cpu_time};
+
+/// `false` if this crate was compiled without optimization.
+#[doc(hidden)]
+pub const IS_OPTIMIZED: bool = cfg!(optimized);
 
 /// Runs `main` as the first task of a new run, on an OS thread of its own.
 ///
@@ -178,4 +184,14 @@ pub fn elapsed() -> Duration {
 /// Does nothing outside a simulation.
 pub fn mix_trace(n: u64) {
     kernel::try_with(|kernel| kernel.mix(n));
+}
+
+/// Lets [`check_determinism`] compare the contents of a message. The trace hash stays as it is.
+#[doc(hidden)]
+pub fn compare_message(method: &'static str, bytes: &[u8]) {
+    let hash = bytes.iter().fold(0, |hash, byte| crate::rand::mix(hash ^ u64::from(*byte)));
+    kernel::try_with(|kernel| {
+        let step = TraceStep { at: kernel.now, what: TraceWhat::Message { method, hash } };
+        kernel.trace.as_mut().map(|trace| trace.steps.push(step))
+    });
 }

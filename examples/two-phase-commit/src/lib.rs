@@ -1,31 +1,34 @@
 //! Two-phase commit, in ordinary threaded code. S0 coordinates; a transaction that it does not know is aborted.
 
 use std::collections::BTreeMap;
+use std::io::{self, Write as _};
 use std::sync::Arc;
 
-use labrpc::{Rpc, Service};
-use labrt::sync::Mutex;
-use labrt::time::{self, Duration};
-use labworld::{Env, Running, SnapshotWrite};
-use serde::{Deserialize, Serialize};
+use raftlab::net::{Peer, Rpc, Service};
+use raftlab::serde::{Deserialize, Serialize};
+use raftlab::sync::Mutex;
+use raftlab::time::{self, Duration};
+use raftlab::{codec, fs, thread};
 
 /// What a server knows of a transaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(crate = "raftlab::serde")] // not needed if you depend on serde yourself
 pub enum Status {
     Prepared,
     Committed,
     Aborted,
 }
 
-/// A request about the transaction with this number. Each is answered with its status.
-#[derive(Debug, Serialize, Deserialize)]
+/// A request about the transaction with this name. Each is answered with its status.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(crate = "raftlab::serde")]
 pub enum Request {
     /// From a client to the coordinator.
-    Commit(u64),
+    Commit(String),
     /// From the coordinator to a participant.
-    Prepare(u64),
-    /// From a participant that is prepared to the coordinator.
-    Inquire(u64),
+    Prepare(String),
+    /// To any server. One that has promised nothing aborts the transaction.
+    Inquire(String),
 }
 
 impl Rpc for Request {
@@ -33,56 +36,61 @@ impl Rpc for Request {
     type Reply = Status;
 }
 
-/// The coordinator or a participant.
-#[derive(Clone)]
-pub struct Server {
-    env: Arc<Env>,
-    statuses: Arc<Mutex<BTreeMap<u64, Status>>>,
+/// A one-way message of the coordinator. A participant that misses it inquires.
+#[derive(Serialize, Deserialize)]
+#[serde(crate = "raftlab::serde")]
+struct Decision(String, Status);
+
+impl Rpc for Decision {
+    const METHOD: &'static str = "Decision";
+    type Reply = ();
+}
+
+/// Starts the coordinator or a participant from its file. One that never `saves` has a bug, for the tests to find.
+pub fn start(peers: Vec<Peer>, saves: bool) -> Service {
+    let saved =
+        fs::read("statuses").map(|bytes| codec::from_bytes(&bytes).expect("it is saved whole"));
+    let server = Arc::new(Server { peers, statuses: Mutex::new(saved.unwrap_or_default()), saves });
+    let (inquirer, listener) = (server.clone(), server.clone());
+    thread::spawn(move || inquirer.inquire());
+    Service::new().on(move |request| server.handle(request)).on(move |Decision(name, outcome)| {
+        listener.advance(&name, |_| outcome);
+    })
+}
+
+struct Server {
+    peers: Vec<Peer>,
+    statuses: Mutex<BTreeMap<String, Status>>,
     saves: bool,
 }
 
 impl Server {
-    /// Starts a server from its disk. One that never `saves` has a bug, for the tests to find.
-    pub fn start(env: Env, saves: bool) -> Server {
-        let statuses = labgob::from_bytes(&env.persister.read_raft_state()).unwrap_or_default();
-        let server = Server { env: Arc::new(env), statuses: Arc::new(Mutex::new(statuses)), saves };
-        let inquirer = server.clone();
-        labrt::thread::spawn(move || inquirer.inquire());
-        server
-    }
-
-    /// Returns the status of every transaction that this server knows.
-    pub fn statuses(&self) -> BTreeMap<u64, Status> {
-        self.statuses.lock().clone()
-    }
-
-    /// Gives a transaction this status unless it is decided already, and returns the one that it has.
-    fn advance(&self, transaction: u64, to: Status) -> Status {
+    /// Changes the status of a transaction unless it is decided already, and returns the one that it has.
+    fn advance(&self, name: &str, next: impl FnOnce(Option<Status>) -> Status) -> Status {
         let mut statuses = self.statuses.lock();
-        if let Some(&decided @ (Status::Committed | Status::Aborted)) = statuses.get(&transaction) {
-            return decided;
-        }
-        statuses.insert(transaction, to);
+        let status = match statuses.get(name).copied() {
+            Some(decided @ (Status::Committed | Status::Aborted)) => return decided,
+            open => next(open),
+        };
+        statuses.insert(name.to_owned(), status);
         if self.saves {
-            self.env.persister.save(labgob::to_bytes(&*statuses), SnapshotWrite::Keep);
+            save(&codec::to_bytes(&*statuses)).expect("the disk works");
         }
-        to
+        status
     }
 
     fn handle(&self, request: Request) -> Status {
         match request {
-            Request::Commit(transaction) => {
-                let mut votes = self.env.peers[1..]
-                    .iter()
-                    .map(|peer| peer.call(&Request::Prepare(transaction)));
-                let is_prepared = votes.all(|vote| vote == Ok(Status::Prepared));
-                self.advance(
-                    transaction,
-                    if is_prepared { Status::Committed } else { Status::Aborted },
-                )
+            Request::Commit(name) => {
+                let (participants, prepare) = (&self.peers[1..], Request::Prepare(name.clone()));
+                let agree = participants.iter().all(|it| it.call(&prepare) == Ok(Status::Prepared));
+                let outcome = self
+                    .advance(&name, |_| if agree { Status::Committed } else { Status::Aborted });
+                participants.iter().for_each(|it| it.send(&Decision(name.clone(), outcome)));
+                outcome
             }
-            Request::Prepare(transaction) => self.advance(transaction, Status::Prepared),
-            Request::Inquire(transaction) => self.advance(transaction, Status::Aborted),
+            Request::Prepare(name) => self.advance(&name, |_| Status::Prepared),
+            Request::Inquire(name) => self.advance(&name, |known| known.unwrap_or(Status::Aborted)),
         }
     }
 
@@ -90,20 +98,20 @@ impl Server {
     fn inquire(&self) {
         loop {
             time::sleep(Duration::from_millis(300));
-            for (transaction, status) in self.statuses() {
-                if status == Status::Prepared
-                    && let Ok(outcome) = self.env.peers[0].call(&Request::Inquire(transaction))
-                {
-                    self.advance(transaction, outcome);
+            let statuses = self.statuses.lock().clone();
+            for (name, _) in statuses.iter().filter(|(_, status)| **status == Status::Prepared) {
+                if let Ok(outcome) = self.peers[0].call(&Request::Inquire(name.clone())) {
+                    self.advance(name, |_| outcome);
                 }
             }
         }
     }
 }
 
-impl Running for Server {
-    fn service(&self) -> Service {
-        let server = self.clone();
-        Service::new().on(move |request| server.handle(request))
-    }
+fn save(bytes: &[u8]) -> io::Result<()> {
+    let mut file = fs::File::create("statuses.new")?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    fs::rename("statuses.new", "statuses")?;
+    fs::File::open(".")?.sync_all()
 }

@@ -28,6 +28,7 @@ use crate::debugger;
 use crate::foreign;
 use crate::gap;
 use crate::hook::Panic;
+use crate::local::Locals;
 use crate::mode::{Mode, set_mode};
 use crate::place::file_line;
 use crate::rand::{BRANCH, mix};
@@ -171,6 +172,7 @@ pub(crate) struct Kernel {
     /// Callbacks for received messages. The last one of each type applies; see `channel/tap.rs`.
     pub(crate) taps: Vec<Box<dyn Any + Send>>,
     pub(crate) gap_hook: Option<gap::Hook>,
+    pub(crate) locals: Locals,
     pub(crate) debugger: Option<debugger::Hook>,
     pub(crate) failure: Option<Failure>,
     /// The latest panic, as recorded by the panic hook: the message with its source line, and the task. By the
@@ -213,6 +215,7 @@ impl Kernel {
             waitables: 0,
             taps: Vec::new(),
             gap_hook: None,
+            locals: Locals::new(),
             debugger: None,
             failure: None,
             last_panic: None,

@@ -28,6 +28,8 @@ pub(crate) enum TraceWhat {
     Event,
     /// The harness added this number.
     Mixed(u64),
+    /// A request or a reply was delivered.
+    Message { method: &'static str, hash: u64 },
 }
 
 impl Trace {
@@ -36,6 +38,9 @@ impl Trace {
         let what = match step.what {
             TraceWhat::Event => "ran an event".to_owned(),
             TraceWhat::Mixed(n) => format!("noted {n:#x}"),
+            TraceWhat::Message { method, hash } => {
+                format!("delivered a message of {method} with the contents {hash:#x} (a hash)")
+            }
             TraceWhat::Task { serial, from } => {
                 let task = &self.tasks[usize::try_from(serial).expect("tasks are in memory")];
                 let from =

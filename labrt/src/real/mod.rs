@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use crate::backend::{Job, Signal};
 use crate::hook::Panic;
 use crate::kernel::{self, MAIN_NODE, NodeId, to_nanos};
+use crate::local::Locals;
 use crate::mode::{Mode, set_mode};
 use crate::node::Killed;
 use crate::outcome::seconds;
@@ -48,6 +49,7 @@ struct Run {
     failure: Mutex<Option<Failure>>,
     /// The callback of [`tap_real`](crate::sim::tap_real).
     tap: Mutex<Option<Parcel>>,
+    locals: Mutex<Locals>,
 }
 
 /// The task that a thread runs.
@@ -153,6 +155,10 @@ pub(crate) fn set_tap(tap: Parcel) {
 /// Returns the run's tap, if it has this type.
 pub(crate) fn tap<T: Clone + 'static>() -> Option<T> {
     with(|context| context.run.tap.lock().as_ref()?.downcast_ref().cloned())
+}
+
+pub(crate) fn with_locals<R>(f: impl FnOnce(&mut Locals) -> R) -> R {
+    with(|context| f(&mut context.run.locals.lock()))
 }
 
 pub(crate) fn task_name() -> Option<Arc<str>> {
@@ -297,6 +303,7 @@ pub(crate) fn run(
         live: AtomicUsize::new(0),
         failure: Mutex::new(None),
         tap: Mutex::new(None),
+        locals: Mutex::default(),
     });
     let events_ended = timer::start(&run, events, started_at);
     let returned = Arc::new(AtomicBool::new(false));
@@ -332,6 +339,7 @@ pub(crate) fn run(
     run.end_all(END_PATIENCE);
     *run.events.lock() = None;
     let _disconnected = events_ended.recv_timeout(END_PATIENCE);
+    run.locals.lock().clear();
     let mut report = Summary { virtual_time, ..Summary::default() };
     let left = run.live.load(SeqCst);
     if left > 0 {

@@ -15,6 +15,13 @@ pub const DOES_NOT_REPEAT: &str = "this failure does not repeat: ";
 pub const STOP: &str = "a debugger can stop at ";
 
 impl Record {
+    /// Returns `Test (3A): initial election`; outside a lab, without a part.
+    #[doc(hidden)]
+    pub fn heading(&self) -> String {
+        let Record { part, title, .. } = self;
+        if part.is_empty() { format!("Test: {title}") } else { format!("Test ({part}): {title}") }
+    }
+
     /// Returns where a debugger might stop.
     #[doc(hidden)]
     pub fn stop(&self) -> Option<&str> {

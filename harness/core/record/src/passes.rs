@@ -40,11 +40,16 @@ impl Passes {
             [self.count, sums.rpcs, sums.bytes, sums.commands].map(|sum| sum as f64);
         let [seconds, rpcs, bytes, commands] =
             [sums.virtual_seconds, rpcs, bytes, commands].map(|sum| sum / count);
-        let title = format!("Test ({}): {}", sums.part, sums.title);
+        let (title, servers) = (sums.heading(), sums.servers);
+        let seeds =
+            if self.count == 1 { format!("seed {}", sums.seed) } else { format!("{count} seeds") };
+        if sums.part.is_empty() {
+            return format!(
+                "{title} ... Passed -- {seeds}; per run {seconds:.1} virtual s, {rpcs:.0} messages, {commands:.0} operations\n"
+            );
+        }
         format!(
-            "{title:<62} ... Passed -- {seconds:5.1} {:2} {rpcs:6.0} {bytes:9.0} {commands:5.0}   {}\n",
-            sums.servers,
-            if self.count == 1 { format!("seed {}", sums.seed) } else { format!("{count} seeds") },
+            "{title:<62} ... Passed -- {seconds:5.1} {servers:2} {rpcs:6.0} {bytes:9.0} {commands:5.0}   {seeds}\n"
         )
     }
 

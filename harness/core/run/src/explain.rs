@@ -51,9 +51,11 @@ impl Case {
     fn warn_of_chance(&self, seed: Seed, record: &mut Record) {
         let which = format!("LAB_CHECK=determinism LAB_SEED={seed}");
         let command = self.rerun(&which, record, &Values::from_env());
+        let lint =
+            if self.test.is_lab() { &format!("; `{MAKE} lint` finds most of them") } else { "" };
         record.warnings.push(format!(
             "{DOES_NOT_REPEAT}the same seed gave another run, so `rerun` may pass. Look for std's HashMap, HashSet, \
-             clock or threads, other randomness, and statics; `{MAKE} lint` finds most of them. This shows the first \
+             clock or threads, other randomness, and statics{lint}. This shows the first \
              step that differs:\n{command}"
         ));
     }
@@ -139,8 +141,10 @@ impl Case {
             self.warn_of_chance(seed, record);
             return None;
         } else {
-            let warning = "the run changes when it is observed: check that view() and log lines have no effects";
-            record.warnings.push(warning.to_owned());
+            let view = if self.test.is_lab() { "view() and " } else { "" };
+            record.warnings.push(format!(
+                "the run changes when it is observed: check that {view}log lines have no effects"
+            ));
         }
 
         // Only the labs have `cargo debug`.

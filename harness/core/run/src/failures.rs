@@ -19,6 +19,7 @@ pub(crate) fn unforeseen(end: &sim::Failure, test: &Test) -> Failure {
     let when = *when;
     let task = task.as_ref();
     match end.kind {
+        FailureKind::Panic if !test.is_lab() => outside_a_lab(end),
         FailureKind::Panic => panicked(task, when, message, end.place.as_deref(), test.solution),
         FailureKind::Deadlock if task.is_some() => Failure::new(Verdict::Deadlock, "deadlock")
             .expected("every lock that a task waits for is eventually released")
@@ -48,7 +49,7 @@ pub(crate) fn unforeseen(end: &sim::Failure, test: &Test) -> Failure {
             .observed(format!("the test was still running {}", at(when)))
             .hint(
                 "whether tasks of a server wait for each other, so that a call of the test never \
-                 returns\ncheck what makes each step slow: elections, retries, or how long it \
+                 returns\ncheck what makes each step slow: timeouts, retries, or how long it \
                  takes a server to catch up after it was away",
             ),
         FailureKind::Stuck => Failure::new(Verdict::Stuck, labrecord::STUCK_TASK)
@@ -113,6 +114,23 @@ pub(crate) fn is_in(solution: &[&str], place: &str) -> bool {
         ["src", "supplied"].iter().any(|sources| Path::new(place).starts_with(folder.join(sources)))
     };
     solution.iter().map(Path::new).any(has_place)
+}
+
+/// Returns the failure for a panic where one user has written both the servers and the story, so that an `assert!` is a check.
+fn outside_a_lab(end: &sim::Failure) -> Failure {
+    let node = end.task.as_ref().map_or("main", |task| &task.node);
+    let title = match node {
+        "main" => "the test panicked",
+        _ if is_client(node) => "a client panicked",
+        _ => "a server panicked",
+    };
+    let failure = Failure::new(Verdict::Panic, title)
+        .servers(server(node))
+        .expected("every assertion holds")
+        .observed(format!("{}, {}: {}", of(end.task.as_ref()), at(end.at), end.message))
+        .hint(end.place.as_deref().unwrap_or_default());
+    // What a story asserts may rely on any of its operations.
+    if node == "main" || is_client(node) { failure } else { failure.always() }
 }
 
 const UNEXPECTED_REPLY: &str = "\ncheck the last reply that it got: either that line must allow for it, or the server has sent a wrong one";

@@ -12,13 +12,12 @@ use crate::{artefacts, failures};
 
 /// Returns what is known of a failure before it is explained.
 pub(crate) fn first_lines(record: &Record) -> String {
-    let Record { part, title, .. } = record;
-    format!("Test ({part}): {title} ... Failed\n{}\n", record.check_lines().join("\n"))
+    format!("{} ... Failed\n{}\n", record.heading(), record.check_lines().join("\n"))
 }
 
 /// Returns the line of a test whose failure has the title of an earlier one.
-pub(crate) fn failed_like(Record { part, title, seed, .. }: &Record, like: &str) -> String {
-    wrap(&format!("Test ({part}): {title} ... Failed like {like}, on seed {seed}"), 2) + "\n"
+pub(crate) fn failed_like(record: &Record, like: &str) -> String {
+    wrap(&format!("{} ... Failed like {like}, on seed {}", record.heading(), record.seed), 2) + "\n"
 }
 
 /// Returns the variable that replays a file, as a word of a command.

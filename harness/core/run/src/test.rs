@@ -38,7 +38,7 @@ impl Test {
     /// The virtual time that a test may take, as in the Go tests.
     pub const TIME_LIMIT: Duration = Duration::from_mins(2);
 
-    /// Creates a test of this part (`3A`) with this title, worth no points.
+    /// Creates a test of this part (`3A`, or empty outside a lab) with this title, worth no points.
     #[track_caller]
     pub const fn new(part: &'static str, title: &'static str) -> Test {
         Test {
@@ -81,6 +81,11 @@ impl Test {
     /// their `todo!`s are listed.
     pub const fn solution(self, solution: &'static [&'static str]) -> Test {
         Test { solution, ..self }
+    }
+
+    /// Returns `false` for a test of the user's own code, whose reports speak of no lab.
+    pub(crate) fn is_lab(&self) -> bool {
+        self.points > 0 || !self.solution.is_empty()
     }
 
     /// Lets a kit explain failures.

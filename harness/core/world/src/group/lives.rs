@@ -205,6 +205,12 @@ impl Group {
         true
     }
 
+    /// Returns `true` if a server has ended by [`exit`](labrt::node::exit). It answers no more, but counts as up until it is
+    /// crashed or restarted.
+    pub fn has_exited(&self, server: ServerId) -> bool {
+        self.node_if_up(server).is_some_and(|node| !node.is_alive())
+    }
+
     /// Returns how many times servers have been started again.
     pub fn restarts(&self) -> u64 {
         self.shared.lives.begun.load(Ordering::Relaxed) - self.len() as u64

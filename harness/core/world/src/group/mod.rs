@@ -63,6 +63,13 @@ pub trait Running: Any + Send + Sync {
     fn kill(&self) {}
 }
 
+/// A server that a test reaches only through the network.
+impl Running for Service {
+    fn service(&self) -> Service {
+        self.clone()
+    }
+}
+
 /// Hears what happens to the servers of a group. By default, each method does nothing.
 #[expect(unused_variables, reason = "the names are documentation")]
 pub trait Monitor: Send + Sync {

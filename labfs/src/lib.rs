@@ -1,0 +1,178 @@
+//! Files, with the names and errors of [`std::fs`] on Linux. In a simulation they are simulated; otherwise they are real.
+//!
+//! ```
+//! # labrt::sim::run(labrt::sim::Config::with_seed(1), || -> std::io::Result<()> {
+//! labfs::write("result.tmp", "42")?; // others may see a part of it
+//! labfs::rename("result.tmp", "result")?; // they see all of it, or nothing
+//! assert_eq!(labfs::read_to_string("result")?, "42");
+//! # Ok(()) }).result.unwrap().unwrap();
+//! ```
+//!
+//! - Each node has a [`Volume`] of its own, which outlasts its crashes. A test can let several share one.
+//! - Each operation takes some microseconds, in which other tasks run and the node may crash. A write lands in up to
+//!   three pieces. All other changes are atomic.
+//! - A crash keeps what has landed. A [power loss](Volume::lose_power) may keep only what was synced.
+//! - Changes are logged under the topic `file`, and so appear in the timeline.
+//! - Out of scope: links, permissions, times, locks, and errors of the device. `/` is the working directory, and `..` is
+//!   resolved without looking at the files.
+
+#![expect(clippy::missing_errors_doc, reason = "the errors are those of std::fs")]
+
+mod contents;
+mod file;
+mod tree;
+mod volume;
+
+use std::ffi::OsString;
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::{fs, vec};
+
+pub use file::{File, OpenOptions};
+use tree::Tree;
+use volume::Place;
+pub use volume::{Action, Operation, Volume};
+
+/// What is known of a file or a directory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Metadata {
+    /// `None` for a directory.
+    len: Option<u64>,
+}
+
+impl Metadata {
+    fn of(real: &fs::Metadata) -> Metadata {
+        Metadata { len: (!real.is_dir()).then_some(real.len()) }
+    }
+
+    /// Returns the size of a file in bytes, and 0 for a directory.
+    #[expect(clippy::len_without_is_empty, reason = "as in std")]
+    pub fn len(&self) -> u64 {
+        self.len.unwrap_or(0)
+    }
+
+    /// Returns `true` for a directory.
+    pub fn is_dir(&self) -> bool {
+        self.len.is_none()
+    }
+
+    /// Returns `true` for a file.
+    pub fn is_file(&self) -> bool {
+        self.len.is_some()
+    }
+}
+
+/// An entry of a directory.
+#[derive(Debug, Clone)]
+pub struct DirEntry(PathBuf);
+
+impl DirEntry {
+    /// Returns the path of the directory, joined with the entry's name.
+    pub fn path(&self) -> PathBuf {
+        self.0.clone()
+    }
+
+    /// Returns the entry's name.
+    pub fn file_name(&self) -> OsString {
+        self.0.file_name().unwrap_or_default().to_owned()
+    }
+}
+
+/// The entries of a directory.
+pub type ReadDir = vec::IntoIter<io::Result<DirEntry>>;
+
+/// Returns the contents of a file.
+pub fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    File::open(path)?.read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// Returns the contents of a file, which must be UTF-8.
+pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
+    String::from_utf8(read(path)?).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
+}
+
+/// Creates or truncates a file, and writes to it. This is not atomic.
+pub fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Result<()> {
+    File::create(path)?.write_all(contents.as_ref())
+}
+
+/// Renames a file or a directory atomically, and replaces what had the new name.
+pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
+    let (from, to) = (from.as_ref(), to.as_ref());
+    match Place::here() {
+        Place::Real(root) => fs::rename(root.join(from), root.join(to)),
+        Place::Simulated(disk) => {
+            let operation = Operation { to: Some(to), ..Operation::new(Action::Rename, from) };
+            disk.perform(operation, |tree| tree.rename(from, to))
+        }
+    }
+}
+
+/// Removes a file. It can still be used where it is open.
+pub fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
+    on_path(Action::Remove, path.as_ref(), fs::remove_file, Tree::remove_file)
+}
+
+/// Creates a directory in one that exists.
+pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
+    on_path(Action::Create, path.as_ref(), fs::create_dir, Tree::create_dir)
+}
+
+/// Creates a directory and those above it, unless they exist.
+pub fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
+    let path = path.as_ref();
+    match (create_dir(path), path.parent()) {
+        (Err(error), Some(parent)) if error.kind() == ErrorKind::NotFound => {
+            create_dir_all(parent).and_then(|()| create_dir(path))
+        }
+        (result, _) => result,
+    }
+    .or_else(|error| {
+        let is_there = path == "" || metadata(path).is_ok_and(|it| it.is_dir());
+        if is_there { Ok(()) } else { Err(error) }
+    })
+}
+
+/// Removes an empty directory.
+pub fn remove_dir(path: impl AsRef<Path>) -> io::Result<()> {
+    on_path(Action::Remove, path.as_ref(), fs::remove_dir, Tree::remove_dir)
+}
+
+/// Returns the entries of a directory, by name.
+pub fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
+    let path = path.as_ref();
+    let real = |path| fs::read_dir(path)?.map(|entry| Ok(entry?.file_name())).collect();
+    let mut names: Vec<OsString> = on_path(Action::Read, path, real, |tree, path| tree.list(path))?;
+    names.sort();
+    Ok(names.iter().map(|name| Ok(DirEntry(path.join(name)))).collect::<Vec<_>>().into_iter())
+}
+
+/// Returns the kind and the size of what is at a path.
+pub fn metadata(path: impl AsRef<Path>) -> io::Result<Metadata> {
+    let real = |path| Ok(Metadata::of(&fs::metadata(path)?));
+    on_path(Action::Read, path.as_ref(), real, |tree, path| Ok(tree.get(path)?.metadata()))
+}
+
+/// Returns `true` if a file or a directory is at a path.
+pub fn exists(path: impl AsRef<Path>) -> io::Result<bool> {
+    match metadata(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        found => found.map(|_| true),
+    }
+}
+
+fn on_path<T>(
+    action: Action,
+    path: &Path,
+    real: fn(PathBuf) -> io::Result<T>,
+    simulated: fn(&mut Tree, &Path) -> io::Result<T>,
+) -> io::Result<T> {
+    match Place::here() {
+        Place::Real(root) => real(root.join(path)),
+        Place::Simulated(disk) => {
+            disk.perform(Operation::new(action, path), |tree| simulated(tree, path))
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Links that keep their order: each request waits until the one before it has had its turn.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use labrt::event;
+use parking_lot::Mutex;
+
+use crate::delivery::Message;
+
+/// A request's place in the line. The next request is delivered when this is dropped.
+#[derive(Default)]
+pub(crate) struct Turn {
+    /// The next request, if it has arrived.
+    next: Mutex<Option<Box<Message>>>,
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        if let Some(next) = self.next.get_mut().take() {
+            event::after(Duration::ZERO, move || next.deliver_request());
+        }
+    }
+}
+
+impl Message {
+    /// Delivers this request after `delay`, but not before those that were sent earlier on its link.
+    pub(crate) fn deliver_in_order(mut self: Box<Self>, delay: Duration) {
+        let own = Arc::downgrade(self.turn.insert(Arc::default()));
+        let previous: Weak<Turn> = self.network.state.lock().line_up(self.route.request_link, own);
+        event::after(delay, move || match previous.upgrade() {
+            Some(previous) => *previous.next.lock() = Some(self),
+            None => self.deliver_request(),
+        });
+    }
+}

@@ -1,0 +1,71 @@
+//! One-way messages, links that keep their order, and the comparison of contents.
+
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use labrpc::{Conditions, Network, Rpc, Service, harness};
+use labrt::node::Node;
+use labrt::sim::{self, Config};
+use labrt::time::{Duration, sleep};
+use serde::{Deserialize, Serialize};
+
+#[derive(Serialize, Deserialize)]
+struct Note(u64);
+
+impl Rpc for Note {
+    const METHOD: &'static str = "Note";
+    type Reply = ();
+}
+
+/// Sends 100 numbers from `first` on to a server that restarts meanwhile, and returns what it has handled.
+fn heard(network: &Network, first: u64) -> Vec<u64> {
+    let (hear, heard) = labrt::channel::unbounded();
+    let service = Service::new().on(move |Note(n)| {
+        sleep(Duration::from_millis(n % 3));
+        hear.send(n).unwrap();
+    });
+    let server = Node::new("S0");
+    network.serve(&server, service.clone());
+    network.set_conditions(Conditions::unreliable().with_duplicates(0.1).with_late_requests(0.1));
+    let end = network.client_end(&Node::current(), "S0");
+    (first..first + 100).for_each(|n| end.send(&Note(n)));
+    assert!(sim::elapsed() < Duration::from_micros(50), "sending does not wait");
+
+    sleep(Duration::from_millis(25));
+    server.kill();
+    network.serve(&Node::new("S0"), service);
+    sleep(Duration::from_secs(20));
+    assert_eq!(network.stats().replies, 0);
+    heard.try_iter().collect()
+}
+
+#[test]
+fn only_an_ordered_link_keeps_the_order() {
+    for seed in 0..100 {
+        let is_ordered = seed % 2 == 0;
+        let run = sim::run(Config::with_seed(seed), move || {
+            let network = Network::new();
+            network.keep_order(is_ordered);
+            heard(&network, 0)
+        });
+        let heard = run.result.unwrap();
+        assert_eq!(heard.is_sorted_by(|a, b| a < b), is_ordered, "{heard:?}");
+        assert!(heard.len() > 70, "{heard:?}");
+    }
+}
+
+#[test]
+fn other_contents_of_the_same_length_are_a_difference() {
+    static FIRST: AtomicU64 = AtomicU64::new(0);
+    let check = |step| {
+        sim::check_determinism(&Config::default(), move || {
+            let network = Network::new();
+            harness::compare_contents(&network);
+            heard(&network, FIRST.fetch_add(step, Relaxed));
+        })
+    };
+    assert!(check(0).is_ok());
+    let difference = check(3).err().unwrap().to_string();
+    assert!(difference.contains("a message of Note with the contents"), "{difference}");
+}

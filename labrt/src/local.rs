@@ -1,0 +1,24 @@
+//! Values that belong to a run, as thread-local ones belong to a thread.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use crate::mode::{Mode, mode};
+use crate::{kernel, real};
+
+pub(crate) type Locals = Vec<Arc<dyn Any + Send + Sync>>;
+
+/// Returns the run's only value of a type; `None` outside a run. Its `default` must not call labrt.
+pub fn local<T: Any + Default + Send + Sync>() -> Option<Arc<T>> {
+    let find_or_add = |locals: &mut Locals| {
+        locals.iter().find_map(|it| Arc::clone(it).downcast().ok()).unwrap_or_else(|| {
+            let new = Arc::<T>::default();
+            locals.push(new.clone());
+            new
+        })
+    };
+    if mode() == Mode::Real {
+        return Some(real::with_locals(find_or_add));
+    }
+    kernel::try_with(|kernel| find_or_add(&mut kernel.locals))
+}

@@ -1,0 +1,78 @@
+//! The calls of `map` and `reduce`, from which the tests know what the workers have done.
+
+use std::fmt;
+use std::time::Duration;
+
+use labworld::text::at;
+use labworld::{Failure, Premise, ServerId, World};
+
+pub(crate) const WORK_IS_SHARED: Premise = Premise::new(
+    "two workers map different files, and a worker calls reduce",
+    "that each worker asks the coordinator for tasks, and runs them with the application that it was given",
+);
+pub(crate) const MAPS_OVERLAP: Premise =
+    Premise::new("two workers map different files at the same time", HANDS_OUT_SEVERAL);
+pub(crate) const REDUCES_OVERLAP: Premise =
+    Premise::new("two workers reduce different keys at the same time", HANDS_OUT_SEVERAL);
+const HANDS_OUT_SEVERAL: &str =
+    "that the coordinator hands out a task while others are still running";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Phase {
+    Map,
+    Reduce,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Call {
+    pub(crate) worker: ServerId,
+    pub(crate) phase: Phase,
+    /// The file or the key.
+    pub(crate) argument: String,
+    /// The input file of its task, or the output file.
+    pub(crate) task: String,
+    pub(crate) began: Duration,
+    pub(crate) length: Duration,
+}
+
+impl Call {
+    pub(crate) fn repeats(&self, other: &Call) -> bool {
+        (self.phase, &self.argument) == (other.phase, &other.argument)
+    }
+}
+
+impl fmt::Display for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = if self.phase == Phase::Map { "map" } else { "reduce" };
+        write!(f, "{name}({:?})", self.argument)
+    }
+}
+
+/// Returns the failure for a call that repeats another, although no fault has hit either worker.
+pub(crate) fn repeated(first: &Call, second: &Call) -> Failure {
+    let keys = "\ncheck that a key gets to one reduce task only, and that all its values are gathered first";
+    let keys = if first.phase == Phase::Reduce { keys } else { "" };
+    Failure::safety("work is done twice by healthy workers")
+        .expected("a task is handed out again only if it is unfinished after 10 s; each file and key has one call")
+        .observed(format!(
+            "for {}, {} called {first} {}, and {} did so {}",
+            first.task, first.worker, at(first.began), second.worker, at(second.began)
+        ))
+        .hint(format!("what the coordinator notes when it hands a task out or gets a report, and its timeout{keys}"))
+        .servers([first.worker, second.worker])
+}
+
+pub(crate) fn witness(world: &World, calls: &[Call]) {
+    let has_reduced = calls.iter().any(|call| call.phase == Phase::Reduce);
+    for [a, b] in calls.array_windows() {
+        if a.worker == b.worker || a.phase != b.phase || a.task == b.task {
+            continue;
+        }
+        if a.phase == Phase::Map && has_reduced {
+            world.witness(WORK_IS_SHARED);
+        }
+        if b.began < a.began + a.length {
+            world.witness(if a.phase == Phase::Map { MAPS_OVERLAP } else { REDUCES_OVERLAP });
+        }
+    }
+}

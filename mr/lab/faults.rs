@@ -1,0 +1,202 @@
+//! Crashes, stalls and late messages. Each is placed by what a worker is seen to do, and so fits any design.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use labfs::Action;
+use labrpc::harness::hasten;
+use labrt::{sim, time};
+use labworld::choices::StoryFault;
+use labworld::{Premise, ServerId};
+
+use crate::calls::{Call, Phase};
+use crate::job::Job;
+
+pub(crate) const TASK_IS_TAKEN_OVER: Premise = Premise::new(
+    "a task is run again after its worker has crashed or stalled",
+    "that the coordinator hands a task out again if it is unfinished after 10 s",
+);
+
+/// A stall or a delay ends after this time, even if what it waits for has not happened.
+pub(crate) const LONGEST: Duration = Duration::from_secs(40);
+
+/// A fault of the worker that begins the task with this number in a phase. Repeated tasks count, from 0.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Fault {
+    pub(crate) phase: Phase,
+    pub(crate) task: usize,
+    pub(crate) when: When,
+    pub(crate) effect: Effect,
+}
+
+/// What a worker is about to do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Moment {
+    Call,
+    File(Action),
+    Request,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum When {
+    /// At the next such moment.
+    At(Moment),
+    /// After this many further file operations, before the next one.
+    Files(usize),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Effect {
+    /// The worker crashes. A new one starts after this time.
+    Crash(Duration),
+    /// The worker crashes, and is replaced only if it was the last.
+    Loss,
+    /// The worker stands still. It may crash when it has gone on.
+    Stall(Until, Option<When>),
+    /// Its request is under way.
+    Late(Until),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Until {
+    Time(Duration),
+    /// Another worker has begun the same task.
+    TakenOver,
+    /// That worker writes to a file.
+    RivalWrites,
+    /// A worker begins a reduce task.
+    Reducing,
+    Done,
+}
+
+#[derive(Default)]
+pub(crate) struct Faults {
+    /// Those whose worker is known.
+    armed: Vec<(ServerId, When, Effect)>,
+    /// Stalls and delays that wait for something: the worker's last call, and a sender whose drop ends the wait.
+    waiting: Vec<(Call, Until, labrt::channel::Sender<()>)>,
+    /// The workers in a fault.
+    pub(crate) busy: BTreeSet<ServerId>,
+    /// The workers that are down, or about to be.
+    pub(crate) down: BTreeSet<ServerId>,
+    /// The workers that any fault has hit.
+    pub(crate) hit: BTreeSet<ServerId>,
+}
+
+impl Faults {
+    /// Returns the effect that is due at this moment of a worker, if any.
+    fn due(&mut self, worker: ServerId, moment: Moment) -> Option<Effect> {
+        if self.busy.contains(&worker) {
+            return None;
+        }
+        let is_due = |(victim, when, _): &mut (ServerId, When, Effect)| match (when, moment) {
+            _ if *victim != worker => false,
+            (When::Files(0), Moment::File(_)) => true,
+            (When::Files(left), Moment::File(_)) => {
+                *left -= 1;
+                false
+            }
+            (when, _) => *when == When::At(moment),
+        };
+        let (_, _, effect) = self.armed.extract_if(.., is_due).next()?;
+        self.busy.insert(worker);
+        self.hit.insert(worker);
+        Some(effect)
+    }
+}
+
+impl Job {
+    /// Arms the faults of the task that begins with this call.
+    pub(crate) fn arm(&self, call: &Call, number: usize) {
+        let own = self.plan.faults.iter().filter(|it| (it.phase, it.task) == (call.phase, number));
+        self.faults.lock().armed.extend(own.map(|it| (call.worker, it.when, it.effect)));
+        self.release(|stalled, until| match until {
+            Until::TakenOver => stalled.task == call.task,
+            until => until == Until::Reducing && call.phase == Phase::Reduce,
+        });
+    }
+
+    /// Ends the stalls and delays whose wait is over.
+    pub(crate) fn release(&self, is_over: impl Fn(&Call, Until) -> bool) {
+        let over: Vec<_> =
+            self.faults.lock().waiting.extract_if(.., |it| is_over(&it.0, it.1)).collect();
+        drop(over);
+    }
+
+    /// Begins the fault that is due at this moment of the calling worker. Returns `true` if its request must be late.
+    pub(crate) fn offer(self: &Arc<Job>, worker: ServerId, moment: Moment) -> bool {
+        if moment == Moment::File(Action::Write)
+            && let Some(own) = self.last_call(worker)
+        {
+            self.release(|stalled, until| until == Until::RivalWrites && stalled.task == own.task);
+        }
+        let Some(effect) = self.faults.lock().due(worker, moment) else { return false };
+        let is_late = matches!(effect, Effect::Late(_))
+            && self
+                .world
+                .injects(StoryFault::HOLD_UP, &format!("a request of {worker} is delayed"));
+        self.world.count(&format!("faults-at-{moment:?}").to_lowercase());
+
+        let job = Arc::clone(self);
+        self.tester.spawn(move || {
+            job.inflict(worker, effect);
+            job.faults.lock().busy.remove(&worker);
+            *job.active_at.lock() = sim::elapsed();
+        });
+        if moment != Moment::Request {
+            time::sleep(Duration::from_millis(1)); // until the fault has begun
+        }
+        is_late
+    }
+
+    fn inflict(&self, worker: ServerId, effect: Effect) {
+        match effect {
+            Effect::Crash(length) => self.crash(worker, Some(length)),
+            Effect::Loss => {
+                let is_last = self.faults.lock().down.len() + 1 >= self.plan.workers;
+                self.crash(worker, is_last.then_some(Duration::ZERO));
+            }
+            Effect::Stall(until, crash) => {
+                let _pause = self.group().pause(worker);
+                self.wait(worker, until);
+                self.faults
+                    .lock()
+                    .armed
+                    .extend(crash.map(|when| (worker, when, Effect::Crash(Duration::ZERO))));
+            }
+            Effect::Late(until) => {
+                self.wait(worker, until);
+                let name = worker.to_string();
+                hasten(self.world.network(), |it| (it.from == name).then_some(Duration::ZERO));
+            }
+        }
+    }
+
+    fn crash(&self, worker: ServerId, length: Option<Duration>) {
+        self.faults.lock().down.insert(worker);
+        self.group().crash(worker);
+        if self.group().node_if_up(worker).is_some() {
+            // Shrinking has left the crash out.
+            self.group().bring_up(worker);
+            self.faults.lock().down.remove(&worker);
+            return;
+        }
+        self.journal.iter().for_each(|journal| journal.end(worker, "crashes"));
+        if let Some(length) = length {
+            time::sleep(length);
+            // As in MIT's tests, no worker starts for a job that is done.
+            if !self.is_done() {
+                self.faults.lock().down.remove(&worker);
+                self.group().bring_up(worker);
+            }
+        }
+    }
+
+    fn wait(&self, worker: ServerId, until: Until) {
+        let (Some(call), false) = (self.last_call(worker), self.is_done()) else { return };
+        let (sender, ended) = labrt::channel::bounded(0);
+        self.faults.lock().waiting.push((call, until, sender));
+        let _ = ended.recv_timeout(if let Until::Time(length) = until { length } else { LONGEST });
+    }
+}

@@ -1,0 +1,247 @@
+//! Runs a job: the coordinator on `S0`, and workers on `S1`, `S2`, ... All share one volume.
+
+mod rules;
+
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use labfs::{Action, Operation, Volume};
+use labrpc::{Decision, MessageKind, Service, harness};
+use labrt::node::{self, Node};
+use labrt::rand::Rng;
+use labrt::{sim, thread, time};
+use labrun::Test;
+use labworld::{Env, Group, Running, ServerId, World, names};
+use mr::Coordinator;
+use mrapi::{App, output_name, partition};
+use parking_lot::Mutex;
+use rand::RngExt as _;
+
+use crate::calls::{self, Call, Phase};
+use crate::faults::{Faults, LONGEST, Moment, TASK_IS_TAKEN_OVER, Until};
+use crate::journal::Journal;
+use crate::output::Expected;
+use crate::plan::Plan;
+
+const COORDINATOR: ServerId = ServerId(0);
+
+/// How often `done` is called.
+const POLL: Duration = Duration::from_millis(100);
+
+/// How long the coordinator goes on answering when it is done.
+const LINGER: Duration = Duration::from_secs(5);
+
+/// Creates a test of this lab.
+#[track_caller]
+pub(crate) const fn lab(part: &'static str, title: &'static str) -> Test {
+    Test::new(part, title).solution(&["mr"]).time_limit(Duration::from_mins(20)).virtual_time_only()
+}
+
+/// A running job. Only the story owns it, because it owns the servers and the network that report to it.
+pub(crate) struct Job {
+    pub(crate) world: World,
+    pub(crate) plan: Plan,
+    pub(crate) tester: Node,
+    pub(crate) faults: Mutex<Faults>,
+    pub(crate) journal: Option<Journal>,
+    /// When the latest call or fault ends.
+    pub(crate) active_at: Mutex<Duration>,
+    group: OnceLock<Group>,
+    volume: Volume,
+    expected: Expected,
+    calls: Mutex<Vec<Call>>,
+    /// The phase of each task that a worker has begun.
+    begun: Mutex<Vec<Phase>>,
+    dice: Mutex<Rng>,
+    done_at: OnceLock<Duration>,
+}
+
+/// Runs a job to its end.
+pub(crate) fn run(world: &World, plan: Plan) {
+    for (name, contents) in &plan.inputs {
+        labfs::write(name, contents).expect("the volume is new");
+    }
+    let job = Arc::new(Job {
+        world: world.clone(),
+        tester: Node::current(),
+        faults: Mutex::default(),
+        journal: Journal::of(world),
+        active_at: Mutex::default(),
+        group: OnceLock::new(),
+        volume: Volume::of(&Node::current().name()),
+        expected: Expected::of(&plan),
+        calls: Mutex::default(),
+        begun: Mutex::default(),
+        dice: Mutex::new(world.dice("calls")),
+        done_at: OnceLock::new(),
+        plan,
+    });
+    job.start();
+    job.expect_done();
+    job.expect_exits();
+    calls::witness(world, &job.calls.lock());
+}
+
+/// Returns the job and the calling server, unless the run is over.
+fn here(job: &Weak<Job>) -> Option<(Arc<Job>, ServerId)> {
+    job.upgrade().zip(names::server(&Node::current().name()))
+}
+
+impl Job {
+    fn start(self: &Arc<Job>) {
+        let servers = 1 + self.plan.workers;
+        (0..servers).for_each(|n| self.volume.share_with(&ServerId(n).to_string()));
+        let [before, after, sending, booting] = [(); 4].map(|()| Arc::downgrade(self));
+        self.volume.before_operations(move |operation| {
+            here(&before).map(|(job, server)| job.offer(server, Moment::File(operation.action)));
+        });
+        self.volume.after_operations(move |operation| {
+            here(&after).inspect(|(job, server)| job.after_operation(*server, operation));
+        });
+        harness::await_late_requests(self.world.network(), 1.0);
+        self.world.network().intercept(move |message| {
+            let sender = here(&sending).filter(|_| message.kind == MessageKind::Request);
+            let Some((job, worker)) = sender else { return Decision::Default };
+            job.journal.iter().for_each(|it| it.end(worker, &format!("sends {}", message.method)));
+            if job.offer(worker, Moment::Request) {
+                Decision::Late(LONGEST)
+            } else {
+                Decision::Default
+            }
+        });
+        let boot = move |env: Env| -> Arc<dyn Running> {
+            let job = booting.upgrade().expect("servers start during the job");
+            Arc::new(if env.me == COORDINATOR { job.coordinator() } else { job.worker(env) })
+        };
+        let group = self.world.start_group("", servers, boot);
+        self.group.get_or_init(|| group);
+    }
+
+    fn coordinator(self: Arc<Job>) -> Service {
+        let files = self.plan.inputs.iter().map(|(name, _)| name.clone()).collect();
+        let coordinator = Coordinator::new(files, self.plan.reduces);
+        let service = coordinator.service();
+        thread::spawn(move || {
+            while !coordinator.done() {
+                time::sleep(POLL);
+            }
+            self.expect_output(
+                "the job is done, but its output is wrong",
+                "`done` returned true",
+                COORDINATOR,
+            );
+            self.done_at.get_or_init(sim::elapsed);
+            self.release(|_, until| !matches!(until, Until::Time(_)));
+            time::sleep(LINGER);
+            node::exit()
+        });
+        service
+    }
+
+    fn worker(self: Arc<Job>, Env { me, peers, .. }: Env) -> Service {
+        thread::spawn(move || {
+            time::sleep(Duration::from_millis(5)); // until it is connected
+            let app: Arc<dyn App> = Arc::new(Watched(Arc::downgrade(&self)));
+            let result = mr::worker(&peers[COORDINATOR.0], &app);
+            // A crash begins by failing its calls.
+            if !self.faults.lock().down.contains(&me) {
+                self.before_exit(me, result);
+            }
+            node::exit()
+        });
+        Service::new()
+    }
+
+    pub(crate) fn group(&self) -> &Group {
+        self.group.get().expect("workers wait until the group has started")
+    }
+
+    pub(crate) fn is_done(&self) -> bool {
+        self.done_at.get().is_some()
+    }
+
+    pub(crate) fn last_call(&self, worker: ServerId) -> Option<Call> {
+        self.calls.lock().iter().rfind(|call| call.worker == worker).cloned()
+    }
+
+    /// Notes a call of the application, and lets it take its time.
+    fn call(self: &Arc<Job>, worker: ServerId, phase: Phase, argument: &str, remark: &str) {
+        let (task, millis, shares) = if phase == Phase::Map {
+            (argument.to_owned(), &self.plan.map_ms, 1)
+        } else {
+            let reduce = partition(argument, self.plan.reduces);
+            (output_name(reduce), &self.plan.reduce_ms, self.expected.lines[reduce].len().max(1))
+        };
+        let length =
+            Duration::from_millis(self.dice.lock().random_range(millis.clone()) / shares as u64);
+        let call = Call {
+            worker,
+            phase,
+            argument: argument.to_owned(),
+            task,
+            began: sim::elapsed(),
+            length,
+        };
+        self.journal.iter().for_each(|journal| journal.call(&call, remark));
+
+        let earlier = self.calls.lock().iter().rfind(|it| it.repeats(&call)).cloned();
+        if let Some(earlier) = &earlier {
+            let hit = self.faults.lock().hit.clone();
+            if hit.contains(&earlier.worker) {
+                self.world.witness(TASK_IS_TAKEN_OVER);
+            } else if !hit.contains(&worker) {
+                calls::repeated(earlier, &call).raise();
+            }
+        }
+        let is_first =
+            self.last_call(worker).is_none_or(|last| last.task != call.task || last.repeats(&call));
+        self.calls.lock().push(call.clone());
+        let active_at = (*self.active_at.lock()).max(call.began + length);
+        *self.active_at.lock() = active_at;
+        if is_first {
+            let number = self.begun.lock().iter().filter(|it| **it == phase).count();
+            self.begun.lock().push(phase);
+            self.arm(&call, number);
+        }
+        self.offer(worker, Moment::Call);
+        time::sleep(length);
+    }
+
+    fn after_operation(&self, server: ServerId, operation: Operation<'_>) {
+        if let Some(journal) = &self.journal {
+            let path = operation.to.unwrap_or(operation.path);
+            let output = (0..self.plan.reduces).map(output_name).find(|name| path.ends_with(name));
+            journal.operation(server, operation, output);
+        }
+        if self.is_done() && !matches!(operation.action, Action::Open | Action::Read) {
+            let event = format!("{server} {operation}");
+            self.expect_output("the output is damaged after the job is done", &event, server);
+        }
+    }
+}
+
+/// The application of the plan, as workers get it.
+struct Watched(Weak<Job>);
+
+impl App for Watched {
+    fn map(&self, file: &str, contents: &str) -> Vec<(String, String)> {
+        let Some((job, worker)) = here(&self.0) else { return Vec::new() };
+        let is_input = job.plan.inputs.iter().any(|it| it.0 == file && it.1 == contents);
+        job.call(
+            worker,
+            Phase::Map,
+            file,
+            if is_input { "" } else { ", but no input has this name and these contents" },
+        );
+        job.plan.app.map(file, contents)
+    }
+
+    fn reduce(&self, key: &str, values: &[String]) -> String {
+        let Some((job, worker)) = here(&self.0) else { return String::new() };
+        let (given, all) = (values.len(), job.expected.count(key));
+        let remark =
+            (given != all).then(|| format!("; values given: {given}, values in the inputs: {all}"));
+        job.call(worker, Phase::Reduce, key, &remark.unwrap_or_default());
+        job.plan.app.reduce(key, values)
+    }
+}

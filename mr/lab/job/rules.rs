@@ -1,0 +1,114 @@
+//! What must hold in every job.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use labrt::{sim, time};
+use labworld::text::{at, span};
+use labworld::{Failure, ServerId};
+
+use super::{COORDINATOR, Job, POLL};
+
+/// How long nothing may happen. That is enough for a timeout of 10 s that is checked only every 10 s, and a slow worker.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+impl Job {
+    pub(super) fn expect_output(&self, title: &str, event: &str, server: ServerId) {
+        let Some(difference) = self.expected.difference(&self.volume) else { return };
+        let hint = if self.is_done() {
+            "what a slow worker does when another has finished its task: it must write a file of its own, and rename \
+             only complete results (MapReduce 3.3)"
+        } else if server == COORDINATOR {
+            "when a task counts as finished, that reducing waits for all maps (MapReduce 3.1), and what each task reads \
+             and writes"
+        } else {
+            "when a worker is told to exit, when a task counts as finished, and what each task reads and writes"
+        };
+        Failure::safety(title)
+            .expected("the output is that of a sequential run, from when `done` is true or a worker exits")
+            .observed(format!("{event} {}; then {difference}", at(sim::elapsed())))
+            .hint(hint)
+            .servers([server])
+            .raise();
+    }
+
+    pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
+        let Err(error) = result else {
+            let event = format!("{worker} exited");
+            return self.expect_output("a worker exits before the output is right", &event, worker);
+        };
+        if !self.faults.lock().hit.contains(&worker) {
+            Failure::safety("a worker fails")
+                .expected("a worker that no fault has hit finds the files that it needs, and finds them whole")
+                .observed(format!("{worker} returned an error {}: {error}", at(sim::elapsed())))
+                .hint("the names of files, that reducing waits for all maps, and what another run of a task can do to its files")
+                .servers([worker])
+                .raise();
+        }
+        // Others may have finished its task, and removed the files. That is as harmless as a crash.
+        let job = Arc::clone(self);
+        self.tester.spawn(move || {
+            time::sleep(POLL);
+            if !job.is_done() {
+                job.group().revive(worker);
+                job.group().connect(worker);
+            }
+        });
+    }
+
+    /// Returns for how long there has been no call and no fault.
+    fn idle(&self) -> Duration {
+        let idle = sim::elapsed().saturating_sub(*self.active_at.lock());
+        if self.faults.lock().busy.is_empty() { idle } else { Duration::ZERO }
+    }
+
+    pub(super) fn expect_done(&self) {
+        // Each fault can waste a task or two. A reduce task without keys takes time, but makes no call.
+        let most = 3 * (self.plan.inputs.len() + self.plan.reduces + 2 * self.plan.faults.len());
+        let patience =
+            PATIENCE + Duration::from_secs(3) * u32::try_from(self.plan.reduces).expect("a few");
+        while !self.is_done() {
+            let begun = self.begun.lock().len();
+            let problem = if self.idle() > patience {
+                format!("no worker has called map or reduce for {}", span(patience))
+            } else if begun > most {
+                format!("workers have begun {begun} tasks")
+            } else {
+                time::sleep(5 * POLL);
+                continue;
+            };
+            let output = self
+                .expected
+                .difference(&self.volume)
+                .unwrap_or("the output is complete".to_owned());
+            let last =
+                self.calls.lock().last().map(|it| format!("; the last call was for {}", it.task));
+            Failure::liveness("the job does not end")
+                .expected("workers get tasks until all are finished, and then `done` returns true")
+                .observed(format!("{}, {problem}; {output}{}", at(sim::elapsed()), last.unwrap_or_default()))
+                .hint("that reports are counted, and that a task which is unfinished after 10 s is handed out again")
+                .raise();
+        }
+    }
+
+    /// Waits for the workers, which may still damage the output. One that was stalled can miss the order to exit.
+    pub(super) fn expect_exits(&self) {
+        let (group, deadline) = (self.group(), sim::elapsed() + PATIENCE);
+        let runs = |it: &ServerId| group.node_if_up(*it).is_some() && !group.has_exited(*it);
+        while let Some(worker) = group.all_but(&[COORDINATOR]).into_iter().find(runs) {
+            if sim::elapsed() < deadline {
+                time::sleep(5 * POLL);
+            } else if self.plan.faults.is_empty() {
+                Failure::liveness("a worker does not exit")
+                    .expected(format!("`worker` returns within {} after the job is done", span(PATIENCE)))
+                    .observed(format!("{worker} is still running {}", at(sim::elapsed())))
+                    .hint("what a worker does when it is told to exit, or when a call returns NoReply")
+                    .servers([worker])
+                    .raise();
+            } else {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Part 1B: workers crash and stall, and their requests are late. The output must be right all the same.
+
+use std::time::Duration;
+
+use labfs::Action;
+use labrt::rand::Rng;
+use labrun::Test;
+use labworld::World;
+use rand::RngExt as _;
+
+use crate::calls::Phase::{self, Map, Reduce};
+use crate::calls::WORK_IS_SHARED;
+use crate::faults::Effect::{self, Crash, Late, Loss, Stall};
+use crate::faults::{Fault, Moment, TASK_IS_TAKEN_OVER, Until, When};
+use crate::job::{lab, run};
+use crate::plan::Plan;
+
+const IN_THE_CALL: When = When::At(Moment::Call);
+const AT_THE_REPORT: When = When::At(Moment::Request);
+const SOON: Duration = Duration::from_secs(1);
+
+#[track_caller]
+fn lab_1b(title: &'static str, points: u32) -> Test {
+    lab("1B", title).worth(points, &[WORK_IS_SHARED, TASK_IS_TAKEN_OVER])
+}
+
+fn fault(phase: Phase, task: usize, when: When, effect: Effect) -> Fault {
+    Fault { phase, task, when, effect }
+}
+
+/// Runs a job that has more tasks than workers in each phase.
+fn run_with(world: &World, faults: impl IntoIterator<Item = Fault>) {
+    run(world, Plan { faults: faults.into_iter().collect(), ..Plan::new(world, 4, 5, 3) });
+}
+
+/// Returns any file operation: one of the first, one of a kind, or one of many, since designs differ in their number.
+fn any_operation(dice: &mut Rng) -> When {
+    let kinds = [Action::Create, Action::Write, Action::Rename, Action::Remove, Action::Read];
+    match dice.random_range(0..5) {
+        0 => When::At(Moment::File(kinds[dice.random_range(0..kinds.len())])),
+        size => When::Files(dice.random_range(0..[4, 8, 24, 100][size - 1])),
+    }
+}
+
+#[test]
+fn crash_worker() {
+    lab_1b("workers crash and stall at random", 4).run(|world| {
+        let mut dice = world.dice("faults");
+        let tasks =
+            [Map, Reduce].into_iter().flat_map(|phase| (0..10).map(move |task| (phase, task)));
+        let faults = tasks.filter_map(|(phase, task)| {
+            let stall =
+                Stall(Until::Time(Duration::from_millis(dice.random_range(0..10_000))), None);
+            let effect = *[Crash(SOON), stall].get(dice.random_range(0..3))?;
+            Some(fault(phase, task, IN_THE_CALL, effect))
+        });
+        run_with(world, faults);
+    });
+}
+
+#[test]
+fn the_last_worker_finishes_the_job() {
+    let lab = lab_1b("workers crash, and are not replaced", 2);
+    lab.run(|world| {
+        run_with(world, [fault(Map, 3, IN_THE_CALL, Loss), fault(Reduce, 2, IN_THE_CALL, Loss)]);
+    });
+}
+
+#[test]
+fn a_task_fails_again_and_again() {
+    lab_1b("a task crashes five workers in a row", 2).run(|world| {
+        let crashes = |phase, first| {
+            (first..first + 5).map(move |n| fault(phase, n, IN_THE_CALL, Crash(SOON)))
+        };
+        let faults = crashes(Map, 2).chain(crashes(Reduce, 0)).collect();
+        run(world, Plan { faults, ..Plan::new(world, 3, 1, 2) });
+    });
+}
+
+#[test]
+fn a_task_is_reported_twice() {
+    lab_1b("a task is reported twice", 2).runs_per_seed(3).run(|world| {
+        let mut dice = world.dice("faults");
+        let phase = if dice.random() { Map } else { Reduce };
+        let until = if dice.random() { Until::TakenOver } else { Until::Time(15 * SOON) };
+        // Both tasks are handed out again. The second takes longer, or fails once more.
+        let mut faults = vec![fault(phase, 0, AT_THE_REPORT, Late(until))];
+        faults.extend([1, 3].map(|task| fault(phase, task, IN_THE_CALL, Crash(SOON))));
+        run(world, Plan { faults, ..Plan::new(world, 2, 2, 4) });
+    });
+}
+
+#[test]
+fn a_map_is_reported_among_the_reduces() {
+    lab_1b("the report of a map arrives while reducing", 2).run(|world| {
+        let crashes = (0..2).map(|task| fault(Reduce, task, IN_THE_CALL, Crash(SOON)));
+        let late = fault(
+            Map,
+            world.dice("faults").random_range(0..4),
+            AT_THE_REPORT,
+            Late(Until::Reducing),
+        );
+        run_with(world, crashes.chain([late]));
+    });
+}
+
+#[test]
+fn a_slow_worker_damages_nothing() {
+    lab_1b("a worker goes on after its task was finished", 3).runs_per_seed(10).run(|world| {
+        let mut dice = world.dice("faults");
+        let slow = [(Map, Until::Reducing), (Reduce, Until::Done)].map(|(phase, until)| {
+            let until = if dice.random_bool(0.3) { Until::RivalWrites } else { until };
+            let when = if dice.random() { When::Files(0) } else { any_operation(&mut dice) };
+            fault(phase, 0, when, Stall(until, Some(any_operation(&mut dice))))
+        });
+        run_with(world, slow);
+    });
+}
+
+#[test]
+fn generated_runs() {
+    lab_1b("generated runs", 5).runs_per_seed(30).run(|world| {
+        let mut dice = world.dice("faults");
+        let [maps, reduces, workers] = [1..=4, 1..=5, 2..=4].map(|range| dice.random_range(range));
+        let faults =
+            (0..dice.random_range(1..=5)).map(|_| any_fault(&mut dice, maps, reduces)).collect();
+        run(world, Plan { faults, ..Plan::new(world, maps, reduces, workers) });
+    });
+}
+
+fn any_fault(dice: &mut Rng, maps: usize, reduces: usize) -> Fault {
+    let length = Duration::from_millis(dice.random_range(0..15_000));
+    let untils =
+        [Until::Time(length), Until::TakenOver, Until::RivalWrites, Until::Reducing, Until::Done];
+    let until = untils[dice.random_range(0..untils.len())];
+    let when = [IN_THE_CALL, AT_THE_REPORT].get(dice.random_range(0..8)).copied();
+    let when = when.unwrap_or_else(|| any_operation(dice));
+    let (when, effect) = match dice.random_range(0..8) {
+        0 | 1 => (when, Crash(length)),
+        2 => (when, Loss),
+        3 | 4 => (when, Stall(until, None)),
+        5 | 6 => (when, Stall(until, Some(any_operation(dice)))),
+        _ => (AT_THE_REPORT, Late(until)),
+    };
+    let (phase, tasks) = if dice.random() { (Map, maps) } else { (Reduce, reduces) };
+    fault(phase, dice.random_range(0..=tasks), when, effect)
+}

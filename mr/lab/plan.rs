@@ -1,0 +1,78 @@
+//! What a job is made of.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use labrt::rand::Rng;
+use labworld::World;
+use mrapi::App;
+use rand::RngExt as _;
+
+use crate::faults::Fault;
+
+const WORDS: [&str; 12] =
+    ["the", "The", "a", "map", "of", "raft", "öl", "key", "keys", "log", "日志", "zebra"];
+
+pub(crate) struct Plan {
+    pub(crate) app: Arc<dyn App>,
+    /// The names and contents of the input files.
+    pub(crate) inputs: Vec<(String, String)>,
+    pub(crate) reduces: usize,
+    pub(crate) workers: usize,
+    /// How many milliseconds a call of `map` takes.
+    pub(crate) map_ms: RangeInclusive<u64>,
+    /// How many the calls of `reduce` in one task take together.
+    pub(crate) reduce_ms: RangeInclusive<u64>,
+    pub(crate) faults: Vec<Fault>,
+}
+
+impl Plan {
+    /// Returns a job without faults. Its tasks are long enough for every worker to get one.
+    pub(crate) fn new(world: &World, maps: usize, reduces: usize, workers: usize) -> Plan {
+        let mut dice = world.dice("inputs");
+        let inputs =
+            ('a'..).take(maps).map(|name| (format!("in-{name}.txt"), text(&mut dice))).collect();
+        let app = Arc::new(Tagged(dice.random_range(100..1000)));
+        Plan {
+            app,
+            inputs,
+            reduces,
+            workers,
+            map_ms: 500..=1500,
+            reduce_ms: 500..=1500,
+            faults: Vec::new(),
+        }
+    }
+}
+
+fn text(dice: &mut Rng) -> String {
+    let mut text = String::new();
+    for _ in 0..dice.random_range(5..12) {
+        text.extend([
+            WORDS[dice.random_range(0..WORDS.len())],
+            [" ", "\n"][dice.random_range(0..2)],
+        ]);
+    }
+    text.trim_end().to_owned()
+}
+
+/// An application whose output shows every value, and whose values name their files. The number differs in each run, so
+/// that only calls can produce the output. A `_` in the input is a space in a key, and a `-` is the empty key.
+struct Tagged(u32);
+
+impl App for Tagged {
+    fn map(&self, file: &str, contents: &str) -> Vec<(String, String)> {
+        let pair = |word: &str| match word {
+            "-" => (String::new(), String::new()),
+            _ if word.contains('_') => (word.replace('_', " "), format!("\"{file}\", {}", self.0)),
+            _ => (word.to_owned(), format!("{file}#{}", self.0)),
+        };
+        contents.split_whitespace().map(pair).collect()
+    }
+
+    fn reduce(&self, _key: &str, values: &[String]) -> String {
+        let mut values = values.to_vec();
+        values.sort();
+        format!("{}:{}", values.len(), values.join("+"))
+    }
+}

@@ -1,0 +1,140 @@
+//! Counts words with the lab's MapReduce. This process is the coordinator, and starts a copy of itself for each worker.
+
+#![expect(clippy::print_stdout, reason = "a program")]
+
+mod wire;
+
+use std::io::{self, Write as _};
+use std::num::NonZeroUsize;
+use std::path::{self, PathBuf};
+use std::process::{self, Child, Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{env, fs, thread};
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use clap::Parser;
+use labrt::sim::{self, Config, Engine};
+use mr::Coordinator;
+use mrapi::{App, WordCount, output_name};
+
+use crate::wire::Address;
+
+/// The exit code after an error or a panic. A worker that ends in another way has been killed.
+const FAILED: i32 = 2;
+
+/// Count the words of text files with your coordinator and workers, as real processes. Try killing a worker.
+#[derive(Parser)]
+struct Options {
+    /// The files: one map task each.
+    #[arg(required_unless_present = "worker")]
+    files: Vec<PathBuf>,
+    /// A new or empty folder for the results [default: target/wordcount/NUMBER].
+    #[arg(long)]
+    out: Option<PathBuf>,
+    /// The number of workers. One that is killed is replaced.
+    #[arg(long, default_value = "3")]
+    workers: NonZeroUsize,
+    /// The number of reduce tasks.
+    #[arg(long, default_value = "10")]
+    reduces: NonZeroUsize,
+    /// Let each map take this much longer, so that there is time to kill its worker.
+    #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..9))]
+    slow: u64,
+    /// Be a worker of the coordinator at this port.
+    #[arg(long, hide = true)]
+    worker: Option<u16>,
+}
+
+fn main() {
+    let options = Options::parse();
+    // Workers must not draw the same names for their files.
+    let seed = getrandom::u64().expect("the system has random numbers");
+    let outcome = sim::run(Config { engine: Engine::Real, ..Config::with_seed(seed) }, move || {
+        exit(options.worker.map_or_else(|| coordinate(&options), |port| work(port, options.slow)));
+    });
+    exit(outcome.result.map_err(|failure| anyhow!("{failure}")));
+}
+
+/// Ends the process without waiting for its other tasks.
+fn exit(result: Result<()>) -> ! {
+    process::exit(
+        result.inspect_err(|error| eprintln!("wordcount: {error:#}")).map_or(FAILED, |()| 0),
+    )
+}
+
+fn coordinate(options: &Options) -> Result<()> {
+    let mut files = Vec::new();
+    for file in &options.files {
+        fs::read_to_string(file).with_context(|| file.display().to_string())?;
+        let whole = path::absolute(file)?.into_os_string().into_string();
+        files.push(
+            whole.ok().with_context(|| format!("the name of {} is not UTF-8", file.display()))?,
+        );
+    }
+    let unused = || {
+        (1..u32::MAX)
+            .map(|n| PathBuf::from(format!("target/wordcount/{n}")))
+            .find(|it| !it.exists())
+    };
+    let out = options.out.clone().or_else(unused).context("use --out")?;
+    fs::create_dir_all(&out).with_context(|| out.display().to_string())?;
+    ensure!(
+        fs::read_dir(&out)?.next().is_none(),
+        "{} is not empty: choose a new folder",
+        out.display()
+    );
+    let program = path::absolute(env::current_exe()?)?;
+    env::set_current_dir(&out)?;
+
+    let coordinator = Coordinator::new(files, options.reduces.get());
+    let Address { port, secret } = wire::serve(coordinator.service())?;
+    let start = || -> Result<Child> {
+        let arguments = [format!("--worker={port}"), format!("--slow={}", options.slow)];
+        let worker = Command::new(&program).args(arguments).stdin(Stdio::piped()).spawn()?;
+        writeln!(worker.stdin.as_ref().context("a worker has no input")?, "{secret}")?;
+        Ok(worker)
+    };
+    let mut workers = (0..options.workers.get()).map(|_| start()).collect::<Result<Vec<_>>>()?;
+    while !coordinator.done() {
+        labrt::time::sleep(Duration::from_millis(50));
+        for worker in &mut workers {
+            let Some(status) = worker.try_wait()?.filter(|status| !status.success()) else {
+                continue;
+            };
+            ensure!(status.code() != Some(FAILED), "worker {} has failed", worker.id());
+            println!("worker {} is gone ({status}); starting another", worker.id());
+            *worker = start()?;
+        }
+    }
+
+    let outputs = (0..options.reduces.get()).flat_map(|n| fs::read_to_string(output_name(n)));
+    let words: usize = outputs.map(|text| text.lines().count()).sum();
+    println!("{words} different words are counted in {}", out.join("mr-out-*").display());
+    Ok(())
+}
+
+fn work(port: u16, slow: u64) -> Result<()> {
+    let secret = io::stdin().lines().next().context("the coordinator is gone")??.parse()?;
+    // The input closes when the coordinator ends, in whichever way.
+    thread::spawn(|| exit(io::read_to_string(io::stdin()).map(drop).map_err(Into::into)));
+    let coordinator =
+        labrpc::harness::client_end("coordinator", Arc::new(Address { port, secret }));
+    let app: Arc<dyn App> = Arc::new(Announced(Duration::from_secs(slow)));
+    Ok(mr::worker(&coordinator, &app)?)
+}
+
+/// Word count, with maps that name their process, and take this much longer.
+struct Announced(Duration);
+
+impl App for Announced {
+    fn map(&self, file: &str, contents: &str) -> Vec<(String, String)> {
+        println!("worker {} maps {file}", process::id());
+        labrt::time::sleep(self.0);
+        WordCount.map(file, contents)
+    }
+
+    fn reduce(&self, word: &str, ones: &[String]) -> String {
+        WordCount.reduce(word, ones)
+    }
+}
