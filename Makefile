@@ -138,7 +138,7 @@ released-solution: #: run the graded tests on the solutions of the releases
 packages: #: pack the crates; install grade and raftd from the packages and from git, and use them (some minutes)
 	.ci/packages --install
 
-example: #: test two-phase commit with the core, outside the workspace
+example: #: run the examples outside the workspace
 	.ci/example
 
 dead-faults: #: check that tests notice when one of the tester's faults does nothing

@@ -44,6 +44,6 @@ readme_learner() (
     (cd ../my-labs && readme make points) | tee ../points.txt
     grep -q 'next: write part 3A' ../points.txt
     readme make learn LABS=4
-    readme make learn LABS=2,4CD,5,6
+    readme make learn LABS=1,2,4CD,5,6
     test -s ../my-labs/shardkv/src/lib.rs
 )

@@ -12,6 +12,7 @@ pub(crate) fn check(root: &Path) -> Vec<String> {
     let mut problems = Vec::new();
     for (name, text) in &en {
         match zh.get(name) {
+            None if is_untranslated_lab(root, name) => {}
             None => problems.push(format!("{name}: only in English")),
             Some(other) if checked(text) != checked(other) => {
                 problems.push(format!("{name}: the checked code blocks differ"));
@@ -29,6 +30,12 @@ pub(crate) fn check(root: &Path) -> Vec<String> {
         }));
     }
     problems
+}
+
+/// Returns `true` for a page of a lab that has no Chinese pages at all.
+fn is_untranslated_lab(root: &Path, page: &str) -> bool {
+    let lab = root.join(page.split('/').next().unwrap_or_default());
+    lab.join("lab.toml").exists() && !lab.join("book/zh").exists()
 }
 
 /// Returns line breaks between Chinese characters, which browsers show as spaces. A Chinese paragraph must be one line.

@@ -53,8 +53,10 @@ fn filled_in(text: String, labs: &Labs, paths: &BTreeSet<String>) -> String {
         let first = format!("book/en/src/{}", lab.page);
         let folder = format!("book/en/src/{}/", lab.folder);
         let page = paths.get(&first).or_else(|| paths.iter().find(|it| it.starts_with(&folder)));
-        let links =
-            page.map(|en| format!("[English]({en}), [中文]({})", en.replacen("/en/", "/zh/", 1)));
+        let links = page.map(|en| {
+            let zh = paths.get(&en.replacen("/en/", "/zh/", 1)).map(|zh| format!(", [中文]({zh})"));
+            format!("[English]({en}){}", zh.unwrap_or_default())
+        });
         let crates = folders(&crates);
         let cells =
             [&lab.name, &lab.title, &crates, &lab.parts.join(", "), &links.unwrap_or_default()];

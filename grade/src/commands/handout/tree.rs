@@ -82,6 +82,11 @@ pub fn staff(root: &Path) -> Result<Files> {
         ensure!(output.status.success(), "git ls-files: {}", error.trim());
         let names = String::from_utf8_lossy(&output.stdout);
         let known: BTreeSet<&str> = names.split_terminator('\0').collect();
+        for path in files.keys().filter(|path| !known.contains(path.as_str())) {
+            if let Some((folder, MANIFEST)) = path.split_once('/') {
+                eprintln!("note: the lab in {folder} is left out until you run `git add {folder}`");
+            }
+        }
         files.retain(|path, _| known.contains(path.as_str()));
     }
     for contents in files.values_mut() {
