@@ -153,7 +153,7 @@ impl File {
             Handle::Simulated(open) => {
                 let size = usize::try_from(size).ok().filter(|_| open.options.writes());
                 let change = Change::Resize(size.ok_or(ErrorKind::InvalidInput)?);
-                open.perform(Action::Write, |_| open.entry.file()?.lock().change(change))
+                open.perform(Action::Resize, |_| open.entry.file()?.lock().change(change))
             }
         }
     }

@@ -25,8 +25,10 @@ pub enum Action {
     Create,
     /// Reads a file, a directory or metadata.
     Read,
-    /// Writes one piece, or sets the length.
+    /// Writes one piece.
     Write,
+    /// Sets the length of a file.
+    Resize,
     /// Syncs a file or a directory.
     Sync,
     /// Renames a file or a directory.
@@ -51,6 +53,11 @@ impl Operation<'_> {
     pub(crate) fn new(action: Action, path: &Path) -> Operation<'_> {
         Operation { action, path, to: None }
     }
+
+    /// Adds the path to an error, which std leaves to its callers.
+    fn failed(self, error: &io::Error) -> io::Error {
+        io::Error::new(error.kind(), format!("{}: {error}", shown(self.path)))
+    }
 }
 
 /// Formats it as `renames a to b`.
@@ -61,6 +68,7 @@ impl fmt::Display for Operation<'_> {
             Action::Create => "creates or reopens",
             Action::Read => "reads",
             Action::Write => "writes to",
+            Action::Resize => "sets the length of",
             Action::Sync => "syncs",
             Action::Rename => "renames",
             Action::Remove => "removes",
@@ -195,7 +203,7 @@ impl Disk {
         effect: impl FnOnce(&mut Tree) -> io::Result<T>,
     ) -> io::Result<T> {
         self.begin(operation)?;
-        let result = effect(&mut self.tree.lock())?;
+        let result = effect(&mut self.tree.lock()).map_err(|error| operation.failed(&error))?;
         self.end(operation);
         Ok(result)
     }

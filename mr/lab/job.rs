@@ -19,6 +19,7 @@ use rand::RngExt as _;
 
 use crate::calls::{self, Call, Phase};
 use crate::faults::{Faults, LONGEST, Moment, TASK_IS_TAKEN_OVER, Until};
+use crate::files::Files;
 use crate::journal::Journal;
 use crate::output::Expected;
 use crate::plan::Plan;
@@ -50,6 +51,7 @@ pub(crate) struct Job {
     volume: Volume,
     expected: Expected,
     calls: Mutex<Vec<Call>>,
+    files: Mutex<Files>,
     /// The phase of each task that a worker has begun.
     begun: Mutex<Vec<Phase>>,
     dice: Mutex<Rng>,
@@ -71,6 +73,7 @@ pub(crate) fn run(world: &World, plan: Plan) {
         volume: Volume::of(&Node::current().name()),
         expected: Expected::of(&plan),
         calls: Mutex::default(),
+        files: Mutex::default(),
         begun: Mutex::default(),
         dice: Mutex::new(world.dice("calls")),
         done_at: OnceLock::new(),
@@ -93,7 +96,9 @@ impl Job {
         (0..servers).for_each(|n| self.volume.share_with(&ServerId(n).to_string()));
         let [before, after, sending, booting] = [(); 4].map(|()| Arc::downgrade(self));
         self.volume.before_operations(move |operation| {
-            here(&before).map(|(job, server)| job.offer(server, Moment::File(operation.action)));
+            let Some((job, server)) = here(&before) else { return };
+            job.files.lock().begins(server, operation);
+            job.offer(server, Moment::File(operation.action));
         });
         self.volume.after_operations(move |operation| {
             here(&after).inspect(|(job, server)| job.after_operation(*server, operation));
@@ -131,8 +136,10 @@ impl Job {
                 COORDINATOR,
             );
             self.done_at.get_or_init(sim::elapsed);
+            // By then the others may have cleaned up.
+            time::sleep(LINGER / 2);
             self.release(|_, until| !matches!(until, Until::Time(_)));
-            time::sleep(LINGER);
+            time::sleep(LINGER / 2);
             node::exit()
         });
         service
@@ -213,7 +220,11 @@ impl Job {
             let output = (0..self.plan.reduces).map(output_name).find(|name| path.ends_with(name));
             journal.operation(server, operation, output);
         }
-        if self.is_done() && !matches!(operation.action, Action::Open | Action::Read) {
+        if matches!(operation.action, Action::Open | Action::Read | Action::Sync) {
+            return;
+        }
+        self.files.lock().has_changed(server, operation);
+        if self.is_done() {
             let event = format!("{server} {operation}");
             self.expect_output("the output is damaged after the job is done", &event, server);
         }

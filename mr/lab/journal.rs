@@ -41,17 +41,19 @@ impl Journal {
         }
     }
 
-    /// Notes a change of a name, in the row of an output file that it concerns, or else in that of the worker's task.
+    /// Notes a change of an output file in its row, and the removal of another file in that of the worker's task.
     pub(crate) fn operation(
         &self,
         node: ServerId,
         operation: Operation<'_>,
         output: Option<String>,
     ) {
-        let is_news = matches!(operation.action, Action::Create | Action::Rename | Action::Remove);
-        if let Some(row) =
-            output.or_else(|| self.tasks.lock().get(&node).cloned()).filter(|_| is_news)
-        {
+        let row = match operation.action {
+            Action::Create | Action::Rename => output,
+            Action::Remove => output.or_else(|| self.tasks.lock().get(&node).cloned()),
+            _ => None,
+        };
+        if let Some(row) = row {
             self.rows
                 .lock()
                 .track(&row)

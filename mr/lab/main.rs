@@ -3,7 +3,7 @@
 //! - `plan.rs` describes a job: its inputs, its application, its workers and its faults.
 //! - `job.rs` runs it, and checks the rules that hold in every test.
 //! - `output.rs` compares the output with that of a sequential run.
-//! - `calls.rs` keeps the calls of `map` and `reduce`, and what they show; `journal.rs` draws them, with the files.
+//! - `calls.rs` keeps the calls of `map` and `reduce`, and what they show; `journal.rs` and `files.rs` keep facts for reports.
 //! - `faults.rs` crashes, stalls and delays workers.
 //!
 //! The tests see only those calls, the output files, and that some file or message is used. So they assume no design.
@@ -12,6 +12,7 @@
 
 mod calls;
 mod faults;
+mod files;
 mod job;
 mod journal;
 mod mr_1A;

@@ -55,7 +55,7 @@ fn unusual_inputs() {
         let mut plan = Plan::new(world, 13, 13, 2);
         plan.inputs[0].1.clear();
         plan.inputs[1].1 += " - two_words a,b:c";
-        plan.inputs[2].1 += " two_words two";
+        plan.inputs[2].1 += " two_words two two_ _two";
         run(world, plan);
     });
 }
@@ -67,8 +67,8 @@ fn generated_runs() {
         // Beyond ten, one number is the beginning of another.
         let [maps, reduces] = [(); 2].map(|()| [1, 2, 3, 5, 12][dice.random_range(0..5)]);
         // With tasks of one length, requests arrive together.
-        let [map_ms, reduce_ms] =
-            [(); 2].map(|()| [0..=0, 1000..=1000, 0..=4000][dice.random_range(0..3)].clone());
+        let [map_ms, reduce_ms] = [(); 2]
+            .map(|()| [0..=0, 1000..=1000, 0..=4000, 6000..=8000][dice.random_range(0..4)].clone());
         // A handler that releases its lock and takes it again is interrupted in between.
         labrt::sim::at_gaps("mr/src", |_| labrt::time::sleep(std::time::Duration::from_millis(1)));
         run(

@@ -35,7 +35,7 @@ fn run_with(world: &World, faults: impl IntoIterator<Item = Fault>) {
 
 /// Returns any file operation: one of the first, one of a kind, or one of many, since designs differ in their number.
 fn any_operation(dice: &mut Rng) -> When {
-    let kinds = [Action::Create, Action::Write, Action::Rename, Action::Remove, Action::Read];
+    let kinds = [Action::Create, Action::Write, Action::Rename, Action::Remove, Action::Open];
     match dice.random_range(0..5) {
         0 => When::At(Moment::File(kinds[dice.random_range(0..kinds.len())])),
         size => When::Files(dice.random_range(0..[4, 8, 24, 100][size - 1])),
@@ -113,7 +113,10 @@ fn a_slow_worker_damages_nothing() {
             let when = if dice.random() { When::Files(0) } else { any_operation(&mut dice) };
             fault(phase, 0, when, Stall(until, Some(any_operation(&mut dice))))
         });
-        run_with(world, slow);
+        // This one has been given its next task, and has read none of it.
+        let unread =
+            fault(Reduce, 1, When::At(Moment::File(Action::Open)), Stall(Until::Done, None));
+        run_with(world, slow.into_iter().chain(dice.random_bool(0.3).then_some(unread)));
     });
 }
 
@@ -121,7 +124,7 @@ fn a_slow_worker_damages_nothing() {
 fn generated_runs() {
     lab_1b("generated runs", 5).runs_per_seed(30).run(|world| {
         let mut dice = world.dice("faults");
-        let [maps, reduces, workers] = [1..=4, 1..=5, 2..=4].map(|range| dice.random_range(range));
+        let [maps, reduces, workers] = [1..=4, 1..=5, 1..=4].map(|range| dice.random_range(range));
         let faults =
             (0..dice.random_range(1..=5)).map(|_| any_fault(&mut dice, maps, reduces)).collect();
         run(world, Plan { faults, ..Plan::new(world, maps, reduces, workers) });

@@ -57,10 +57,14 @@ impl Expected {
         let Some((key, wanted)) = missing.first() else {
             return Some(format!("has a line too many: {}", quoted(extra.first()?)));
         };
-        let instead = extra.iter().find(|line| line.starts_with(&format!("{key} ")));
+        let instead = missing.iter().find_map(|(key, wanted)| {
+            Some((extra.iter().find(|line| line.starts_with(&format!("{key} ")))?, wanted))
+        });
         Some(match (instead, extra.first()) {
             _ if text.is_empty() => "is empty".to_owned(),
-            (Some(line), _) => format!("has {} in place of {}", quoted(line), quoted(wanted)),
+            (Some((line, wanted)), _) => {
+                format!("has {} in place of {}", quoted(line), quoted(wanted))
+            }
             (None, Some(line)) => {
                 format!("lacks the line {}, and has {}", quoted(wanted), quoted(line))
             }

@@ -64,7 +64,9 @@ impl App for Tagged {
     fn map(&self, file: &str, contents: &str) -> Vec<(String, String)> {
         let pair = |word: &str| match word {
             "-" => (String::new(), String::new()),
-            _ if word.contains('_') => (word.replace('_', " "), format!("\"{file}\", {}", self.0)),
+            _ if word.contains('_') => {
+                (word.replace('_', " "), format!(" \"{file}\",  {} ", self.0))
+            }
             _ => (word.to_owned(), format!("{file}#{}", self.0)),
         };
         contents.split_whitespace().map(pair).collect()
@@ -73,6 +75,6 @@ impl App for Tagged {
     fn reduce(&self, _key: &str, values: &[String]) -> String {
         let mut values = values.to_vec();
         values.sort();
-        format!("{}:{}", values.len(), values.join("+"))
+        format!("{}:[{}]", values.len(), values.join("+"))
     }
 }

@@ -40,10 +40,10 @@ fn story(world: &World, syncs: bool) {
     for _ in 0..10 {
         world.sleep(Duration::from_micros(dice.random_range(0..20_000)));
         lose_power(&server, ServerId(0));
-        for (found, appended) in recoveries.try_iter() {
-            let count = found.len() as u64;
-            assert!(count >= appended, "S0 has appended {appended} entries, but recovers {count}");
-            assert_eq!(found, Vec::from_iter(0..count));
-        }
+    }
+    for (found, appended) in recoveries.try_iter() {
+        let count = found.len() as u64;
+        assert!(count >= appended, "S0 has appended {appended} entries, but recovers {count}");
+        assert_eq!(found, Vec::from_iter(0..count));
     }
 }

@@ -29,7 +29,7 @@ impl Job {
             .expected("the output is that of a sequential run, from when `done` is true or a worker exits")
             .observed(format!("{event} {}; then {difference}", at(sim::elapsed())))
             .hint(hint)
-            .servers([server])
+            .servers(self.hit_and(server))
             .raise();
     }
 
@@ -41,9 +41,9 @@ impl Job {
         if !self.faults.lock().hit.contains(&worker) {
             Failure::safety("a worker fails")
                 .expected("a worker that no fault has hit finds the files that it needs, and finds them whole")
-                .observed(format!("{worker} returned an error {}: {error}", at(sim::elapsed())))
+                .observed(format!("{worker} returned an error {}: {error}. {}", at(sim::elapsed()), self.files.lock().last_of(worker)))
                 .hint("the names of files, that reducing waits for all maps, and what another run of a task can do to its files")
-                .servers([worker])
+                .servers(self.hit_and(worker))
                 .raise();
         }
         // Others may have finished its task, and removed the files. That is as harmless as a crash.
@@ -55,6 +55,11 @@ impl Job {
                 job.group().connect(worker);
             }
         });
+    }
+
+    /// Returns the servers whose faults and messages a report quotes.
+    fn hit_and(&self, server: ServerId) -> Vec<ServerId> {
+        self.faults.lock().hit.iter().copied().filter(|it| *it != server).chain([server]).collect()
     }
 
     /// Returns for how long there has been no call and no fault.

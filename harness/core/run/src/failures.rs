@@ -124,10 +124,12 @@ fn outside_a_lab(end: &sim::Failure) -> Failure {
         _ if is_client(node) => "a client panicked",
         _ => "a server panicked",
     };
+    let task = end.task.as_ref().filter(|task| task.serial > 0);
+    let place = task.map_or_else(|| format!("on {node}"), ToString::to_string);
     let failure = Failure::new(Verdict::Panic, title)
         .servers(server(node))
         .expected("every assertion holds")
-        .observed(format!("{}, {}: {}", of(end.task.as_ref()), at(end.at), end.message))
+        .observed(format!("{place}, {}: {}", at(end.at), end.message))
         .hint(end.place.as_deref().unwrap_or_default());
     // What a story asserts may rely on any of its operations.
     if node == "main" || is_client(node) { failure } else { failure.always() }

@@ -1,0 +1,35 @@
+//! Who has last used and changed which file, for the report of a worker that fails.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use labfs::Operation;
+use labrt::sim;
+use labworld::ServerId;
+use labworld::text::at;
+
+#[derive(Default)]
+pub(crate) struct Files {
+    used: BTreeMap<ServerId, PathBuf>,
+    changes: BTreeMap<PathBuf, String>,
+}
+
+impl Files {
+    pub(crate) fn begins(&mut self, server: ServerId, operation: Operation<'_>) {
+        self.used.insert(server, operation.path.to_owned());
+    }
+
+    pub(crate) fn has_changed(&mut self, server: ServerId, operation: Operation<'_>) {
+        for path in operation.to.into_iter().chain([operation.path]) {
+            self.changes
+                .insert(path.to_owned(), format!("{server} {operation}, {}", at(sim::elapsed())));
+        }
+    }
+
+    /// Returns a sentence about the last file of a worker.
+    pub(crate) fn last_of(&self, worker: ServerId) -> String {
+        let Some(path) = self.used.get(&worker) else { return "It has used no file".to_owned() };
+        let change = self.changes.get(path).map_or("none in this job", String::as_str);
+        format!("It last used {}. The last change under that name: {change}", path.display())
+    }
+}
