@@ -35,7 +35,7 @@ const LINGER: Duration = Duration::from_secs(5);
 /// Creates a test of this lab.
 #[track_caller]
 pub(crate) const fn lab(part: &'static str, title: &'static str) -> Test {
-    Test::new(part, title).solution(&["mr"]).time_limit(Duration::from_mins(20)).virtual_time_only()
+    Test::new(part, title).solution(&["mr"]).time_limit(Duration::from_mins(40)).virtual_time_only()
 }
 
 /// A running job. Only the story owns it, because it owns the servers and the network that report to it.

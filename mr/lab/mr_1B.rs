@@ -44,7 +44,7 @@ fn any_operation(dice: &mut Rng) -> When {
 
 #[test]
 fn crash_worker() {
-    lab_1b("workers crash and stall at random", 4).run(|world| {
+    lab_1b("workers crash and stall at random", 3).run(|world| {
         let mut dice = world.dice("faults");
         let tasks =
             [Map, Reduce].into_iter().flat_map(|phase| (0..10).map(move |task| (phase, task)));
@@ -121,8 +121,21 @@ fn a_slow_worker_damages_nothing() {
 }
 
 #[test]
+fn a_fault_at_every_file_operation() {
+    lab_1b("a fault at each file operation in turn", 2).runs_per_seed(3).run(|world| {
+        let mut dice = world.dice("faults");
+        // Each attempt gets one operation further, until one gets through.
+        let faults = [Map, Reduce].into_iter().flat_map(|phase| {
+            let effect = if dice.random() { Crash(SOON) } else { Stall(Until::TakenOver, None) };
+            (0..20).map(move |n| fault(phase, n, When::Files(n), effect))
+        });
+        run(world, Plan { faults: faults.collect(), ..Plan::new(world, 2, 2, 3) });
+    });
+}
+
+#[test]
 fn generated_runs() {
-    lab_1b("generated runs", 5).runs_per_seed(30).run(|world| {
+    lab_1b("generated runs", 4).runs_per_seed(30).run(|world| {
         let mut dice = world.dice("faults");
         let [maps, reduces, workers] = [1..=4, 1..=5, 1..=4].map(|range| dice.random_range(range));
         let faults =

@@ -62,7 +62,9 @@ impl App for Indexer {
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty())
+    // An accent may follow its letter as a character of its own.
+    let is_letter = |c: char| c.is_alphabetic() || ('\u{300}'..='\u{36f}').contains(&c);
+    text.split(move |c| !is_letter(c)).filter(|word| !word.is_empty())
 }
 
 #[test]
