@@ -87,17 +87,10 @@ fn backtrace() -> String {
 }
 
 /// Returns the function and the place (`file:line:column`; on Windows, no column) of each frame of the calling thread, except frames in the
-/// standard library, labrt, labrpc, and crates from a registry. This takes a few milliseconds.
+/// system, the standard library, labrt, labrpc, and crates from a registry. This takes a few milliseconds.
 pub(crate) fn frames_of_lab_code() -> Vec<(String, String)> {
-    const RUNTIME: [&str; 7] = [
-        "/rustc/",
-        "/rustlib/src/",
-        "/labrt/src/",
-        "/labrpc/src/",
-        "/registry/src/",
-        "/nptl/",
-        "/sysdeps/",
-    ];
+    const RUNTIME: [&str; 5] =
+        ["/rustc/", "/rustlib/src/", "/labrt/src/", "/labrpc/src/", "/registry/src/"];
     let here = env::current_dir().unwrap_or_default();
     // In a workspace that was copied or moved, the crates that cargo has not rebuilt name its former folder.
     let former = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
@@ -109,7 +102,7 @@ pub(crate) fn frames_of_lab_code() -> Vec<(String, String)> {
         let place = here.join(place.trim_start_matches("./"));
         let function = pair[0].split_once(": ").map_or(pair[0], |(_number, function)| function);
         let whole = with_slashes(&place.to_string_lossy());
-        let is_runtime = RUNTIME.iter().any(|path| whole.contains(path));
+        let is_runtime = !whole.contains(".rs:") || RUNTIME.iter().any(|path| whole.contains(path));
         let relative = roots.iter().flatten().find_map(|root| place.strip_prefix(root).ok());
         let place = relative.map_or(whole, |path| with_slashes(&path.to_string_lossy()));
         (!is_runtime).then(|| (function.to_owned(), place))
