@@ -8,11 +8,12 @@
 //! # Ok(()) }).result.unwrap().unwrap();
 //! ```
 //!
-//! - Each node has a [`Volume`] of its own, which outlasts its crashes. A test can let several share one.
+//! - Each node has a [`Volume`] of its own, which outlasts its crashes. A test can let several share one, as Lab 1 does.
 //! - Each operation takes some microseconds, in which other tasks run and the node may crash. A write lands in up to
 //!   three pieces. All other changes are atomic.
 //! - A crash keeps what has landed. A [power loss](Volume::lose_power) may keep only what was synced.
 //! - Changes are logged under the topic `file`, and so appear in the timeline.
+//! - Methods of [`Path`], such as `exists` and `is_file`, look at the real disk. Use [`exists`] and [`metadata`].
 //! - Out of scope: links, permissions, times, locks, and errors of the device. `/` is the working directory, and `..` is
 //!   resolved without looking at the files.
 
@@ -98,6 +99,12 @@ pub fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Result<(
     File::create(path)?.write_all(contents.as_ref())
 }
 
+/// Copies a file, and returns its size. This is not atomic.
+pub fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u64> {
+    let bytes = read(from)?;
+    write(to, &bytes).map(|()| bytes.len() as u64)
+}
+
 /// Renames a file or a directory atomically, and replaces what had the new name.
 pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     let (from, to) = (from.as_ref(), to.as_ref());
@@ -138,6 +145,19 @@ pub fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
 /// Removes an empty directory.
 pub fn remove_dir(path: impl AsRef<Path>) -> io::Result<()> {
     on_path(Action::Remove, path.as_ref(), fs::remove_dir, Tree::remove_dir)
+}
+
+/// Removes a directory and all that is in it, one entry at a time.
+pub fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
+    // Here, `metadata` would follow a link out of the directory.
+    if let Place::Real(root) = Place::here() {
+        return fs::remove_dir_all(root.join(path.as_ref()));
+    }
+    for entry in read_dir(&path)? {
+        let inner = entry?.path();
+        if metadata(&inner)?.is_dir() { remove_dir_all(inner) } else { remove_file(inner) }?;
+    }
+    remove_dir(path)
 }
 
 /// Returns the entries of a directory, by name.

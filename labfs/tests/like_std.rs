@@ -47,7 +47,7 @@ fn play() -> Vec<String> {
 fn on_a_path(open: &mut Vec<File>, dice: &mut Rng) -> String {
     let paths = ["a", "b", "c", "./c", "a/a", "a/b", "b/a", "a/a/a", ""];
     let [path, other] = [(); 2].map(|()| paths[dice.random_range(0..paths.len())]);
-    let result = match dice.random_range(0..13) {
+    let result = match dice.random_range(0..15) {
         0 => shown("write", labfs::write(path, other)),
         1 => shown("read", labfs::read_to_string(path)),
         2 | 3 => shown(other, labfs::rename(path, other)),
@@ -57,6 +57,8 @@ fn on_a_path(open: &mut Vec<File>, dice: &mut Rng) -> String {
         7 => shown("create_dir_all", labfs::create_dir_all(path)),
         8 => shown("read_dir", labfs::read_dir(path)),
         9 => shown("metadata", labfs::metadata(path)) + &shown("exists", labfs::exists(path)),
+        10 => shown("remove_dir_all", labfs::remove_dir_all(path)),
+        11 => shown("copy", labfs::copy(path, other)),
         _ => {
             let mut options = File::options();
             options.read(dice.random()).write(dice.random()).create(dice.random());
@@ -72,7 +74,7 @@ fn on_a_path(open: &mut Vec<File>, dice: &mut Rng) -> String {
 
 fn on_a_file(file: &mut File, dice: &mut Rng) -> String {
     let mut bytes: Vec<u8> =
-        (0..dice.random_range(1..9)).map(|_| dice.random_range(60..130)).collect();
+        (0..dice.random_range(1..9)).map(|_| dice.random_range(60..150)).collect();
     let offset: i64 = dice.random_range(-9..9);
     match dice.random_range(0..8) {
         0 | 1 => shown("write", file.write(&bytes)),

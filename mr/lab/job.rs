@@ -2,6 +2,7 @@
 
 mod rules;
 
+use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -149,7 +150,12 @@ impl Job {
         thread::spawn(move || {
             time::sleep(Duration::from_millis(5)); // until it is connected
             let app: Arc<dyn App> = Arc::new(Watched(Arc::downgrade(&self)));
-            let result = mr::worker(&peers[COORDINATOR.0], &app);
+            let work = AssertUnwindSafe(|| mr::worker(&peers[COORDINATOR.0], &app));
+            let result = panic::catch_unwind(work).unwrap_or_else(|payload| {
+                // Like `log.Fatal` in MIT's skeleton, an `unwrap` may end a worker whose coordinator is gone.
+                let is_its_own = payload.is::<String>() || payload.is::<&str>();
+                if is_its_own && self.is_done() { Ok(()) } else { panic::resume_unwind(payload) }
+            });
             // A crash begins by failing its calls.
             if !self.faults.lock().down.contains(&me) {
                 self.before_exit(me, result);

@@ -34,7 +34,9 @@ impl Job {
     }
 
     pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
-        let Err(error) = result else {
+        // Once the output is complete, an error is as good a way to exit as any.
+        let Some(error) = result.err().filter(|_| self.expected.difference(&self.volume).is_some())
+        else {
             let event = format!("{worker} exited");
             return self.expect_output("a worker exits before the output is right", &event, worker);
         };
