@@ -51,7 +51,7 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
-    /// Returns the normal form of a path whose directories exist, and what is there.
+    /// Returns the normal form of a path whose directories exist, and its entry.
     pub(crate) fn find(&self, path: &Path) -> Result<(PathBuf, Option<Entry>)> {
         if path == "" {
             return Err(NotFound.into());

@@ -158,8 +158,8 @@ fn mistakes_are_explained() {
         let preempt = Preempt::Probability(0.0);
         let time_limit = Some(Duration::from_secs(2));
         let config = Config { preempt, time_limit, ..Config::with_seed(1) };
-        let play = || run(config.clone(), mistake).result;
-        let failure = labrt::sim::tracing_strays(play, Result::is_err).expect_err(name);
+        let play = || run(config.clone(), mistake).result.err();
+        let failure = labrt::sim::tracing_strays(play, Option::is_some).expect(name);
         assert_eq!(failure.kind, kind);
         expect_message(name, &failure.to_string());
     }

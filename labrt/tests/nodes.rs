@@ -447,3 +447,17 @@ fn a_lack_of_threads_can_be_told_from_other_panics() {
     let payload = std::panic::catch_unwind(|| run(config, || ()).result.is_ok()).unwrap_err();
     assert!(payload.is::<labrt::sim::OutOfThreads>());
 }
+
+#[test]
+fn an_exit_ends_every_task_of_its_node() {
+    use labrt::sim::{self, Config, Engine};
+    for engine in [Engine::Simulated, Engine::Real] {
+        let outcome = sim::run(Config { engine, ..Config::default() }, || {
+            let node = Node::new("S0");
+            let sleeper = node.spawn(|| time::sleep(Duration::from_mins(1)));
+            let exiting = node.spawn(|| labrt::node::exit());
+            exiting.join().is_err() && sleeper.join().is_err() && !node.is_alive()
+        });
+        assert!(outcome.result.unwrap());
+    }
+}

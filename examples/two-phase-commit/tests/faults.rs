@@ -20,7 +20,7 @@ fn a_coordinator_without_a_disk() {
     scenario("a coordinator without a disk").ignored().run(|world| story(world, false));
 }
 
-/// The specification: a transaction has one outcome, whoever is asked.
+/// The specification: a transaction has one outcome, on every server.
 struct OneOutcome;
 
 impl Model for OneOutcome {
