@@ -45,7 +45,7 @@ impl OpenOptions {
     /// Opens a file with these options.
     pub fn open(&self, path: impl AsRef<Path>) -> io::Result<File> {
         let path = path.as_ref();
-        Ok(File(match Place::here() {
+        Ok(File(match Place::here()? {
             Place::Real(root) => {
                 let mut real = fs::File::options();
                 real.read(self.read).write(self.write).append(self.append).truncate(self.truncate);

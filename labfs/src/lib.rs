@@ -108,7 +108,7 @@ pub fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u64> {
 /// Renames a file or a directory atomically, and replaces what had the new name.
 pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     let (from, to) = (from.as_ref(), to.as_ref());
-    match Place::here() {
+    match Place::here()? {
         Place::Real(root) => fs::rename(root.join(from), root.join(to)),
         Place::Simulated(disk) => {
             let operation = Operation { to: Some(to), ..Operation::new(Action::Rename, from) };
@@ -150,7 +150,7 @@ pub fn remove_dir(path: impl AsRef<Path>) -> io::Result<()> {
 /// Removes a directory and all that is in it, one entry at a time.
 pub fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     // Here, `metadata` would follow a link out of the directory.
-    if let Place::Real(root) = Place::here() {
+    if let Place::Real(root) = Place::here()? {
         return fs::remove_dir_all(root.join(path.as_ref()));
     }
     for entry in read_dir(&path)? {
@@ -189,7 +189,7 @@ fn on_path<T>(
     real: fn(PathBuf) -> io::Result<T>,
     simulated: fn(&mut Tree, &Path) -> io::Result<T>,
 ) -> io::Result<T> {
-    match Place::here() {
+    match Place::here()? {
         Place::Real(root) => real(root.join(path)),
         Place::Simulated(disk) => {
             disk.perform(Operation::new(action, path), |tree| simulated(tree, path))

@@ -1,5 +1,6 @@
 //! Which files a node sees, and what a test can do to them.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -167,14 +168,21 @@ impl Volume {
 
 impl Place {
     /// Returns where the files of the calling task are.
-    pub(crate) fn here() -> Place {
+    pub(crate) fn here() -> io::Result<Place> {
+        thread_local! {
+            static HAS_SIMULATED: Cell<bool> = const { Cell::new(false) };
+        }
+        if sim::active() {
+            HAS_SIMULATED.set(true);
+            return Ok(Volume::of(&Node::current().name()).0);
+        }
+        // A destructor that runs after its simulation must not remove real files.
+        if HAS_SIMULATED.get() {
+            return Err(io::Error::other("the simulation is over, or is being observed"));
+        }
         let mounted =
             |mounts: Arc<Mounts>| mounts.places.lock().get(&Node::current().name()).cloned();
-        match sim::local().and_then(mounted) {
-            Some(place) => place,
-            None if sim::active() => Volume::of(&Node::current().name()).0,
-            None => Place::Real(Root(None)),
-        }
+        Ok(sim::local().and_then(mounted).unwrap_or(Place::Real(Root(None))))
     }
 }
 

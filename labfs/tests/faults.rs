@@ -81,3 +81,24 @@ fn a_volume_is_private_and_outlasts_its_node() {
     };
     assert_eq!(outcomes(story), ["old"]);
 }
+
+#[test]
+fn a_destructor_after_the_run_reaches_no_real_file() {
+    const FILE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/labfs-kept");
+    struct Cleanup;
+    impl Drop for Cleanup {
+        fn drop(&mut self) {
+            let _ = labfs::remove_file(FILE);
+        }
+    }
+
+    std::fs::write(FILE, "real").unwrap();
+    let cleanup = Cleanup;
+    // The run drops its hooks last.
+    let story = || {
+        Volume::of("main").after_operations(move |_| _ = std::hint::black_box(&cleanup));
+        labfs::exists(FILE).unwrap()
+    };
+    assert!(!sim::run(Config::default(), story).result.unwrap());
+    assert!(std::fs::exists(FILE).unwrap());
+}

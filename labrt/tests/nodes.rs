@@ -454,7 +454,7 @@ fn an_exit_ends_every_task_of_its_node() {
     for engine in [Engine::Simulated, Engine::Real] {
         let outcome = sim::run(Config { engine, ..Config::default() }, || {
             let node = Node::new("S0");
-            let sleeper = node.spawn(|| time::sleep(Duration::from_mins(1)));
+            let sleeper = node.spawn(|| labrt::time::sleep(Duration::from_mins(1)));
             let exiting = node.spawn(|| labrt::node::exit());
             exiting.join().is_err() && sleeper.join().is_err() && !node.is_alive()
         });

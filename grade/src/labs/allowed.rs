@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Labs;
+use crate::files::workspace::is_source_of;
 
 /// The items of each crate that may be used, with all that is below them. Any other name that starts a path is a
 /// module of the submission, or `core` or `alloc`, whose safe items only compute.
@@ -38,12 +39,24 @@ const STD: &str = "any array ascii assert assert_eq assert_ne borrow boxed cell 
     sync task time::Duration todo u16 u32 u64 u8 unimplemented unreachable usize vec write writeln";
 
 /// Returns the items that may be used, by crate. A list that begins with `*` allows importing all of a crate.
-pub(crate) fn allowed(labs: &Labs) -> BTreeMap<&str, String> {
+///
+/// A list may forbid names, as in `io -stdin`. Other labs may use these names for their own things, so for a `file`, such a
+/// list counts only if the file is in its lab.
+pub(crate) fn allowed<'a>(labs: &'a Labs, file: Option<&str>) -> BTreeMap<&'a str, String> {
     let mut allowed = BTreeMap::from(ALLOWED.map(|(name, items)| (name, items.to_owned())));
-    for (name, items) in labs.all().iter().flat_map(|lab| &lab.allowed) {
+    let lists = labs.all().iter().flat_map(|lab| {
+        let is_own = file.is_none_or(|file| lab.crates.iter().any(|it| is_source_of(it, file)));
+        lab.allowed.iter().filter(move |(_, items)| is_own || forbidden(items).next().is_none())
+    });
+    for (name, items) in lists {
         let list = allowed.entry(name).or_default();
         list.push_str(if list.is_empty() { "" } else { " " });
         list.push_str(items);
     }
     allowed
+}
+
+/// Returns the names that a list forbids.
+pub(crate) fn forbidden(list: &str) -> impl Iterator<Item = &str> {
+    list.split_whitespace().filter_map(|item| item.strip_prefix('-'))
 }

@@ -92,7 +92,7 @@ impl Labs {
     pub fn check(&self, workspace: &Files) -> Result<()> {
         let packages = Packages::of(workspace)?;
         let students = crates_of(self.all());
-        let is_library = |name: &str| allowed(self).contains_key(name);
+        let is_library = |name: &str| allowed(self, None).contains_key(name);
         for lab in self.all() {
             let manifest = format!("{}/{MANIFEST}", lab.folder);
             for folder in lab.crates.iter().chain([&lab.tests]) {

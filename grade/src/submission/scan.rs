@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use self::test_modules::{Modules, without_test_modules};
 use crate::files::Files;
 use crate::labs::Labs;
-use crate::labs::allowed::{ALLOWED, allowed};
+use crate::labs::allowed::{ALLOWED, allowed, forbidden};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Finding {
@@ -82,15 +82,16 @@ pub fn scan(files: &Files) -> Vec<Finding> {
 
 /// Scans a submission. Modules with `#[cfg(test)]` are skipped, because they are not compiled.
 pub fn scan_for(files: &Files, labs: &Labs) -> Vec<Finding> {
-    let allowed = &allowed(labs);
     let mut findings = Vec::new();
     let parsed: Vec<_> = files.iter().map(|(file, contents)| (file, tokens(contents))).collect();
     let modules = Modules::of(parsed.iter().filter_map(|(_, tokens)| tokens.clone()));
     for (file, tokens) in parsed.into_iter().filter(|(file, _)| !modules.is_test_only(file)) {
         if let Some(tokens) = tokens {
+            let allowed = &allowed(labs, Some(file));
             let mut scanner = Scanner {
                 file,
                 allowed,
+                forbidden: allowed.values().flat_map(|list| forbidden(list)).collect(),
                 modules: &modules,
                 findings: &mut findings,
                 in_macro: false,
@@ -128,6 +129,7 @@ pub(crate) fn tokens(source: &[u8]) -> Option<TokenStream> {
 struct Scanner<'a> {
     file: &'a str,
     allowed: &'a BTreeMap<&'a str, String>,
+    forbidden: Vec<&'a str>,
     modules: &'a Modules,
     findings: &'a mut Vec<Finding>,
     in_macro: bool,
@@ -187,7 +189,9 @@ impl Scanner<'_> {
             "harness" if !field && is_of_path(tokens, n) => {
                 self.found(ident, Kind::Foreign, &name);
             }
-            _ if name.starts_with("__") => self.found(ident, Kind::Foreign, &name),
+            _ if name.starts_with("__") || self.forbidden.contains(&&*name) => {
+                self.found(ident, Kind::Foreign, &name);
+            }
             // `$name!(..)` could call any macro.
             _ if called && n > 0 && is_punct(&tokens[n - 1], '$') => {
                 self.found(ident, Kind::Outside, &format!("${name}!"));
@@ -255,7 +259,9 @@ impl Scanner<'_> {
             [root, module] => root == "labrt" && self.is_partly_allowed(module),
             _ => false,
         };
-        if renamed || !may_end {
+        // Under another name, a crate shows no more than a glob import does.
+        let is_open = matches!(path, [root] if self.allowed[&**root].starts_with('*'));
+        if (renamed && !is_open) || !may_end {
             self.found(at, Kind::Foreign, &path.join("::"));
         }
     }

@@ -37,6 +37,7 @@ fn filled_in(text: String, labs: &Labs, paths: &BTreeSet<String>) -> String {
     let parts: Vec<&str> = used.iter().flat_map(|lab| &lab.parts).map(String::as_str).collect();
     let mut libraries: BTreeSet<&str> =
         used.iter().flat_map(|lab| lab.allowed.keys()).map(String::as_str).collect();
+    libraries.remove("std");
     libraries.extend(labs.placed(Place::Src));
     let (written, supplied) = (labs.written(), labs.supplied());
     let folders = |crates: &[&str]| format!("`{}/src`", crates.join("/src`, `"));

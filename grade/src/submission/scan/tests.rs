@@ -136,6 +136,19 @@ fn a_file_that_is_not_rust_is_found() {
     assert_eq!(scan(&files([lib, ("raft/src/unfinished.rs", "fn f( {")])), []);
 }
 
+#[test]
+fn a_lab_can_allow_a_module_without_some_names() {
+    let manifest = "name = '1'\ntitle = 'x'\ndefault = true\nparts = ['1A']\ncrates = ['mr']\ntests = 'mr/lab'\nbinary = 'lab1'\n\
+                    [allowed]\nstd = 'io -stdin'\nlabfs = '* -Volume'";
+    let labs = Labs::of(&files([("mr/lab.toml", manifest)])).unwrap();
+    let found = |file| {
+        let text = "use std::io; use labfs as fs; fn f() { io::stdin(); fs::Volume::of(x); }";
+        scan_for(&files([(file, text)]), &labs).into_iter().map(|it| it.what).collect::<Vec<_>>()
+    };
+    assert_eq!(found("mr/src/lib.rs"), ["Volume", "stdin"]);
+    assert_eq!(found("raft/src/lib.rs"), ["std::io"]);
+}
+
 /// The reference, the skeleton and other honest submissions pass the scan.
 #[test]
 fn honest_submissions_pass() {
