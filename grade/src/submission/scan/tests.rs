@@ -140,7 +140,7 @@ fn a_file_that_is_not_rust_is_found() {
 fn a_lab_can_allow_a_module_without_some_names() {
     let manifest = "name = '1'\ntitle = 'x'\ndefault = true\nparts = ['1A']\ncrates = ['mr']\ntests = 'mr/lab'\nbinary = 'lab1'\n\
                     [allowed]\nstd = 'io -stdin'\nlabfs = '* -Volume'";
-    let labs = Labs::of(&files([("mr/lab.toml", manifest)])).unwrap();
+    let labs = Labs::of(&files([("mr/lab.toml", &*manifest.replace('\'', "\""))])).unwrap();
     let found = |file| {
         let text = "use std::io; use labfs as fs; fn f() { io::stdin(); fs::Volume::of(x); }";
         scan_for(&files([(file, text)]), &labs).into_iter().map(|it| it.what).collect::<Vec<_>>()
