@@ -1,6 +1,6 @@
 //! The grade of a submission, from which all output files are made.
 
-mod at_home;
+pub(crate) mod at_home;
 mod remarks;
 
 use std::collections::BTreeMap;
@@ -270,7 +270,7 @@ impl TestGrade {
         {
             let _ = write!(text, "\n{}", labrecord::labelled_line("warning", note));
         }
-        if let Some(Record { report: Some(report), verdict, .. }) = self.first_failure() {
+        if let Some(record @ Record { report: Some(report), .. }) = self.first_failure() {
             let _ = match (self.terms.detail, &self.analysis) {
                 (Detail::Rule, _) => {
                     write!(text, "\n\n{}\n  expected   {}", report.title, report.expected)
@@ -279,7 +279,7 @@ impl TestGrade {
                 _ => write!(text, "\n\n{report}"),
             };
             if self.terms.detail != Detail::Rule {
-                text += &at_home::lines(*verdict, report);
+                text += at_home::of(record);
             }
         }
         text

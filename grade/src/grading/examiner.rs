@@ -12,7 +12,7 @@ use labrecord::{Record, Seed, Verdict};
 
 use super::binary::Binary;
 use super::real;
-use crate::class::grade::TestGrade;
+use crate::class::grade::{TestGrade, at_home};
 use crate::files::scratch::{create_folder, set_mode};
 use crate::files::{Files, hash};
 use crate::labs::test_names;
@@ -72,7 +72,8 @@ impl Examiner<'_> {
         let Notes { forged, printed, mut disturbed, timed_out } = trial.run_while(
             || binary.command(&sandbox),
             Watch::new((!is_real && !self.is_patient).then_some(loops)),
-            |record| {
+            |mut record| {
+                at_home::add(&mut record);
                 possible -= u64::from(record.verdict != Verdict::Pass);
                 records.push(record);
                 // An endless loop costs seconds on each seed, which would add up to hours for a submission.

@@ -9,7 +9,7 @@ use crate::class::grade::{Grade, rounded};
 
 const FILES: &str = "\
 Beside this report are timelines (.html) and shrunk runs (.replay) of some failures. To repeat a shrunk run, copy its
-file to your workspace: cargo test TEST -- --exact LAB_REPLAY=FILE";
+file to your workspace: LAB_REPLAY=FILE cargo test TEST -- --exact";
 
 pub fn text(grade: &Grade) -> Result<String> {
     let (score, most) = (rounded(grade.score()), rounded(grade.max_score()));

@@ -47,7 +47,6 @@ fn names_and_links_lead_nowhere() {
 
 #[test]
 #[ignore = "it unpacks gigabytes: make attacks"]
-#[cfg_attr(not(target_os = "linux"), ignore = "only Linux limits memory")]
 fn bombs_are_refused_within_512_mib() {
     let folder = scratch("archive-bombs");
     let refused = |name: &str, bytes: &[u8], why: &str| {

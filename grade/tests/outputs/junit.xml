@@ -10,10 +10,7 @@ no record of the run
   observed   ]]&gt;&lt;/failure&gt; ````  &lt;b&gt; | $X ::set-output
              =1+1
   hint       code that ends the whole process: exit, abort, too much memory or output
-  rerun      LAB_SEED=0x2 cargo test raft_3A::b -- --exact
-  on Windows cargo test raft_3A::b -- --exact LAB_SEED=0x2
-  at home    this seed may pass: only the grader limits the time, memory and output of the process, and a recursion
-             needs more stack on some systems than on others</failure>
+  rerun      LAB_SEED=0x2 cargo test raft_3A::b -- --exact</failure>
         </testcase>
     </testsuite>
     <testsuite name="3B" tests="2" skipped="0" failures="1" errors="1">

@@ -1,9 +1,25 @@
 //! What students need to see a failure on their own machines, which may be unlike the grader's.
+//!
+//! It is stored in the record, because the feedback of an earlier grading must come out as it did then. Otherwise its files
+//! would count as edited.
 
-use labrecord::{Report, Verdict, labelled_line, shell};
+use labrecord::{Record, Report, Verdict, labelled_line, shell};
+
+/// The beginning of the warning that has the lines.
+const STORED: &str = "for the student's machine:";
+
+/// Adds the lines to the record of a failure.
+pub(crate) fn add(record: &mut Record) {
+    let lines = record.report.as_ref().map(|report| lines(record.verdict, report));
+    record.warnings.extend(lines.filter(|it| !it.is_empty()).map(|it| format!("{STORED}{it}")));
+}
 
 /// Returns the lines that follow a report, each after a line break.
-pub(super) fn lines(verdict: Verdict, report: &Report) -> String {
+pub(super) fn of(record: &Record) -> &str {
+    record.warnings.iter().find_map(|warning| warning.strip_prefix(STORED)).unwrap_or_default()
+}
+
+fn lines(verdict: Verdict, report: &Report) -> String {
     let mut lines = Vec::new();
     let portable = shell::portable(&report.rerun);
     // Real clusters do not run there.
@@ -39,6 +55,14 @@ mod tests {
     use super::*;
     use crate::fixtures::about;
     use crate::testing::trial::no_record;
+
+    #[test]
+    fn a_record_of_an_earlier_release_gets_no_lines() {
+        let mut record = no_record(&about("raft_3A::a", 5), Seed(1), "");
+        assert_eq!(of(&record), "");
+        add(&mut record);
+        assert!(of(&record).starts_with("\n  on Windows cargo test"));
+    }
 
     #[test]
     fn only_a_failure_that_depends_on_the_machine_says_so() {

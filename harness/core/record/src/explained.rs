@@ -60,7 +60,10 @@ impl Record {
         {
             lines.extend([wrap(warning, 2), command_line("compare", command)]);
         }
-        lines.extend(self.report.iter().map(ToString::to_string));
+        let report = self.report.as_ref().map(ToString::to_string).unwrap_or_default();
+        let has_text =
+            |line: &&str| !["  expected", "  observed", "  hint"].contains(&line.trim_end());
+        lines.extend(report.lines().filter(has_text).map(str::to_owned));
         lines
     }
 

@@ -75,11 +75,9 @@ pub struct Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.title)?;
-        let lines =
-            [("expected", &self.expected), ("observed", &self.observed), ("hint", &self.hint)];
-        for (label, text) in lines.iter().filter(|(_, text)| !text.is_empty()) {
-            writeln!(f, "{}", labelled_line(label, text))?;
-        }
+        writeln!(f, "{}", labelled_line("expected", &self.expected))?;
+        writeln!(f, "{}", labelled_line("observed", &self.observed))?;
+        writeln!(f, "{}", labelled_line("hint", &self.hint))?;
         f.write_str(&command_line("rerun", &self.rerun))
     }
 }
