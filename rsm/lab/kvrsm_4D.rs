@@ -47,7 +47,7 @@ fn run(world: &World, shape: Shape, campaign: Campaign, keys: usize) {
             service.fill_logs();
         }
         let load = Load { longest_pause: 2 * LONGEST_PAUSE, ..Load::on_keys(keys) };
-        campaign.as_in_go().run_workload(service, &mut service.racers(load));
+        campaign.as_in_go().run_workload(service, &mut service.contending_clients(load));
         if campaign.has_races() {
             let put = |client: &KvClient| client.put("race", client.client().name(), Version(1));
             service.client().overwrite("race", "");
@@ -507,7 +507,7 @@ fn generated_runs() {
                 run.play(service, Visitors::new(service, load));
                 service.settle();
             } else {
-                generated::run(service, &mut service.racers(load));
+                generated::run(service, &mut service.contending_clients(load));
             }
             stock.read_all(&service.client());
         });

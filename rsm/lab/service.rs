@@ -155,18 +155,18 @@ impl Service {
     }
 
     /// Returns the workload in which every other client runs `load`, and the rest race for its first key.
-    pub(crate) fn racers(&self, load: Load) -> Racers {
-        Racers { service: self.clone(), load }
+    pub(crate) fn contending_clients(&self, load: Load) -> ContendingClients {
+        ContendingClients { service: self.clone(), load }
     }
 }
 
 /// Clients that read keys, and put new values at the versions that they read.
-pub(crate) struct Racers {
+pub(crate) struct ContendingClients {
     service: Service,
     load: Load,
 }
 
-impl Workload for Racers {
+impl Workload for ContendingClients {
     type Worker = Begun<()>;
 
     fn start(
