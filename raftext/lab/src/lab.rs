@@ -2,7 +2,7 @@
 
 use labrt::rand::Stream;
 use labrt::time::Duration;
-use labrun::hunt::Quarry;
+use labrun::hunt::HuntTarget;
 use labrun::{Test, name_of_test};
 use labworld::Premise;
 use rand::RngExt as _;
@@ -94,7 +94,7 @@ impl Lab {
 
     /// Lets a hunt choose seeds and force choices. The story must be [`hunt`](crate::generated::hunt).
     pub const fn hunted(self) -> Lab {
-        Lab { test: self.test.hunted(Quarry::Servers), chosen_by: ChosenBy::Hunt, ..self }
+        Lab { test: self.test.hunted(HuntTarget::Servers), chosen_by: ChosenBy::Hunt, ..self }
     }
 
     /// Runs the story on every seed that the environment asks for, each time with a new cluster.

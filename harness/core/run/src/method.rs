@@ -5,7 +5,7 @@
 pub(crate) enum Method {
     Seeds,
     Search(Limits),
-    Hunt(Quarry),
+    Hunt(HuntTarget),
 }
 
 /// The bounds of an exploration.
@@ -32,9 +32,13 @@ pub enum Guide {
 
 /// Where a hunt looks for bugs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Quarry {
+pub enum HuntTarget {
     /// In the protocol that servers speak with each other. Some runs are checked against its specification.
     Servers,
     /// In a service on top of it.
     Service,
 }
+
+/// The former name of [`HuntTarget`].
+#[deprecated = "use `HuntTarget`"]
+pub type Quarry = HuntTarget;

@@ -7,7 +7,7 @@ use labrt::time::Duration;
 use labworld::{Failure, Measures, Premise};
 
 use crate::kit::Kit;
-use crate::method::{Limits, Method, Quarry};
+use crate::method::{HuntTarget, Limits, Method};
 
 /// Returns the CPU time that a good solution would need for a run of this length, on this machine.
 pub type Estimate = fn(Duration, &Arc<Measures>) -> Option<Duration>;
@@ -145,8 +145,8 @@ impl Test {
     }
 
     /// Lets a [hunt](crate::hunt) choose seeds and force choices.
-    pub const fn hunted(self, quarry: Quarry) -> Test {
-        Test { method: Method::Hunt(quarry), ..self.virtual_time_only() }
+    pub const fn hunted(self, target: HuntTarget) -> Test {
+        Test { method: Method::Hunt(target), ..self.virtual_time_only() }
     }
 
     /// Adds `--ignored` to the command that repeats a run, because the test is marked `#[ignore]`.

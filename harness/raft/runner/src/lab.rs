@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use labrpc::Conditions;
 use labrt::time::Duration;
-use labrun::hunt::Quarry;
+use labrun::hunt::HuntTarget;
 use labrun::search::Limits;
 use labrun::{Test, name_of_test};
 use labtester::cluster::{Boot, Cluster, ServiceKind, Setup, UNRELIABLE};
@@ -178,15 +178,15 @@ impl Lab {
     }
 
     fn run_as(self, name: String, story: Box<dyn Fn(&Cluster) + Send + Sync>) {
-        let (solution, quarry): (&[&str], _) = match self.setup.service {
-            ServiceKind::Tester { .. } => (&["raft"], Quarry::Servers),
-            ServiceKind::Kv { .. } => (&["raft", "kvraft"], Quarry::Service),
+        let (solution, target): (&[&str], _) = match self.setup.service {
+            ServiceKind::Tester { .. } => (&["raft"], HuntTarget::Servers),
+            ServiceKind::Kv { .. } => (&["raft", "kvraft"], HuntTarget::Service),
         };
         let test = self.test.solution(solution).guarded().estimate(|length, measures| {
             let servers = measures.servers.load(Ordering::Relaxed);
             effort::of_the_reference(servers, length, &Arc::clone(measures).into())
         });
-        let test = if self.is_hunted { test.hunted(quarry) } else { test };
+        let test = if self.is_hunted { test.hunted(target) } else { test };
         test.run_as(name, move |world, seed| {
             let setup = self.setup_of.map_or(self.setup, |setup_of| setup_of(self.setup, seed.0));
             if self.is_graded {

@@ -12,54 +12,71 @@ use crate::explain::Depth;
 use crate::explore::search;
 use crate::method::Method;
 use crate::output::{libtest, log, print, progress, summary};
-use crate::run::{Case, How, Run, halt};
+use crate::run::{Run, RunOptions, TestCase, halt};
 use crate::settings::Timelines;
 use crate::settings::variables::Values;
 
-impl Case {
+impl TestCase {
     /// Returns the record of a run, and reports its failure. `which` is the variable that repeats it.
-    pub(crate) fn describe(&self, seed: Seed, how: &How, run: Run, which: &str) -> RunRecord {
+    pub(crate) fn describe(
+        &self,
+        seed: Seed,
+        options: &RunOptions,
+        run: Run,
+        which: &str,
+    ) -> RunRecord {
         let mut record = self.record(seed, &run);
         let rerun = self.rerun(which, &record, &Values::from_env());
         record.report = run.failure.as_ref().map(|failure| failure.report(rerun));
 
         // A supervisor reports failures itself.
-        if run.failure.is_some() && !how.settings.supervised {
+        if run.failure.is_some() && !options.settings.supervised {
             if progress::has_several_tests() {
                 summary::announce(&record, which);
                 halt::note(&self.name, &run);
-                return self.report_among_others(seed, how, run, record);
+                return self.report_among_others(seed, options, run, record);
             }
-            self.check_repetition(seed, how, &run, &mut record);
-            if how.settings.shrink.or(how.settings.when).is_some() && run.is_worth_analysing() {
+            self.check_repetition(seed, options, &run, &mut record);
+            if options.settings.shrink.or(options.settings.when).is_some()
+                && run.is_worth_analysing()
+            {
                 log::print(&print::first_lines(&record));
             }
         }
-        self.explain(seed, how, &run, Depth::Everything, &mut record);
+        self.explain(seed, options, &run, Depth::Everything, &mut record);
         eprint!("{}", self.full_report(&record));
         record
     }
 
     /// Hands a failure to the summary. Returns its record, which is explained only if it is stored or drawn.
-    fn report_among_others(&self, seed: Seed, how: &How, run: Run, plain: RunRecord) -> RunRecord {
+    fn report_among_others(
+        &self,
+        seed: Seed,
+        options: &RunOptions,
+        run: Run,
+        plain: RunRecord,
+    ) -> RunRecord {
         let is_story_assertion =
             run.failure.as_ref().is_some_and(|it| it.verdict == Verdict::Safety && !it.always);
-        let draws_all = how.settings.timelines == Timelines::Always;
+        let draws_all = options.settings.timelines == Timelines::Always;
         let mut record = plain.clone();
         let mut explained = None;
-        if draws_all || how.settings.records.is_some() || how.settings.engine == Engine::Real {
+        if draws_all
+            || options.settings.records.is_some()
+            || options.settings.engine == Engine::Real
+        {
             if draws_all || !summary::has_one_like(&record, is_story_assertion) {
-                self.explain_fully(seed, how, &run, &mut record);
+                self.explain_fully(seed, options, &run, &mut record);
                 explained = Some(record.clone());
             } else {
-                self.explain(seed, how, &run, Depth::Words, &mut record);
+                self.explain(seed, options, &run, Depth::Words, &mut record);
             }
         }
 
-        let (case, how, mut unexplained) = (self.clone(), how.clone(), plain.clone());
+        let (case, options, mut unexplained) = (self.clone(), options.clone(), plain.clone());
         let explain = move |room| {
             let record = explained.unwrap_or_else(|| {
-                libtest::silently(|| case.explain_fully(seed, &how, &run, &mut unexplained));
+                libtest::silently(|| case.explain_fully(seed, &options, &run, &mut unexplained));
                 unexplained
             });
             summary::fit::to(room, record, |record| case.full_report(record))
@@ -68,9 +85,9 @@ impl Case {
         record
     }
 
-    fn explain_fully(&self, seed: Seed, how: &How, run: &Run, record: &mut RunRecord) {
-        self.check_repetition(seed, how, run, record);
-        self.explain(seed, how, run, Depth::Everything, record);
+    fn explain_fully(&self, seed: Seed, options: &RunOptions, run: &Run, record: &mut RunRecord) {
+        self.check_repetition(seed, options, run, record);
+        self.explain(seed, options, run, Depth::Everything, record);
     }
 
     /// Returns the record of a run that has passed, without any measurements.

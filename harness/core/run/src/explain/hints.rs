@@ -2,12 +2,12 @@
 //!
 //! Each hint is a line. What it says about a later topic stands in a clause of its own, after a semicolon.
 
-use crate::run::Case;
+use crate::run::TestCase;
 
 /// The most hints of a report.
 const MOST: usize = 2;
 
-impl Case {
+impl TestCase {
     /// Returns those of these hints that a report of this test shows.
     pub(crate) fn fit_hints(&self, hints: &str) -> String {
         fit(hints, self.test.kit.untaught(self.test.part))

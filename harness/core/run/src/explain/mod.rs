@@ -22,7 +22,7 @@ use self::shrink::{Smaller, shrink};
 use crate::kit::Analysis;
 use crate::method::Method;
 use crate::output::artefacts;
-use crate::run::{Case, How, Run, budget};
+use crate::run::{Run, RunOptions, TestCase, budget};
 use crate::settings::Timelines;
 use crate::settings::variables::Values;
 
@@ -41,22 +41,22 @@ pub(crate) enum Depth {
     Everything,
 }
 
-impl Case {
+impl TestCase {
     /// Adds a warning to the record if the failure does not recur on the same seed.
     pub(crate) fn check_repetition(
         &self,
         seed: Seed,
-        how: &How,
+        options: &RunOptions,
         run: &Run,
         record: &mut RunRecord,
     ) {
-        if !run.is_worth_analysing() || how.settings.engine != Engine::Simulated {
+        if !run.is_worth_analysing() || options.settings.engine != Engine::Simulated {
             return;
         }
         // A short run can take the same steps by chance. A long one is compared with its recording.
         let tries = (LONGEST_RECORDED / run.report.switches.max(1)).min(6);
-        let how = how.repeating(run);
-        let mut repetitions = (0..tries).map(|_| self.run(seed, &how));
+        let options = options.repeating(run);
+        let mut repetitions = (0..tries).map(|_| self.run(seed, &options));
         let differs = |again: &Run| again.report.trace_hash != run.report.trace_hash;
         if repetitions.any(|again| differs(&again)) {
             self.warn_of_chance(seed, record);
@@ -80,7 +80,7 @@ impl Case {
     pub(crate) fn explain(
         &self,
         seed: Seed,
-        how: &How,
+        options: &RunOptions,
         run: &Run,
         depth: Depth,
         record: &mut RunRecord,
@@ -90,11 +90,11 @@ impl Case {
                 return None;
             }
             // Explorations and hunts shrink their runs themselves, and a replay has been shrunk.
-            let is_whole = self.test.method == Method::Seeds && how.settings.replay.is_none();
+            let is_whole = self.test.method == Method::Seeds && options.settings.replay.is_none();
             let shrinks = is_whole && depth == Depth::Everything;
-            match shrinks.then(|| shrink(self, seed, how, run)).flatten() {
+            match shrinks.then(|| shrink(self, seed, options, run)).flatten() {
                 Some(smaller) => self.analyse_smaller(seed, smaller, record),
-                None => self.analyse(seed, how, run, depth, record),
+                None => self.analyse(seed, options, run, depth, record),
             }
         });
         if depth == Depth::Everything {
@@ -111,14 +111,14 @@ impl Case {
         smaller: Smaller,
         record: &mut RunRecord,
     ) -> Option<Attachment> {
-        let Smaller { how, run, mut shrunk } = smaller;
+        let Smaller { options, run, mut shrunk } = smaller;
         let whole = record.report.clone()?;
         let replay = self.replay_command(&shrunk, record);
         let report = run.failure.as_ref()?.report(replay);
         let mut explained = record.clone();
         explained.report = Some(Report { hint: whole.hint.clone(), ..report });
         let page = guarded(&mut explained, |record| {
-            self.analyse(seed, &how, &run, Depth::Everything, record)
+            self.analyse(seed, &options, &run, Depth::Everything, record)
         });
 
         let Report { observed, hint, .. } = explained.report.take()?;
@@ -132,18 +132,20 @@ impl Case {
     fn analyse(
         &self,
         seed: Seed,
-        how: &How,
+        options: &RunOptions,
         run: &Run,
         depth: Depth,
         record: &mut RunRecord,
     ) -> Option<Attachment> {
-        if !is_recorded(how, run) {
+        if !is_recorded(options, run) {
             return None;
         }
         let steps = run.report.switches;
-        let is_whole = steps <= LONGEST_RECORDED || how.settings.timelines == Timelines::Always;
-        let recorded =
-            How { unrecorded_steps: if is_whole { 0 } else { steps - END }, ..how.clone() };
+        let is_whole = steps <= LONGEST_RECORDED || options.settings.timelines == Timelines::Always;
+        let recorded = RunOptions {
+            unrecorded_steps: if is_whole { 0 } else { steps - END },
+            ..options.clone()
+        };
         let trace = run.report.trace_hash;
         let mut recording = self.recording(seed, &recorded, trace, verdict(run, record).as_ref());
 
@@ -155,7 +157,7 @@ impl Case {
             for step in steps {
                 recording.track(happened::TRACK).mark(step.at, step.text);
             }
-        } else if self.run(seed, &how.repeating(run)).report.trace_hash != trace {
+        } else if self.run(seed, &options.repeating(run)).report.trace_hash != trace {
             self.warn_of_chance(seed, record);
             return None;
         } else {
@@ -183,12 +185,12 @@ impl Case {
         if depth == Depth::Words {
             return None;
         }
-        let samples = when::samples(self, seed, how, run);
+        let samples = when::samples(self, seed, options, run);
         let has_moment = when::has_moment(&samples);
         let text = analysis.draw(samples, record);
         record.lost.take_if(|_| !has_moment);
         // The page of a replay is stored beside that of the failure, so it needs another name.
-        let ending = if how.settings.replay.is_some() { "replay.html" } else { "html" };
+        let ending = if options.settings.replay.is_some() { "replay.html" } else { "html" };
         Some(Attachment { what: "timeline", ending, text })
     }
 }
@@ -203,15 +205,15 @@ fn guarded<T>(record: &mut RunRecord, step: impl FnOnce(&mut RunRecord) -> Optio
     })
 }
 
-fn is_recorded(how: &How, run: &Run) -> bool {
-    let is_wanted = match how.settings.timelines {
+fn is_recorded(options: &RunOptions, run: &Run) -> bool {
+    let is_wanted = match options.settings.timelines {
         Timelines::Failures => run.failure.is_some(),
         Timelines::Always => true,
         Timelines::Never => false,
     };
     // Repeating other runs would take seconds again, or end differently.
     let repeats = run.failure.as_ref().is_none_or(budget::repeats);
-    is_wanted && repeats && how.settings.engine == Engine::Simulated
+    is_wanted && repeats && options.settings.engine == Engine::Simulated
 }
 
 /// Returns the failure of a run, as its recording has it.

@@ -19,12 +19,12 @@ use crate::output::artefacts;
 use crate::process::PROCESS;
 use crate::replay::Replay;
 use crate::run::repeat::{in_parallel, now, workers};
-use crate::run::{Case, How, Run};
+use crate::run::{Run, RunOptions, TestCase};
 
 /// The result of shrinking.
 pub(crate) struct Smaller {
-    /// How to repeat the run.
-    pub(crate) how: How,
+    /// The options that repeat the run.
+    pub(crate) options: RunOptions,
     pub(crate) run: Run,
     pub(crate) shrunk: Shrunk,
 }
@@ -34,30 +34,36 @@ const FEWEST_RUNS: u32 = 4;
 
 /// Shrinks a run that failed, within the time that the settings allow. Returns `None` if shrinking is off
 /// or useless for this kind of failure, if there is no time for it, or if no smaller run was found.
-pub(crate) fn shrink(case: &Case, seed: Seed, how: &How, run: &Run) -> Option<Smaller> {
+pub(crate) fn shrink(
+    case: &TestCase,
+    seed: Seed,
+    options: &RunOptions,
+    run: &Run,
+) -> Option<Smaller> {
     let failure = run.failure.as_ref().filter(|_| run.is_worth_analysing())?;
-    PROCESS.shrinking.at_most(time_limit(how)?, |deadline| {
-        let (began, how) = (now(), how.repeating(run));
+    PROCESS.shrinking.at_most(time_limit(options)?, |deadline| {
+        let (began, options) = (now(), options.repeating(run));
         if began + run.cpu.unwrap_or(run.wall) * FEWEST_RUNS > deadline {
             return None;
         }
         // Repeats the run to record its faults.
-        let original = &case.run(seed, &How { record: true, time_limit: None, ..how.clone() });
+        let original =
+            &case.run(seed, &RunOptions { record: true, time_limit: None, ..options.clone() });
         if original.failure != run.failure {
             return None;
         }
-        Search { case, seed, original, failure, how, began, deadline, runs: AtomicU64::new(0) }
+        Search { case, seed, original, failure, options, began, deadline, runs: AtomicU64::new(0) }
             .run()
     })?
 }
 
 /// Returns how long a run may be shrunk. Unless the user has chosen a limit or a seed, cheap tests get less time.
-fn time_limit(how: &How) -> Option<Duration> {
+fn time_limit(options: &RunOptions) -> Option<Duration> {
     // Both are for all cores together.
     const LEAST: Duration = Duration::from_millis(400);
     const MOST: Duration = Duration::from_millis(1200);
-    let limit = how.settings.shrink?;
-    if !how.settings.is_hurried("LAB_SHRINK") {
+    let limit = options.settings.shrink?;
+    if !options.settings.is_hurried("LAB_SHRINK") {
         return Some(limit);
     }
     let cores = u32::try_from(workers()).ok()?;
@@ -66,11 +72,11 @@ fn time_limit(how: &How) -> Option<Duration> {
 }
 
 struct Search<'a> {
-    case: &'a Case,
+    case: &'a TestCase,
     seed: Seed,
     original: &'a Run,
     failure: &'a Failure,
-    how: How,
+    options: RunOptions,
     began: Instant,
     deadline: Instant,
     runs: AtomicU64,
@@ -107,7 +113,7 @@ impl Search<'_> {
             return None;
         }
         let observed = reduced.failure.as_ref()?.observed.clone();
-        let how = How { kept: kept.clone(), ..self.how.clone() };
+        let options = RunOptions { kept: kept.clone(), ..self.options.clone() };
         let replay = Replay {
             test: self.case.name.clone(),
             seed: self.seed,
@@ -127,7 +133,7 @@ impl Search<'_> {
             observed,
             replay: artefacts::replay(&self.case.name, self.seed, &replay),
         };
-        Some(Smaller { how, run: reduced, shrunk })
+        Some(Smaller { options, run: reduced, shrunk })
     }
 
     /// Removes events of one kind that the failure does not need. `selection` returns their part of a subset,
@@ -233,11 +239,11 @@ impl Search<'_> {
     /// Repeats this part of the run. Returns `None` if it does not fail as the original did.
     fn repeat(&self, kept: &Subset, record: bool) -> Option<Run> {
         self.runs.fetch_add(1, Ordering::Relaxed);
-        let how = How { kept: kept.clone(), record, ..self.how.clone() };
-        let run = self.case.run(self.seed, &how);
+        let options = RunOptions { kept: kept.clone(), record, ..self.options.clone() };
+        let run = self.case.run(self.seed, &options);
         // The limits of a repetition are lower, so to reach them proves nothing.
-        let is_cut_short = Some(run.report.switches) > how.step_limit
-            || Some(run.report.virtual_time) >= how.time_limit;
+        let is_cut_short = Some(run.report.switches) > options.step_limit
+            || Some(run.report.virtual_time) >= options.time_limit;
         (run.signature == self.original.signature && !is_cut_short).then_some(run)
     }
 }

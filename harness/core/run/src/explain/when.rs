@@ -8,7 +8,7 @@ use labrt::time::Duration;
 
 use crate::process::PROCESS;
 use crate::run::repeat::{in_parallel, now, workers};
-use crate::run::{Case, How, Run};
+use crate::run::{Run, RunOptions, TestCase};
 
 /// The number of continuations from each instant. All instants use the same branches, so that two samples differ only
 /// if a choice was made between them.
@@ -25,15 +25,16 @@ pub(crate) fn has_moment(samples: &[Sample]) -> bool {
 }
 
 /// Returns as many samples as the time limit allows; none if the run passed, or if `LAB_WHEN` is off.
-pub(crate) fn samples(case: &Case, seed: Seed, how: &How, run: &Run) -> Vec<Sample> {
+pub(crate) fn samples(case: &TestCase, seed: Seed, options: &RunOptions, run: &Run) -> Vec<Sample> {
     let needed = run.cpu.unwrap_or(run.wall) * FEWEST;
-    let Some(limit) = how.settings.when.filter(|limit| run.is_worth_analysing() && needed < *limit)
+    let Some(limit) =
+        options.settings.when.filter(|limit| run.is_worth_analysing() && needed < *limit)
     else {
         return Vec::new();
     };
     let fails = |at, branch: u32| {
         let fork = Some(Fork { at: Duration::from_micros(at), branch: branch.into() });
-        case.run(seed, &How { fork, ..how.repeating(run) }).signature == run.signature
+        case.run(seed, &RunOptions { fork, ..options.repeating(run) }).signature == run.signature
     };
     let (end, workers) = (micros(run.ended.unwrap_or(run.report.virtual_time)), workers());
     let samples = PROCESS.sampling.at_most(limit, |deadline| {

@@ -10,7 +10,7 @@ use labrt::place;
 use crate::explain::failures;
 use crate::kit::Refusal;
 use crate::output::artefacts;
-use crate::run::Case;
+use crate::run::TestCase;
 use crate::settings::variables::Values;
 
 /// Returns what is known of a failure before it is explained.
@@ -23,7 +23,7 @@ pub(crate) fn replay_variable(file: &str) -> String {
     format!("LAB_REPLAY={}", shell::quoted(file))
 }
 
-impl Case {
+impl TestCase {
     /// Returns everything that is known about a failed run; of one that has passed, only its files; and of one
     /// that has reached a `todo!`, only what to write.
     pub(crate) fn full_report(&self, record: &RunRecord) -> String {

@@ -13,7 +13,7 @@ use crate::output::summary::Score;
 use crate::output::{libtest, log, summary};
 use crate::process::PROCESS;
 use crate::run::repeat::now;
-use crate::run::{Case, failed_first};
+use crate::run::{TestCase, failed_first};
 use crate::settings::{Seeds, Settings};
 
 /// The time until the first line of progress. Each line doubles it, so that a sweep of an hour prints few.
@@ -53,7 +53,7 @@ pub(crate) fn running_tests() -> usize {
 }
 
 impl Suite {
-    fn begin(first: &Case, settings: &Settings, seeds: u64) -> Suite {
+    fn begin(first: &TestCase, settings: &Settings, seeds: u64) -> Suite {
         let selected = selected_tests();
         let tests = selected.len() as u64;
         if tests > 1 {
@@ -105,7 +105,7 @@ fn report_progress() {
 }
 
 impl Progress {
-    pub(crate) fn of(case: &Case, settings: &Settings) -> Progress {
+    pub(crate) fn of(case: &TestCase, settings: &Settings) -> Progress {
         let seeds = if let Seeds::Derived(seeds) = settings.seeds { seeds } else { 1 };
         if !settings.supervised {
             let mut suite = PROCESS.suite.lock();

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use labrecord::Seed;
 use labrt::sim::Engine;
 
-use crate::run::{Case, How, Run};
+use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::Timelines;
 
 /// How many more runs a test makes for its premises. If each run misses one with a probability of 0.2, all do so less
@@ -15,18 +15,18 @@ const FURTHER_RUNS: u64 = 19;
 /// The name under which records count these runs.
 const FURTHER: &str = "runs-for-a-premise";
 
-impl Case {
+impl TestCase {
     /// Makes the runs of a seed until one fails, and returns that one with its own seed. If all pass, returns the first
     /// with the totals of all; or the first as a failure, if a premise has happened in none of them.
     ///
     /// The first run has the seed itself. So the seed of any run that failed repeats that run first.
-    pub(crate) fn run_batch(&self, seed: Seed, how: &How) -> (Seed, Run) {
-        let mut total = self.run_alone(seed, how);
+    pub(crate) fn run_batch(&self, seed: Seed, options: &RunOptions) -> (Seed, Run) {
+        let mut total = self.run_alone(seed, options);
         if total.failure.is_some() {
             return (seed, total);
         }
         // On the wall clock the tester sees less of a server, and further runs would take minutes.
-        let mut unmet = match how.settings.engine {
+        let mut unmet = match options.settings.engine {
             Engine::Simulated => self.test.premises.to_vec(),
             Engine::Real => Vec::new(),
         };
@@ -37,18 +37,18 @@ impl Case {
         while runs < planned || !unmet.is_empty() {
             if runs >= planned + FURTHER_RUNS {
                 // Without the totals, because its timeline must match it.
-                let first = self.run_alone(seed, how);
+                let first = self.run_alone(seed, options);
                 return (seed, first.into_vacuous(unmet[0].never_happened(runs)));
             }
             let seed = Seed::derived(&seed.to_string(), runs);
-            let run = self.run_alone(seed, how);
+            let run = self.run_alone(seed, options);
             if run.failure.is_some() {
                 return (seed, run);
             }
             unmet.retain(|premise| !run.measures.has_witnessed(*premise));
             runs += 1;
             // A timeline shows the first run, and compares its trace.
-            if how.settings.timelines != Timelines::Always {
+            if options.settings.timelines != Timelines::Always {
                 total.add(run);
             }
         }

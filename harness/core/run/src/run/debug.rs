@@ -18,7 +18,7 @@ use labrt::{place, sim};
 use parking_lot::Mutex;
 
 use crate::explain::record::is_under_test;
-use crate::run::{Case, How, Run};
+use crate::run::{Run, RunOptions, TestCase};
 
 /// The first point of a node in a step of the run.
 #[derive(Clone, Copy)]
@@ -27,10 +27,15 @@ struct Step {
     point: Point,
 }
 
-impl Case {
+impl TestCase {
     /// Makes a run in which a debugger can stop at this step, and at each later one of the same node.
-    pub(crate) fn debug(&self, stop: &Stop, seed: Seed, how: &How) -> Result<Run, String> {
-        let mut all = self.steps(seed, how);
+    pub(crate) fn debug(
+        &self,
+        stop: &Stop,
+        seed: Seed,
+        options: &RunOptions,
+    ) -> Result<Run, String> {
+        let mut all = self.steps(seed, options);
         let Some(steps) = all.remove(&*stop.node) else {
             let others = if all.is_empty() {
                 "no other server either".to_owned()
@@ -63,21 +68,21 @@ impl Case {
                 }
             }
         });
-        Ok(case.run_alone(seed, &How { is_stopped: true, ..how.clone() }))
+        Ok(case.run_alone(seed, &RunOptions { is_stopped: true, ..options.clone() }))
     }
 
     /// Returns the steps of each node.
-    fn steps(&self, seed: Seed, how: &How) -> BTreeMap<Arc<str>, Vec<Step>> {
+    fn steps(&self, seed: Seed, options: &RunOptions) -> BTreeMap<Arc<str>, Vec<Step>> {
         let all = Arc::new(Mutex::new(BTreeMap::<_, Vec<Step>>::new()));
         let seen = Arc::clone(&all);
         let case = self
             .watched(move |node, step| seen.lock().entry(Arc::clone(node)).or_default().push(step));
-        case.play(seed, &How { quiet: true, ..how.clone() });
+        case.play(seed, &RunOptions { quiet: true, ..options.clone() });
         std::mem::take(&mut all.lock())
     }
 
     /// Returns this test, with a call of `watch` for each step of each node.
-    fn watched(&self, watch: impl Fn(&Arc<str>, Step) + Send + Sync + 'static) -> Case {
+    fn watched(&self, watch: impl Fn(&Arc<str>, Step) + Send + Sync + 'static) -> TestCase {
         let (story, solution) = (Arc::clone(&self.story), self.test.solution);
         let last = Mutex::new(None);
         let hook = Arc::new(move |point: Point| {
@@ -92,7 +97,7 @@ impl Case {
             debugger::at_points(hook.clone());
             story(world, seed);
         });
-        Case { story, ..self.clone() }
+        TestCase { story, ..self.clone() }
     }
 }
 

@@ -12,7 +12,7 @@ use labrt::place::file_line;
 use labworld::Measures;
 
 use crate::explain::record::is_under_test;
-use crate::run::Case;
+use crate::run::TestCase;
 
 /// Tallying costs time, so only the steps between two of this many audits are tallied.
 const SAMPLED: u64 = 32;
@@ -90,7 +90,7 @@ impl Habits {
     }
 
     /// Returns the remark on the most costly habit of the solution in this test, if any deserves one.
-    pub(crate) fn remark(&self, case: &Case, measures: &Measures) -> Option<Remark> {
+    pub(crate) fn remark(&self, case: &TestCase, measures: &Measures) -> Option<Remark> {
         let is_own = |place: &Place| is_under_test(case.test.solution, place);
         let start = format!("Slow: on one seed of {},", case.name);
         let work = measures.commands.load(Relaxed).max(measures.operations.load(Relaxed));

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use crate::output::{libtest, progress};
 use crate::process::PROCESS;
 use crate::run::repeat::POLL;
-use crate::run::{Case, How, Run, budget, halt};
+use crate::run::{Run, RunOptions, TestCase, budget, halt};
 
 /// The threads that run seeds ahead, and the tests that offer some.
 #[derive(Default)]
@@ -29,8 +29,8 @@ pub(crate) struct Workers {
 
 /// The seeds that a test has yet to take.
 pub(crate) struct Queue {
-    case: Case,
-    pub(crate) how: How,
+    case: TestCase,
+    pub(crate) options: RunOptions,
     seeds: Mutex<Seeds>,
 }
 
@@ -41,16 +41,16 @@ struct Seeds {
 }
 
 impl Queue {
-    pub(crate) fn new(case: &Case, how: How, seeds: &[Seed]) -> Arc<Queue> {
+    pub(crate) fn new(case: &TestCase, options: RunOptions, seeds: &[Seed]) -> Arc<Queue> {
         let seeds = Seeds { begun: VecDeque::new(), free: seeds.iter().copied().collect() };
-        let queue = Arc::new(Queue { case: case.clone(), how, seeds: Mutex::new(seeds) });
-        if case.may_run_out_of_turn(&queue.how.settings) {
+        let queue = Arc::new(Queue { case: case.clone(), options, seeds: Mutex::new(seeds) });
+        if case.may_run_out_of_turn(&queue.options.settings) {
             PROCESS.workers.queues.lock().push(Arc::downgrade(&queue));
         }
         queue
     }
 
-    /// Returns the [batch](Case::run_batch) of the next seed, which the caller names.
+    /// Returns the [batch](TestCase::run_batch) of the next seed, which the caller names.
     pub(crate) fn take(&self, seed: Seed) -> (Seed, Run) {
         let mut seeds = self.seeds.lock();
         let begun = seeds.begun.pop_front();
@@ -96,7 +96,7 @@ impl Queue {
     }
 
     fn run(&self, seed: Seed) -> (Seed, Run) {
-        let (seed, run) = self.case.run_batch(seed, &self.how);
+        let (seed, run) = self.case.run_batch(seed, &self.options);
         if run.failure.is_some() {
             self.seeds.lock().free.clear();
         }

@@ -5,20 +5,20 @@ use labrt::sim;
 
 use crate::kit::{Conformance, Refusal};
 use crate::output::log;
-use crate::run::{Case, How, Run};
+use crate::run::{Run, RunOptions, TestCase};
 
 const UNCHECKED: &str = "the specification did not check";
 
-impl Case {
+impl TestCase {
     /// Makes a run. With `LAB_SPEC=yes`, one that passes still fails if the specification refuses one of its steps.
-    pub(crate) fn run(&self, seed: Seed, how: &How) -> Run {
-        let run = sim::tracing_strays(|| self.play(seed, how), |run| run.failure.is_some());
-        if !how.settings.spec || run.failure.is_some() {
+    pub(crate) fn run(&self, seed: Seed, options: &RunOptions) -> Run {
+        let run = sim::tracing_strays(|| self.play(seed, options), |run| run.failure.is_some());
+        if !options.settings.spec || run.failure.is_some() {
             return run;
         }
         // Only a timeline compares the trace.
         let Conformance { refusal, unchecked } =
-            self.test.kit.check(&self.recording(seed, how, 0, None));
+            self.test.kit.check(&self.recording(seed, options, 0, None));
         for what in unchecked {
             run.measures.remarks.lock().push(format!("{UNCHECKED} {what}"));
         }

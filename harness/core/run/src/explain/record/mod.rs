@@ -19,24 +19,25 @@ use labworld::task::is_testers;
 
 use self::lines::Scribe;
 use crate::explain::failures::is_in;
-use crate::run::{Case, How};
+use crate::run::{RunOptions, TestCase};
 
 const DIFFERENT: &str = "This is not the run that failed: its repetition took different steps.";
 
-impl Case {
+impl TestCase {
     /// Repeats the run that had this trace and this verdict, and returns its recording.
     pub(crate) fn recording(
         &self,
         seed: Seed,
-        how: &How,
+        options: &RunOptions,
         trace: u64,
         verdict: Option<&FailureReport>,
     ) -> Run {
         // The first run has printed any panic. This one uses one thread, so that its log lines are known to be its own.
-        let config = Config { quiet: true, backend: Backend::Coroutines, ..self.config(seed, how) };
-        let choices = Arc::new(Choices::new(how.kept.clone(), false));
-        let body = self.body(seed, how, &Arc::default(), &choices, &Arc::default());
-        let recording = Arc::new(Recording::after(how.unrecorded_steps));
+        let config =
+            Config { quiet: true, backend: Backend::Coroutines, ..self.config(seed, options) };
+        let choices = Arc::new(Choices::new(options.kept.clone(), false));
+        let body = self.body(seed, options, &Arc::default(), &choices, &Arc::default());
+        let recording = Arc::new(Recording::after(options.unrecorded_steps));
         let (recorded, solution) = (Arc::clone(&recording), self.test.solution);
         let outcome = sim::run(config, move || {
             let lines = tracing::subscriber::set_default(Lines(Scribe(Arc::clone(&recorded))));
@@ -67,7 +68,7 @@ impl Case {
                 let tasks = end.tasks.iter().filter(counts);
                 run.waiting = tasks.filter_map(|task| waiting(solution, group, task)).collect();
             }
-            if how.unrecorded_steps > 0 {
+            if options.unrecorded_steps > 0 {
                 run.gaps.push(PARTIAL.to_owned());
             }
             if report.trace_hash != trace {

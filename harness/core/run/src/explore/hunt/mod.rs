@@ -29,10 +29,12 @@ use self::hunter::Hunter;
 use self::input::{Input, Tried};
 use self::mix::Mix;
 use crate::explore::search::Found;
-pub use crate::method::{Guide, Quarry};
+#[expect(deprecated, reason = "a release has this name")]
+pub use crate::method::Quarry;
+pub use crate::method::{Guide, HuntTarget};
 use crate::output::{artefacts, log};
 use crate::run::repeat::now;
-use crate::run::{Case, How, Run};
+use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::Settings;
 
 /// The number of runs, unless the environment sets a limit.
@@ -47,8 +49,8 @@ const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Hunts until a run fails, or a limit of the settings is reached. The error is about the file of the corpus.
 pub(crate) fn hunt(
-    case: &Case,
-    quarry: Quarry,
+    case: &TestCase,
+    target: HuntTarget,
     seed: Seed,
     settings: &Settings,
 ) -> Result<Found, String> {
@@ -58,8 +60,9 @@ pub(crate) fn hunt(
     let save = |corpus: &Corpus| file.as_ref().map_or(Ok(()), |file| corpus.write(file));
     let run = |input: &Input, spec: bool| -> Run {
         let settings = &Settings { spec, ..settings.clone() };
-        let how = How { quiet: true, ..How::forcing(input.forced.clone(), settings) };
-        case.run(input.seed, &how)
+        let options =
+            RunOptions { quiet: true, ..RunOptions::forcing(input.forced.clone(), settings) };
+        case.run(input.seed, &options)
     };
     let outcome = |input: &Input, spec| {
         let run = run(input, spec);
@@ -74,7 +77,7 @@ pub(crate) fn hunt(
         let [outlines, shapes] = hunter.corpus.states();
         format!("{} runs, {outlines} outlines, {shapes} shapes, {seconds:.1} s", hunter.runs)
     };
-    let mixes = if quarry == Quarry::Servers { Mix::SERVERS } else { Mix::SERVICE };
+    let mixes = if target == HuntTarget::Servers { Mix::SERVERS } else { Mix::SERVICE };
     let (mut hunter, mut failed) = (Hunter::new(seed, settings.guide, mixes, corpus), None);
     let (mut spec, mut checked) = (settings.spec, 0);
     while failed.is_none()
@@ -82,7 +85,10 @@ pub(crate) fn hunt(
         && settings.hunt.is_none_or(|time| began.elapsed() < time)
     {
         failed = hunter.step(&|input| outcome(input, spec));
-        if failed.is_none() && quarry == Quarry::Servers && hunter.runs >= checked + SPEC_INTERVAL {
+        if failed.is_none()
+            && target == HuntTarget::Servers
+            && hunter.runs >= checked + SPEC_INTERVAL
+        {
             checked = hunter.runs;
             failed = hunter
                 .novel

@@ -10,7 +10,7 @@ use labworld::text::at;
 use super::frontier::Frontier;
 use crate::method::Limits;
 use crate::run::repeat::now;
-use crate::run::{Case, How};
+use crate::run::{RunOptions, TestCase};
 use crate::settings::Settings;
 
 /// The run that failed, or else any run, and what was covered.
@@ -26,7 +26,7 @@ pub(crate) struct Found {
 
 /// Runs the test with one list of forced choices after another, until a run fails, or all lists within
 /// the limits have been tried. Does nothing on the wall clock, where choices cannot be forced.
-pub(crate) fn search(case: &Case, seed: Seed, settings: &Settings, usual: Limits) -> Found {
+pub(crate) fn search(case: &TestCase, seed: Seed, settings: &Settings, usual: Limits) -> Found {
     let began = now();
     let mut walk = Frontier::new(Limits {
         runs: settings.search_runs.unwrap_or(usual.runs),
@@ -37,11 +37,11 @@ pub(crate) fn search(case: &Case, seed: Seed, settings: &Settings, usual: Limits
         && let Some(deviations) = walk.next()
     {
         let forced = deviations.iter().map(|choice| (choice.point, choice.choice)).collect();
-        let how = How { quiet: true, ..How::forcing(forced, settings) };
-        let run = case.run(seed, &how);
+        let options = RunOptions { quiet: true, ..RunOptions::forcing(forced, settings) };
+        let run = case.run(seed, &options);
         walk.met(&deviations, &run.happened.points);
         if run.failure.is_some() {
-            (failed, signature) = (Some(how.kept.forced), run.signature);
+            (failed, signature) = (Some(options.kept.forced), run.signature);
             break;
         }
     }
