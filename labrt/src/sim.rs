@@ -66,11 +66,7 @@ pub fn run_aside<T: Send + 'static>(
     crate::harness_only!("sim::run_aside");
     let outer = kernel::try_with(|kernel| Arc::clone(&kernel.progress));
     let _waiting = outer.as_deref().map(Progress::wait_for_another_run);
-    // A thread can be in one run at a time.
-    let ended = thread::scope(|scope| scope.spawn(|| (run(config, main), heap::held())).join());
-    let (outcome, held) = ended.unwrap_or_else(|panic| panic::resume_unwind(panic));
-    heap::inherit(held);
-    outcome
+    run_traced(config, None, main).0
 }
 
 #[track_caller]
