@@ -17,7 +17,8 @@ pub fn with_slashes(path: &str) -> String {
 pub fn is_in(place: &Location<'_>, part: &str) -> bool {
     let path = place.file();
     // Nearly every step of some runs asks, and a solution's paths usually begin with its folder.
-    path.starts_with(part) || contains_slashed(path, part)
+    path.starts_with(part)
+        || if cfg!(windows) { contains_slashed(path, part) } else { path.contains(part) }
 }
 
 /// Returns `true` if a path is in the sources of the crates in these folders.

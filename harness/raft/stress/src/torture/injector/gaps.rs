@@ -6,7 +6,7 @@ use std::sync::Arc;
 use labrpc::NetEventKind;
 use labrt::channel::{self, Receiver, Sender};
 use labrt::node::Node;
-use labrt::rand::{Rng, Stream, stream};
+use labrt::rand::{Rng, stream};
 use labrt::sim::{self, Gap, Opening};
 use labrt::time::{self, Duration};
 use labrunner::StoppedTask;
@@ -14,6 +14,7 @@ use labtester::checker::Measures;
 use labtester::choices::{Choices, Verb};
 use labtester::fault;
 use labtester::nemesis::server;
+use labtester::sites::Sites;
 use labtester::topic;
 use parking_lot::Mutex;
 use raftapi::ServerId;
@@ -28,20 +29,11 @@ const NEXT_MESSAGE: Duration = Duration::from_millis(300);
 /// The limit that the book states.
 const LONGEST_STOP: Duration = Duration::from_secs(2);
 
-/// A gap in the code, by the order in which the run has met it. Line numbers would change the run with every edit.
-struct Site {
-    opening: Opening,
-    /// `false` if this run never stops there, so that the other gaps are reached in the usual way.
-    is_chosen: bool,
-    visits: u64,
-}
-
 struct Stops {
     shared: Arc<Shared>,
     choices: Arc<Choices>,
     measures: Arc<Measures>,
-    fate: Stream,
-    sites: Mutex<Vec<Site>>,
+    sites: Sites,
     /// For each server, what wakes its stopped task at the next message.
     bells: Mutex<Vec<Option<Sender<()>>>>,
 }
@@ -87,8 +79,7 @@ impl FaultInjector {
             shared: Arc::clone(&self.shared),
             choices: Arc::clone(self.cluster.choices()),
             measures: Arc::clone(self.cluster.measures()),
-            fate: stream("torture/gaps"),
-            sites: Mutex::default(),
+            sites: Sites::new(stream("torture/gaps"), self.shared.environment.stopping_gaps),
             bells: Mutex::new(vec![None; self.cluster.len()]),
         });
         let ringing = Arc::clone(&stops);
@@ -118,7 +109,7 @@ impl Stops {
             let _ = release.recv_timeout(LONGEST_STOP);
             return;
         }
-        let Some(mut dice) = self.draws_a_stop(opening) else { return };
+        let Some(mut dice) = self.sites.draw_stop(opening) else { return };
         let Some(server) = server(&Node::current().name()) else { return };
         if !self.begins_a_stop(server, opening.gap) {
             return;
@@ -163,28 +154,6 @@ impl Stops {
         trap.passed.push(opening);
         let probability = if opening.is_wakeup { trap.wakeups } else { 0.5 };
         trap.dice.random_bool(probability).then(|| (trap.server, trap.release.clone()))
-    }
-
-    /// Decides whether the running task stops. The first visits of a gap are the likeliest, so that one in an election
-    /// has about as many stops as one in a heartbeat.
-    fn draws_a_stop(&self, opening: Opening) -> Option<Rng> {
-        let mut sites = self.sites.lock();
-        let line = opening.gap.after.line();
-        let is_same =
-            |site: &Site| site.opening.gap.after.line() == line && site.opening == opening;
-        let number = sites.iter().position(is_same).unwrap_or_else(|| {
-            let share = self.shared.environment.stopping_gaps;
-            let is_chosen = self.fate.at(sites.len() as u64).random_bool(share);
-            sites.push(Site { opening, is_chosen, visits: 0 });
-            sites.len() - 1
-        });
-        let site = &mut sites[number];
-        if !site.is_chosen {
-            return None;
-        }
-        site.visits += 1;
-        let mut dice = self.fate.at((site.visits << 16) + number as u64);
-        (dice.random_range(0..site.visits + 5) < 3).then_some(dice)
     }
 
     fn wait_for_a_message(&self, server: ServerId) {
