@@ -75,8 +75,19 @@ fn list(workspace: &Path, solution: &[&str], part: &str) -> Vec<String> {
     for path in files {
         let Ok(text) = fs::read_to_string(&path) else { continue };
         let name = artefacts::as_typed(&path, workspace);
-        let todos = todos(&text).into_iter().filter(|(_, todo, _)| *todo == part);
-        places.extend(todos.map(|(line, _, work)| format!("{name}:{line}  {work}")));
+        places.extend(list_file(&name, &text, part));
+    }
+    places
+}
+
+/// Lists the `todo!`s of a part in one file, or else the file if a comment names the part: fields have no `todo!`.
+fn list_file(name: &str, text: &str, part: &str) -> Vec<String> {
+    let todos = todos(text).into_iter().filter(|(_, todo, _)| *todo == part);
+    let mut places: Vec<_> =
+        todos.map(|(line, _, work)| format!("{name}:{line}  {work}")).collect();
+    let names_it = |line: &str| line.contains("// ") && line.contains(&format!(" {part}: "));
+    if places.is_empty() && !part.is_empty() && text.lines().any(names_it) {
+        places.push(format!("{name}  see its comments on part {part}"));
     }
     places
 }
@@ -94,4 +105,23 @@ pub fn todos(text: &str) -> Vec<(usize, &str, &str)> {
         }
     }
     found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_without_a_todo_is_listed_if_a_comment_names_the_part() {
+        let source = "\
+//! Part 3C: only a title.
+/// Part 3A: add a role.
+/// - 3B: the log : a list of entries.
+fn vote() { todo!(\"Part 3A: vote\") }
+";
+        assert_eq!(list_file("a.rs", source, "3A"), ["a.rs:4  vote"]);
+        assert_eq!(list_file("a.rs", source, "3B"), ["a.rs  see its comments on part 3B"]);
+        assert!(list_file("a.rs", source, "3C").is_empty());
+        assert!(list_file("a.rs", source, "").is_empty());
+    }
 }
