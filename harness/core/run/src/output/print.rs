@@ -45,9 +45,8 @@ impl TestCase {
         lines.extend(files.into_iter().map(file_line));
         if record.report.is_some() {
             // The CPU time of a run that ended like this says nothing about the servers.
-            let ended_early =
-                matches!(record.verdict, Verdict::Panic | Verdict::Deadlock | Verdict::Stuck);
-            let effort = effort_line(record.cpu).filter(|_| !ended_early);
+            let early = [Verdict::Panic, Verdict::Deadlock, Verdict::Stuck, Verdict::Tester];
+            let effort = effort_line(record.cpu).filter(|_| !early.contains(&record.verdict));
             let warnings = record.warnings.iter().chain(&effort);
             lines.extend(warnings.map(|warning| labelled_line("warning", warning)));
             lines.extend(record.environment.iter().map(|setup| labelled_line("setup", setup)));
