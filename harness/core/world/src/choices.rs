@@ -91,7 +91,7 @@ impl Verb {
 /// The faults that a story injects itself, mostly into clients and disks. No expectation may depend on them.
 ///
 /// Each is counted apart from the [`Verb`]s, and has a name of its own, as in `resend 3`. Its [`Step`] has the nearest
-/// verb, and a number above any that a verb reaches.
+/// verb, and a number above any that a verb reaches. Add a new one at the end of `KINDS`, whose order decides that number.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoryFault {

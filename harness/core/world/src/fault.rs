@@ -11,7 +11,7 @@ use labrt::thread::{Builder, JoinHandle};
 use labrt::time::{self, Duration, Instant};
 use parking_lot::Mutex;
 
-/// A fault that the tester can inject.
+/// A fault that the tester can inject. Releases match all variants, so a new fault gets none: it uses [`is_dead`].
 #[expect(missing_docs, reason = "the test of the same name shows what each does")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {

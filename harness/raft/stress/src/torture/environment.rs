@@ -83,8 +83,8 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
-    /// The choices share one stream of random numbers, so their order determines the run of every seed, also in the
-    /// generated runs. Give a new choice a stream of its own, like `slow_applies`.
+    /// The choices share one stream of random numbers, so their order determines the run of every seed. Give a new choice
+    /// a stream of its own, like `slow_applies`. The graded generated runs inherit each choice that they do not replace.
     pub(crate) fn draw(seed: u64, campaign: &str) -> Environment {
         let dice = &mut Stream::new(seed, &format!("torture/{campaign}/environment")).fixed_rng();
         let mut drawn = Environment {
