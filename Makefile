@@ -58,7 +58,7 @@ real-mutants: RUNS := 3
 real-mutants: #: run servers in real processes, and bring failures back: make real-mutants ONLY=K01,C02 RUNS=3
 	$(MUTANTS) --runs $(RUNS) real
 
-real-figures: #: measure raftd (needs etcd): make real-figures ONLY="rpc puts failover volume recovery kills"
+real-figures: #: measure raftd (needs etcd): make real-figures ONLY="rpc puts large failover volume recovery kills"
 	cargo build --release -p raftd --bins --examples
 	target/release/examples/figures $(ONLY)
 
