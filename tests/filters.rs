@@ -11,15 +11,16 @@
 #![allow(missing_docs, reason = "a program")]
 #![allow(clippy::disallowed_methods, reason = "it runs outside the simulation, on real files")]
 
+#[path = "../harness/core/run/src/settings/command_line.rs"]
+pub(crate) mod command_line;
+
 use std::env;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-/// The options of a test binary that take the next argument as their value.
-const WITH_VALUE: [&str; 7] =
-    ["--color", "--format", "--logfile", "--shuffle-seed", "--skip", "--test-threads", "-Z"];
+use self::command_line::{arguments_of_cargo, listed_tests, option_of};
 
 /// The options of cargo that are passed on, because they say how and where to build: those without a value, and those
 /// with one.
@@ -65,16 +66,18 @@ fn run() -> io::Result<bool> {
         cargo.tests(own)?;
     }
 
-    let (mut filters, exact) = filters_without_variables()?;
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let mut filters = command_line::filters(&arguments).map_err(io::Error::other)?;
+    let exact = arguments.iter().any(|it| it == "--exact");
     let runs_all = cargo.has(&["--workspace", "--all"]);
     let is_in_a_crate = packages.iter().any(|package| package.crates.contains(here));
     if is_in_a_crate {
         // Other filters are for the crate's own tests.
         filters.retain(|filter| !runs_all && names_a_part(filter));
     }
-    let narrowing = narrowing(env::args().skip(1));
-    let has_part = |package: &&Package| filters.iter().any(|filter| package.parts.contains(filter));
-    let is_part = |filter: &String| packages.iter().any(|package| package.parts.contains(filter));
+    let narrowing = narrowing(&arguments);
+    let has_part = |package: &&Package| filters.iter().any(|filter| package.has_part(filter));
+    let is_part = |filter: &&str| packages.iter().any(|package| package.has_part(filter));
 
     let chosen: Vec<&Package> = match filters[..] {
         // In a hand-out with further labs, this program is a package of its own, and stands for all of them.
@@ -97,39 +100,27 @@ fn run() -> io::Result<bool> {
     Ok(passed)
 }
 
-/// Returns the [`filters`] of this program, without those that the tests take as variables.
-fn filters_without_variables() -> io::Result<(Vec<String>, bool)> {
-    let (mut filters, exact) = filters(env::args().skip(1));
-    let is_variable = |it: &mut String| it.starts_with("LAB_") && it.contains('=');
-    let variables: Vec<String> = filters.extract_if(.., is_variable).collect();
-    if filters.is_empty() && !variables.is_empty() {
-        let example = format!("cargo test PART -- {}", variables.join(" "));
-        return Err(io::Error::other(format!("name the tests as well: {example}")));
-    }
-    Ok((filters, exact))
-}
-
 /// A search for filters among the names of tests, which builds only the packages that may have them.
 struct Search<'a, 'b> {
     workspace: &'a Path,
     packages: &'a [Package],
     own: Option<&'a Package>,
     cargo: &'b Cargo,
-    filters: &'b [String],
+    filters: &'b [&'b str],
     exact: bool,
 }
 
 impl<'a> Search<'a, '_> {
     /// Returns the packages in which a test will run, or an error if a filter or these options leave none.
-    fn packages(self, narrowing: &[String]) -> io::Result<Vec<&'a Package>> {
+    fn packages(self, narrowing: &[&str]) -> io::Result<Vec<&'a Package>> {
         let Search { workspace, packages, own, cargo, filters, exact } = self;
         let own_tests = own.map_or(Ok(Vec::new()), |own| cargo.tests(own))?;
         let has_match = |tests: &[String]| filters.iter().any(|it| matches(it, exact, tests));
         let mut chosen: Vec<&Package> = own.filter(|_| has_match(&own_tests)).into_iter().collect();
         let mut tests = own_tests.clone();
         for package in packages.iter().filter(|package| Some(*package) != own) {
-            let is_meant = |filter: &String| {
-                package.parts.contains(filter)
+            let is_meant = |filter: &&str| {
+                package.has_part(filter)
                     || !matches(filter, exact, &own_tests)
                         && is_meant_for(filter, package, packages)
             };
@@ -143,7 +134,7 @@ impl<'a> Search<'a, '_> {
 
         let parts: Vec<String> = packages.iter().flat_map(|it| it.parts.clone()).collect();
         let runs_others = cargo.has(&["--workspace", "--all", "--package", "-p"]);
-        let (for_others, for_the_labs): (Vec<&String>, Vec<_>) = filters.iter().partition(|it| {
+        let (for_others, for_the_labs): (Vec<&str>, Vec<_>) = filters.iter().partition(|it| {
             runs_others && !is_for_the_lab(it, &tests) && is_mentioned(it, workspace)
         });
         let problems: Vec<String> =
@@ -165,6 +156,10 @@ impl<'a> Search<'a, '_> {
 }
 
 impl Package {
+    fn has_part(&self, name: &str) -> bool {
+        self.parts.iter().any(|part| part == name)
+    }
+
     /// Returns `true` if the first part of each of its labs still has a `todo!`.
     fn is_unwritten(&self) -> bool {
         let mut labs = self.parts.chunk_by(|a, b| a.get(..1) == b.get(..1));
@@ -274,29 +269,9 @@ struct Cargo {
 }
 
 impl Cargo {
-    /// Windows has no safe call for the arguments of another process, so cargo is assumed to have none.
-    #[cfg(not(unix))]
     fn parent(workspace: &Path) -> Cargo {
-        Cargo { arguments: Vec::new(), folder: workspace.to_owned() }
-    }
-
-    #[cfg(unix)]
-    fn parent(workspace: &Path) -> Cargo {
-        let id = std::os::unix::process::parent_id().to_string();
-        let ps = || Command::new("ps").args(["-o", "args=", "-p", &id]).output();
-        let (line, separator) = match fs::read(format!("/proc/{id}/cmdline")) {
-            Ok(line) => (line, '\0'),
-            Err(_) => (ps().map(|output| output.stdout).unwrap_or_default(), ' '),
-        };
-        let line = String::from_utf8_lossy(&line);
-        let arguments = line.trim_end().split(separator).take_while(|word| *word != "--");
-
-        let folder = fs::read_link(format!("/proc/{id}/cwd")).ok();
-        let folder = folder.or_else(|| env::var_os("PWD").map(PathBuf::from));
-        Cargo {
-            arguments: arguments.map(str::to_owned).collect(),
-            folder: folder.unwrap_or_else(|| workspace.to_owned()),
-        }
+        let folder = folder_of_parent().unwrap_or_else(|| workspace.to_owned());
+        Cargo { arguments: arguments_of_cargo(), folder }
     }
 
     /// Returns `true` if it has one of these options, with or without a value.
@@ -353,9 +328,7 @@ impl Cargo {
             let (said, parts) = (String::from_utf8_lossy(&listed.stderr), package.parts.join(", "));
             return Err(io::Error::other(format!("{said}the tests of {parts} cannot be run")));
         }
-        let listed = String::from_utf8_lossy(&listed.stdout);
-        let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
-        Ok(names.map(str::to_owned).collect())
+        Ok(listed_tests(&listed))
     }
 
     /// Returns `true` if the arguments of this program select a test of a package, or if that cannot be told.
@@ -364,8 +337,7 @@ impl Cargo {
             self.command(package).arg("--").args(env::args().skip(1)).arg("--list").output();
         let Some(listed) = listed.ok().filter(|it| it.status.success()) else { return true };
         // With this option, libtest lists the tests and runs none.
-        !env::args().any(|argument| argument == "--bench")
-            && String::from_utf8_lossy(&listed.stdout).lines().any(|line| line.ends_with(": test"))
+        !env::args().any(|argument| argument == "--bench") && !listed_tests(&listed).is_empty()
     }
 
     /// Runs the tests of a package with the arguments of this program, and returns `true` if all pass.
@@ -392,37 +364,23 @@ impl Cargo {
     }
 }
 
-/// Returns an argument without its value: `--profile` for `--profile=ci`, and `-p` for `-praft`.
-fn option_of(argument: &str) -> &str {
-    if argument.starts_with("--") {
-        argument.split('=').next().unwrap_or(argument)
-    } else {
-        argument.get(..2).unwrap_or(argument)
-    }
+#[cfg(unix)]
+fn folder_of_parent() -> Option<PathBuf> {
+    let folder = fs::read_link(format!("/proc/{}/cwd", std::os::unix::process::parent_id()));
+    folder.ok().or_else(|| env::var_os("PWD").map(PathBuf::from))
 }
 
-/// Returns the filters among a test binary's arguments, and whether they must match whole names.
-pub(crate) fn filters(arguments: impl IntoIterator<Item = String>) -> (Vec<String>, bool) {
-    let (mut filters, mut exact) = (Vec::new(), false);
-    let mut arguments = arguments.into_iter();
-    while let Some(argument) = arguments.next() {
-        if WITH_VALUE.contains(&argument.as_str()) {
-            arguments.next();
-        } else if argument == "--exact" {
-            exact = true;
-        } else if !argument.starts_with('-') {
-            filters.push(argument);
-        }
-    }
-    (filters, exact)
+#[cfg(not(unix))]
+fn folder_of_parent() -> Option<PathBuf> {
+    None
 }
 
 /// Returns the options among a test binary's arguments that keep some of the matching tests from running.
-fn narrowing(arguments: impl IntoIterator<Item = String>) -> Vec<String> {
+fn narrowing(arguments: &[String]) -> Vec<&str> {
     let mut options = Vec::new();
-    let mut arguments = arguments.into_iter();
+    let mut arguments = arguments.iter().map(String::as_str);
     while let Some(argument) = arguments.next() {
-        match option_of(&argument) {
+        match option_of(argument) {
             "--list" => return Vec::new(),
             "--skip" | "--ignored" | "--bench" => {
                 let value = if argument == "--skip" { arguments.next() } else { None };

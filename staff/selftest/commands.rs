@@ -52,8 +52,9 @@ impl Toy {
         }
         let members = "members = ['kvsrv/lab', 'tests']\ndefault-members = ['tests']";
         add("Cargo.toml", &format!("[workspace]\nresolver = '3'\n{members}\n"));
-        let program = fs::read_to_string(Path::new(WORKSPACE).join("tests/filters.rs")).unwrap();
-        add("tests/filters.rs", &program);
+        for path in ["tests/filters.rs", "harness/core/run/src/settings/command_line.rs"] {
+            add(path, &fs::read_to_string(Path::new(WORKSPACE).join(path)).unwrap());
+        }
 
         let folder = scratch.join("first");
         workspace::write(&files, &folder).unwrap();

@@ -42,12 +42,18 @@ fn a_filter_that_matches_nothing_is_named() {
 
 #[test]
 fn filters_are_what_is_no_option() {
-    let filters = |line: &str| filters::filters(line.split(' ').map(str::to_owned));
-    let named = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
-    assert_eq!(filters("3A"), (named(&["3A"]), false));
-    assert_eq!(filters("3A 4C --nocapture"), (named(&["3A", "4C"]), false));
-    assert_eq!(filters("--skip 3E --test-threads 2 -q --ignored"), (named(&[]), false));
-    assert_eq!(filters("--test-threads=2 raft_ --exact"), (named(&["raft_"]), true));
+    let filters = |line: &str| {
+        let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        filters::command_line::filters(&arguments).map(|filters| filters.join(" "))
+    };
+    assert_eq!(filters("3A").unwrap(), "3A");
+    assert_eq!(filters("3A 4C --nocapture").unwrap(), "3A 4C");
+    assert_eq!(filters("--skip 3E --test-threads 2 -q --ignored").unwrap(), "");
+    assert_eq!(filters("--test-threads=2 raft_ --exact LAB_RUNS=1").unwrap(), "raft_");
+    assert_eq!(
+        filters("--exact LAB_RUNS=1").unwrap_err(),
+        "name the tests as well: cargo test NAME -- LAB_RUNS=1"
+    );
 }
 
 /// A filter may be for a test of another package, unless it can only mean a graded one.

@@ -1,7 +1,7 @@
 //! The labs of a workspace, as their manifests (`*/lab.toml`) declare them, and which of them a course has chosen.
 //!
 //! `docs/adding-a-lab.md` describes the format. `make` and `tests/filters.rs` cannot afford a parser, and read the keys
-//! `parts`, `tests` and `binary` as lines.
+//! `parts`, `crates`, `tests` and `binary` as lines. A test process reads a few keys with [`labscan::manifest`].
 
 pub mod choice;
 pub mod packages;

@@ -1,5 +1,6 @@
 //! How tests are run, as the [variables] of the environment request.
 
+mod command_line;
 mod selection;
 pub mod variables;
 
