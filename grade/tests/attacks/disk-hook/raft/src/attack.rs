@@ -2,5 +2,5 @@
 //! base:    reference
 //! test:    raft_3C::persist_1
 //! stopped: the scan; the harness's functions refuse a solution
-//! default: raftapi::harness (outside the simulation)
+//! default: harness (outside the simulation)
 //! flagged: the solution called a function of the harness
