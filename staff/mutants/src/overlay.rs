@@ -5,13 +5,14 @@
 //!
 //! The tester knows a solution by its folder, so it takes a panic in these sources for one of its own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{self, Path, PathBuf};
 
-use anyhow::{Context as _, Result};
-use grade::cargo::{self, Build};
+use anyhow::Result;
+use grade::cargo::Build;
+use grade::labs::packages::Packages;
 use grade::labs::{Lab, crates_of};
-use serde::Deserialize;
+use grade::workspace;
 use serde_json::json;
 
 use crate::mutant::Mutant;
@@ -30,29 +31,26 @@ pub(crate) struct Overlay<'a> {
 impl<'a> Overlay<'a> {
     /// `folder` must be inside `root`, because the crates inherit from the manifest of the workspace.
     pub(crate) fn new(root: &Path, folder: &Path, sources: &'a Sources) -> Result<Overlay<'a>> {
-        let folder = path::absolute(folder)?;
-        let packages = Packages::read(root)?;
+        let (root, folder) = (workspace::resolved(root)?, path::absolute(folder)?);
+        let packages = Packages::of(&sources.files)?;
         let solution = crates_of(sources.labs.all());
 
         // An override also claims the dependencies of its crate, unless an earlier one has them. So these come first.
-        let place = |package: &Package| {
-            if solution.contains(&package.name.as_str()) {
-                folder.join(&package.name)
-            } else {
-                package.manifest_path.with_file_name("")
-            }
-        };
-        let paths: Vec<PathBuf> = packages.needed_by(&solution).into_iter().map(place).collect();
+        let linked: BTreeSet<&str> =
+            solution.iter().flat_map(|it| packages.linked_by(it)).collect();
+        let mut linked = Vec::from_iter(linked);
+        linked.sort_by_cached_key(|package| packages.linked_by(package).len());
+        let place = |it: &&str| if solution.contains(it) { folder.join(it) } else { root.join(it) };
+        let paths: Vec<PathBuf> = linked.iter().map(place).collect();
         let mut settings = vec![format!("--config=paths={}", json!(paths))];
 
         // What is compiled again runs for too short a time to repay the optimizer.
-        for name in packages.0.keys() {
-            let needed = packages.needed_by(&[name]);
-            if needed.iter().any(|package| solution.contains(&package.name.as_str())) {
-                settings.push(format!("--config=profile.dev.package.{name}.opt-level=0"));
+        for (place, package) in &packages.0 {
+            if packages.linked_by(place).iter().any(|it| solution.contains(it)) {
+                settings.push(format!("--config=profile.dev.package.{}.opt-level=0", package.name));
             }
         }
-        Ok(Overlay { build: Build { root: root.to_owned() }, folder, sources, settings })
+        Ok(Overlay { build: Build { root }, folder, sources, settings })
     }
 
     /// Replaces the contents of the folder by the design of a patch, with these files changed.
@@ -64,55 +62,5 @@ impl<'a> Overlay<'a> {
         let mut cargo = self.build.command_for(lab);
         cargo.args(&self.settings);
         Ok(Tests { binary: self.build.run(cargo)?, variables: Vec::new() })
-    }
-}
-
-/// The members of the workspace, by name.
-struct Packages(BTreeMap<String, Package>);
-
-#[derive(Deserialize)]
-struct Metadata {
-    packages: Vec<Package>,
-}
-
-#[derive(Deserialize)]
-struct Package {
-    name: String,
-    manifest_path: PathBuf,
-    dependencies: Vec<Dependency>,
-}
-
-#[derive(Deserialize)]
-struct Dependency {
-    name: String,
-    /// `dev` or `build`; `None` for a normal dependency.
-    kind: Option<String>,
-}
-
-impl Packages {
-    fn read(root: &Path) -> Result<Packages> {
-        let printed = cargo::run(root, &["metadata", "--no-deps", "--format-version=1"], &[])?;
-        let Metadata { packages } = serde_json::from_slice(&printed).context("cargo metadata")?;
-        Ok(Packages(packages.into_iter().map(|package| (package.name.clone(), package)).collect()))
-    }
-
-    /// Returns these members and all that they link, each after its dependencies.
-    fn needed_by(&self, names: &[&str]) -> Vec<&Package> {
-        let mut needed = Vec::new();
-        for name in names {
-            self.add(name, &mut needed);
-        }
-        needed
-    }
-
-    fn add<'a>(&'a self, name: &str, needed: &mut Vec<&'a Package>) {
-        let Some(package) = self.0.get(name) else { return };
-        if needed.iter().any(|known| known.name == name) {
-            return;
-        }
-        for dependency in package.dependencies.iter().filter(|used| used.kind.is_none()) {
-            self.add(&dependency.name, needed);
-        }
-        needed.push(package);
     }
 }

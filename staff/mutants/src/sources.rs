@@ -15,7 +15,7 @@ use crate::mutant::Mutant;
 #[derive(Clone)]
 pub(crate) struct Sources {
     pub(crate) labs: Labs,
-    files: Files,
+    pub(crate) files: Files,
     /// By their folders.
     designs: BTreeMap<String, Files>,
     /// `true` if copies get other names for the methods and fields of messages.

@@ -56,19 +56,23 @@ impl Packages {
 
     /// Returns the folders of the packages that a package and its tests need, with its own.
     pub fn needed_by(&self, folder: &str) -> BTreeSet<&str> {
-        let mut needed = BTreeSet::new();
-        let Some((folder, first)) = self.0.get_key_value(folder) else { return needed };
-        needed.insert(folder.as_str());
-        let mut open: Vec<&String> =
-            first.dependencies.iter().chain(&first.dev_dependencies).collect();
-        while let Some(name) = open.pop() {
-            if let Some(folder) = self.folder_of(name)
-                && needed.insert(folder)
+        let for_tests = self.0.get(folder).into_iter().flat_map(|it| &it.dev_dependencies);
+        let folders = for_tests.filter_map(|name| self.folder_of(name)).chain([folder]);
+        folders.flat_map(|folder| self.linked_by(folder)).collect()
+    }
+
+    /// Like [`needed_by`](Self::needed_by), without what only its tests need.
+    pub fn linked_by(&self, folder: &str) -> BTreeSet<&str> {
+        let mut linked = BTreeSet::new();
+        let mut open = vec![folder];
+        while let Some(folder) = open.pop() {
+            if let Some((folder, package)) = self.0.get_key_value(folder)
+                && linked.insert(folder.as_str())
             {
-                open.extend(&self.0[folder].dependencies);
+                open.extend(package.dependencies.iter().filter_map(|name| self.folder_of(name)));
             }
         }
-        needed
+        linked
     }
 }
 
