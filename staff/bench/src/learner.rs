@@ -8,6 +8,8 @@ use anyhow::{Context as _, Result, ensure};
 use grade::cargo::Build;
 use grade::handout::{self, Reader};
 use grade::workspace::{self, Files};
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike as _;
 
 use crate::graded;
 
@@ -104,12 +106,9 @@ impl Drop for Folder {
     }
 }
 
-/// Returns the CPU time of finished child processes, on Linux.
+/// Returns the CPU time of finished child processes.
 fn children_cpu() -> Result<Duration> {
-    let stat = fs::read_to_string("/proc/self/stat")?;
-    // The second field is a name in parentheses. Fields 16 and 17 are user and system time.
-    let (_, fields) = stat.rsplit_once(')').context("an unknown format")?;
-    let times = fields.split_whitespace().skip(13).take(2).map(str::parse::<u64>);
-    let ticks = times.sum::<Result<u64, _>>()?;
-    Ok(Duration::from_millis(ticks * 10)) // always in hundredths of a second
+    let usage = getrusage(UsageWho::RUSAGE_CHILDREN)?;
+    let micros = (usage.user_time() + usage.system_time()).num_microseconds();
+    Ok(Duration::from_micros(micros.unsigned_abs()))
 }

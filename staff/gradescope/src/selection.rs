@@ -9,14 +9,12 @@ use anyhow::{Context as _, Result, ensure};
 use grade::cargo::Build;
 use grade::handout::Reader;
 use grade::labs::Labs;
+use grade::labs::test_names::REAL;
 use grade::policy::{Choice, Policy, Terms};
 use grade::print::print;
 use grade::workspace::Files;
 use grade::{run, suite};
 use serde_json::{Value, json};
-
-/// The part of the tests with real processes.
-const REAL: &str = "real";
 
 pub(crate) struct Selection {
     policy: Policy,

@@ -145,9 +145,9 @@ pub(crate) fn sums(rows: &[Row]) -> String {
             count(|row| row.with.is_err()),
             count(|row| row.without.is_err()),
             times.len(),
-            percentile(&times, 50, 1),
-            percentile(&times, 90, 1),
-            percentile(&times, 100, 1)
+            percentile(&times, 50),
+            percentile(&times, 90),
+            percentile(&times, 100)
         );
     }
     let [near, elsewhere, none, unmeasured] =
@@ -165,9 +165,9 @@ pub(crate) fn sums(rows: &[Row]) -> String {
 }
 
 /// Formats a percentile of sorted values.
-fn percentile(sorted: &[f64], percent: usize, digits: usize) -> String {
+fn percentile(sorted: &[f64], percent: usize) -> String {
     let place = (sorted.len() * percent / 100).min(sorted.len().saturating_sub(1));
-    sorted.get(place).map_or("-".to_owned(), |value| format!("{value:.digits$}"))
+    sorted.get(place).map_or("-".to_owned(), |value| format!("{value:.1}"))
 }
 
 #[cfg(test)]
@@ -176,8 +176,8 @@ mod tests {
 
     #[test]
     fn percentiles() {
-        assert_eq!(percentile(&[1.0, 2.0, 9.0], 50, 0), "2");
-        assert_eq!(percentile(&[1.0, 2.0, 9.0], 100, 1), "9.0");
-        assert_eq!(percentile(&[], 50, 0), "-");
+        assert_eq!(percentile(&[1.0, 2.0, 9.0], 50), "2.0");
+        assert_eq!(percentile(&[1.0, 2.0, 9.0], 100), "9.0");
+        assert_eq!(percentile(&[], 50), "-");
     }
 }

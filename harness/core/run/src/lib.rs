@@ -20,8 +20,7 @@
 //! - [`Replay`] describes a run that was shrunk, or found by [`search`] or by a [`hunt`].
 //! - A [`Kit`] adds what is known about a protocol; `labrunner` has that of Raft.
 //! - [`unwritten`] lists what students still have to write.
-//! - The folders: `settings` reads the variables, `run` plays a test, `explore` searches for failures, `explain` words
-//!   one, and `output` prints it. `process.rs` has all that tests share.
+//! - `process.rs` has all that tests share.
 //! - Out of scope: whatever happens at every step of a run (`labworld`). So this crate is compiled without
 //!   optimization.
 //!
