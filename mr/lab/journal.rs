@@ -12,12 +12,15 @@ use parking_lot::Mutex;
 
 use crate::calls::{Call, Phase};
 
+/// The row that has the end of each attempt at a map task. The name of a file does not tell which task owes it.
+pub(crate) const ATTEMPTS: &str = "map attempts";
+
 pub(crate) struct Journal {
     rows: Arc<Mutex<Run>>,
     /// The task of the latest call of each worker, until its next request.
-    tasks: Mutex<BTreeMap<ServerId, String>>,
+    tasks: Mutex<BTreeMap<ServerId, (Phase, String)>>,
     /// The files that each worker has made for each task, under their last names.
-    made: Mutex<BTreeMap<String, BTreeMap<ServerId, BTreeSet<String>>>>,
+    made: Mutex<BTreeMap<(ServerId, String), BTreeSet<String>>>,
 }
 
 impl Journal {
@@ -35,14 +38,14 @@ impl Journal {
     /// Notes a call: the first of its task, or the first with a `remark` about its arguments.
     pub(crate) fn call(&self, call: &Call, remark: &str) {
         let Call { worker, task, .. } = call;
-        let before = self.tasks.lock().insert(*worker, task.clone());
+        let before = self.tasks.lock().insert(*worker, (call.phase, task.clone()));
         let phase = if call.phase == Phase::Map { "map" } else { "reduce" };
         let (mut rows, now) = (self.rows.lock(), micros(call.began));
         rows.server_track(worker.0, "task").begin(now, format!("{phase} {task}"));
         let row = rows.track(task);
         let has_remark =
             row.markers.last().is_some_and(|last| last.text.contains("; values given"));
-        if before.as_ref() != Some(task) || (!remark.is_empty() && !has_remark) {
+        if before.is_none_or(|(_, before)| before != *task) || (!remark.is_empty() && !has_remark) {
             row.mark(now, format!("{worker} calls {call}{remark}"));
         }
     }
@@ -54,10 +57,10 @@ impl Journal {
         operation: Operation<'_>,
         output: Option<String>,
     ) {
-        let task = self.tasks.lock().get(&node).cloned();
+        let task = self.tasks.lock().get(&node).map(|(_, task)| task.clone());
         if let (Some(task), Action::Create | Action::Rename) = (task.clone(), operation.action) {
             let mut made = self.made.lock();
-            let files = made.entry(task).or_default().entry(node).or_default();
+            let files = made.entry((node, task)).or_default();
             files.remove(&operation.path.display().to_string());
             files.insert(operation.to.unwrap_or(operation.path).display().to_string());
         }
@@ -76,21 +79,26 @@ impl Journal {
 
     /// Notes the first request, crash or exit of a worker after a call.
     pub(crate) fn end(&self, worker: ServerId, what: &str) {
-        let Some(task) = self.tasks.lock().remove(&worker) else { return };
+        let Some((phase, task)) = self.tasks.lock().remove(&worker) else { return };
         let (mut rows, now) = (self.rows.lock(), micros(sim::elapsed()));
         rows.server_track(worker.0, "task").end(now);
-        let files = self.made.lock().get(&task).and_then(|it| it.get(&worker)).map(list);
-        let files = files.map(|it| format!("; for this task it has made {}", clip(&it, 100)));
-        rows.track(&task).mark(now, format!("{worker} {what}{}", files.unwrap_or_default()));
+        let files = self.made.lock().get(&(worker, task.clone())).cloned().unwrap_or_default();
+        let made = match files.len() {
+            0 => "no file".to_owned(),
+            1 => format!("only {}", list(&files)),
+            count => format!("{count} files: {}", clip(&list(&files), 24)),
+        };
+        rows.track(&task).mark(now, format!("{worker} {what}; it has made {made}"));
+        if phase == Phase::Map {
+            rows.track(ATTEMPTS).mark(now, format!("{task}: {worker} {what}; it has made {made}"));
+        }
     }
 
-    /// Returns the input for which the fewest files were made, which is the likeliest to lack one.
-    pub(crate) fn least_written<'a>(&self, inputs: &'a [(String, String)]) -> Option<&'a String> {
-        let made = self.made.lock();
-        let most_of_a_worker =
-            |input: &&String| made.get(*input)?.values().map(BTreeSet::len).max();
-        let inputs = inputs.iter().map(|(name, _)| name);
-        let least = inputs.clone().min_by_key(most_of_a_worker)?;
-        (most_of_a_worker(&least) < inputs.map(|it| most_of_a_worker(&it)).max()?).then_some(least)
+    /// Notes how far each worker has got in its task, when the run fails.
+    pub(crate) fn end_all(&self) {
+        let workers: Vec<ServerId> = self.tasks.lock().keys().copied().collect();
+        for worker in workers {
+            self.end(worker, "has not reported yet");
+        }
     }
 }

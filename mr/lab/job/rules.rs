@@ -9,6 +9,7 @@ use labworld::text::{at, span};
 use labworld::{Failure, ServerId};
 
 use super::{COORDINATOR, Job, POLL, WORKERS_EXIT};
+use crate::journal::{ATTEMPTS, Journal};
 use crate::output::{Difference, Flaw};
 
 /// How long nothing may happen. That is enough for a timeout of 10 s that is checked only every 10 s, and a slow worker.
@@ -77,9 +78,9 @@ impl Job {
         if !is_hit {
             let last = self.files.lock().last_of(worker);
             let mut failure = Failure::safety("a worker fails");
-            let journal = self.journal.as_ref().filter(|_| error.kind() == io::ErrorKind::NotFound);
-            if let Some(input) = journal.and_then(|it| it.least_written(&self.plan.inputs)) {
-                failure = failure.about(input);
+            if error.kind() == io::ErrorKind::NotFound {
+                self.journal.iter().for_each(Journal::end_all);
+                failure = failure.about(ATTEMPTS);
             }
             failure
                 .expected("a worker that no fault has hit finds the files that it needs, and finds them whole")
