@@ -23,6 +23,9 @@ const TEST: &str = "test: ";
 /// What follows a fault that is repeated.
 const AGAIN: &str = "; the test does this several times, until ";
 
+/// A call that a fault has hit, with its group and the time.
+type Hit<'a> = (&'a Group<'a>, &'a Call, Micros);
+
 pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
     let mut steps = injected(subject);
     steps.extend(held_up(subject));
@@ -46,25 +49,8 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
                 && group.effect(receiver, call, at).is_some()
                 && group.is_overtaken(call, receiver, at)
         };
-        if hit.len() <= FEW && is_lost(call) {
-            let link = hit.iter().filter(|(other, it, _)| {
-                ptr::eq(*other, group) && (it.from, it.to) == (call.from, call.to) && is_lost(it)
-            });
-            let mut step = subject.message(group, call, at, Weight::Fault);
-            match &link.map(|it| it.2).collect::<Vec<_>>()[..] {
-                [_, _, .., last] if at < *last => continue,
-                [first, earlier @ .., _, _] => {
-                    let (more, since) = (earlier.len() + 2, seconds(*first));
-                    let _ = write!(
-                        step.text,
-                        "; {more} earlier calls on this link lost a message too, from {since} on"
-                    );
-                }
-                _ => {}
-            }
-            steps.push(step);
-        } else if hit.len() <= FEW {
-            steps.push(subject.message(group, call, at, Weight::Fault));
+        if hit.len() <= FEW {
+            steps.extend(necessary(subject, &hit, (group, call, at)));
         } else if at > call.request.sent && is_own {
             let weight = if subject.tracks.is_empty() { Weight::Life } else { Weight::Context };
             steps.push(subject.message(group, call, at, weight));
@@ -74,6 +60,21 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
         }
     }
     steps
+}
+
+/// Quotes one of a few faults of messages. Of three or more lost calls on a link, the first stands for all.
+fn necessary(subject: &Subject<'_>, all: &[Hit<'_>], (group, call, at): Hit<'_>) -> Option<Step> {
+    let mut step = subject.message(group, call, at, Weight::Fault);
+    let is_alike = |(other, it, _): &&Hit<'_>| {
+        ptr::eq(*other, group) && (it.from, it.to) == (call.from, call.to) && is_lost(it)
+    };
+    let lost: Vec<&Hit<'_>> = all.iter().filter(is_alike).collect();
+    if let ([(_, first, _), _, .., (.., last)], true) = (&lost[..], is_lost(call)) {
+        let (more, until) = (lost.len() - 1, seconds(*last));
+        let _ = write!(step.text, "; {more} more calls on this link lose a message until {until}");
+        return ptr::eq(*first, call).then_some(step);
+    }
+    Some(step)
 }
 
 /// Returns the last request of another server whose handler took long on a holder, and has changed it at the end.

@@ -180,10 +180,12 @@ fn the_lost_calls_of_a_link_are_quoted_once() {
         let request = Leg { arrived: None, fate: Fate::Lost, ..call(second, 2).request };
         Call { to: 1, request, reply: None, ..call(second, 2) }
     };
-    let calls = (1..=4).map(lost).collect();
-    let expected = "4.000 s  C1 to S1: Put {key:\"a\"} (lost); 3 earlier calls on this link lost a message too, \
-        from 1.000 s on";
-    assert_eq!(quoted(&Run { calls, ..failed("S0 is wrong") }).unwrap(), expected);
+    let expected = "1.000 s  C1 to S1: Put {key:\"a\"} (lost); 3 more calls on this link lose a message until 4.000 s";
+    // The calls of a server that holds the subject are quoted for that reason as well.
+    for observed in ["S0 is wrong", "S1 is wrong"] {
+        let calls = (1..=4).map(lost).collect();
+        assert_eq!(quoted(&Run { calls, ..failed(observed) }).unwrap(), expected);
+    }
 }
 
 #[test]
