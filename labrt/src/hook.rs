@@ -69,7 +69,9 @@ pub fn set_panic_hook() {
 /// Escapes the control characters that a message may quote from a solution's data, since a terminal would obey them.
 fn printable(line: &str) -> String {
     let is_raw = |c: char| c.is_control() && !matches!(c, '\n' | '\t');
-    line.chars().map(|c| if is_raw(c) { c.escape_debug().collect() } else { String::from(c) }).collect()
+    line.chars()
+        .map(|c| if is_raw(c) { c.escape_debug().collect() } else { String::from(c) })
+        .collect()
 }
 
 /// Returns `true` if panics in this run should print nothing.

@@ -1,6 +1,6 @@
 //! Explains a recorded run by the rules of Raft, and by its specification.
 
-use labrecord::model::{FailureReport, Run, Sample};
+use labrecord::model::{Run, Sample};
 use labrecord::{EarlierViolation, Record, Verdict};
 use labrt::time::Duration;
 use labrun::Kit;
@@ -10,7 +10,7 @@ use raftapi::ServerId;
 use timeline::Explanation;
 use timeline::fields::Fields;
 use timeline::risk::Risk;
-use timeline::rules::{Finding, Rule, findings};
+use timeline::rules::{Rule, findings};
 use timeline::why::Story;
 
 /// The kit for tests whose servers run Raft.
@@ -22,16 +22,15 @@ pub struct RaftKit;
 
 impl Kit for RaftKit {
     fn analyse(&self, recording: Run, is_same: bool) -> Box<dyn Analysis> {
-        if !recording.groups.is_empty() {
-            return Box::new(Groups { recording, is_same });
-        }
         let story = Story::of(&recording);
-        let explanation = if is_same {
-            Explanation::of(&recording, &story.findings)
+        let (place, explanation) = if !is_same {
+            Default::default()
+        } else if recording.groups.is_empty() {
+            (String::new(), Explanation::of(&recording, &story.findings))
         } else {
-            Explanation::default()
+            explain_groups(&recording).unwrap_or_default()
         };
-        Box::new(OneCluster { recording, story, explanation, is_same })
+        Box::new(Analysed { recording, story, place, explanation, is_same })
     }
 
     fn protocol(&self) -> &'static dyn Protocol {
@@ -83,27 +82,23 @@ fn clusters(recording: &Run) -> Vec<(String, &Run)> {
     rafts.map(|group| (format!("in group {}: ", group.name), &group.run)).collect()
 }
 
-fn violation(place: &str, finding: &Finding) -> EarlierViolation {
-    EarlierViolation {
-        virtual_seconds: Duration::from_micros(finding.at).as_secs_f64(),
-        text: format!("{place}{}", finding.text),
-    }
-}
-
-/// Adds an explanation to the report on the page, and to the one in the record.
-fn add(
-    explanation: &Explanation,
-    place: &str,
-    verdict: &mut FailureReport,
-    record: &mut Record,
-) -> Blame {
-    explanation.add_to(verdict);
-    if let Some(report) = &mut record.report {
-        report.observed.clone_from(&verdict.observed);
-        report.hint.clone_from(&verdict.hint);
-    }
-    record.earlier = explanation.earlier.as_ref().map(|finding| violation(place, finding));
-    Blame { rule: None, names_lock: explanation.lock.is_some() }
+/// Checks Raft's rules in each group, so that a bug in Raft is reported as that.
+fn explain_groups(recording: &Run) -> Option<(String, Explanation)> {
+    let mut clusters = clusters(recording);
+    // A group that has broken a rule has the verdict.
+    clusters.sort_by_key(|(_, run)| run.verdict.is_none());
+    clusters.into_iter().find_map(|(place, run)| {
+        let is_blamed = run.verdict.is_some();
+        let run = Run { verdict: Some(recording.verdict.clone()?), ..run.clone() };
+        let mut explanation = Explanation::of(&run, &findings(&run));
+        // Any other group may have been stopped or idle on purpose, so only a violation says something.
+        if !is_blamed {
+            let is_late = |rule| matches!(rule, Rule::Elections | Rule::Speech | Rule::Progress);
+            explanation.earlier.as_ref().filter(|found| !is_late(found.rule))?;
+            explanation.diagnosis = None;
+        }
+        Some((place, explanation))
+    })
 }
 
 /// Returns the step that the specification refuses, if it concerns the failure.
@@ -116,70 +111,38 @@ fn refusal_about_failure(run: &Run) -> Option<labspec::Refusal> {
     labspec::check(run).refusal.filter(|refusal| refusal.concerns(&verdict.subject))
 }
 
-struct OneCluster {
+struct Analysed {
     recording: Run,
     story: Story,
+    /// The words that name the group which the explanation is about, if there are several.
+    place: String,
     explanation: Explanation,
     is_same: bool,
 }
 
-impl Analysis for OneCluster {
+impl Analysis for Analysed {
+    /// Adds the explanation to the report on the page, and to the one in the record.
     fn explain(&mut self, record: &mut Record) -> Blame {
         let Some(verdict) = &mut self.recording.verdict else { return Blame::default() };
-        add(&self.explanation, "", verdict, record)
+        self.explanation.add_to(verdict);
+        if let Some(report) = &mut record.report {
+            report.observed.clone_from(&verdict.observed);
+            report.hint.clone_from(&verdict.hint);
+        }
+        record.earlier = self.explanation.earlier.as_ref().map(|finding| EarlierViolation {
+            virtual_seconds: Duration::from_micros(finding.at).as_secs_f64(),
+            text: format!("{}{}", self.place, finding.text),
+        });
+        Blame { rule: None, names_lock: self.explanation.lock.is_some() }
     }
 
     fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String {
-        let OneCluster { mut recording, story, explanation, is_same } = *self;
+        let Analysed { mut recording, story, explanation, is_same, .. } = *self;
         recording.risk = Risk::of(&recording, &story.findings, samples);
         record.lost = recording.risk.as_ref().map(ToString::to_string);
-        if is_same && explanation.violation.is_none() {
+        if is_same && explanation.violation.is_none() && recording.groups.is_empty() {
             record.spec = refusal_about_failure(&recording).map(|refusal| refusal.to_string());
         }
-        timeline::page(&recording, &story)
-    }
-}
-
-/// A run with several groups. Raft's rules are checked in each, so that a bug in Raft is reported as that.
-struct Groups {
-    recording: Run,
-    is_same: bool,
-}
-
-impl Analysis for Groups {
-    fn explain(&mut self, record: &mut Record) -> Blame {
-        let Some(mut verdict) = self.recording.verdict.clone().filter(|_| self.is_same) else {
-            return Blame::default();
-        };
-        let mut clusters = clusters(&self.recording);
-        // A group that has broken a rule has the verdict.
-        clusters.sort_by_key(|(_, run)| run.verdict.is_none());
-        for (place, run) in clusters {
-            let is_blamed = run.verdict.is_some();
-            let run = Run { verdict: Some(verdict.clone()), ..run.clone() };
-            let mut explanation = Explanation::of(&run, &findings(&run));
-            // Any other group may have been stopped or idle on purpose, so only a violation says something.
-            if !is_blamed {
-                let is_late = |it: &Finding| {
-                    matches!(it.rule, Rule::Elections | Rule::Speech | Rule::Progress)
-                };
-                if explanation.earlier.as_ref().is_none_or(is_late) {
-                    continue;
-                }
-                explanation.diagnosis = None;
-            }
-            let blame = add(&explanation, &place, &mut verdict, record);
-            self.recording.verdict = Some(verdict);
-            return blame;
-        }
-        Blame::default()
-    }
-
-    fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String {
-        let mut recording = self.recording;
-        let story = Story::of(&recording);
-        recording.risk = Risk::of(&recording, &[], samples);
-        record.lost = recording.risk.as_ref().map(ToString::to_string);
         timeline::page(&recording, &story)
     }
 }
