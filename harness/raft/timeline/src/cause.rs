@@ -55,12 +55,8 @@ pub(crate) enum Cause {
     InParallel,
     SendsImmediately,
     Locks,
-    Duplicates,
-    Executes,
     Reads,
-    SnapshotContents,
     ClientIds,
-    NextServer,
     KeepsAndCompares,
     SlowAcknowledgements,
     AppliesImmediately,
@@ -107,9 +103,8 @@ impl Cause {
             (Rule::Elections, _) => Cause::HeedsLeader,
             (Rule::Speech, _) => Cause::Heartbeats,
             (Rule::Locks, _) => Cause::Locks,
-            (Rule::Clients, Act::Execute) => Cause::Executes,
             (Rule::Clients, Act::Request) => Cause::ClientIds,
-            (Rule::Clients, _) => Cause::SnapshotContents,
+            (Rule::Clients, _) => Cause::Reads,
         })
     }
 
@@ -319,32 +314,14 @@ impl Cause {
                 "what start() triggers (5.3): a new entry is sent immediately, not when a timer expires"
             }
             Cause::Locks => labrecord::LOCKS_HINT,
-            Cause::Duplicates => {
-                "how the service recognizes a retry (8): when the entry is applied, on every server, by the client's \
-                 id and the number of the request, in a table with the last request of each client"
-            }
-            Cause::Executes => {
-                "what the service does with each applied entry (8): every server executes it on the state that the \
-                 previous one left, unless that client has sent that number before; and only its own request gets \
-                 its result"
-            }
             Cause::Reads => {
                 "when a get reads its value (8): when its own log entry is applied, after all earlier entries, even \
                  those that arrived together with it; not from a leader's state without the log, and not from an \
                  earlier answer"
             }
-            Cause::SnapshotContents => {
-                "what the service's snapshot contains, and that all of it is restored, at start and from \
-                 ApplyMsg::Snapshot (7, 8): the keys and the table of duplicates, exactly as they were at the \
-                 snapshot's index"
-            }
             Cause::ClientIds => {
                 "how a clerk identifies a request (8): by a random id of its own, and a number that increases with \
                  each operation but stays the same in a retry"
-            }
-            Cause::NextServer => {
-                "which server a clerk tries next (8): another one after a refusal, and also after a call without a \
-                 reply"
             }
             Cause::KeepsAndCompares => {
                 "how a voter compares logs (5.4.1), and that its log survives a restart (Figure 2)"

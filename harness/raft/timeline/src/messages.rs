@@ -7,7 +7,7 @@ use raftapi::{LogIndex, ServerId};
 
 use crate::dialect::{self, Dialect};
 use crate::fields::{Fields, Method};
-use crate::model::{EventKind, Leg, Micros, Run};
+use crate::model::{Event, EventKind, Leg, Micros, Run};
 
 /// A call between servers, as it was at some time.
 pub(crate) struct Exchange {
@@ -189,20 +189,25 @@ pub(crate) fn messages<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<Message<
 pub(crate) fn reachable_since(run: &Run, ends: [ServerId; 2], now: Micros) -> Option<Micros> {
     let before = &run.events[..run.events.partition_point(|event| event.at <= now)];
     let mut since = 0;
-    for [ServerId(own), ServerId(other)] in [ends, [ends[1], ends[0]]] {
-        let events = || before.iter().rev().filter(|event| event.server == Some(own));
-        let link = events().find_map(|event| match event.what {
-            EventKind::Link { to, up } if to == other => Some((event.at, up)),
+    for [own, other] in [ends, [ends[1], ends[0]]] {
+        let link = before.iter().rev().find_map(|event| match event.what {
+            EventKind::Link { to, up } if (event.server, to) == (Some(own.0), other.0) => {
+                Some((event.at, up))
+            }
             _ => None,
         });
-        let life = events().find_map(|event| match event.what {
-            EventKind::Started | EventKind::Resumed => Some((event.at, true)),
-            EventKind::Crashed | EventKind::Paused => Some((event.at, false)),
-            _ => None,
-        });
-        for (at, works) in link.into_iter().chain(life) {
-            since = since.max(works.then_some(at)?);
-        }
+        let connected = link.map_or(Some(0), |(at, up)| up.then_some(at))?;
+        since = since.max(connected).max(running_since(before, own)?);
     }
     Some(since)
+}
+
+/// Returns since when a server has been running without a pause, after these events; `None` if it is not.
+pub(crate) fn running_since(events: &[Event], server: ServerId) -> Option<Micros> {
+    let mut own = events.iter().rev().filter(|event| event.server == Some(server.0));
+    own.find_map(|event| match event.what {
+        EventKind::Started | EventKind::Resumed => Some(Some(event.at)),
+        EventKind::Crashed | EventKind::Paused => Some(None),
+        _ => None,
+    })?
 }

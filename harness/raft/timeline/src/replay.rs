@@ -154,13 +154,6 @@ impl Replay {
         Replay { servers: vec![Server::default(); servers] }
     }
 
-    /// Returns the states after these events.
-    pub(crate) fn after<'a>(servers: usize, events: impl IntoIterator<Item = &'a Event>) -> Replay {
-        let mut replay = Replay::new(servers);
-        events.into_iter().for_each(|event| replay.step(event));
-        replay
-    }
-
     /// Advances by one event.
     pub fn step(&mut self, event: &Event) {
         let Some(server) = event.server.and_then(|server| self.servers.get_mut(server)) else {

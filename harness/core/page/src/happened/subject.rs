@@ -128,8 +128,10 @@ fn operations<'a>(
         words(&op.client).last().is_some_and(|name| mentions(&verdict.observed, name))
     });
     let mut operations = Vec::from_iter(culprit);
-    if culprit.is_some() {
-        operations.extend(last(&[Mark::Twice, Mark::Missing]).or(last(&[Mark::Against])));
+    if let Some(culprit) = culprit {
+        let contradicted = last(&[Mark::Twice, Mark::Missing]).or(last(&[Mark::Against]));
+        operations.extend(contradicted);
+        operations.extend(revived(run, culprit).filter(|write| Some(*write) != contradicted));
     }
 
     let mut callers = Vec::new();
@@ -156,6 +158,21 @@ fn operations<'a>(
     operations.truncate(3);
     callers.truncate(2);
     (operations, callers)
+}
+
+/// Returns the write whose value is in the answer to a get, if it is in the log both before and after a put
+/// that had returned.
+fn revived<'a>(run: &'a Run, get: &Operation) -> Option<&'a Operation> {
+    let answer = get.answer.as_ref()?;
+    let writes = || run.operations.iter().filter(|op| !op.reads && op.key == get.key);
+    writes().find(|write| {
+        let (Some(value), [first, .., again]) = (&write.value, &write.entries[..]) else {
+            return false;
+        };
+        let mut puts = writes().filter(|op| op.replaces && op.to.is_some_and(|to| to <= get.from));
+        answer.contains(value.trim_matches('"'))
+            && puts.any(|put| put.entries.first().is_some_and(|it| first < it && it < again))
+    })
 }
 
 impl<'a> Group<'a> {

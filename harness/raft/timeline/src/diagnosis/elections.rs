@@ -10,8 +10,7 @@ use crate::cause::Cause;
 use crate::fields::Method;
 use crate::finding::Act;
 use crate::messages::{Exchange, has_service};
-use crate::model::{Event, EventKind, Micros, Role, micros, seconds};
-use crate::rules::SHORTEST_TIMEOUT;
+use crate::model::{Event, EventKind, Micros, Role, seconds};
 
 /// Other servers hear from a new leader within this time.
 const HEARD: Micros = 100_000;
@@ -87,39 +86,6 @@ fn outdated_requests(evidence: &Evidence, server: ServerId) -> Option<Diagnosis>
             seconds(call.sent)
         ),
     ))
-}
-
-/// Reports which server campaigned last, and how long after it had heard from its leader.
-pub(super) fn needless_campaign(evidence: &Evidence) -> Option<Diagnosis> {
-    let mut votes = evidence.calls.iter().filter(|call| call.method == Method::Vote);
-    let last = votes.clone().rfind(|call| call.sent >= evidence.from)?;
-    let claim @ Claim { term, server } = Claim::of(last)?;
-    let began = votes.find(|call| Claim::of(call) == Some(claim))?.sent;
-
-    let mut requests: Vec<&Exchange> = evidence.calls_to(server).collect();
-    requests.retain(|call| {
-        call.method.is_of_leader()
-            && call.sent < began
-            && call.request.term().is_some_and(|it| it < term)
-    });
-    let arrival = |call: &&Exchange| call.arrived.filter(|at| *at < began);
-    let heard = requests.iter().copied().max_by_key(arrival)?;
-    // After a restart or a pause, the time since that request says nothing.
-    let running = evidence.running_since(server)?;
-    let arrived = arrival(&heard).filter(|at| *at > running)?;
-    let leader = heard.from;
-    let text = format!(
-        "{server} campaigned in {term} at {}, {} after it received a request from {leader}, the \
-         leader of {}",
-        seconds(began),
-        span(began - arrived),
-        heard.request.term()?
-    );
-    Some(if began - arrived < micros(SHORTEST_TIMEOUT) {
-        Cause::HeedsLeader.shown_by(Role::Follower, Act::Timer, text)
-    } else {
-        Cause::Heartbeats.shown_by(Role::Leader, Act::Request, text)
-    })
 }
 
 struct Campaigns<'a> {

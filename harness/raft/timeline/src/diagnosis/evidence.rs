@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use raftapi::{LogIndex, ServerId, Term};
 
-use crate::messages::{Exchange, exchanges, has_service, majority};
+use crate::messages::{Exchange, exchanges, has_service, majority, running_since};
 use crate::model::{Event, EventKind, Micros, Run};
 use crate::replay::State;
 
@@ -75,11 +75,7 @@ impl<'a> Evidence<'a> {
 
     /// Returns since when a server has been running without a pause; `None` if it is not.
     pub(super) fn running_since(&self, server: ServerId) -> Option<Micros> {
-        self.events_of(server).rev().find_map(|event| match event.what {
-            EventKind::Started | EventKind::Resumed => Some(Some(event.at)),
-            EventKind::Crashed | EventKind::Paused => Some(None),
-            _ => None,
-        })?
+        running_since(self.events, server)
     }
 
     pub(super) fn events_of(&self, server: ServerId) -> impl DoubleEndedIterator<Item = &'a Event> {
@@ -167,11 +163,5 @@ impl<'a> Evidence<'a> {
             }
         }
         None
-    }
-
-    /// Returns the text of a reply, if it is short enough to be shown.
-    pub(super) fn reply_text(&self, call: &Exchange) -> Option<&str> {
-        let content = self.run.calls.get(call.call)?.reply.as_ref()?.content?;
-        self.run.contents.get(content).map(String::as_str).filter(|text| text.len() <= 120)
     }
 }

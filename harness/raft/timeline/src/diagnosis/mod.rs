@@ -84,8 +84,7 @@ impl Diagnosis {
             return if applies { replication::diagnose(evidence) } else { None };
         }
         match (verdict.kind, Symptom::of(verdict)) {
-            (Verdict::Liveness, Symptom::LeaderReplaced) => elections::ignored_terms(evidence)
-                .or_else(|| elections::needless_campaign(evidence)),
+            (Verdict::Liveness, Symptom::LeaderReplaced) => elections::ignored_terms(evidence),
             (_, Symptom::SlowAgreement | Symptom::TimeLimit) => {
                 slow::diagnose(evidence).or_else(|| replication::diagnose(evidence))
             }

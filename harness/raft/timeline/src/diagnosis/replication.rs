@@ -1,7 +1,5 @@
 //! A leader, and a follower that does not get the entries that it lacks (Raft 5.3, 7).
 
-use std::fmt::Write as _;
-
 use raftapi::{LogIndex, ServerId, Term};
 
 use super::evidence::{Claim, Evidence};
@@ -63,16 +61,13 @@ impl<'a> Pair<'a> {
         let prev = last.request.prev()?;
         let indexes: Vec<LogIndex> = rejected.iter().filter_map(|call| call.prev_index()).collect();
         let shown = &indexes[indexes.len().saturating_sub(SHOWN)..];
-        let mut text = format!(
+        let text = format!(
             "{leader} got {} rejections in a row from {follower}, for AppendEntries sent since \
              {}; the last ones had prevLogIndex {}",
             rejected.len(),
             seconds(first.sent),
             shown.iter().map(|index| index.0.to_string()).collect::<Vec<_>>().join(", ")
         );
-        if let Some(reply) = evidence.reply_text(last) {
-            let _ = write!(text, ", and the last reply was {reply}");
-        }
         let snapshot = |server| evidence.snapshot_of(server).filter(|end| *end >= prev.index);
         Some(if let Some(end) = snapshot(follower) {
             let text = format!("{text}; {follower} was given a snapshot up to {end}");

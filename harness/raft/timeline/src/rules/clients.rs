@@ -1,0 +1,98 @@
+//! Rules for clients, and for servers that answer them.
+//!
+//! A report quotes the attempts and the log entries of an operation. These rules add what such a life cannot show:
+//! another client with the same id, and messages that a server has not waited for.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use labrecord::Verdict;
+
+use super::{Act, Finding, Rule};
+use crate::cause::Cause;
+use crate::fields::plain;
+use crate::messages::majority;
+use crate::model::{Call, Leg, Mark, Micros, Operation, Run};
+use crate::replay::{Replay, State};
+
+/// Returns all violations, in no particular order.
+pub(super) fn findings(run: &Run) -> Vec<Finding> {
+    let Some(verdict) = run.verdict.as_ref().filter(|_| !run.operations.is_empty()) else {
+        return Vec::new();
+    };
+    let read = (verdict.kind == Verdict::Safety).then(|| unconfirmed_read(run));
+    shared_id(run).into_iter().chain(read.flatten()).collect()
+}
+
+/// Returns a violation by a server, or by a client.
+fn finding(run: &Run, at: Micros, server: usize, act: Act, text: String) -> Finding {
+    let event = run.events.partition_point(|event| event.at <= at).saturating_sub(1);
+    let mut replay = Replay::new(run.servers);
+    run.events.iter().take(event + 1).for_each(|event| replay.step(event));
+    // A client has no state.
+    let State { role, term, .. } = replay.servers.get(server).cloned().unwrap_or_default().memory;
+    let rule = Rule::Clients;
+    let hint = Cause::usual(rule, act, role).map_or("", Cause::hint);
+    Finding { at, event, server, role, act, rule, text, term, index: None, hint }
+}
+
+/// Finds a get with a wrong answer that a server has given without having heard from a majority.
+fn unconfirmed_read(run: &Run) -> Option<Finding> {
+    let marked = |mark| run.operations.iter().find(|op| op.mark == Some(mark));
+    // No old state has a write twice.
+    let get = marked(Mark::Culprit).filter(|op| op.reads && marked(Mark::Twice).is_none())?;
+    let Operation { client, call, from, to, .. } = get;
+    let arrived = |call: &&Call| call.reply.as_ref()?.arrived.filter(|at| Some(*at) <= *to);
+    let own =
+        run.calls.iter().filter(|it| run.peers[it.from] == *client && it.request.sent >= *from);
+    let answer = own.filter(|call| arrived(call).is_some()).max_by_key(arrived)?;
+    let (server, left) = (answer.to, answer.reply.as_ref()?.sent);
+
+    let is_meanwhile = |leg: &Leg| leg.arrived.is_some_and(|at| (*from..=left).contains(&at));
+    let mut heard = BTreeSet::from([server]);
+    for call in run.calls.iter().filter(|it| it.from.max(it.to) < run.servers) {
+        if call.from == server && call.reply.as_ref().is_some_and(is_meanwhile) {
+            heard.insert(call.to);
+        } else if call.to == server && is_meanwhile(&call.request) {
+            heard.insert(call.from);
+        }
+    }
+    // With an extension it may hold a lease, or need a majority of fewer servers.
+    if heard.len() >= majority(run) || !run.extensions.is_empty() {
+        return None;
+    }
+    let text = format!(
+        "S{server} answers “{call}” of {client} without having heard from a majority since that \
+         operation began"
+    );
+    Some(finding(run, left, server, Act::Answer, text))
+}
+
+/// Finds the first client that uses the id of another one.
+fn shared_id(run: &Run) -> Option<Finding> {
+    let mut known: BTreeMap<String, usize> = BTreeMap::new();
+    let mut calls = run.calls.iter().filter(|it| it.from >= run.servers && it.to < run.servers);
+    calls.find_map(|call| {
+        let id = identity(run.contents.get(call.request.content?)?)?;
+        let first =
+            Some(*known.entry(id.clone()).or_insert(call.from)).filter(|it| *it != call.from)?;
+        let [name, other] = [call.from, first].map(|peer| &run.peers[peer]);
+        let text = format!("{name} uses the same client id as {other}: {id}");
+        Some(finding(run, call.request.sent, call.from, Act::Request, text))
+    })
+}
+
+/// Returns the client's id in a request, as it is written there: it may be too large for a JSON parser.
+fn identity(text: &str) -> Option<String> {
+    const NAMES: [&str; 6] = ["client", "clientid", "cid", "ckid", "clerk", "clerkid"];
+    let mut parts = text.split('"').peekable();
+    while let Some(name) = parts.next() {
+        let value = parts.peek()?.strip_prefix(':').map(|value| value.trim_end_matches([',', '}']));
+        if let Some(id) =
+            value.filter(|id| id.parse::<i128>().is_ok() || id.parse::<u128>().is_ok())
+            && NAMES.contains(&plain(name).as_str())
+        {
+            return Some(id.to_owned());
+        }
+    }
+    None
+}
