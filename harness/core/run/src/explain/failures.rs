@@ -1,7 +1,7 @@
 //! Failures that no check of the tester raises, such as panics, deadlocks and time limits.
 
 use labrt::blame::{IN_A_CALL_AT, is_in_workspace};
-use labrt::place;
+use labrt::place::is_in_crates;
 use labrt::sim::{self, FailureKind, TaskInfo};
 use labrt::time::Duration;
 use labworld::names::is_client;
@@ -128,15 +128,10 @@ fn is_testers(task: Option<&TaskInfo>, place: Option<&str>, solution: &[&str]) -
         return is_on_its_node;
     }
     match place.filter(|place| is_in_workspace(place)) {
-        Some(place) => !is_in(solution, place),
+        Some(place) => !is_in_crates(place, solution),
         // The student's code runs in tasks, on the nodes of servers and clients.
         None => is_on_its_node || task.is_none(),
     }
-}
-
-/// Returns `true` if a place is in the sources of these crates.
-pub(crate) fn is_in(solution: &[&str], place: &str) -> bool {
-    place::is_in_crates(place, solution)
 }
 
 /// Returns the failure for a panic where one user has written both the servers and the story, so that an `assert!` is a check.
@@ -169,13 +164,13 @@ fn panicked(
 ) -> Failure {
     let hint = place.unwrap_or("the message above");
     // A line of the harness would look like one to write.
-    let who = match task {
-        Some(task) if !is_in(solution, task.spawned_at.file()) && task.node == "main" => {
-            "the test".to_owned()
-        }
-        Some(task) if !is_in(solution, task.spawned_at.file()) => task.node.clone(),
-        _ => of(task),
-    };
+    let who =
+        match task {
+            Some(task) if !is_in_crates(task.spawned_at.file(), solution) => {
+                if task.node == "main" { "the test".to_owned() } else { task.node.clone() }
+            }
+            _ => of(task),
+        };
     if let Some(failure) = unwritten::failure(&who, when, what, hint, solution) {
         return failure;
     }
@@ -188,7 +183,9 @@ fn panicked(
     };
     // Only a build with line numbers knows the caller, so the verdict must not depend on it.
     let (what, hint) = match what.rsplit_once(IN_A_CALL_AT) {
-        Some((what, caller)) if is_in(solution, caller) => (format!("{what}, at {hint}"), caller),
+        Some((what, caller)) if is_in_crates(caller, solution) => {
+            (format!("{what}, at {hint}"), caller)
+        }
         _ => (what.to_owned(), hint),
     };
     let is_clerk = verdict == Verdict::Panic && task.is_some_and(|task| is_client(&task.node));

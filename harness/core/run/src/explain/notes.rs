@@ -13,32 +13,26 @@ use crate::process::PROCESS;
 pub(crate) fn print(record: &Record, rerun: impl Fn(&str) -> String) {
     for warning in &record.warnings {
         if let Some(violation) = warning.strip_prefix(SHOWN_BY_VIEW) {
-            let (title, details) = violation.split_once(". ").unwrap_or((violation, ""));
-            if PROCESS.is_first(title) {
-                let lines = [
-                    format!("WARNING: {title}"),
-                    "  This is a bug in your server or in view(). It costs no points, since only \
-                     view() shows it."
-                        .to_owned(),
-                    labelled_line("observed", details),
-                    command_line("rerun", &rerun(&format!("LAB_SEED={}", record.seed))),
-                ];
-                log::print(&format!("\n{}\n\n", lines.join("\n")));
-            }
+            let remark = "This is a bug in your server or in view(). It costs no points, since only view() shows it.";
+            let rerun =
+                || command_line("rerun", &rerun(&format!("LAB_SEED={}", record.seed))) + "\n";
+            warn(violation, remark, rerun);
         } else if let Some(flaw) = warning.strip_prefix(GRADED_ELSEWHERE) {
-            let (title, details) = flaw.split_once(". ").unwrap_or((flaw, ""));
-            if PROCESS.is_first(title) {
-                let lines = [
-                    format!("WARNING: {title}"),
-                    format!("  This costs no points in {}, which is not about it.", record.test),
-                    labelled_line("observed", details),
-                ];
-                log::print(&format!("\n{}\n\n", lines.join("\n")));
-            }
+            let remark = format!("This costs no points in {}, which is not about it.", record.test);
+            warn(flaw, &remark, String::new);
         } else if (warning.starts_with(NOT_CHECKED) || warning.contains("view()"))
             && PROCESS.is_first(warning)
         {
             log::print(&(wrap(&format!("  {}: {warning}", record.test), 4) + "\n"));
         }
+    }
+}
+
+/// Prints a warning whose first sentence is its title, unless one with that title has been printed.
+fn warn(warning: &str, remark: &str, last_line: impl Fn() -> String) {
+    let (title, details) = warning.split_once(". ").unwrap_or((warning, ""));
+    if PROCESS.is_first(title) {
+        let observed = labelled_line("observed", details);
+        log::print(&format!("\nWARNING: {title}\n  {remark}\n{observed}\n{}\n", last_line()));
     }
 }

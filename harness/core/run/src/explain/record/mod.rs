@@ -18,7 +18,6 @@ use labworld::recording::Recording;
 use labworld::task::is_testers;
 
 use self::lines::Scribe;
-use crate::explain::failures::is_in;
 use crate::run::{RunOptions, TestCase};
 
 const DIFFERENT: &str = "This is not the run that failed: its repetition took different steps.";
@@ -98,7 +97,11 @@ impl Drop for Stop {
 
 /// Returns `true` if a place is in the code under test. A test that names no solution may have its servers anywhere.
 pub(crate) fn is_under_test(solution: &[&str], at: &Location<'_>) -> bool {
-    if solution.is_empty() { !place::is_in(at, "harness/") } else { is_in(solution, at.file()) }
+    if solution.is_empty() {
+        !place::is_in(at, "harness/")
+    } else {
+        place::is_in_crates(at.file(), solution)
+    }
 }
 
 /// Returns `true` for a task of a server, and for one of the tester that waits within a call to a server.
