@@ -160,18 +160,14 @@ fn operations<'a>(
     (operations, callers)
 }
 
-/// Returns the write whose value is in the answer to a get, if it is in the log both before and after a put
-/// that had returned.
+/// Returns a write that is in the log several times, if a get has seen its value after a later put.
 fn revived<'a>(run: &'a Run, get: &Operation) -> Option<&'a Operation> {
     let answer = get.answer.as_ref()?;
     let writes = || run.operations.iter().filter(|op| !op.reads && op.key == get.key);
-    writes().find(|write| {
-        let (Some(value), [first, .., again]) = (&write.value, &write.entries[..]) else {
-            return false;
-        };
-        let mut puts = writes().filter(|op| op.replaces && op.to.is_some_and(|to| to <= get.from));
-        answer.contains(value.trim_matches('"'))
-            && puts.any(|put| put.entries.first().is_some_and(|it| first < it && it < again))
+    let put = writes().rfind(|op| op.replaces && op.to.is_some_and(|to| to <= get.from))?;
+    let is_seen = |value: &String| answer.contains(value.trim_matches('"'));
+    writes().rfind(|op| {
+        op.from < put.from && op.entries.len() > 1 && op.value.as_ref().is_some_and(is_seen)
     })
 }
 
