@@ -147,8 +147,12 @@ impl Log {
             let sent = |from| self.find(from, until, &sender, " to ").count();
             Some(sent(at) >= count && sent(until) > 0)
         });
+        let is_lost = |line| fares(&self.of_the_call(line), " (lost)");
+        let last_loss = time_after(text, "lose a message until ");
         let mut sent = self.find(at, at, &sender, &receiver);
-        counted != Some(false) && sent.any(|line| fares(&self.of_the_call(line), text))
+        counted != Some(false)
+            && last_loss.is_none_or(|at| self.find(at, at, &sender, &receiver).any(is_lost))
+            && sent.any(|line| fares(&self.of_the_call(line), text))
     }
 
     /// Checks that a message of an earlier call arrived, and that it was the only one if it is said to have had an effect.
@@ -213,6 +217,7 @@ mod tests {
             "2.000 s  S1 to S2: Vote T4; 3 such calls until 2.000 s",
             "3.000 s  S1 gets a late reply {granted:false} from S2, to its Vote T4 of 1.999 s",
             "3.000 s  S1 gets a late reply {granted:false} from S2, to its Vote T4 of 2.000 s; then S1 leads",
+            "2.000 s  S1 to S2: Vote T4; 2 more calls on this link lose a message until 2.000 s",
             "2.000 s  test: crash S1",
         ] {
             assert_eq!(log.confirms(wrong), Some(false), "{wrong}");
