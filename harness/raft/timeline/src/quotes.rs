@@ -49,6 +49,7 @@ fn steps<'a>(subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
         term,
         steps: Vec::new(),
         seen: BTreeMap::new(),
+        applied_from: BTreeMap::new(),
         has_service,
     };
 
@@ -59,6 +60,9 @@ fn steps<'a>(subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
     for event in subject.events(group.run) {
         let Some(server) = event.server else { continue };
         replay.step(event);
+        if matches!(event.what, EventKind::Started | EventKind::Installed { .. }) {
+            tagger.applied_from.remove(&event.server);
+        }
         match event.what {
             EventKind::Started if known[server].is_some() => _ = restarted.insert(server),
             // Without a view, states are inferred, and are not quoted.
@@ -108,6 +112,8 @@ struct Tagger<'s, 'a> {
     steps: Vec<Step>,
     /// The place among the steps of each kind that has occurred.
     seen: BTreeMap<String, usize>,
+    /// The first index that each server has applied since it last started or applied a snapshot.
+    applied_from: BTreeMap<Option<usize>, u64>,
 }
 
 impl Tagger<'_, '_> {
@@ -163,12 +169,19 @@ impl Tagger<'_, '_> {
             EventKind::Applied { index, term, command } => {
                 let what = format!("applies T{term}:i{index} {command}").trim_end().to_owned();
                 let mut operations = self.subject.operations.iter();
-                let is_own = Some(*index) == self.index
-                    || operations.any(|op| op.entries.contains(&(*index, *term)));
+                let operation = operations.find(|op| op.entries.contains(&(*index, *term)));
+                let is_own = Some(*index) == self.index || operation.is_some();
+                let from = *self.applied_from.entry(server).or_insert(*index);
+                let first = operation.map(|op| op.entries[0].0);
+                let remark = first
+                    .filter(|first| *first < from && !self.subject.is_partial())
+                    .map(|first| format!("; the first copy, at i{first}, is in its snapshot"))
+                    .unwrap_or_default();
                 if is_own && self.is_first(what.clone()) {
-                    self.add(event, Weight::Decisive, &what);
+                    self.add(event, Weight::Decisive, &(what + &remark));
                 } else if holds && is_own {
-                    self.add(event, Weight::Life, &what);
+                    let weight = if remark.is_empty() { Weight::Life } else { Weight::Decisive };
+                    self.add(event, weight, &(what + &remark));
                 } else if holds
                     && self.group.holders.len() <= 3
                     && self.group.run.verdict.as_ref().is_some_and(|it| it.kind != Verdict::Budget)

@@ -66,3 +66,11 @@ fn a_write_that_comes_back_is_followed_through_the_log() {
         "{texts:#?}"
     );
 }
+
+#[test]
+fn a_copy_is_told_from_one_in_a_snapshot() {
+    let mut run = run("repeated; 2380 S0 installed:{index:1,term:1}");
+    run.verdict.as_mut().unwrap().observed = "C1's get is wrong".to_owned();
+    let wanted = "S0 applies T1:i2 a; the first copy, at i1, is in its snapshot";
+    assert!(Story::of(&run).steps.iter().any(|step| step.text == wanted));
+}
