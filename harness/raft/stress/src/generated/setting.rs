@@ -146,7 +146,12 @@ impl Kind {
         }
         let is_long = dice.random_bool(0.04);
         let is_raft = !part.is_service();
-        let chains = if is_long { 0.6 } else { 0.08 };
+        let chains = match part {
+            _ if is_long => 0.6,
+            // Only some of the late messages of a chain are snapshots.
+            Part::Snapshots => 0.2,
+            _ => 0.08,
+        };
         if is_raft && Stream::new(seed, "generated/chain").fixed_rng().random_bool(chains) {
             Kind::Chain
         } else if is_long {
