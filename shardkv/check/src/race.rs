@@ -63,14 +63,20 @@ impl Sharded {
     /// shards.
     #[doc(hidden)]
     pub fn race(&self, before: Before) {
-        let controllers = [(); 2].map(|()| self.start_controller().0);
-        let config = self.query();
-        // Each of the two largest groups is to give the other a shard.
+        let config = self.start_controller().1;
+        // The two largest groups trade a shard, and each controller is to move one of these back. So an old clerk asks
+        // the group to which the loser must not have moved its shard.
         let mut groups: Vec<GroupId> = config.groups.keys().copied().collect();
         groups.sort_by_key(|group| Reverse(config.shards_of(*group).count()));
         let shards = [0, 1]
             .map(|rival| config.shards_of(groups[rival]).last().expect("two groups own shards"));
-        let proposals = [0, 1].map(|rival| self.with_moved(&[shards[rival]], groups[1 - rival]));
+        let old_clerks = shards.map(|shard| (shard, self.old_clerk(shard).clerk));
+        let mut traded = self.with_moved(&[shards[0]], groups[1]);
+        traded.owners[shards[1].0] = groups[0];
+        self.change_to(&traded);
+
+        let controllers = [(); 2].map(|()| self.start_controller().0);
+        let proposals = [0, 1].map(|rival| self.with_moved(&[shards[rival]], groups[rival]));
         let begin = |rival: usize, before| {
             let hold = self.hold(&controllers[rival], before);
             let job = self.begin_change(&controllers[rival], &proposals[rival], None);
@@ -84,8 +90,13 @@ impl Sharded {
         self.query();
         drop(second_hold);
         [first, second].into_iter().for_each(Job::expect_return);
-        self.expect_published(config.num.next(), "all its proposers have returned");
-        self.verify_shards(shards.to_vec());
+        self.expect_published(traded.num.next(), "all its proposers have returned");
+
+        let writer = self.new_clerk();
+        for (shard, reader) in old_clerks {
+            self.begin_write(&writer, shard).expect_end();
+            self.begin_read(&reader, shard).expect_end();
+        }
     }
 
     /// Holds a controller before a call, until the result is dropped.
