@@ -41,7 +41,7 @@ const SHORTEST_TIMEOUT: Duration = Duration::from_millis(900);
 /// A slow task gets 10 s.
 pub(crate) const LONG_TIMEOUT: Demand = Demand::new("a long timeout", "1A::job_count");
 
-/// Workers exit after the job.
+/// Workers exit after the job, and not before.
 pub(crate) const WORKERS_EXIT: Demand = Demand::new("workers exit", "1A::early_exit");
 
 /// Creates a test of this lab.

@@ -13,7 +13,7 @@ use crate::calls::Phase::{self, Map, Reduce};
 use crate::calls::WORK_IS_SHARED;
 use crate::faults::Effect::{self, Crash, Late, Loss, Stall};
 use crate::faults::{Fault, Moment, TASK_IS_TAKEN_OVER, Until, When};
-use crate::job::{LONG_TIMEOUT, lab, run};
+use crate::job::{LONG_TIMEOUT, WORKERS_EXIT, lab, run};
 use crate::plan::Plan;
 
 const IN_THE_CALL: When = When::At(Moment::Call);
@@ -153,7 +153,7 @@ fn generated_runs() {
         let faults =
             (0..dice.random_range(1..=5)).map(|_| any_fault(&mut dice, maps, reduces)).collect();
         let plan = Plan::new(world, maps, reduces, workers);
-        run(world, Plan { faults, demands: &[LONG_TIMEOUT], ..plan });
+        run(world, Plan { faults, demands: &[LONG_TIMEOUT, WORKERS_EXIT], ..plan });
     });
 }
 

@@ -60,12 +60,18 @@ impl Job {
         if let Flaw::Doubled(input) | Flaw::Omitted(input) = &flaw {
             failure = failure.about(input);
         }
-        failure
+        let failure = failure
             .expected("the output is that of a sequential run, from when `done` is true or a worker exits")
             .observed(format!("{event} {}; then {text}", at(sim::elapsed())))
             .hint(hint)
-            .servers(self.hit_and(server))
-            .raise();
+            .servers(self.hit_and(server));
+        // The other workers may still finish the job.
+        let is_early_exit =
+            matches!(flaw, Flaw::Absent) && server != COORDINATOR && !self.is_done();
+        if !is_early_exit {
+            failure.raise();
+        }
+        self.world.demand(WORKERS_EXIT, failure).unwrap_or_else(|it| it.raise());
     }
 
     pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
