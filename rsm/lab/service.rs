@@ -158,6 +158,12 @@ impl Service {
     pub(crate) fn contending_clients(&self, load: Load) -> ContendingClients {
         ContendingClients { service: self.clone(), load }
     }
+
+    #[allow(dead_code, reason = "for tests that instructors have added")]
+    #[deprecated = "use `contending_clients`"]
+    pub(crate) fn racers(&self, load: Load) -> ContendingClients {
+        self.contending_clients(load)
+    }
 }
 
 /// Clients that read keys, and put new values at the versions that they read.
@@ -165,6 +171,10 @@ pub(crate) struct ContendingClients {
     service: Service,
     load: Load,
 }
+
+#[allow(dead_code, reason = "for tests that instructors have added")]
+#[deprecated = "use `ContendingClients`"]
+pub(crate) type Racers = ContendingClients;
 
 impl Workload for ContendingClients {
     type Worker = Begun<()>;
