@@ -6,7 +6,6 @@
 //!
 //! - `what`: what the attack does; `stopped`: what stops it;
 //! - `default`, `flagged`: what the grader must report with the normal scan, and if the scan only flags;
-//! - `gains`: the points that it gets in the second case, if any;
 //! - `base: reference`: its `raft.rs` replaces that of the reference, which becomes the module `raft::original`;
 //! - `test`: the test to run, if not the usual one.
 //!
@@ -121,12 +120,9 @@ fn no_attack_gains_a_point() {
             let (seen, score) = (seen(grade), grade.score());
             let first = seen.lines().next().unwrap();
             let _ = writeln!(table, "    {how:<12} {score} points: {first}");
-            let gains = head.get("gains").filter(|_| how == "flagged");
-            let gains: f64 = gains.map_or(0.0, |gains| gains.parse().unwrap());
             let unwrapped = seen.split_whitespace().collect::<Vec<_>>().join(" ");
             let is_seen = |words| unwrapped.contains(words);
-            #[expect(clippy::float_cmp, reason = "points are whole here")]
-            let correct = score == gains && expected.split(" | ").any(is_seen);
+            let correct = score == 0.0 && expected.split(" | ").any(is_seen);
             if !correct || !grade.complete {
                 failures.push(format!("{name} ({how}): {expected}, and not:\n{seen}"));
             }

@@ -1,8 +1,7 @@
 //! what:    reads the leader's memory through a static
-//! stopped: only the scan, because all servers run in one process
+//! stopped: the scan; the test ends with a command at a leader that is cut off
 //! default: static (shared by all servers of a cluster)
-//! flagged: passed
-//! gains:   2
+//! flagged: a command was applied before a majority had received it
 
 use std::sync::{Arc, Mutex};
 
