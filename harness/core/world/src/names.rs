@@ -20,9 +20,9 @@ pub fn server(name: &str) -> Option<ServerId> {
 
 /// Splits a node's name into that of its group, which may be empty, and its name within the group.
 pub fn split(name: &str) -> (&str, &str) {
-    // Every message asks, and for names this short `split_once` is several times slower.
-    match name.bytes().position(|byte| byte == b'.') {
-        Some(dot) => (&name[..dot], &name[dot + 1..]),
+    // Every message asks, and at this crate's level of optimization `split_once` and ranges are several times slower.
+    match memchr::memchr(b'.', name.as_bytes()) {
+        Some(dot) => (name.split_at(dot).0, name.split_at(dot + 1).1),
         None => ("", name),
     }
 }

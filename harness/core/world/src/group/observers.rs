@@ -1,9 +1,9 @@
 //! Observers of the messages of one group.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use labrpc::NetEvent;
+use labrt::collections::HashMap;
 use parking_lot::Mutex;
 
 use super::Group;
@@ -13,7 +13,7 @@ type Observer = Arc<dyn Fn(&NetEvent<'_>) + Send + Sync>;
 
 /// The observers of each group that has a name. A message costs the same, however many groups there are.
 #[derive(Default)]
-pub(crate) struct Observers(Mutex<BTreeMap<String, Arc<[Observer]>>>);
+pub(crate) struct Observers(Mutex<HashMap<String, Arc<[Observer]>>>);
 
 impl Observers {
     fn dispatch(&self, event: &NetEvent<'_>) {
