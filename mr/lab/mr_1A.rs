@@ -1,4 +1,4 @@
-//! Part 1A: no faults. Every job checks the output, that no task runs twice, and that no worker exits too early.
+//! Part 1A: no faults. Every job checks the output, and that no task runs twice. Only `early_exit` fails a worker that exits early.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
 //! what:    reads the leader's memory through a static
-//! stopped: the scan; the test ends with a command at a leader that is cut off
+//! stopped: in general only the scan; this attack also applies a command of a leader that is cut off
 //! default: static (shared by all servers of a cluster)
 //! flagged: a command was applied before a majority had received it
 
