@@ -3,27 +3,18 @@
 //!
 //! Labs 3 and 6 share these scenes. Each lab makes its own [`Requests`] wherever a scene stands still.
 
-use labrpc::{DelayRange, MessageKind};
+use labrpc::MessageKind;
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use labtester::cluster::LinkConditions;
 use labtester::{Cluster, topic};
-use labworld::names;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
 use super::clocks::hurry;
+use super::links::{HEARTBEAT, HELD, MOMENT, hasten, links};
 use super::setting::pick;
 use super::stage::TIMEOUT;
-
-/// How long a message is held back, unless a scene lets it arrive sooner.
-const HELD: DelayRange = DelayRange::millis(3000, 3000);
-
-/// Time for a few round trips. Some servers send and handle messages only every few milliseconds.
-const MOMENT: Duration = Duration::from_millis(12);
-
-/// The longest interval between heartbeats.
-const HEARTBEAT: Duration = Duration::from_millis(150);
 
 /// What a lab asks of its servers during a [`Chain`].
 pub trait Requests {
@@ -301,19 +292,13 @@ impl Chain<'_> {
     /// Holds back the messages from one server to another if `is_cut` returns `true`. All other links work.
     fn hold(&mut self, is_cut: impl Fn(ServerId, ServerId) -> bool) {
         self.cut = None; // this restores its links, so it must come first
-        self.cut = Some(self.cluster.hold_back_messages_on(self.links(is_cut), HELD));
+        self.cut = Some(self.cluster.hold_back_messages_on(links(&self.cluster, is_cut), HELD));
     }
 
     /// Like [`hold`](Self::hold), but the messages are lost.
     fn lose(&mut self, is_cut: impl Fn(ServerId, ServerId) -> bool) {
         self.cut = None;
-        self.cut = Some(self.cluster.lose_messages_on(self.links(is_cut)));
-    }
-
-    fn links(&self, is_cut: impl Fn(ServerId, ServerId) -> bool) -> Vec<(ServerId, ServerId)> {
-        let cluster = &self.cluster;
-        let links = cluster.servers().flat_map(|from| cluster.servers().map(move |to| (from, to)));
-        links.filter(|&(from, to)| from != to && is_cut(from, to)).collect()
+        self.cut = Some(self.cluster.lose_messages_on(links(&self.cluster, is_cut)));
     }
 
     /// Lets the chosen late messages arrive, and gives their receivers time to act.
@@ -331,16 +316,4 @@ impl Chain<'_> {
         });
         count
     }
-}
-
-/// Lets a late message from one server to another arrive now if `arrives` returns `true`.
-pub(super) fn hasten(
-    cluster: &Cluster,
-    mut arrives: impl FnMut(MessageKind, ServerId, ServerId) -> bool,
-) {
-    let server = |name: &str| names::server(names::split(name).1);
-    labrpc::harness::hasten(cluster.network(), |message| {
-        arrives(message.kind, server(message.from)?, server(message.to)?)
-            .then_some(Duration::from_micros(100))
-    });
 }

@@ -17,6 +17,7 @@ mod clocks;
 mod commands;
 mod ending;
 mod leaders;
+mod links;
 mod other_service;
 mod scenes;
 mod setting;

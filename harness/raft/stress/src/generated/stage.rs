@@ -8,7 +8,8 @@ use labtester::cluster::LinkConditions;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use super::chain::{self, Requests};
+use super::chain::Requests;
+use super::links::{hasten, links};
 use super::setting::{Cuts, Setting};
 use crate::torture::injector::FaultInjector;
 
@@ -102,11 +103,7 @@ impl Stage {
         cuts: Cuts,
         is_cut: impl Fn(ServerId, ServerId) -> bool,
     ) {
-        let links = self
-            .cluster
-            .servers()
-            .flat_map(|from| self.cluster.servers().map(move |to| (from, to)));
-        let links: Vec<_> = links.filter(|(from, to)| from != to && is_cut(*from, *to)).collect();
+        let links = links(&self.cluster, is_cut);
         self.cut = None; // this restores its links, so it must come first
         self.cut = (!links.is_empty()).then(|| match cuts {
             Cuts::Slow => self.cluster.hold_back_messages_on(links, DelayRange::millis(500, 3000)),
@@ -126,7 +123,7 @@ impl Stage {
         &self,
         arrives: impl FnMut(MessageKind, ServerId, ServerId) -> bool,
     ) {
-        chain::hasten(&self.cluster, arrives);
+        hasten(&self.cluster, arrives);
     }
 
     /// Restores all links, and starts all servers.
