@@ -28,6 +28,9 @@ impl LateMessages {
         &self,
         delay_of: &mut dyn FnMut(&Outgoing<'_>) -> Option<Duration>,
     ) -> u64 {
+        // The event of a hastened message still owns its empty place, which need not be visited again.
+        let is_waiting = |late: Arc<Late>| late.message.lock().is_some();
+        self.0.lock().retain(|late| late.upgrade().is_some_and(is_waiting));
         let all: Vec<Arc<Late>> = self.0.lock().iter().filter_map(Weak::upgrade).collect();
         let (now, mut hastened) = (sim::elapsed(), 0);
         for late in all.iter().filter(|late| late.earliest < now) {

@@ -114,17 +114,37 @@ impl Configurations {
 
     /// Returns the voters that a server may have counted since it applied `index`, committed or not.
     pub(crate) fn possible_voters(&self, index: LogIndex) -> PossibleVoters {
-        let committed = self.since(index).map(|committed| &committed.configuration);
+        PossibleVoters::of(&self.voters_since(self.at(index).id))
+    }
+
+    /// Returns the sets of voters that a log with this committed entry may have in force there, or later.
+    fn voters_since(&self, entry: EntryId) -> Vec<&BTreeSet<ServerId>> {
+        let committed = self.since(entry.index).map(|committed| &committed.configuration);
         let committed = committed.flat_map(|it| [&it.voters, &it.old_voters]);
-        // An entry of an earlier term cannot follow that configuration in a log.
-        let oldest = self.at(index).id.term;
-        let requests = self.requests().filter(|it| it.term.is_none_or(|term| term >= oldest));
+        // An entry of an earlier term cannot follow that entry in a log.
+        let requests = self.requests().filter(|it| it.term.is_none_or(|term| term >= entry.term));
         let requested = requests.filter_map(|request| match &request.change {
             Change::SetVoters(voters) => Some(voters),
             _ => None,
         });
-        let sets: Vec<_> = committed.chain(requested).filter(|set| !set.is_empty()).collect();
-        PossibleVoters::of(&sets)
+        committed.chain(requested).filter(|set| !set.is_empty()).collect()
+    }
+
+    /// Returns `true` if these servers, which have all applied `entry`, are a majority by whichever
+    /// configuration each of them acts on.
+    pub(crate) fn always_decide(&self, servers: &[ServerId], entry: EntryId) -> bool {
+        let sets = self.voters_since(entry);
+        let possible = PossibleVoters::of(&sets);
+        let servers: BTreeSet<_> = servers.iter().copied().collect();
+        // A server that may not know of its vote need not campaign, but could have the longest log.
+        if !servers.is_subset(&possible.always) {
+            return false;
+        }
+        if self.has_a_large_step() {
+            sets.iter().all(|voters| 2 * servers.len() > voters.len())
+        } else {
+            possible.have_a_majority_in(&servers)
+        }
     }
 
     /// Returns `true` if a joint configuration has changed several voters at a time.

@@ -5,7 +5,7 @@ use labrt::channel::{self, Receiver, RecvTimeoutError};
 use labrt::rand::Rng;
 use labrt::sim;
 use labrt::time::Duration;
-use labstress::generated::{Chain, Means, Requests, pick};
+use labstress::generated::{Background, Chain, Means, Requests, Traps, pick};
 use labtester::expect::PROGRESS;
 use labtester::task;
 use raftapi::ServerId;
@@ -25,26 +25,40 @@ struct Read {
 
 /// Makes the requests that a part has taught.
 pub(super) struct Visitor<'a> {
-    cluster: &'a ExtCluster,
-    part: Part,
+    pub(super) cluster: &'a ExtCluster,
+    pub(super) part: Part,
+    /// `true` if the run has the faults of Lab 3 as well.
+    pub(super) is_rough: bool,
+    pub(super) traps: Option<Traps>,
     reads: Vec<Read>,
 }
 
 impl<'a> Visitor<'a> {
-    pub(super) fn new(cluster: &'a ExtCluster, part: Part) -> Visitor<'a> {
-        Visitor { cluster, part, reads: Vec::new() }
+    pub(super) fn new(
+        cluster: &'a ExtCluster,
+        part: Part,
+        background: Option<&Background>,
+    ) -> Visitor<'a> {
+        let traps = background.and_then(Background::traps);
+        Visitor { cluster, part, is_rough: background.is_some(), traps, reads: Vec::new() }
     }
 
     pub(super) fn play(&mut self, dice: &mut Rng) {
-        let cluster = self.cluster;
         if self.part >= Part::Membership && dice.random_bool(0.6) {
-            let voters = cluster.voters();
-            // Under faults, there may be fewer learners.
-            let all = configuration(&voters, &cluster.all_but(&voters));
-            let _ = cluster.reconfigure(&all, 3 * TIMEOUT);
+            self.add_learners();
         }
-        let means = Means { clock_jumps: cluster.clock_ratio().is_none(), restarts: true };
-        Chain::play(cluster, means, self, dice);
+        Chain::play(self.cluster, self.means(), self, dice);
+    }
+
+    pub(super) fn means(&self) -> Means {
+        Means { clock_jumps: self.cluster.clock_ratio().is_none(), restarts: true }
+    }
+
+    /// Tries to make a learner of every server that does not vote. Under faults, there may be fewer.
+    pub(super) fn add_learners(&self) {
+        let voters = self.cluster.voters();
+        let all = configuration(&voters, &self.cluster.all_but(&voters));
+        let _ = self.cluster.reconfigure(&all, 3 * TIMEOUT);
     }
 
     /// Checks that what the scenes have left open ends without a command. All faults must be over.
@@ -66,7 +80,7 @@ impl<'a> Visitor<'a> {
         }
     }
 
-    fn read(&mut self, server: ServerId) {
+    pub(super) fn read(&mut self, server: ServerId) {
         let (waits, ended) = channel::bounded::<()>(1);
         let cluster = self.cluster.clone();
         task::start("read", move || {

@@ -10,7 +10,7 @@
 //!                       changes        one leader makes many changes
 //!                       half_change    only the old or the new voters
 //!                       demotion       a learner gets a voter's messages
-//!                       lost_change    a change is overwritten
+//!                       interruption   a change in mid-exchange
 //!                       failed_transfers  their targets stay away
 //!                       chain          requests in unfinished scenes
 //!                       random         faults and requests at any time
@@ -19,6 +19,7 @@
 //! A scene is not a script for one bug. It steers the cluster towards a kind of situation, and does
 //! nothing if the servers take another way. The rules of every run judge `coup`, `rivals`,
 //! `chain` and `random`. The others have expectations of their own, and so run without the faults of Lab 3.
+//! An `interruption` runs with these or without, and expects progress only without.
 
 mod chain;
 mod changes;
@@ -27,8 +28,8 @@ mod demotion;
 mod ending;
 mod failed_transfers;
 mod half_change;
+mod interruption;
 mod links;
-mod lost_change;
 mod requests;
 mod rivals;
 mod setting;
@@ -64,7 +65,7 @@ pub fn play(cluster: &ExtCluster, part: Part) {
     }
     let clients = setting.has_clients.then(|| cluster.start_clients(3, Duration::from_millis(400)));
 
-    let mut visitor = Visitor::new(cluster, part);
+    let mut visitor = Visitor::new(cluster, part, background.as_ref());
     play_scenes(cluster, &setting.scenes, |scene, dice| match scene {
         Scene::Chain => visitor.play(dice),
         Scene::Links => links::play(cluster, dice),
@@ -72,7 +73,7 @@ pub fn play(cluster: &ExtCluster, part: Part) {
         Scene::Changes => changes::play(cluster, dice),
         Scene::HalfChange => half_change::play(cluster, dice),
         Scene::Demotion => demotion::play(cluster, dice),
-        Scene::LostChange => lost_change::play(cluster, dice),
+        Scene::Interruption => visitor.interrupt(dice),
         Scene::FailedTransfers => failed_transfers::play(cluster, part, dice),
         Scene::Coup => coup::play(cluster, &setting, dice),
         Scene::Rivals => rivals::play(cluster, &setting, dice),

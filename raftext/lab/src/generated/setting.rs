@@ -37,8 +37,8 @@ pub(crate) enum Scene {
     HalfChange,
     /// A voter becomes a learner while its messages are held back.
     Demotion,
-    /// An isolated leader begins a change, which the others overwrite.
-    LostChange,
+    /// A server is in the middle of an exchange when its term, role or configuration changes.
+    Interruption,
     /// The targets of several transfers fail, and stay away.
     FailedTransfers,
     /// A leader is replaced, and may not know it.
@@ -65,6 +65,9 @@ pub(crate) struct Setting {
 
 impl Setting {
     pub(crate) fn draw(seed: u64, part: Part) -> Setting {
+        if let Some(setting) = Setting::of_interruptions(seed, part) {
+            return setting;
+        }
         let dice = &mut Stream::new(seed, "generated/lab 6").fixed_rng();
         let mut servers = pick(dice, &[(3, 2), (8, 3), (9, 4), (5, 5), (2, 6), (1, 7)]);
         let mut voters = servers;
@@ -113,8 +116,40 @@ impl Setting {
         }
     }
 
+    /// Returns the setting of a run that consists of interruptions, if the seed chooses one.
+    fn of_interruptions(seed: u64, part: Part) -> Option<Setting> {
+        let dice = &mut Stream::new(seed, "generated/interruptions").fixed_rng();
+        let (share, count) = match part {
+            Part::Rivals => return None,
+            Part::Membership => (0.25, 10),
+            Part::PreVote | Part::Transfer | Part::Reads => (0.2, 5),
+        };
+        // Two majorities of an odd number of voters may share a single one.
+        let (servers, voters) = match part {
+            Part::Membership => pick(dice, &[(3, (4, 3)), (1, (5, 3))]),
+            _ => pick(dice, &[(3, (3, 3)), (1, (5, 5))]),
+        };
+        let is_rough = dice.random_bool(0.2);
+        let interval = pick(dice, &[(3, 1), (1, 3), (1, 100)]);
+        let plan = Plan {
+            servers,
+            voters: Some(voters),
+            max_clock_ratio: (part == Part::Reads && dice.random_bool(0.3)).then_some(1.0),
+            snapshots: if is_rough { Snapshots::ByFaults } else { Snapshots::Every(interval) },
+        };
+        let scenes = vec![Scene::Interruption; count];
+        dice.random_bool(share).then_some(Setting {
+            part,
+            plan,
+            is_rough,
+            has_clients: false,
+            scenes,
+        })
+    }
+
+    /// Returns `true` if the scenes are those of Lab 3, each of which begins with what the last has left.
     pub(crate) fn is_chain(&self) -> bool {
-        self.scenes.contains(&Scene::Chain)
+        matches!(self.scenes[0], Scene::Chain | Scene::Interruption)
     }
 }
 
@@ -123,8 +158,8 @@ impl Setting {
 /// About half of the runs must meet each premise of their test, or a seed could lack one by chance.
 fn draw_scenes(part: Part, dice: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
     use Scene::{
-        Changes, Coup, Demotion, FailedTransfers, HalfChange, Links, LostChange, RandomFaults,
-        Rivals, SlowElection,
+        Changes, Coup, Demotion, FailedTransfers, HalfChange, Links, RandomFaults, Rivals,
+        SlowElection,
     };
     let rough = |scenes: &'static [Scene]| (scenes, true);
     let calm = |scenes: &'static [Scene]| (scenes, false);
@@ -149,8 +184,8 @@ fn draw_scenes(part: Part, dice: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
             (3, rough(&[RandomFaults])),
             (1, rough(&[Rivals, Coup])),
             (2, rough(&[Rivals])),
-            (3, calm(&[LostChange, Demotion, Changes])),
-            (3, calm(&[LostChange, SlowElection, HalfChange])),
+            (3, calm(&[Demotion, Changes])),
+            (3, calm(&[SlowElection, HalfChange])),
         ],
         Part::Rivals => &[(1, calm(&[Rivals]))],
     };
@@ -166,7 +201,7 @@ impl fmt::Display for Scene {
             Scene::Changes => "many changes under one leader",
             Scene::HalfChange => "a change with only the old or the new voters",
             Scene::Demotion => "a voter becomes a learner",
-            Scene::LostChange => "a change is overwritten",
+            Scene::Interruption => "interrupted exchanges",
             Scene::FailedTransfers => "transfers that fail",
             Scene::Coup => "a leader is replaced behind its back",
             Scene::Rivals => "short-lived leaders",

@@ -282,5 +282,5 @@ fn pre_votes_do_not_add_up() {
 #[test]
 fn generated_runs() {
     let lab = lab("6A", "generated runs").worth(5, &[PRE_VOTE, LEADER_GIVES_UP]);
-    lab.generated(Part::PreVote, 9).run(|cluster| generated::play(cluster, Part::PreVote));
+    lab.generated(Part::PreVote, 11).run(|cluster| generated::play(cluster, Part::PreVote));
 }

@@ -152,5 +152,5 @@ fn odd_requests_do_no_harm() {
 #[test]
 fn generated_runs() {
     let lab = lab("6B", "generated runs").worth(5, &[PROMPT_TAKEOVER]);
-    lab.generated(Part::Transfer, 8).run(|cluster| generated::play(cluster, Part::Transfer));
+    lab.generated(Part::Transfer, 10).run(|cluster| generated::play(cluster, Part::Transfer));
 }

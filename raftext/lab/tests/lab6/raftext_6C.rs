@@ -168,5 +168,5 @@ fn reads_block_nothing() {
 fn generated_runs() {
     let lab = lab("6C", "generated runs");
     let lab = lab.worth(5, &[READS_OUTSIDE_THE_LOG, READ_FROM_LEASE, CLIENTS_SERVED]);
-    lab.generated(Part::Reads, 8).run(|cluster| generated::play(cluster, Part::Reads));
+    lab.generated(Part::Reads, 10).run(|cluster| generated::play(cluster, Part::Reads));
 }

@@ -281,7 +281,7 @@ fn odd_requests_do_no_harm() {
 #[test]
 fn generated_runs() {
     let lab = lab("6D", "generated runs").worth(5, &[NEW_VOTERS_DECIDE, CLIENTS_SERVED]);
-    lab.generated(Part::Membership, 13).run(|cluster| generated::play(cluster, Part::Membership));
+    lab.generated(Part::Membership, 17).run(|cluster| generated::play(cluster, Part::Membership));
 }
 
 /// No two leaders commit different entries, whichever changes short-lived leaders begin on the two

@@ -3,9 +3,9 @@
 use labrt::rand::seed;
 use labtester::{Cluster, topic};
 
-use super::setting::background;
+use super::setting::{Part, background};
 use crate::torture::environment::Environment;
-use crate::torture::injector::{FaultInjector, Lateness};
+use crate::torture::injector::{FaultInjector, Lateness, Traps};
 
 /// The faults of a generated run of part 3D, until [`end`](Self::end): lost, late and repeated messages, crashes at
 /// saves, slow disks and services, and tasks that stop before a lock. Clocks are left alone.
@@ -32,6 +32,12 @@ impl Background {
         let injector = FaultInjector::without_effects(cluster, environment);
         injector.begin();
         Background(injector)
+    }
+
+    /// Returns what stops tasks for a scene, if these faults include stopped tasks.
+    #[doc(hidden)]
+    pub fn traps(&self) -> Option<Traps> {
+        self.0.traps(Part::Snapshots.trapped_wakeups())
     }
 
     /// Ends the faults: all servers are up and connected. Messages that are already delayed still arrive, within 3 s.

@@ -2,12 +2,13 @@
 //!
 //! ```text
 //!  seed ─▶ Setting ─▶ scenes, under the faults of the setting ─▶ the faults end ─▶ ending
-//!           servers     random faults, reign, rivals, repair, comeback, ...         quiet recovery, then a command:
-//!           payload     (only safety is checked)                                    a majority, all, chosen leaders
+//!           servers     interruption, reign, rivals, comeback, ...                  quiet recovery, then a command:
+//!           payload     (mostly safety is checked)                                  a majority, all, chosen leaders
 //! ```
 //!
-//! A scene is not a script for one bug. It steers the cluster towards a kind of situation, does nothing if the servers
-//! take another way, and expects nothing. Most begin by healing the cluster; those of a [`Chain`] do not. The faults at saves, messages and locks are those of the
+//! A scene is not a script for one bug. It steers the cluster towards a kind of situation, and does nothing if the
+//! servers take another way. The usual one is an [`Interruption`], which alone expects progress. Most begin by healing the
+//! cluster; those of a [`Chain`] do not. The faults at saves, messages and locks are those of the
 //! [stress tests](crate::torture), limited to what a [`Part`] has taught.
 
 mod background;
@@ -16,6 +17,7 @@ mod clients;
 mod clocks;
 mod commands;
 mod ending;
+mod interruption;
 mod leaders;
 mod links;
 mod other_service;
@@ -36,12 +38,16 @@ use self::clients::Clients;
 #[doc(hidden)]
 pub use self::clocks::hurry;
 use self::commands::Commands;
+#[doc(hidden)]
+pub use self::interruption::{Interruption, Majorities};
 pub use self::other_service::OtherService;
 use self::setting::Setting;
 pub use self::setting::{Part, pick};
 pub use self::stage::Load;
 use self::stage::Stage;
 use crate::torture::injector::FaultInjector;
+#[doc(hidden)]
+pub use crate::torture::injector::Traps;
 
 /// The limit on the virtual time of a run, some minutes of which may be idle.
 const TIME_LIMIT: Duration = Duration::from_mins(10);

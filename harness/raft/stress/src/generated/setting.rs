@@ -47,6 +47,12 @@ impl Part {
         matches!(self, Part::Service | Part::CompactService)
     }
 
+    /// Returns the share of the wake-ups at which a trap stops a task. The server must go on without these tasks. With
+    /// snapshots or a service, it needs more of them for that.
+    pub(super) fn trapped_wakeups(self) -> f64 {
+        if matches!(self, Part::Log | Part::Persistence) { 0.4 } else { 0.08 }
+    }
+
     /// Returns a plain function, since a `Lab` is `Copy` and cannot own a closure.
     pub(super) fn setup_by_seed(self) -> fn(Setup, u64) -> Setup {
         match self {
@@ -105,6 +111,8 @@ pub(super) struct Setting {
     pub(super) cuts: Cuts,
     /// `true` if scenes put [clocks](super::clocks) forward, instead of waiting for timeouts.
     pub(super) is_hurried: bool,
+    /// `true` if the run has no faults but those of its scenes.
+    pub(super) is_calm: bool,
     pub(super) has_empty_snapshots: bool,
 }
 
@@ -134,9 +142,22 @@ enum Kind {
     Long,
     /// Its scenes do not heal the cluster. Clocks are put forward.
     Chain,
+    /// Its exchanges are interrupted. Clocks are put forward.
+    Interrupted(Besides),
     /// Clocks are put forward.
     Hurried,
     Ordinary,
+}
+
+/// The faults of a run besides its interruptions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Besides {
+    /// None, so that each majority must make progress.
+    Nothing,
+    /// Those of other runs, but no task is stopped.
+    Faults,
+    /// Those of other runs, and the interruptions hold back tasks instead of messages.
+    StoppedTasks,
 }
 
 impl Kind {
@@ -156,11 +177,18 @@ impl Kind {
             Kind::Chain
         } else if is_long {
             Kind::Long
-        } else if is_raft && dice.random_bool(0.5) {
+        } else if is_raft && dice.random_bool(0.45) {
+            let besides = [(2, Besides::Nothing), (1, Besides::Faults), (2, Besides::StoppedTasks)];
+            Kind::Interrupted(pick(dice, &besides))
+        } else if is_raft && dice.random_bool(0.45) {
             Kind::Hurried
         } else {
             Kind::Ordinary
         }
+    }
+
+    fn is_hurried(self) -> bool {
+        matches!(self, Kind::Chain | Kind::Interrupted(_) | Kind::Hurried)
     }
 }
 
@@ -175,30 +203,33 @@ impl Setting {
         let payload = if part.has_commands() { payload(part, dice) } else { Payload::Plain };
         let kind = Kind::draw(seed, part, payload, dice);
         let is_costly = matches!(kind, Kind::Heavy | Kind::Long);
-        let is_hurried = matches!(kind, Kind::Chain | Kind::Hurried);
+        let is_hurried = kind.is_hurried();
         let scenes = match kind {
             Kind::Heavy => vec![Scene::Comeback],
             Kind::Long => vec![Scene::Reign, pick(dice, &[(1, Scene::Idle), (2, Scene::Outage)])],
             Kind::Chain => vec![Scene::Chain; 2],
+            Kind::Interrupted(_) => vec![Scene::Interruption; 5],
             Kind::Hurried | Kind::Ordinary => scenes(part, is_hurried, dice),
         };
-        let servers = match (kind, scenes[0]) {
-            (Kind::Heavy | Kind::Long, _) => pick(dice, &[(1, 2), (5, 3)]),
-            (Kind::Chain, _) => pick(dice, &[(3, 3), (2, 4), (1, 5)]),
-            // These scenes harm one server, which a large cluster outvotes.
-            (Kind::Hurried, Scene::Overtaken | Scene::Repair) => pick(dice, &[(3, 3), (2, 4)]),
-            (Kind::Hurried, _) => pick(dice, &[(2, 3), (5, 4), (3, 5), (2, 6)]),
-            (Kind::Ordinary, _) => pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)]),
+        let servers = match kind {
+            Kind::Heavy | Kind::Long => pick(dice, &[(1, 2), (5, 3)]),
+            Kind::Chain => pick(dice, &[(3, 3), (2, 4), (1, 5)]),
+            // With an even number, two majorities share a second server, which covers up for the first.
+            Kind::Interrupted(Besides::Nothing) => pick(dice, &[(5, 3), (1, 4), (4, 5)]),
+            Kind::Interrupted(_) => pick(dice, &[(4, 3), (1, 4)]),
+            Kind::Hurried => pick(dice, &[(2, 3), (5, 4), (3, 5), (2, 6)]),
+            Kind::Ordinary => pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)]),
         };
 
         let mut environment = environment(seed, part, servers, kind, dice);
-        if kind == Kind::Chain || scenes.contains(&Scene::Rivals) || scenes.contains(&Scene::Repair)
-        {
+        if matches!(kind, Kind::Chain | Kind::Interrupted(_)) || scenes.contains(&Scene::Rivals) {
             environment.lateness = Lateness::AWAITED;
         }
         limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), dice);
         choose_snapshots(&mut environment, part, dice);
-        if is_costly {
+        let is_calm = kind == Kind::Interrupted(Besides::Nothing);
+        let is_interrupted = scenes.contains(&Scene::Interruption);
+        if is_costly || is_calm {
             environment.chances.clear();
             environment.tried_on_disks = 0.0;
         } else {
@@ -206,13 +237,16 @@ impl Setting {
             if part.has_crashes() && dice.random_bool(0.3) {
                 environment.crash_between_saves = 0.33;
             }
-            if part == Part::Snapshots && (scenes[0] == Scene::Repair || dice.random_bool(0.35)) {
-                environment.slow_snapshots = 0.8;
-            }
         }
-        if scenes.contains(&Scene::Overtaken) {
+        if part == Part::Snapshots && !is_costly && dice.random_bool(0.5) {
+            environment.slow_snapshots = 0.8;
+        }
+        if is_calm {
+            environment.conditions = Conditions::reliable();
+        } else if is_interrupted {
             // The scene chooses its own stops, which others would get in the way of.
-            environment.stopping_gaps = 0.02;
+            let holds_messages = kind == Kind::Interrupted(Besides::Faults);
+            environment.stopping_gaps = if holds_messages { 0.0 } else { 0.02 };
         }
         let slow = if is_costly { 0 } else { 3 };
         let is_heavy = kind == Kind::Heavy;
@@ -224,6 +258,7 @@ impl Setting {
             has_long_delays: !is_heavy && dice.random_bool(0.2),
             cuts: pick(dice, &[(2, Cuts::Hard), (2, Cuts::Lossy), (slow, Cuts::Slow)]),
             is_hurried,
+            is_calm,
             has_empty_snapshots: part == Part::Snapshots && !is_heavy && dice.random_bool(0.05),
         }
     }
@@ -259,6 +294,7 @@ impl Setting {
             has_long_delays: false,
             cuts: Cuts::Lossy,
             is_hurried: true,
+            is_calm: true,
             has_empty_snapshots: false,
         }
     }
@@ -285,7 +321,7 @@ fn environment(seed: u64, part: Part, servers: usize, kind: Kind, dice: &mut Rng
         clocks: vec![1.0; servers],
         conditions: network(part, kind == Kind::Long, dice),
         lateness: Lateness::draw(dice),
-        has_pauses: matches!(kind, Kind::Chain | Kind::Hurried),
+        has_pauses: kind.is_hurried(),
         ..Environment::draw(seed, if part.is_service() { KV } else { RAFT })
     }
 }
@@ -307,13 +343,12 @@ fn scenes(part: Part, is_hurried: bool, dice: &mut Rng) -> Vec<Scene> {
     let rivals = u32::from(is_hurried);
     let mix = [(3, Scene::Reign), (comeback, Scene::Comeback), (rivals, Scene::Rivals)];
     match dice.random_range(0..100) {
-        0..25 if is_hurried && part.has_commands() => vec![Scene::Repair; 6],
-        25..60 if is_hurried => vec![Scene::Reign; dice.random_range(8..20)],
-        0..70 if is_hurried => vec![Scene::Rivals; 4],
-        70..95 if is_hurried => vec![Scene::Overtaken; 5],
+        0..70 if is_hurried && !part.has_commands() => vec![Scene::Rivals; 4],
+        0..20 if is_hurried => vec![Scene::Rivals; 4],
+        0..90 if is_hurried => vec![Scene::Reign; dice.random_range(8..20)],
         0..25 => vec![Scene::RandomFaults],
         25..55 => vec![Scene::Reign; dice.random_range(4..10)],
-        55..60 => vec![Scene::Overtaken; 3],
+        55..60 => vec![Scene::Interruption; 2],
         _ => (0..dice.random_range(2..5)).map(|_| pick(dice, &mix)).collect(),
     }
 }

@@ -5,13 +5,15 @@ use labrt::rand::Rng;
 use labrt::time::Duration;
 use labtester::Cluster;
 use labtester::cluster::LinkConditions;
+use labtester::expect::PROGRESS;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
 use super::chain::Requests;
+use super::interruption::Majorities;
 use super::links::{hasten, links};
 use super::setting::{Cuts, Setting};
-use crate::torture::injector::FaultInjector;
+use crate::torture::injector::{FaultInjector, Traps};
 
 /// Longer than the election timeout of nearly any server. A scene that relies on it does nothing to other servers.
 pub(super) const TIMEOUT: Duration = Duration::from_millis(1300);
@@ -177,5 +179,36 @@ impl Requests for Stage {
 
     fn await_leader(&self, among: &[ServerId], patience: Duration) -> Option<ServerId> {
         self.wait_for_leader(among, patience)
+    }
+}
+
+impl Majorities for Stage {
+    fn can_decide(&self, servers: &[ServerId]) -> bool {
+        servers.len() >= self.majority()
+    }
+
+    fn protects_leaders(&self) -> bool {
+        false
+    }
+
+    fn command(&mut self, leader: ServerId, dice: &mut Rng) {
+        self.load.give(leader, 1, dice);
+    }
+
+    fn request(&mut self, leader: ServerId, _: &[ServerId], dice: &mut Rng) {
+        self.command(leader, dice);
+    }
+
+    fn expect_commit(&mut self, majority: &[ServerId]) {
+        let cluster = &self.cluster;
+        if self.setting.is_calm && self.setting.part.has_commands() {
+            cluster.group().split_off(majority);
+            cluster.expect_agreement_on(&cluster.command(), 1, PROGRESS + cluster.repairs());
+            cluster.heal();
+        }
+    }
+
+    fn traps(&self) -> Option<Traps> {
+        self.injector.traps(self.setting.part.trapped_wakeups())
     }
 }

@@ -41,7 +41,9 @@ use crate::purpose::{Purpose, Purposes};
 use crate::recorder::Recorder;
 use crate::report::Failure;
 use crate::service::{self, Hooks};
-use crate::stall::{Stall, Stalls};
+#[doc(hidden)]
+pub use crate::stall::Stall;
+use crate::stall::Stalls;
 use crate::system::System;
 use crate::views::ViewChecks;
 use crate::{inspect, topic, watch};

@@ -1,9 +1,7 @@
 //! The kinds of situations that a generated run is made of.
 
 mod comeback;
-mod overtaken;
 mod reign;
-mod repair;
 mod rivals;
 
 use std::fmt;
@@ -15,6 +13,7 @@ use rand::RngExt as _;
 
 pub(super) use self::comeback::comeback;
 use super::chain::{Chain, Means};
+use super::interruption::Interruption;
 use super::stage::Stage;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,10 +26,8 @@ pub(super) enum Scene {
     Rivals,
     /// A server is away while the others go on. It returns, and has to lead.
     Comeback,
-    /// A former leader's log is being repaired, and it has to lead before that is done.
-    Repair,
-    /// Tasks of a server are stopped while its role and its log change.
-    Overtaken,
+    /// A server is in the middle of an exchange when its term or its role changes.
+    Interruption,
     /// Like a comeback, but the server and some clients are away for minutes.
     Outage,
     /// Nothing happens for minutes.
@@ -43,19 +40,23 @@ impl Scene {
     pub(super) fn play(self, stage: &mut Stage, dice: &mut Rng) {
         let minutes = Duration::from_secs(dice.random_range(65..190));
         let anybody = stage.cluster.shuffled(dice)[0];
+        let means = Means {
+            clock_jumps: stage.setting.is_hurried,
+            restarts: stage.setting.part.has_crashes(),
+        };
         match self {
             Scene::RandomFaults => random_faults(stage, dice),
             Scene::Reign => reign::reign(stage, dice),
             Scene::Rivals => rivals::rivals(stage, dice),
             Scene::Comeback => comeback(stage, anybody, Duration::ZERO, dice),
-            Scene::Repair => repair::repair(stage, dice),
-            Scene::Overtaken => overtaken::overtaken(stage, anybody, dice),
+            Scene::Interruption => {
+                stage.heal();
+                stage.load.release();
+                Interruption::play(&stage.cluster.clone(), means, stage, dice);
+            }
             Scene::Outage => comeback(stage, anybody, minutes, dice),
             Scene::Idle => idle(stage, minutes, dice),
-            Scene::Chain => {
-                let means = Means { clock_jumps: true, restarts: stage.setting.part.has_crashes() };
-                Chain::play(&stage.cluster.clone(), means, stage, dice);
-            }
+            Scene::Chain => Chain::play(&stage.cluster.clone(), means, stage, dice),
         }
     }
 }
@@ -94,8 +95,7 @@ impl fmt::Display for Scene {
             Scene::Reign => "short-lived leaders",
             Scene::Rivals => "several candidates in one term",
             Scene::Comeback => "a server returns and leads",
-            Scene::Repair => "interrupted repairs of a log",
-            Scene::Overtaken => "stopped tasks are overtaken",
+            Scene::Interruption => "interrupted exchanges",
             Scene::Outage => "a server returns after minutes",
             Scene::Idle => "idle minutes",
             Scene::Chain => "one situation leads into the next",

@@ -38,6 +38,16 @@ struct Stops {
     bells: Mutex<Vec<Option<Sender<()>>>>,
 }
 
+/// Lets a scene stop the tasks of a server.
+#[derive(Clone)]
+pub struct Traps {
+    shared: Arc<Shared>,
+    wakeups: f64,
+}
+
+/// The tasks in a trap go on when this is dropped.
+pub(crate) type StoppedTasks = Sender<()>;
+
 /// Stops some tasks of one server, each at the first visit of a gap, for as long as a scene wants.
 pub(crate) struct Trap {
     shared: Arc<Shared>,
@@ -53,22 +63,29 @@ pub(super) struct OpenTrap {
 }
 
 impl Trap {
-    /// Stops no further task. Those that have stopped go on when the result is dropped.
-    pub(crate) fn close(self) -> Sender<()> {
+    /// Stops no further task.
+    pub(crate) fn close(self) -> StoppedTasks {
         let open = self.shared.trap.lock().take();
         drop(open); // not under the lock, because its channel may let other tasks run
         self.release
     }
 }
 
-impl FaultInjector {
-    /// Opens a trap at half of the gaps, and at this share of the wake-ups. The environment must stop tasks at gaps.
-    pub(crate) fn set_trap(&self, server: ServerId, wakeups: f64, dice: &mut Rng) -> Trap {
+impl Traps {
+    pub(crate) fn set(self, server: ServerId, dice: &mut Rng) -> Trap {
+        let Traps { shared, wakeups } = self;
         let (sender, release) = channel::bounded(0);
         let dice = stream("torture/traps").at(dice.random());
-        *self.shared.trap.lock() =
-            Some(OpenTrap { server, wakeups, passed: Vec::new(), dice, release });
-        Trap { shared: Arc::clone(&self.shared), release: sender }
+        *shared.trap.lock() = Some(OpenTrap { server, wakeups, passed: Vec::new(), dice, release });
+        Trap { shared, release: sender }
+    }
+}
+
+impl FaultInjector {
+    /// Returns traps at half of the gaps and at this share of the wake-ups, if the environment stops tasks at all.
+    pub(crate) fn traps(&self, wakeups: f64) -> Option<Traps> {
+        let stops_tasks = self.shared.environment.stopping_gaps > 0.0;
+        stops_tasks.then(|| Traps { shared: Arc::clone(&self.shared), wakeups })
     }
 
     pub(super) fn stop_at_gaps(&self) {

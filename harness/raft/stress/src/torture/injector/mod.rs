@@ -29,6 +29,8 @@ use raftapi::{ServerId, Term};
 
 use self::crashes::Order;
 use self::gaps::OpenTrap;
+pub use self::gaps::Traps;
+pub(crate) use self::gaps::{StoppedTasks, Trap};
 use self::half_steps::Past;
 use self::hooks::ApplyFaults;
 pub(crate) use self::stragglers::Lateness;

@@ -1,0 +1,324 @@
+//! The usual course of a generated run in Labs 3 and 6: a server is in the middle of an exchange when its term, its role
+//! or its configuration changes.
+//!
+//! ```text
+//!  an exchange begins ─▶ something of it ─▶ one or two ─▶ it is ─▶ a bare majority ─▶ and then
+//!                        is held back       changes pass  released  elects and commits  another one
+//!
+//!   partner, ... ─── subject ─── rival, ...
+//!  └────── near majority ──┘
+//!                   └── far majority ──────┘
+//! ```
+//!
+//! A whole cluster outvotes and repairs a server that has made a mistake. So nothing heals until two majorities have
+//! acted that both need the *subject*, and share as few other servers as possible. The course sees only who sends a
+//! message to whom, so it fits any design.
+
+mod moves;
+mod plot;
+
+use labrt::rand::Rng;
+use labtester::cluster::{LinkConditions, ServiceKind, Stall};
+use labtester::text::list;
+use labtester::{Cluster, topic};
+use raftapi::ServerId;
+use rand::RngExt as _;
+
+use self::moves::Traffic;
+use self::plot::{Change, Exchange, Held, Past, Plot};
+use super::chain::{Means, Requests};
+use super::links::{HEARTBEAT, MOMENT};
+use super::setting::pick;
+use super::stage::TIMEOUT;
+use crate::torture::injector::{StoppedTasks, Trap, Traps};
+
+/// What an [`Interruption`] needs from a lab.
+pub trait Majorities: Requests {
+    /// Returns `true` if these servers can elect a leader and commit, by the latest committed configuration.
+    fn can_decide(&self, servers: &[ServerId]) -> bool;
+
+    /// Returns `true` if servers must refuse to vote while they hear from a leader.
+    fn protects_leaders(&self) -> bool;
+
+    /// Gives a leader a command.
+    fn command(&mut self, leader: ServerId, dice: &mut Rng);
+
+    /// Gives a leader the request that the part is about, such that this majority can complete it.
+    fn request(&mut self, leader: ServerId, majority: &[ServerId], dice: &mut Rng);
+
+    /// Checks that this majority commits a command on its own, unless the run has other faults that may hinder it.
+    fn expect_commit(&mut self, majority: &[ServerId]);
+
+    /// Returns what stops tasks, in a run that holds these back instead of messages.
+    fn traps(&self) -> Option<Traps>;
+}
+
+/// One exchange that is interrupted, and its aftermath.
+pub struct Interruption<'a> {
+    cluster: Cluster,
+    means: Means,
+    lab: &'a mut dyn Majorities,
+    dice: &'a mut Rng,
+    subject: ServerId,
+    /// All other servers. The near majority takes them from the front, and the far one from the back.
+    others: Vec<ServerId>,
+    /// The links that lose or hold back messages at present.
+    cuts: Vec<LinkConditions>,
+    /// A service that stalls takes no snapshot, so that the logs begin at different entries.
+    stalls: Vec<Stall>,
+}
+
+impl Interruption<'_> {
+    /// Plays an interruption. At its end all links work, and all late messages have arrived.
+    pub fn play(cluster: &Cluster, means: Means, lab: &mut dyn Majorities, dice: &mut Rng) {
+        let plot = Plot::draw(lab.traps().is_some(), means.restarts, dice);
+        let mut others = cluster.shuffled(dice);
+        let Some(leader) = lab.await_leader(&others, 2 * TIMEOUT) else { return };
+        others.retain(|server| *server != leader);
+        others.sort_by_key(|server| !cluster.quorum().has(server.0));
+        // The parts are cast so that the plot needs few elections. A leader would not campaign.
+        let subject = match (plot.past, plot.exchange) {
+            (Past::Diverged, _) | (_, Exchange::Leads) | (Past::UpToDate, Exchange::Votes) => {
+                leader
+            }
+            (_, Exchange::Follows | Exchange::Campaigns) => {
+                std::mem::replace(&mut others[0], leader)
+            }
+            (_, Exchange::Votes) => {
+                others.push(leader);
+                others.remove(0)
+            }
+        };
+        let (cluster, cuts, stalls) = (cluster.clone(), Vec::new(), Vec::new());
+        Interruption { cluster, means, lab, dice, subject, others, cuts, stalls }
+            .run(&plot, leader);
+    }
+
+    fn run(&mut self, plot: &Plot, leader: ServerId) {
+        self.beat(leader, 1);
+        match plot.past {
+            Past::UpToDate => {}
+            Past::Behind => self.leave_behind(leader, plot.exchange),
+            Past::Diverged => self.diverge(),
+        }
+        let stopped = self.begin(plot.exchange, plot.held);
+        for &change in &plot.changes {
+            self.change(change);
+        }
+        self.release(stopped);
+
+        let sides: [fn(&Self) -> Vec<ServerId>; 2] = if self.dice.random_bool(0.7) {
+            [Self::near, Self::far]
+        } else {
+            [Self::far, Self::near]
+        };
+        for side in sides {
+            self.decide(side(self));
+        }
+        self.cuts.clear();
+        self.deliver(&self.cluster.all_but(&[]));
+    }
+
+    /// Lets the others commit entries that the subject misses.
+    fn leave_behind(&mut self, leader: ServerId, exchange: Exchange) {
+        self.link(&[self.subject], Traffic::Free);
+        let commands = self.some_commands();
+        self.write(leader, commands);
+        if exchange == Exchange::Follows && self.dice.random_bool(0.5) {
+            self.elect_the_partner_again(true);
+        }
+    }
+
+    /// Lets the subject, which leads, commit entries and then get some on its own. Its partner replaces these.
+    fn diverge(&mut self) {
+        let (subject, others) = (self.subject, self.others.clone());
+        // The far side then knows nothing of either log, and depends on what the subject keeps.
+        let is_bare = self.dice.random_bool(0.5);
+        let stalls = !is_bare && self.dice.random_bool(0.7);
+        if is_bare {
+            self.link(&self.near(), Traffic::Free);
+        } else if stalls {
+            self.stall(&[subject]);
+        }
+        let commands = self.some_commands();
+        self.write(subject, commands);
+        if stalls {
+            self.stall(&others);
+        }
+
+        self.link(&[subject], Traffic::Free);
+        for _ in 0..self.some_commands() {
+            self.lab.command(subject, self.dice);
+        }
+        self.lab.request(subject, &self.near(), self.dice);
+        self.elect_the_partner(!is_bare);
+        if self.dice.random_bool(0.7) {
+            self.elect_the_partner_again(!is_bare);
+        }
+        // It forgets which entries are committed.
+        if self.dice.random_bool(0.5) && self.means.restarts {
+            self.cluster.reboot(subject);
+        }
+    }
+
+    /// Lets the partner win without the subject, and gives it a command.
+    fn elect_the_partner(&mut self, commits: bool) {
+        let others = self.others.clone();
+        if self.campaign(others[0], &others) {
+            let reached = if commits { &others } else { &others[..1] };
+            self.link(reached, Traffic::Free);
+            self.deliver(reached);
+            self.write(others[0], 1);
+        }
+    }
+
+    /// In a new term, the partner does not know what the subject lacks. So its first request is rejected.
+    fn elect_the_partner_again(&mut self, commits: bool) {
+        let others = self.others.clone();
+        self.campaign(self.far()[0], &others);
+        self.elect_the_partner(commits);
+    }
+
+    /// Begins the exchange, and leaves it unfinished.
+    fn begin(&mut self, exchange: Exchange, held: Held) -> Option<StoppedTasks> {
+        let (subject, near) = (self.subject, self.near());
+        let partner = near[0];
+        tracing::info!(target: topic::TEST, "scene: an exchange of {subject} is interrupted");
+        let caller = match exchange {
+            Exchange::Follows | Exchange::Votes => partner,
+            Exchange::Leads | Exchange::Campaigns => subject,
+        };
+        if !self.cluster.leads(caller) && self.lab.protects_leaders() {
+            self.fall_silent(&near);
+        }
+        let trap = self.lab.traps().map(|traps| traps.set(subject, self.dice));
+        match held {
+            Held::Messages { .. } => self.link(&near, Traffic::Held),
+            Held::Copies => self.link(&near, Traffic::Copied),
+            Held::Tasks => self.cuts.clear(),
+        }
+        if self.cluster.leads(caller) {
+            self.lab.request(caller, &near, self.dice);
+        }
+        self.prompt(caller);
+        if let Held::Messages { hops } = held {
+            for _ in 0..hops {
+                self.deliver(&[subject, partner]);
+            }
+        } else {
+            let commands = self.dice.random_range(0..4);
+            self.write(caller, commands);
+        }
+        trap.map(Trap::close)
+    }
+
+    fn change(&mut self, change: Change) {
+        let (subject, far, all) = (self.subject, self.far(), self.cluster.all_but(&[]));
+        let (partner, rival) = (self.others[0], far[0]);
+        let commands = self.some_commands();
+        match change {
+            Change::Vote => _ = self.campaign(rival, &far),
+            Change::Reign => {
+                // It can then win even a term in which the subject has voted for the partner.
+                if self.campaign(rival, &self.cluster.all_but(&[partner])) {
+                    self.link(&far, Traffic::Free);
+                    self.deliver(&far);
+                    self.write(rival, commands);
+                }
+            }
+            Change::Bypass => self.bypass(commands),
+            Change::Promotion => _ = self.campaign(subject, &far),
+            Change::Work => {
+                self.cuts.clear();
+                if let Some(leader) = self.leader_of(&all) {
+                    self.lab.request(leader, &self.near(), self.dice);
+                    self.write(leader, commands);
+                }
+            }
+            Change::Silence => self.fall_silent(&self.near()),
+            Change::Restart => self.cluster.reboot(subject),
+        }
+        if self.dice.random_bool(0.3) {
+            self.lab.visit(subject, self.dice);
+        }
+    }
+
+    /// Lets the others go on without the subject. It may then get their log, or else will only hear of their term.
+    fn bypass(&mut self, commands: u32) {
+        let others: Vec<_> = self.others.iter().rev().copied().collect();
+        self.link(&others, Traffic::Free);
+        self.lab.command(self.subject, self.dice);
+        let Some(leader) = self.elect(&others) else { return };
+        self.write(leader, commands);
+        if self.dice.random_bool(0.6) {
+            self.cuts.clear();
+            self.beat(leader, 3);
+        }
+    }
+
+    /// Lets the exchange go on. Whoever led it may not know of the changes, and must not commit in spite of them.
+    fn release(&mut self, stopped: Option<StoppedTasks>) {
+        let near = self.near();
+        self.link(&near, Traffic::Free);
+        self.deliver(&near);
+        for &server in &near {
+            self.beat(server, 2);
+        }
+        drop(stopped);
+        self.stalls.clear();
+        self.cluster.sleep(MOMENT);
+    }
+
+    /// Lets a majority elect a leader and commit.
+    fn decide(&mut self, mut majority: Vec<ServerId>) {
+        tracing::info!(target: topic::TEST, "scene: only {} work together", list(&majority));
+        // Some mistakes show when the subject votes or follows, and others only when it leads.
+        if self.dice.random_bool(0.5) {
+            majority.sort_by_key(|server| *server != self.subject);
+        }
+        let leader = self.elect(&majority);
+        let next = self.cluster.checker().ask(|history| history.applied.highest()).next();
+        if let Some(leader) = leader {
+            self.write(leader, 1);
+        }
+        if !self.cluster.applied_within(next, 1, HEARTBEAT) {
+            self.lab.expect_commit(&majority);
+        } else if let Some(leader) = leader {
+            self.lab.request(leader, &majority, self.dice);
+            self.cluster.sleep(MOMENT);
+        }
+    }
+
+    /// Returns the partner, as few further servers as a majority needs, and the subject.
+    fn near(&self) -> Vec<ServerId> {
+        self.bare_majority(self.others.clone())
+    }
+
+    /// Returns the rival, as few further servers as a majority needs, and the subject.
+    fn far(&self) -> Vec<ServerId> {
+        self.bare_majority(self.others.iter().rev().copied().collect())
+    }
+
+    /// Adds the subject to the other servers, and leaves out all that a majority can spare, the last ones first.
+    fn bare_majority(&self, mut servers: Vec<ServerId>) -> Vec<ServerId> {
+        servers.push(self.subject);
+        for place in (0..self.others.len()).rev() {
+            let server = servers.remove(place);
+            if !self.lab.can_decide(&servers) {
+                servers.insert(place, server);
+            }
+        }
+        servers
+    }
+
+    fn stall(&mut self, servers: &[ServerId]) {
+        if matches!(self.cluster.setup().service, ServiceKind::Tester { snapshots: true }) {
+            self.stalls.extend(servers.iter().map(|server| self.cluster.stall_service(*server)));
+        }
+    }
+
+    /// Draws a number of commands. The largest is enough for a snapshot in most runs.
+    fn some_commands(&mut self) -> u32 {
+        pick(self.dice, &[(2, 1), (2, 3), (1, 10)])
+    }
+}

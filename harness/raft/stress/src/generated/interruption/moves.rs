@@ -1,0 +1,144 @@
+//! The moves of an interruption: who reaches whom, who leads, and what is committed.
+
+use labrt::time::Duration;
+use raftapi::{ServerId, Term};
+
+use super::Interruption;
+use crate::generated::clocks::{hurry, jump};
+use crate::generated::links::{HEARTBEAT, HELD, MOMENT, hasten, links};
+use crate::generated::stage::TIMEOUT;
+
+/// The most messages in a row that an election takes: pre-votes and votes, each with its reply.
+const ELECTION_HOPS: u32 = 4;
+
+/// What becomes of the messages within a group.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Traffic {
+    Free,
+    Held,
+    /// They arrive, and a copy of each request is held back.
+    Copied,
+    /// Only this server's requests and their replies arrive.
+    From(ServerId),
+}
+
+impl Interruption<'_> {
+    /// Cuts a group off from the other servers. Messages that are already held back stay so.
+    pub(super) fn link(&mut self, group: &[ServerId], traffic: Traffic) {
+        let cluster = &self.cluster;
+        let within = || links(cluster, |from, to| group.contains(&from) && group.contains(&to));
+        self.cuts.clear(); // this restores their links, so it must come first
+        self.cuts.extend(match traffic {
+            _ if group.len() == 1 => None,
+            Traffic::Free => None,
+            Traffic::Held => Some(cluster.hold_back_messages_on(within(), HELD)),
+            Traffic::Copied => Some(cluster.group().repeat_requests_on(within(), HELD)),
+            Traffic::From(server) => Some(cluster.lose_requests_of(&cluster.all_but(&[server]))),
+        });
+        if group.len() < cluster.len() {
+            let across = links(cluster, |from, to| group.contains(&from) != group.contains(&to));
+            self.cuts.push(cluster.lose_messages_on(across));
+        }
+    }
+
+    /// Lets the messages arrive that are held back within a group, and returns whether there were any.
+    pub(super) fn deliver(&self, group: &[ServerId]) -> bool {
+        let count =
+            hasten(&self.cluster, |_, from, to| group.contains(&from) && group.contains(&to));
+        self.cluster.sleep(MOMENT);
+        count > 0
+    }
+
+    /// Lets a server send its next requests: heartbeats if it leads, or else those for votes.
+    pub(super) fn prompt(&self, server: ServerId) {
+        if self.means.clock_jumps {
+            hurry(&self.cluster, server);
+            self.cluster.sleep(MOMENT);
+        } else {
+            self.cluster.sleep(HEARTBEAT);
+        }
+    }
+
+    /// Gives a leader some commands, and time to commit them with the servers that it reaches.
+    pub(super) fn write(&mut self, leader: ServerId, commands: u32) {
+        for _ in 0..commands {
+            self.lab.command(leader, self.dice);
+        }
+        self.beat(leader, 2);
+    }
+
+    /// Lets a server send this many heartbeats, for as long as it leads.
+    pub(super) fn beat(&self, leader: ServerId, times: u32) {
+        for _ in (0..times).take_while(|_| self.cluster.leads(leader)) {
+            self.prompt(leader);
+        }
+    }
+
+    /// Lets the election timeouts of these servers expire while no message arrives. With check-quorum a leader then
+    /// steps down, and with pre-vote a follower no longer protects it.
+    pub(super) fn fall_silent(&mut self, servers: &[ServerId]) {
+        let cluster = &self.cluster;
+        self.cuts.clear();
+        self.cuts.push(cluster.lose_messages_on(links(cluster, |_, _| true)));
+        if !self.means.clock_jumps {
+            return cluster.sleep(TIMEOUT);
+        }
+        for &server in servers {
+            if cluster.leads(server) {
+                jump(cluster, server, TIMEOUT, || !cluster.leads(server));
+            } else {
+                hurry(cluster, server);
+            }
+        }
+    }
+
+    /// Returns the server that leads the newest term in a group.
+    pub(super) fn leader_of(&self, group: &[ServerId]) -> Option<ServerId> {
+        self.lab.await_leader(group, Duration::ZERO)
+    }
+
+    /// Makes the first server of a group that can win its leader, and lets the group work.
+    pub(super) fn elect(&mut self, group: &[ServerId]) -> Option<ServerId> {
+        let leader = group.iter().copied().find(|server| self.campaign(*server, group));
+        self.link(group, Traffic::Free);
+        self.deliver(group);
+        leader
+    }
+
+    /// Lets a server ask a group for votes, unless it leads that already. Returns whether it does in the end. If clocks
+    /// may jump, its first heartbeats are then still held back.
+    pub(super) fn campaign(&mut self, candidate: ServerId, group: &[ServerId]) -> bool {
+        let has_won = |this: &Self| this.leader_of(group) == Some(candidate);
+        if has_won(self) {
+            return true;
+        }
+        if !self.means.clock_jumps {
+            self.link(group, Traffic::From(candidate));
+            self.lab.await_leader(&[candidate], TIMEOUT);
+            return has_won(self);
+        }
+        for _ in 0..2 {
+            let newest = group.iter().filter_map(|server| self.term_of(*server)).max();
+            if self.lab.protects_leaders() {
+                self.fall_silent(group);
+            }
+            let is_informed = self.term_of(candidate) == newest;
+            self.link(group, Traffic::Held);
+            self.prompt(candidate);
+            for _ in 0..ELECTION_HOPS {
+                if has_won(self) || !self.deliver(group) {
+                    break;
+                }
+            }
+            // Otherwise its requests may only have told it of the newest term.
+            if is_informed || has_won(self) {
+                break;
+            }
+        }
+        has_won(self)
+    }
+
+    fn term_of(&self, server: ServerId) -> Option<Term> {
+        self.cluster.look(server).map(|(term, _)| term)
+    }
+}

@@ -1,0 +1,96 @@
+//! The requests and the majorities of this lab in the [interrupted exchanges](Interruption) of Lab 3.
+
+use labrt::rand::Rng;
+use labstress::generated::{Interruption, Majorities, Traps};
+use labtester::text::list;
+use raftapi::{EntryId, LogIndex, ServerId};
+use raftext::Change;
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+
+use super::Part;
+use super::chain::Visitor;
+use crate::configurations::can_decide;
+use crate::{add_learner, configuration};
+
+impl Visitor<'_> {
+    pub(super) fn interrupt(&mut self, dice: &mut Rng) {
+        let cluster = self.cluster;
+        // The clocks of leaders jump as well, so they may step down at any time.
+        cluster.relax_deadlines();
+        if self.part >= Part::Membership {
+            // Removed servers return, so that there are always some to promote.
+            self.add_learners();
+        }
+        Interruption::play(cluster, self.means(), self, dice);
+    }
+
+    /// Asks for other voters, among which `majority` is still one. If there are none, asks to add or
+    /// remove a learner.
+    fn change_around(&self, leader: ServerId, majority: &[ServerId], dice: &mut Rng) {
+        let (cluster, current) = (self.cluster, self.cluster.configuration());
+        let members = current.members();
+        let draw = |_| members.iter().copied().filter(|_| dice.random_bool(0.7)).collect();
+        // Fewer than three voters have no two majorities.
+        let fits = |voters: &Vec<ServerId>| {
+            let next = configuration(voters, &[]);
+            voters.len() >= 3 && next.voters != current.voters && can_decide(&next, majority)
+        };
+        if let Some(voters) = (0..20).map(draw).find(fits) {
+            cluster.change_voters(leader, &voters);
+        } else if let Some(&server) = cluster.all_but(&cluster.voters()).choose(dice) {
+            let is_learner = current.is_member(server);
+            let change =
+                if is_learner { Change::RemoveLearner(server) } else { add_learner(server) };
+            cluster.change(leader, &change);
+        }
+    }
+}
+
+impl Majorities for Visitor<'_> {
+    fn can_decide(&self, servers: &[ServerId]) -> bool {
+        can_decide(&self.cluster.configuration(), servers)
+    }
+
+    fn protects_leaders(&self) -> bool {
+        true
+    }
+
+    fn command(&mut self, leader: ServerId, _: &mut Rng) {
+        self.cluster.propose(leader);
+    }
+
+    fn request(&mut self, leader: ServerId, majority: &[ServerId], dice: &mut Rng) {
+        match self.part {
+            Part::Transfer if dice.random_bool(0.5) => {
+                self.cluster.transfer(leader, *majority.choose(dice).unwrap_or(&leader));
+            }
+            Part::PreVote | Part::Transfer => self.command(leader, dice),
+            Part::Reads => self.read(leader),
+            Part::Membership | Part::Rivals => self.change_around(leader, majority, dice),
+        }
+    }
+
+    fn expect_commit(&mut self, majority: &[ServerId]) {
+        let cluster = self.cluster;
+        // The last entry that was delivered may not have taken effect yet.
+        let known = cluster.checker().ask(|history| {
+            let least = majority.iter().map(|server| history.applied.progress(*server)).min();
+            let index = LogIndex(least.flatten().unwrap_or_default().0.saturating_sub(1));
+            EntryId { index, term: history.applied.term_at(index).unwrap_or_default() }
+        });
+        let must_decide = cluster.history().configurations.always_decide(majority, known);
+        if must_decide && !self.is_rough {
+            cluster.split_off(majority);
+            cluster.expect_progress_while(&format!(
+                "{} reach each other, and are a majority of every configuration in their logs",
+                list(majority)
+            ));
+            cluster.heal();
+        }
+    }
+
+    fn traps(&self) -> Option<Traps> {
+        self.traps.clone()
+    }
+}
