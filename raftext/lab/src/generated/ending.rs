@@ -17,6 +17,10 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     if part >= Part::Membership {
         cluster.expect_changes_to_end();
     }
+    // Its majorities and its subjects have been examined already.
+    if setting.scenes.contains(&Scene::Interruption) {
+        return;
+    }
     let has_aftermath =
         setting.is_rough || setting.is_chain() || setting.scenes.contains(&Scene::Coup);
     if has_aftermath && part != Part::PreVote {

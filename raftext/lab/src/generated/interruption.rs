@@ -1,7 +1,7 @@
 //! The requests and the majorities of this lab in the [interrupted exchanges](Interruption) of Lab 3.
 
 use labrt::rand::Rng;
-use labstress::generated::{Interruption, Majorities, Traps};
+use labstress::generated::{Interruption, Majorities, Requests as _, Traps};
 use labtester::text::list;
 use raftapi::{EntryId, LogIndex, ServerId};
 use raftext::Change;
@@ -11,6 +11,7 @@ use rand::seq::IndexedRandom as _;
 use super::Part;
 use super::chain::Visitor;
 use crate::configurations::can_decide;
+use crate::faults::IN_TRANSIT;
 use crate::{add_learner, configuration};
 
 impl Visitor<'_> {
@@ -22,7 +23,17 @@ impl Visitor<'_> {
             // Removed servers return, so that there are always some to promote.
             self.add_learners();
         }
-        Interruption::play(cluster, self.means(), self, dice);
+        let subject = Interruption::play(cluster, self.means(), self, dice);
+        // Only a leader shows which configuration it has.
+        if let Some(subject) = subject.filter(|_| self.part >= Part::Membership) {
+            if !cluster.leads(subject) {
+                self.promote(subject);
+            }
+            cluster.propose(subject);
+            cluster.sleep(2 * IN_TRANSIT);
+            self.change_around(subject, &cluster.all_but(&[]), dice);
+            cluster.sleep(2 * IN_TRANSIT);
+        }
     }
 
     /// Asks for other voters, among which `majority` is still one. If there are none, asks to add or
@@ -31,10 +42,10 @@ impl Visitor<'_> {
         let (cluster, current) = (self.cluster, self.cluster.configuration());
         let members = current.members();
         let draw = |_| members.iter().copied().filter(|_| dice.random_bool(0.7)).collect();
-        // Fewer than three voters have no two majorities.
+        // Three voters have two majorities that share a single server. Other scenes have other numbers.
         let fits = |voters: &Vec<ServerId>| {
             let next = configuration(voters, &[]);
-            voters.len() >= 3 && next.voters != current.voters && can_decide(&next, majority)
+            voters.len() == 3 && next.voters != current.voters && can_decide(&next, majority)
         };
         if let Some(voters) = (0..20).map(draw).find(fits) {
             cluster.change_voters(leader, &voters);

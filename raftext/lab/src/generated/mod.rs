@@ -10,6 +10,7 @@
 //!                       changes        one leader makes many changes
 //!                       half_change    only the old or the new voters
 //!                       demotion       a learner gets a voter's messages
+//!                       lost_change    a change is overwritten
 //!                       interruption   a change in mid-exchange
 //!                       failed_transfers  their targets stay away
 //!                       chain          requests in unfinished scenes
@@ -30,6 +31,7 @@ mod failed_transfers;
 mod half_change;
 mod interruption;
 mod links;
+mod lost_change;
 mod requests;
 mod rivals;
 mod setting;
@@ -73,6 +75,7 @@ pub fn play(cluster: &ExtCluster, part: Part) {
         Scene::Changes => changes::play(cluster, dice),
         Scene::HalfChange => half_change::play(cluster, dice),
         Scene::Demotion => demotion::play(cluster, dice),
+        Scene::LostChange => lost_change::play(cluster, dice),
         Scene::Interruption => visitor.interrupt(dice),
         Scene::FailedTransfers => failed_transfers::play(cluster, part, dice),
         Scene::Coup => coup::play(cluster, &setting, dice),

@@ -37,6 +37,8 @@ pub(crate) enum Scene {
     HalfChange,
     /// A voter becomes a learner while its messages are held back.
     Demotion,
+    /// An isolated leader begins a change, which the others overwrite.
+    LostChange,
     /// A server is in the middle of an exchange when its term, role or configuration changes.
     Interruption,
     /// The targets of several transfers fail, and stay away.
@@ -158,8 +160,8 @@ impl Setting {
 /// About half of the runs must meet each premise of their test, or a seed could lack one by chance.
 fn draw_scenes(part: Part, dice: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
     use Scene::{
-        Changes, Coup, Demotion, FailedTransfers, HalfChange, Links, RandomFaults, Rivals,
-        SlowElection,
+        Changes, Coup, Demotion, FailedTransfers, HalfChange, Links, LostChange, RandomFaults,
+        Rivals, SlowElection,
     };
     let rough = |scenes: &'static [Scene]| (scenes, true);
     let calm = |scenes: &'static [Scene]| (scenes, false);
@@ -184,8 +186,8 @@ fn draw_scenes(part: Part, dice: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
             (3, rough(&[RandomFaults])),
             (1, rough(&[Rivals, Coup])),
             (2, rough(&[Rivals])),
-            (3, calm(&[Demotion, Changes])),
-            (3, calm(&[SlowElection, HalfChange])),
+            (3, calm(&[LostChange, Demotion, Changes])),
+            (3, calm(&[LostChange, SlowElection, HalfChange])),
         ],
         Part::Rivals => &[(1, calm(&[Rivals]))],
     };
@@ -201,6 +203,7 @@ impl fmt::Display for Scene {
             Scene::Changes => "many changes under one leader",
             Scene::HalfChange => "a change with only the old or the new voters",
             Scene::Demotion => "a voter becomes a learner",
+            Scene::LostChange => "a change is overwritten",
             Scene::Interruption => "interrupted exchanges",
             Scene::FailedTransfers => "transfers that fail",
             Scene::Coup => "a leader is replaced behind its back",

@@ -6,7 +6,7 @@ use labtester::expect::SMALL_COMMAND;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use super::scenes::comeback;
+use super::scenes::{Scene, comeback};
 use super::setting::{Part, Payload};
 use super::stage::{Stage, TIMEOUT};
 
@@ -22,6 +22,10 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
     // That test is about votes, and does not demand recovery without a command.
     if stage.setting.part == Part::Votes {
         return stage.load.expect_progress(&all, dice);
+    }
+    // Its majorities have been tried already, with many leaders.
+    if stage.setting.is_hurried && stage.setting.scenes.contains(&Scene::Interruption) {
+        return expect_recovery(stage, &all, dice);
     }
     if all.len() > stage.majority() && dice.random_bool(0.4) {
         if !stage.setting.part.is_service() && dice.random_bool(0.3) {

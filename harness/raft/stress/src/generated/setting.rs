@@ -111,7 +111,7 @@ pub(super) struct Setting {
     pub(super) cuts: Cuts,
     /// `true` if scenes put [clocks](super::clocks) forward, instead of waiting for timeouts.
     pub(super) is_hurried: bool,
-    /// `true` if the run has no faults but those of its scenes.
+    /// `true` if the run has interruptions, and no other faults.
     pub(super) is_calm: bool,
     pub(super) has_empty_snapshots: bool,
 }
@@ -177,7 +177,7 @@ impl Kind {
             Kind::Chain
         } else if is_long {
             Kind::Long
-        } else if is_raft && dice.random_bool(0.45) {
+        } else if is_raft && dice.random_bool(if part.has_commands() { 0.45 } else { 0.25 }) {
             let besides = [(2, Besides::Nothing), (1, Besides::Faults), (2, Besides::StoppedTasks)];
             Kind::Interrupted(pick(dice, &besides))
         } else if is_raft && dice.random_bool(0.45) {
@@ -208,7 +208,7 @@ impl Setting {
             Kind::Heavy => vec![Scene::Comeback],
             Kind::Long => vec![Scene::Reign, pick(dice, &[(1, Scene::Idle), (2, Scene::Outage)])],
             Kind::Chain => vec![Scene::Chain; 2],
-            Kind::Interrupted(_) => vec![Scene::Interruption; 5],
+            Kind::Interrupted(_) => vec![Scene::Interruption; 7],
             Kind::Hurried | Kind::Ordinary => scenes(part, is_hurried, dice),
         };
         let servers = match kind {
@@ -294,7 +294,7 @@ impl Setting {
             has_long_delays: false,
             cuts: Cuts::Lossy,
             is_hurried: true,
-            is_calm: true,
+            is_calm: false,
             has_empty_snapshots: false,
         }
     }

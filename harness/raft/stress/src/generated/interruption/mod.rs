@@ -21,7 +21,7 @@ use labrt::rand::Rng;
 use labtester::cluster::{LinkConditions, ServiceKind, Stall};
 use labtester::text::list;
 use labtester::{Cluster, topic};
-use raftapi::ServerId;
+use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
 
 use self::moves::Traffic;
@@ -69,11 +69,17 @@ pub struct Interruption<'a> {
 }
 
 impl Interruption<'_> {
-    /// Plays an interruption. At its end all links work, and all late messages have arrived.
-    pub fn play(cluster: &Cluster, means: Means, lab: &mut dyn Majorities, dice: &mut Rng) {
+    /// Plays an interruption if there is a leader, and returns its subject. At its end all links work, and all late
+    /// messages have arrived.
+    pub fn play(
+        cluster: &Cluster,
+        means: Means,
+        lab: &mut dyn Majorities,
+        dice: &mut Rng,
+    ) -> Option<ServerId> {
         let plot = Plot::draw(lab.traps().is_some(), means.restarts, dice);
         let mut others = cluster.shuffled(dice);
-        let Some(leader) = lab.await_leader(&others, 2 * TIMEOUT) else { return };
+        let leader = lab.await_leader(&others, 2 * TIMEOUT)?;
         others.retain(|server| *server != leader);
         others.sort_by_key(|server| !cluster.quorum().has(server.0));
         // The parts are cast so that the plot needs few elections. A leader would not campaign.
@@ -92,6 +98,7 @@ impl Interruption<'_> {
         let (cluster, cuts, stalls) = (cluster.clone(), Vec::new(), Vec::new());
         Interruption { cluster, means, lab, dice, subject, others, cuts, stalls }
             .run(&plot, leader);
+        Some(subject)
     }
 
     fn run(&mut self, plot: &Plot, leader: ServerId) {
@@ -105,15 +112,16 @@ impl Interruption<'_> {
         for &change in &plot.changes {
             self.change(change);
         }
+        let applied = self.highest_applied();
         self.release(stopped);
 
-        let sides: [fn(&Self) -> Vec<ServerId>; 2] = if self.dice.random_bool(0.7) {
-            [Self::near, Self::far]
+        // What one side has just committed must survive on the other.
+        if self.highest_applied() > applied || self.dice.random_bool(0.15) {
+            self.decide(self.far());
+            self.decide(self.near());
         } else {
-            [Self::far, Self::near]
-        };
-        for side in sides {
-            self.decide(side(self));
+            self.decide(self.near());
+            self.decide(self.far());
         }
         self.cuts.clear();
         self.deliver(&self.cluster.all_but(&[]));
@@ -206,8 +214,10 @@ impl Interruption<'_> {
                 self.deliver(&[subject, partner]);
             }
         } else {
-            let commands = self.dice.random_range(0..4);
-            self.write(caller, commands);
+            for _ in 0..self.dice.random_range(1..5) {
+                self.lab.command(caller, self.dice);
+            }
+            self.catch_up();
         }
         trap.map(Trap::close)
     }
@@ -238,7 +248,7 @@ impl Interruption<'_> {
             Change::Silence => self.fall_silent(&self.near()),
             Change::Restart => self.cluster.reboot(subject),
         }
-        if self.dice.random_bool(0.3) {
+        if self.dice.random_bool(0.4) {
             self.lab.visit(subject, self.dice);
         }
     }
@@ -250,9 +260,9 @@ impl Interruption<'_> {
         self.lab.command(self.subject, self.dice);
         let Some(leader) = self.elect(&others) else { return };
         self.write(leader, commands);
-        if self.dice.random_bool(0.6) {
+        if !self.cluster.leads(self.subject) || self.dice.random_bool(0.4) {
             self.cuts.clear();
-            self.beat(leader, 3);
+            self.catch_up();
         }
     }
 
@@ -273,19 +283,16 @@ impl Interruption<'_> {
     fn decide(&mut self, mut majority: Vec<ServerId>) {
         tracing::info!(target: topic::TEST, "scene: only {} work together", list(&majority));
         // Some mistakes show when the subject votes or follows, and others only when it leads.
-        if self.dice.random_bool(0.5) {
+        if self.dice.random_bool(0.2) {
             majority.sort_by_key(|server| *server != self.subject);
         }
         let leader = self.elect(&majority);
-        let next = self.cluster.checker().ask(|history| history.applied.highest()).next();
+        let next = self.highest_applied().next();
         if let Some(leader) = leader {
             self.write(leader, 1);
         }
         if !self.cluster.applied_within(next, 1, HEARTBEAT) {
             self.lab.expect_commit(&majority);
-        } else if let Some(leader) = leader {
-            self.lab.request(leader, &majority, self.dice);
-            self.cluster.sleep(MOMENT);
         }
     }
 
@@ -311,6 +318,10 @@ impl Interruption<'_> {
         servers
     }
 
+    fn highest_applied(&self) -> LogIndex {
+        self.cluster.checker().ask(|history| history.applied.highest())
+    }
+
     fn stall(&mut self, servers: &[ServerId]) {
         if matches!(self.cluster.setup().service, ServiceKind::Tester { snapshots: true }) {
             self.stalls.extend(servers.iter().map(|server| self.cluster.stall_service(*server)));
@@ -319,6 +330,6 @@ impl Interruption<'_> {
 
     /// Draws a number of commands. The largest is enough for a snapshot in most runs.
     fn some_commands(&mut self) -> u32 {
-        pick(self.dice, &[(2, 1), (2, 3), (1, 10)])
+        pick(self.dice, &[(2, 1), (2, 3), (2, 10)])
     }
 }

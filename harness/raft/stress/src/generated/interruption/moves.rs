@@ -74,6 +74,12 @@ impl Interruption<'_> {
         }
     }
 
+    /// Gives a leader time to bring the servers that it reaches up to date. A jump of its clock would not do: it may be
+    /// waiting for a call that was lost.
+    pub(super) fn catch_up(&self) {
+        self.cluster.sleep(HEARTBEAT);
+    }
+
     /// Lets the election timeouts of these servers expire while no message arrives. With check-quorum a leader then
     /// steps down, and with pre-vote a follower no longer protects it.
     pub(super) fn fall_silent(&mut self, servers: &[ServerId]) {

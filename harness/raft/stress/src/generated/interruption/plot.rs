@@ -68,30 +68,37 @@ impl Plot {
         use Change::{Bypass, Promotion, Reign, Restart, Silence, Vote, Work};
         use Exchange::{Campaigns, Follows, Leads, Votes};
         let hops = pick(dice, &[(1, 0), (3, 1), (3, 2), (1, 3), (1, 5)]);
-        let (held, exchanges) = if stops_tasks {
-            (Held::Tasks, [(3, Follows), (1, Votes), (4, Leads), (3, Campaigns)])
+        let (exchange, held) = if stops_tasks {
+            (pick(dice, &[(4, Follows), (1, Votes), (5, Leads), (3, Campaigns)]), Held::Tasks)
         } else {
-            let held = pick(dice, &[(5, Held::Messages { hops }), (2, Held::Copies)]);
-            (held, [(7, Follows), (2, Votes), (2, Leads), (1, Campaigns)])
+            let exchange = pick(dice, &[(8, Follows), (3, Votes), (2, Leads), (1, Campaigns)]);
+            let copies = if exchange == Follows { 3 } else { 1 };
+            (exchange, pick(dice, &[(7, Held::Messages { hops }), (copies, Held::Copies)]))
         };
-        let exchange = pick(dice, &exchanges);
-        let past = match exchange {
-            Follows if !stops_tasks => {
+        let past = match (exchange, held) {
+            (Follows, Held::Messages { .. }) => {
                 pick(dice, &[(1, Past::UpToDate), (3, Past::Behind), (6, Past::Diverged)])
             }
-            Follows | Votes => pick(dice, &[(4, Past::UpToDate), (1, Past::Behind)]),
-            Leads | Campaigns => Past::UpToDate,
+            (Follows, Held::Copies) => {
+                pick(dice, &[(1, Past::UpToDate), (5, Past::Behind), (2, Past::Diverged)])
+            }
+            (Follows | Votes, _) => pick(dice, &[(5, Past::UpToDate), (1, Past::Behind)]),
+            (Leads | Campaigns, _) => Past::UpToDate,
         };
 
         let restart = (u32::from(has_restarts), Restart);
-        let changes: &[_] = match held {
-            Held::Messages { .. } => {
-                &[(3, Vote), (4, Reign), (1, Bypass), (2, Promotion), (2, Silence), restart]
+        let changes: &[_] = match (held, exchange) {
+            // A restart would end the tasks.
+            (Held::Tasks, Leads) => &[(5, Bypass), (4, Work), (1, Reign), (1, Vote)],
+            (Held::Tasks, _) => &[(6, Bypass), (1, Work), (1, Reign), (1, Vote), (1, Promotion)],
+            (_, Votes | Campaigns) => {
+                &[(6, Reign), (1, Vote), (1, Promotion), (1, Silence), restart]
             }
             // The term of a copy gives it away, unless its leader stays.
-            Held::Copies => &[(8, Work), (1, Vote), (1, Reign), restart],
-            // A restart would end the tasks.
-            Held::Tasks => &[(6, Bypass), (3, Work), (2, Reign), (1, Vote), (1, Promotion)],
+            (Held::Copies, _) => &[(8, Work), (1, Vote), (1, Reign), restart],
+            (Held::Messages { .. }, _) => {
+                &[(4, Vote), (3, Reign), (1, Bypass), (2, Promotion), (2, Silence), restart]
+            }
         };
         let count = if dice.random_bool(0.3) { 2 } else { 1 };
         let changes = (0..count).map(|_| pick(dice, changes)).collect();

@@ -1,0 +1,33 @@
+//! A leader is cut off, and gets a change among its commands. The others go on without it, and then
+//! repair its log, with entries or a snapshot. It must forget the change (dissertation 4.1).
+
+use labrt::rand::Rng;
+use rand::RngExt as _;
+
+use super::requests;
+use crate::{ExtCluster, HEARTBEAT};
+
+pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
+    let old = cluster.expect_calm();
+    if !cluster.is_majority(&cluster.all_but(&[old])) {
+        return;
+    }
+    cluster.split_off(&[old]);
+    // The change may lie before the end of the snapshot that replaces it, or after it.
+    for _ in 0..dice.random_range(0..12) {
+        cluster.propose(old);
+    }
+    requests::change_any(cluster, old, dice);
+    for _ in 0..dice.random_range(1..4) {
+        cluster.expect_progress_while("only the old leader is isolated");
+    }
+    cluster.heal();
+    cluster.sleep(HEARTBEAT);
+    if dice.random_bool(0.2) {
+        cluster.reboot(old);
+    }
+    cluster.expect_changes_to_end();
+    if cluster.configuration().is_voter(old) {
+        cluster.expect_to_know_the_members(old);
+    }
+}
