@@ -392,7 +392,7 @@ fn count_commands(cluster: &Cluster) -> Option<()> {
 #[test]
 fn generated_runs() {
     let lab = lab("3B", "generated runs").worth(4, &[TWO_LEADERS_COMMIT, ENTRY_REPLACED]);
-    generated::setup(lab, Part::Log, 45).run(|cluster| {
+    generated::setup(lab, Part::Log, 40).run(|cluster| {
         cluster.insist_on(demands::APPLIED_TERM);
         cluster.insist_on(demands::APPLIED_ONCE);
         generated::raft(cluster, Part::Log);

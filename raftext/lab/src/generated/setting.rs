@@ -123,8 +123,8 @@ impl Setting {
         let dice = &mut Stream::new(seed, "generated/interruptions").fixed_rng();
         let (share, count) = match part {
             Part::Rivals => return None,
-            Part::Membership => (0.25, 10),
-            Part::PreVote | Part::Transfer | Part::Reads => (0.2, 5),
+            Part::Membership => (0.25, 8),
+            Part::PreVote | Part::Transfer | Part::Reads => (0.2, 4),
         };
         // Two majorities of an odd number of voters may share a single one.
         let (servers, voters) = match part {

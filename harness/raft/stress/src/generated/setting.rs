@@ -156,7 +156,7 @@ enum Besides {
     Nothing,
     /// Those of other runs, but no task is stopped.
     Faults,
-    /// Those of other runs, and the interruptions hold back tasks instead of messages.
+    /// Those of other runs on a reliable network. The interruptions hold back tasks instead of messages.
     StoppedTasks,
 }
 
@@ -170,21 +170,29 @@ impl Kind {
         let chains = match part {
             _ if is_long => 0.6,
             // Only some of the late messages of a chain are snapshots.
-            Part::Snapshots => 0.2,
-            _ => 0.08,
+            Part::Snapshots => 0.22,
+            _ => 0.09,
         };
         if is_raft && Stream::new(seed, "generated/chain").fixed_rng().random_bool(chains) {
-            Kind::Chain
-        } else if is_long {
-            Kind::Long
-        } else if is_raft && dice.random_bool(if part.has_commands() { 0.45 } else { 0.25 }) {
-            let besides = [(2, Besides::Nothing), (1, Besides::Faults), (2, Besides::StoppedTasks)];
-            Kind::Interrupted(pick(dice, &besides))
-        } else if is_raft && dice.random_bool(0.45) {
-            Kind::Hurried
-        } else {
-            Kind::Ordinary
+            return Kind::Chain;
         }
+        let [calm, faulty, stopped, hurried, ordinary] = match part {
+            _ if is_long => return Kind::Long,
+            // A service may have leases, which a clock that jumps would break.
+            Part::Service | Part::CompactService => return Kind::Ordinary,
+            Part::Elections => [1, 0, 3, 7, 4],
+            Part::Log => [5, 1, 8, 7, 12],
+            Part::Persistence | Part::Votes => [6, 3, 2, 4, 9],
+            Part::Snapshots => [4, 1, 7, 3, 9],
+        };
+        let kinds = [
+            (calm, Kind::Interrupted(Besides::Nothing)),
+            (faulty, Kind::Interrupted(Besides::Faults)),
+            (stopped, Kind::Interrupted(Besides::StoppedTasks)),
+            (hurried, Kind::Hurried),
+            (ordinary, Kind::Ordinary),
+        ];
+        pick(dice, &kinds)
     }
 
     fn is_hurried(self) -> bool {
@@ -241,9 +249,11 @@ impl Setting {
         if part == Part::Snapshots && !is_costly && dice.random_bool(0.5) {
             environment.slow_snapshots = 0.8;
         }
-        if is_calm {
+        // An exchange whose messages are lost seldom gets far enough to be interrupted.
+        if matches!(kind, Kind::Interrupted(Besides::Nothing | Besides::StoppedTasks)) {
             environment.conditions = Conditions::reliable();
-        } else if is_interrupted {
+        }
+        if !is_calm && is_interrupted {
             // The scene chooses its own stops, which others would get in the way of.
             let holds_messages = kind == Kind::Interrupted(Besides::Faults);
             environment.stopping_gaps = if holds_messages { 0.0 } else { 0.02 };

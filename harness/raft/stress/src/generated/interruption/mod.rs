@@ -155,9 +155,8 @@ impl Interruption<'_> {
         }
 
         self.link(&[subject], Traffic::Free);
-        for _ in 0..self.some_commands() {
-            self.lab.command(subject, self.dice);
-        }
+        let commands = self.dice.random_range(0..4);
+        self.give(subject, commands);
         self.lab.request(subject, &self.near(), self.dice);
         self.elect_the_partner(!is_bare);
         if self.dice.random_bool(0.7) {
@@ -196,7 +195,8 @@ impl Interruption<'_> {
             Exchange::Follows | Exchange::Votes => partner,
             Exchange::Leads | Exchange::Campaigns => subject,
         };
-        if !self.cluster.leads(caller) && self.lab.protects_leaders() {
+        let leads = self.cluster.leads(caller);
+        if !leads && self.lab.protects_leaders() {
             self.fall_silent(&near);
         }
         let trap = self.lab.traps().map(|traps| traps.set(subject, self.dice));
@@ -205,18 +205,20 @@ impl Interruption<'_> {
             Held::Copies => self.link(&near, Traffic::Copied),
             Held::Tasks => self.cuts.clear(),
         }
-        if self.cluster.leads(caller) {
-            self.lab.request(caller, &near, self.dice);
-        }
-        self.prompt(caller);
         if let Held::Messages { hops } = held {
+            if leads {
+                self.lab.request(caller, &near, self.dice);
+            }
+            self.prompt(caller);
             for _ in 0..hops {
                 self.deliver(&[subject, partner]);
             }
         } else {
-            for _ in 0..self.dice.random_range(1..5) {
-                self.lab.command(caller, self.dice);
+            if !leads {
+                self.prompt(caller);
             }
+            let commands = self.dice.random_range(1..5);
+            self.give(caller, commands);
             self.catch_up();
         }
         trap.map(Trap::close)
@@ -241,8 +243,11 @@ impl Interruption<'_> {
             Change::Work => {
                 self.cuts.clear();
                 if let Some(leader) = self.leader_of(&all) {
+                    self.give(leader, commands);
+                    // First, since a learner that lags is not promoted.
+                    self.catch_up();
                     self.lab.request(leader, &self.near(), self.dice);
-                    self.write(leader, commands);
+                    self.cluster.sleep(2 * MOMENT);
                 }
             }
             Change::Silence => self.fall_silent(&self.near()),

@@ -61,10 +61,14 @@ impl Interruption<'_> {
 
     /// Gives a leader some commands, and time to commit them with the servers that it reaches.
     pub(super) fn write(&mut self, leader: ServerId, commands: u32) {
+        self.give(leader, commands);
+        self.beat(leader, 2);
+    }
+
+    pub(super) fn give(&mut self, leader: ServerId, commands: u32) {
         for _ in 0..commands {
             self.lab.command(leader, self.dice);
         }
-        self.beat(leader, 2);
     }
 
     /// Lets a server send this many heartbeats, for as long as it leads.
