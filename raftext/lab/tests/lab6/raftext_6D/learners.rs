@@ -8,11 +8,12 @@ use raftext_lab::{ExtCluster, HEARTBEAT, SLOW_TRANSFER, TIMEOUT, add_learner, la
 
 use super::S;
 
-/// Learners get the log from every leader. They help no leader to commit, to stay in power, or to
-/// confirm a read.
+/// Learners get the log from every leader. They help no leader to commit, to stay in power, to
+/// confirm a read, or to keep a lease.
 #[test]
 fn learners_follow_but_do_not_count() {
-    lab("6D", "learners").worth(2, &[LEARNER_FOLLOWS]).servers(5).voters(3).run(|cluster| {
+    let lab = lab("6D", "learners").worth(2, &[LEARNER_FOLLOWS]);
+    lab.servers(5).voters(3).leases(2.0).run(|cluster| {
         let first = cluster.expect_members(&S[..3], &S[3..5]);
         cluster.crash(first);
         cluster.expect_members_to_follow();

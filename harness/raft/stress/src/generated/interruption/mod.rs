@@ -132,8 +132,11 @@ impl Interruption<'_> {
         self.link(&[self.subject], Traffic::Free);
         let commands = self.some_commands();
         self.write(leader, commands);
-        if exchange == Exchange::Follows && self.dice.random_bool(0.5) {
-            self.elect_the_partner_again(true);
+        match exchange {
+            Exchange::Follows if self.dice.random_bool(0.5) => self.elect_the_partner_again(true),
+            // The leader is the rival, which can then campaign in the same term as the partner.
+            Exchange::Votes if self.means.restarts => self.cluster.reboot(leader),
+            _ => {}
         }
     }
 

@@ -82,6 +82,7 @@ impl Plot {
             (Follows, Held::Copies) => {
                 pick(dice, &[(1, Past::UpToDate), (5, Past::Behind), (2, Past::Diverged)])
             }
+            (Votes, _) if has_restarts => pick(dice, &[(1, Past::UpToDate), (1, Past::Behind)]),
             (Follows | Votes, _) => pick(dice, &[(5, Past::UpToDate), (1, Past::Behind)]),
             (Leads | Campaigns, _) => Past::UpToDate,
         };
