@@ -22,7 +22,8 @@ const CHANGES: [(&str, &str, &str, usize); 2] = [
 ];
 
 fn main() {
-    let from = Path::new("../../../raft/src");
+    let workspace = option_env!("RAFTLAB_WORKSPACE").unwrap_or("../../..");
+    let from = &Path::new(workspace).join("raft/src");
     let to = env::var("OUT_DIR").expect("cargo sets it");
     println!("cargo::rerun-if-changed={}", from.display());
     let mut done = 0;

@@ -19,7 +19,8 @@ fn main() {
 
 /// Writes `RELEASE.rs`. Each line is one use, after its name: `/* NAME */ CODE`.
 fn unpack(release: &str, exceptions: &str) {
-    let packed = format!("../{release}/api.rs.gz");
+    let workspace = option_env!("RAFTLAB_WORKSPACE").unwrap_or("../../..");
+    let packed = format!("{workspace}/staff/stored/{release}/api.rs.gz");
     println!("cargo::rerun-if-changed={packed}");
 
     let gzip = Command::new("gzip").args(["-dc", &packed]).output().expect("gzip cannot be run");
