@@ -13,7 +13,7 @@ use labstress::generated::OtherService;
 use labtester::KvCluster;
 use labtester::kv::{Lives, Workload};
 use labworld::task::poll;
-use labworld::text::at;
+use labworld::text::{at, span};
 use labworld::{Begun, Failure, ServerId};
 use rand::RngExt as _;
 
@@ -103,9 +103,17 @@ fn leader_partition() {
             expect_none_executed(counters, &stranded);
 
             counters.connect(old);
-            poll(PATIENCE, Duration::from_millis(10), || counters.look(old) != leading);
-            let when = "after its server has stopped leading";
-            counters.expect_returns(&stranded, Duration::from_secs(1), when, AFTER_STEPPING_DOWN);
+            let mut has_stepped_down = false;
+            poll(PATIENCE, Duration::from_millis(10), || {
+                has_stepped_down = counters.look(old) != leading;
+                has_stepped_down
+            });
+            let (when, hint) = if has_stepped_down {
+                ("after its server has stopped leading".to_owned(), AFTER_STEPPING_DOWN)
+            } else {
+                (format!("after its server has been connected again for {}", span(PATIENCE)), "")
+            };
+            counters.expect_returns(&stranded, Duration::from_secs(1), &when, hint);
             counters.expect_agreement();
         });
     });
@@ -279,7 +287,7 @@ fn an_old_leader_catches_up_by_a_snapshot() {
             }
             counters.increment();
             counters.connect(old);
-            let when = "after its server has stopped leading";
+            let when = "after its server was connected again";
             counters.expect_returns(&stranded, PATIENCE, when, "");
             counters.expect_agreement();
 
