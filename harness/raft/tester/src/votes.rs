@@ -143,10 +143,7 @@ impl Votes {
             .term(term)
             .expected("a server's vote and term survive a crash (Raft Figure 2, Persistent state)")
             .observed(format!("{told}; restarted, it is in {term} with {vote}, {now}"))
-            .hint(
-                "that the vote is saved before the reply and restored at start; with or without a \
-                 snapshot; if it is, check that view() shows the right vote",
-            ))
+            .hint("that the vote is saved before the reply, and restored at start"))
     }
 }
 

@@ -57,7 +57,6 @@ pub(crate) enum Cause {
     Locks,
     Reads,
     ClientIds,
-    KeepsAndCompares,
     SlowAcknowledgements,
     AppliesImmediately,
     BecomesLeader,
@@ -321,12 +320,8 @@ impl Cause {
                 "how a clerk identifies a request (8): by a random id of its own, and a number that increases with \
                  each operation but stays the same in a retry"
             }
-            Cause::KeepsAndCompares => {
-                "how a voter compares logs (5.4.1), and that its log survives a restart (Figure 2)"
-            }
             Cause::SlowAcknowledgements => {
-                "what delays the acknowledgements of a majority: entries that wait for earlier ones, rejections, or \
-                 requests that wait for each other"
+                "what delays the acknowledgements of a majority, once an entry has been sent"
             }
             Cause::AppliesImmediately => {
                 "what happens when a majority has acknowledged an entry (5.3): it is committed and applied \

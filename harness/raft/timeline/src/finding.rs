@@ -27,7 +27,7 @@ pub struct Finding {
     pub term: u64,
     /// The log index that it is about, if there is one.
     pub index: Option<u64>,
-    /// What to check, as a clause after "check"; empty if the violation can only be the consequence of another one.
+    /// What to check, as a clause after "check"; empty if the violation may be just the consequence of another one.
     #[serde(skip)]
     pub hint: &'static str,
 }

@@ -72,12 +72,15 @@ impl State {
     pub(crate) fn ended(&mut self, status: ExitStatus, description: &str) {
         let signal = status.signal().and_then(|signal| Signal::try_from(signal).ok());
         if matches!(signal, Some(SIGABRT | SIGBUS | SIGILL | SIGSEGV | SIGXCPU | SIGXFSZ)) {
+            let hint = match signal {
+                Some(SIGXCPU) => "for a loop that never waits: the server has used up its CPU time",
+                Some(SIGXFSZ) => "what the server keeps writing: a file has reached its limit",
+                _ => "",
+            };
             let failure = Failure::new(Verdict::Panic, "a server aborted")
                 .expected("a server runs until it is killed")
                 .observed(description)
-                .hint(
-                    "for endless recursion or loops, and for memory or output that keeps growing",
-                );
+                .hint(hint);
             self.failure.get_or_insert(failure);
         }
     }

@@ -47,10 +47,7 @@ pub(crate) fn unforeseen(end: &sim::Failure, report: &sim::Summary, test: &Test)
         FailureKind::Stuck => Failure::new(Verdict::Stuck, labrecord::STUCK_TASK)
             .expected("tasks block only in labrt calls, and no loop runs forever without one")
             .observed(format!("{} {message}", of(task)))
-            .hint(
-                "what the task has done since then: no virtual time passes in std::thread::sleep, \
-                 in std's locks, or in a loop without labrt calls",
-            ),
+            .hint("what the task has done since then: time passes only while it waits in labrt"),
         FailureKind::ForeignThread => {
             Failure::new(Verdict::Nondeterministic, "a thread is not part of the simulation")
                 .expected("servers start threads with labrt::thread::spawn")
@@ -60,10 +57,7 @@ pub(crate) fn unforeseen(end: &sim::Failure, report: &sim::Summary, test: &Test)
         FailureKind::TooManyTasks => Failure::budget(labrecord::TOO_MANY_TASKS)
             .expected("tasks end when their work is done, even while the network is down")
             .observed(format!("{}: {message}", at(when)))
-            .hint(
-                "why these tasks do not end: they may wait for a task that is blocked, or retry \
-                 forever",
-            ),
+            .hint("why these tasks do not end"),
     }
 }
 

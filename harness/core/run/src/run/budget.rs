@@ -102,7 +102,6 @@ pub(crate) fn too_busy(report: &sim::Summary, operations: u64) -> Option<Failure
                  operation: an idle task waits instead of polling"
             ))
             .observed(format!("{switches} switches in {seconds} s with {operations} operations"))
-            .hint("that no loop polls")
     })
 }
 
@@ -120,10 +119,7 @@ fn too_many_steps(usage: Usage, shares: &[Share], measures: &Measures) -> Failur
             at(elapsed),
             busiest(shares)
         ))
-        .hint(
-            "the loops of these tasks: one that polls or retries must pause, must end when it is out of date, and \
-             must not be started again while it runs",
-        )
+        .hint("what keeps these tasks busy")
 }
 
 fn too_much_traffic(usage: Usage, shares: &[Share], measures: &Measures) -> Failure {
@@ -136,16 +132,19 @@ fn too_much_traffic(usage: Usage, shares: &[Share], measures: &Measures) -> Fail
             at(usage.elapsed),
             busiest(shares)
         ))
-        .hint("what these tasks send again and again, and why it is never accepted")
+        .hint("what these tasks send again and again")
 }
 
 fn too_much_memory(usage: Usage, shares: &[Share]) -> Failure {
     let mebibytes = |share: &Share| u64::try_from(share.memory >> 20).unwrap_or(0);
     let largest = list("the memory that was added last, by task", shares, mebibytes, "MiB");
     Failure::budget(TOO_MUCH_MEMORY)
-        .expected(format!("servers, clients and the tester together hold at most {} MiB", MEMORY >> 20))
+        .expected(format!(
+            "servers, clients and the tester together hold at most {} MiB",
+            MEMORY >> 20
+        ))
         .observed(format!("{}, they hold more{largest}", at(usage.elapsed)))
-        .hint("what keeps growing: a collection, a channel that is not read, or tasks that each hold a copy")
+        .hint("what keeps growing")
 }
 
 fn busiest(shares: &[Share]) -> String {

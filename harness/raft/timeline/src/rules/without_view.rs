@@ -523,9 +523,11 @@ impl InferredServer {
                 "{server} votes in {term} for {other}, whose request says that its log ends with \
                  {last_entry}, although {held}"
             );
-            // After a restart, it may have lost that entry instead.
-            let cause = if self.life > 1 { Cause::KeepsAndCompares } else { Cause::UpToDate };
-            context.report(Rule::BetterLog, Act::Vote, text).term(term).cause(cause);
+            let finding = context.report(Rule::BetterLog, Act::Vote, text).term(term);
+            // After a restart, it may have lost that entry instead, and compare logs correctly.
+            if self.life > 1 {
+                finding.hint = "";
+            }
         }
         self.check_one_vote(context, term, message.other);
     }

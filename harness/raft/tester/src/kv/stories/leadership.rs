@@ -104,11 +104,7 @@ impl KvCluster {
                      them; {} it had sent {calls} requests for one append",
                     append.client(),
                     at(sim::elapsed())
-                ))
-                .hint(
-                    "which server the clerk asks after each kind of failure, especially after a \
-                     timeout",
-                );
+                ));
             self.fail(failure);
         }
         self.serve_all(vec![append]);
