@@ -23,7 +23,7 @@ use rand::RngExt as _;
 use crate::calls::{self, Call, Phase};
 use crate::faults::{Faults, LONGEST, Moment, TASK_IS_TAKEN_OVER, Until};
 use crate::files::Files;
-use crate::journal::{Journal, VALUES_GIVEN};
+use crate::journal::Journal;
 use crate::output::Expected;
 use crate::plan::Plan;
 
@@ -290,7 +290,7 @@ impl App for Watched {
         let Some((job, worker)) = here(&self.0) else { return String::new() };
         let (given, all) = (values.len(), job.expected.count(key));
         let remark =
-            (given != all).then(|| format!("{VALUES_GIVEN}: {given}, values in the inputs: {all}"));
+            (given != all).then(|| format!("; values given: {given}, values in the inputs: {all}"));
         job.call(worker, Phase::Reduce, key, &remark.unwrap_or_default());
         job.plan.app.reduce(key, values)
     }

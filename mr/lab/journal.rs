@@ -15,15 +15,14 @@ use crate::calls::{Call, Phase};
 /// The row that has the end of each attempt at a map task. The name of a file does not tell which task owes it.
 pub(crate) const ATTEMPTS: &str = "map attempts";
 
-/// The beginning of the remark on a call of `reduce` with too few or too many values.
-pub(crate) const VALUES_GIVEN: &str = "; values given";
-
 pub(crate) struct Journal {
     rows: Arc<Mutex<Run>>,
     /// The task of the latest call of each worker, until its next request.
     tasks: Mutex<BTreeMap<ServerId, (Phase, String)>>,
     /// The files that each worker has made for each task, under their last names.
     made: Mutex<BTreeMap<(ServerId, String), BTreeSet<String>>>,
+    /// For each task, the number of markers in its row right after the last call with a remark.
+    remarked: Mutex<BTreeMap<String, usize>>,
 }
 
 impl Journal {
@@ -35,7 +34,12 @@ impl Journal {
             run.tracks.append(&mut drawn.lock().tracks);
             run.tracks.sort_by(|a, b| a.name.cmp(&b.name));
         });
-        Some(Journal { rows, tasks: Mutex::default(), made: Mutex::default() })
+        Some(Journal {
+            rows,
+            tasks: Mutex::default(),
+            made: Mutex::default(),
+            remarked: Mutex::default(),
+        })
     }
 
     /// Notes a call: the first of its task, or the first with a `remark` about its arguments.
@@ -46,9 +50,13 @@ impl Journal {
         let (mut rows, now) = (self.rows.lock(), micros(call.began));
         rows.server_track(worker.0, "task").begin(now, format!("{phase} {task}"));
         let row = rows.track(task);
-        let has_remark = row.markers.last().is_some_and(|last| last.text.contains(VALUES_GIVEN));
+        let mut remarked = self.remarked.lock();
+        let has_remark = remarked.get(task) == Some(&row.markers.len());
         if before.is_none_or(|(_, before)| before != *task) || (!remark.is_empty() && !has_remark) {
             row.mark(now, format!("{worker} calls {call}{remark}"));
+            if !remark.is_empty() {
+                remarked.insert(task.clone(), row.markers.len());
+            }
         }
     }
 

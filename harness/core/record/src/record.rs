@@ -68,6 +68,8 @@ impl<'de> Deserialize<'de> for Seed {
     }
 }
 
+// A record stores the kind of a warning as one of these prefixes, so they are part of its format.
+
 /// The beginning of the warning about a violation that only `view` shows.
 pub const SHOWN_BY_VIEW: &str = "view() shows a violation, which costs no points: ";
 

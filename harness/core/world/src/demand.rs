@@ -5,9 +5,9 @@
 
 use std::sync::Arc;
 
-use labrecord::GRADED_ELSEWHERE;
 use parking_lot::Mutex;
 
+use crate::note::{Flaw, Note};
 use crate::{Failure, World};
 
 /// A rule whose violation does no harm to the rest of a run.
@@ -53,10 +53,12 @@ impl World {
         if self.insists_on(demand) {
             return Err(failure);
         }
-        let kind = format!("{GRADED_ELSEWHERE}{}. ", failure.title);
-        let mut notes = self.measures().notes.lock();
-        if !notes.iter().any(|note| note.starts_with(&kind)) {
-            notes.push(format!("{kind}{}. See `cargo test {}`", failure.observed, demand.test));
+        let Failure { title, observed, .. } = failure;
+        let is_same =
+            |note: &Note| matches!(note, Note::GradedElsewhere(flaw) if flaw.title == title);
+        if !self.measures().noted().iter().any(is_same) {
+            let details = format!("{observed}. See `cargo test {}`", demand.test);
+            self.measures().note(Note::GradedElsewhere(Flaw { title, details }));
         }
         Ok(())
     }

@@ -37,6 +37,8 @@ mod hold_up;
 mod measures;
 #[doc(hidden)]
 pub mod names;
+#[doc(hidden)]
+pub mod note;
 mod premise;
 #[doc(hidden)]
 pub mod recording;

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use labrpc::{NetEvent, NetEventKind};
 use parking_lot::Mutex;
 
+use crate::note::Note;
 use crate::premise::Premise;
 
 /// The measurements of a run. They outlive the run, even if it fails.
@@ -25,7 +26,7 @@ pub struct Measures {
     pub operations: AtomicU64,
     /// How many times a server was started.
     pub lives: AtomicU64,
-    /// Warnings for the report.
+    /// Warnings for the report, which are printed even if the run passes.
     pub remarks: Mutex<Vec<String>>,
     /// For each budget, what was spent and the limit, from the check that came closest to the limit.
     pub budgets: Mutex<BTreeMap<String, (u64, u64)>>,
@@ -33,6 +34,8 @@ pub struct Measures {
     pub notes: Mutex<Vec<String>>,
     /// The environment that the seed has chosen, if it chooses one.
     pub environment: Mutex<Option<String>>,
+    /// Those of `notes` that are printed even if the run passes.
+    noted: Mutex<Vec<Note>>,
     counts: Mutex<BTreeMap<String, u64>>,
     counters: Mutex<Vec<Arc<dyn Counts>>>,
     witnessed: Mutex<BTreeSet<Premise>>,
@@ -53,11 +56,28 @@ impl Measures {
         self.servers.store(0, Ordering::Relaxed);
         self.remarks.lock().clear();
         self.notes.lock().clear();
+        self.noted.lock().clear();
         self.budgets.lock().clear();
         *self.environment.lock() = None;
         self.counts.lock().clear();
         self.counters.lock().clear();
         self.witnessed.lock().clear();
+    }
+
+    /// Adds a note that is printed even if the run passes, unless the run has it already.
+    #[doc(hidden)]
+    pub fn note(&self, note: Note) {
+        let mut noted = self.noted.lock();
+        if !noted.contains(&note) {
+            self.notes.lock().push(note.to_string());
+            noted.push(note);
+        }
+    }
+
+    /// Returns what [`note`](Self::note) has added, in order.
+    #[doc(hidden)]
+    pub fn noted(&self) -> Vec<Note> {
+        self.noted.lock().clone()
     }
 
     /// Records that a premise has happened.

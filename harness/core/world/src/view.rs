@@ -19,8 +19,3 @@ pub static USED: OnceLock<ViewUse> = OnceLock::new();
 
 /// `true` if, in all runs of this process, a violation that only a view shows fails the test.
 pub static IS_STRICT: AtomicBool = AtomicBool::new(false);
-
-/// The beginning of each warning about a view that is missing or cannot be used. A record stores warnings as text, and
-/// the runner prints these even if the test passes.
-#[doc(hidden)]
-pub const UNUSABLE_VIEW: &str = "view() ";

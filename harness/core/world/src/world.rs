@@ -3,7 +3,6 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use labrecord::NOT_CHECKED;
 use labrecord::model::Run;
 use labrpc::{Conditions, Network};
 use labrt::time::{self, Duration};
@@ -14,6 +13,7 @@ use crate::choices::{Choices, Verb};
 use crate::client::Clients;
 use crate::group::{Group, Monitor, Observers, Program};
 use crate::measures::Measures;
+use crate::note::Note;
 use crate::premise::Premise;
 use crate::recording::{Checking, Recording, Tape};
 use crate::report::Failure;
@@ -262,11 +262,7 @@ impl World {
 
     /// Reports that a check could not be made. `what` names it, and says why.
     pub fn not_checked(&self, what: &str) {
-        let note = format!("{NOT_CHECKED}{what}");
-        let mut notes = self.measures().notes.lock();
-        if !notes.contains(&note) {
-            notes.push(note);
-        }
+        self.measures().note(Note::NotChecked(what.to_owned()));
     }
 }
 

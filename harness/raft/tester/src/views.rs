@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
 use labrt::time::Duration;
-use labworld::view::UNUSABLE_VIEW;
 pub use labworld::view::{USED, ViewUse};
 use raftapi::{EntryId, LogIndex, RaftView, RoleView, ServerId, Term};
 
@@ -160,9 +159,9 @@ impl Views {
         if self.has_log {
             outcome = outcome.and_then(|()| self.logs.saw(&seen, known, began, applied));
         } else if seen.view.commit_index > LogIndex(0) {
-            self.remarks.insert(format!(
-                "{UNUSABLE_VIEW}shows no log, so these were not checked: Leader Append-Only, Log \
-                 Matching, Leader Completeness"
+            self.remarks.insert(String::from(
+                "view() shows no log, so these were not checked: Leader Append-Only, Log \
+                 Matching, Leader Completeness",
             ));
         }
         shown.last = Some(seen);
@@ -171,10 +170,10 @@ impl Views {
 
     /// Records that a server returned no view.
     pub fn nothing(&mut self) {
-        self.remarks.insert(format!(
-            "{UNUSABLE_VIEW}returns None or is ignored, so these were not checked: Leader \
+        self.remarks.insert(String::from(
+            "view() returns None or is ignored, so these were not checked: Leader \
              Append-Only, Log Matching, Leader Completeness, commit indexes, and whether votes and \
-             entries are saved before the reply"
+             entries are saved before the reply",
         ));
     }
 
@@ -196,7 +195,7 @@ impl Views {
             shown.is_wrong = true;
             let role = |leads| if leads { "leading" } else { "not leading" };
             self.remarks.insert(format!(
-                "{UNUSABLE_VIEW}contradicts get_state(): on {server}, view() returned {}, {}, and \
+                "view() contradicts get_state(): on {server}, view() returned {}, {}, and \
                  get_state() {term}, {}, from {} to {} s; the views of {server} were ignored from then on",
                 view.current_term,
                 role(view.role == RoleView::Leader),

@@ -34,7 +34,8 @@ pub use self::subject::Subject;
 /// The name of the track on which the timeline shows these lines, and on whose span it opens.
 pub const TRACK: &str = "happened";
 
-/// What a recording says among its gaps if it has only the end of a run.
+/// What a recording says among its gaps if it has only the end of a run. Stored runs are recognized by these
+/// words, so they are part of the format.
 pub const PARTIAL: &str = "This run is long, so only its faults and its end were recorded, and no rules were checked. \
     LAB_TRACE=always records all of it.";
 

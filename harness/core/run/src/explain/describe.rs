@@ -4,12 +4,13 @@ use std::sync::atomic::Ordering;
 
 use labrecord::model::micros;
 use labrecord::words::clip;
-use labrecord::{About, Cause, Record, RunRecord, Seed, Verdict};
+use labrecord::{About, Cause, LOCKED_WAIT, Record, RunRecord, Seed, Verdict};
 use labrt::place;
 use labrt::sim::Engine;
 use labsupervisor::event::{Event, Failed, Pending};
 use labsupervisor::{report, worker};
 
+use crate::explain::notes;
 use crate::explore::search;
 use crate::method::Method;
 use crate::output::reporter::Reporter;
@@ -21,7 +22,7 @@ use crate::settings::{Settings, Timelines};
 const LONGEST_OBSERVED: usize = 50_000;
 
 impl TestCase {
-    /// Returns the record of a run, and reports its failure. `which` is the variable that repeats it.
+    /// Returns the record of a run, and reports its failure or its notes. `which` is the variable that repeats it.
     pub(crate) fn describe(
         &self,
         seed: Seed,
@@ -36,6 +37,9 @@ impl TestCase {
                 self.explain_silently(seed, options, run, &mut record);
                 eprintln!("{}", report::findings(&record).join("\n"));
             }
+            // A violation that only a view has shown fails a run only with this setting.
+            let strict = || Values::from_env().with("LAB_VIEW", "strict");
+            notes::print(&self.name, &run.measures, || self.rerun(which, &record, &strict()));
             return record;
         };
         let mut report = failure.report(self.rerun(which, &record, &Values::from_env()));
@@ -107,8 +111,8 @@ impl TestCase {
     /// Returns the verdict and the measurements of a run.
     fn record(&self, seed: Seed, run: &Run) -> RunRecord {
         let Run { failure, signature, report, measures, .. } = run;
-        let is_new = |lock: &String| failure.as_ref().is_none_or(|it| !it.observed.contains(lock));
-        let lock = report.blocking_lock.clone().map(|(_, lock)| lock).filter(is_new);
+        let names_lock = failure.as_ref().is_some_and(|failure| failure.title == LOCKED_WAIT);
+        let lock = report.blocking_lock.clone().map(|(_, lock)| lock).filter(|_| !names_lock);
         let mut record = self.blank_record(seed);
         record.base = Record {
             verdict: failure.as_ref().map(|failure| failure.verdict).unwrap_or_default(),

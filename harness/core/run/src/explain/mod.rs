@@ -2,7 +2,7 @@
 
 mod describe;
 pub(crate) mod failures;
-pub(crate) mod notes;
+mod notes;
 pub(crate) mod record;
 mod shrink;
 pub mod unwritten;

@@ -67,6 +67,9 @@ impl Run {
         for (sum, part) in counters {
             sum.fetch_add(part.load(Ordering::Relaxed), Ordering::Relaxed);
         }
+        for note in more.noted() {
+            own.note(note);
+        }
         let mut notes = own.notes.lock();
         for note in more.notes.lock().iter() {
             if !notes.contains(note) {

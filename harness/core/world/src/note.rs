@@ -1,0 +1,44 @@
+//! What a run reports even if it passes.
+
+use std::fmt;
+
+use labrecord::{GRADED_ELSEWHERE, NOT_CHECKED, SHOWN_BY_VIEW};
+
+/// A warning that is printed even if its test passes. It is displayed as a record stores it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Note {
+    /// A violation that only `view` shows.
+    ShownByView(Flaw),
+    /// A violation of a [`Demand`](crate::Demand) on which this test does not insist.
+    GradedElsewhere(Flaw),
+    /// A check that could not be made, and why.
+    NotChecked(String),
+    /// What the formal specification could not check, and why.
+    NotCheckedBySpec(String),
+}
+
+/// A broken rule that does not fail the run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Flaw {
+    /// The title that its failure would have.
+    pub title: String,
+    /// What was observed, and where to look.
+    pub details: String,
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Note::ShownByView(flaw) => write!(f, "{SHOWN_BY_VIEW}{flaw}"),
+            Note::GradedElsewhere(flaw) => write!(f, "{GRADED_ELSEWHERE}{flaw}"),
+            Note::NotChecked(what) => write!(f, "{NOT_CHECKED}{what}"),
+            Note::NotCheckedBySpec(what) => write!(f, "the specification did not check {what}"),
+        }
+    }
+}
+
+impl fmt::Display for Flaw {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}. {}", self.title, self.details)
+    }
+}
