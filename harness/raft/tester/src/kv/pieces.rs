@@ -233,7 +233,8 @@ fn twice(get: &Get, piece: &str, writer: &str) -> String {
     }
     let [.., first, second] = places[..] else { return String::new() };
     let (one, other) = (around(answer, first, piece), around(answer, second, piece));
-    format!("`{piece}` appears twice, although {writer} appended it once: `{one}` and `{other}`")
+    let further = if other == one { "" } else { &format!(" and `{other}`") };
+    format!("`{piece}` appears twice, although {writer} appended it once: `{one}`{further}")
 }
 
 /// Omits the middle of each long text between backticks.
