@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use labrecord::model::{Resource, seconds};
+use labrecord::model::{Micros, Operation, Resource, seconds};
 use labrecord::words::list;
 
 use super::exchange::{Exchange, Outcome};
@@ -29,6 +29,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
             steps.extend(attempts(subject, meanwhile.filter(|sent| sent.caller() == *client)));
         }
     }
+    steps.extend(subject.operations.iter().filter_map(|op| follow_up(subject, op, &all)));
     // A track may be named after something that servers pass around, such as a file.
     for track in subject.tracks.iter().filter(|_| subject.run.groups.is_empty()) {
         let name = format!("\"{}\"", track.name);
@@ -97,6 +98,16 @@ fn attempts<'a>(subject: &Subject<'_>, own: impl Iterator<Item = &'a Exchange<'a
         steps.push(repeated(alike, weight));
     }
     steps
+}
+
+/// Quotes the first call that a client makes between this operation and its next one. An acknowledgement, for example,
+/// can change what a server remembers of the operation.
+fn follow_up(subject: &Subject<'_>, operation: &Operation, all: &[Exchange<'_>]) -> Option<Step> {
+    let own = subject.run.operations.iter().filter(|op| op.client == operation.client);
+    let next = own.map(|op| op.from).filter(|from| *from > operation.from).min();
+    let idle = operation.to?..next.unwrap_or(Micros::MAX);
+    let mut meanwhile = all.iter().filter(|exchange| idle.contains(&exchange.sent()));
+    Some(meanwhile.find(|sent| sent.caller() == operation.client)?.quote(Weight::Life))
 }
 
 /// Quotes the longest series of equal refusals on a link. Its first and last calls show whether the caller gets anywhere.

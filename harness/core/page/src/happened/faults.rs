@@ -49,6 +49,15 @@ fn hits_a_holder(group: &Group<'_>, at: Micros) -> bool {
     })
 }
 
+/// Returns `true` if a server has started in the instant of this fault.
+pub(super) fn starts_a_server(subject: &Subject<'_>, fault: &Step) -> bool {
+    subject.groups.iter().any(|Group { run, .. }| {
+        let later = &run.events[run.events.partition_point(|event| event.at < fault.at)..];
+        let mut together = later.iter().take_while(|event| event.at == fault.at);
+        together.any(|event| event.what == EventKind::Started)
+    })
+}
+
 /// Returns a step that stands for the faults which were not kept, if there are any.
 pub(super) fn left_out(mut faults: Vec<Step>, kept: &[Step]) -> Option<Step> {
     faults.retain(|fault| !kept.iter().any(|step| step.repeats(fault)));

@@ -123,7 +123,11 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     let birth = own.map(|step| step.at).min().unwrap_or(subject.since);
 
     let injected = faults::injected(&subject);
-    steps.extend_from_slice(&injected);
+    // A server shows its first state in the very instant in which the test restarts it.
+    let (restarts, others): (Vec<Step>, Vec<Step>) =
+        injected.iter().cloned().partition(|fault| faults::starts_a_server(&subject, fault));
+    steps.splice(..0, restarts);
+    steps.extend(others);
     steps.extend(faults::of_messages(&subject));
     steps.extend(calls::of(&subject));
     steps.retain(|step| step.at <= subject.end);

@@ -64,6 +64,15 @@ fn of_many_faults_those_that_hit_a_holder_stay_whatever_they_are_called() {
 }
 
 #[test]
+fn a_restart_comes_before_the_other_steps_of_its_instant() {
+    let mut run = failed(&[]);
+    let restart = EventKind::Fault("restart S1".to_owned());
+    run.events = vec![event(1, None, restart), event(1, Some(1), EventKind::Started)];
+    run.track("door").mark(1_000_000, "is shut");
+    assert_eq!(quoted(&run).unwrap(), "1.000 s  test: restart S1\n1.000 s  [door] is shut");
+}
+
+#[test]
 fn a_long_life_keeps_its_beginning_and_its_end() {
     let mut run = failed(&["door"]);
     for step in 0..100 {
@@ -109,6 +118,20 @@ fn an_operation_is_quoted_with_an_old_request_that_arrives_meanwhile() {
     let expected = r#"4.000 s  C1: get a has no result
 4.000 s  C1 to S0: Put {key:"a"}; reply "Ok" (lost)
 5.000 s  S0 gets a copy of C1's Put {key:"a"} of 1.000 s"#;
+    assert_eq!(quoted(&run).unwrap(), expected);
+}
+
+#[test]
+fn an_operation_is_quoted_with_the_call_that_follows_its_return() {
+    let operation =
+        json!({ "client": "C1", "key": "a", "call": "put a", "from": 0, "to": 1_000_000 });
+    let run = Run {
+        operations: vec![serde_json::from_value(operation).unwrap()],
+        calls: vec![call(2, 3), call(3, 2), call(4, 2)],
+        ..failed(&["C1"])
+    };
+    let expected = r#"0.000 s  C1: put a returns at 1.000 s
+3.000 s  C1 to S0: Put {key:"a"}; reply "Ok""#;
     assert_eq!(quoted(&run).unwrap(), expected);
 }
 
