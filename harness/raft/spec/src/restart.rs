@@ -4,6 +4,7 @@
 //! must be on its disk whenever a message leaves, whether or not the server then crashes.
 
 use timeline::fields::Entry;
+use timeline::model::Role;
 use timeline::replay::State;
 
 use crate::conjunct::Conjunct::{KeepsLog, KeepsTerm, KeepsVote, NewerTerm, Stored};
@@ -66,12 +67,18 @@ impl Server<'_> {
     pub(crate) fn crash(&mut self) {
         self.earlier.clear();
         self.voted_for.clear();
-        self.votes_granted.clear();
+        self.votes_before_crash.append(&mut self.votes_granted);
         self.match_index.clear();
     }
 
-    /// Checks the state in which the server starts. Extension: `commitIndex` may survive.
+    /// Checks the state in which the server starts.
+    ///
+    /// Extension: `commitIndex` may survive. So may the role of a leader that has lost no entry, as in a pause.
     pub(crate) fn restart(&mut self, state: &State) -> Permitted {
+        let votes = std::mem::take(&mut self.votes_before_crash);
+        if state.role == Role::Leader && holds(state, self.seen.last()) {
+            self.votes_granted.extend(votes.into_iter().filter(|(term, _)| *term == state.term));
+        }
         self.seen = state.clone();
         if let Some(j) = state.vote {
             self.voted_for.insert(state.term, j);

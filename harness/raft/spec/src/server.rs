@@ -38,6 +38,8 @@ pub(crate) struct Server<'a> {
     pub(crate) voted_for: BTreeMap<u64, usize>,
     /// `votesGranted`, as pairs of term and voter.
     pub(crate) votes_granted: BTreeSet<(u64, usize)>,
+    /// `votesGranted` before the last crash.
+    pub(crate) votes_before_crash: BTreeSet<(u64, usize)>,
     /// The highest `mmatchIndex` that has arrived, by term and follower.
     pub(crate) match_index: BTreeMap<(u64, usize), u64>,
     /// The term of the last request that each follower has answered.

@@ -56,7 +56,8 @@ fn run(script: &str) -> Run {
         let change = || serde_json::from_str::<Change>(&json).unwrap();
         let view = || event(at, i, EventKind::State(change()));
         let disk = || {
-            let disk = Some(Change { role: None, ..change() });
+            let role = change().role.filter(|_| words[1] == "disk");
+            let disk = Some(Change { role, ..change() });
             event(at, i, EventKind::Saved { bytes: 1, snapshot: 0, same: true, disk })
         };
         let content = Some(run.contents.len());
@@ -105,6 +106,16 @@ fn a_change_need_not_be_observed_before_its_reply() {
         let (reply, rest) = rest.split_once('\n').unwrap();
         let [disk, view] = ["disk", "view"].map(|part| line.replace("both", part));
         assert_eq!(outcome(&format!("{before}{disk}\n{reply}\n{view}\n{rest}")), outcome(RUN));
+    }
+}
+
+#[test]
+fn a_restarted_leader_may_go_on_unless_it_has_lost_an_entry() {
+    for (log, refused) in [("[1,1]", None), ("[1]", Some(LeaderSends))] {
+        let view = format!(r#"0 view "term":1,"vote":0,"role":"leader","log":[0,{log}]"#);
+        let lines =
+            format!(r#"0 disk "role":"leader"; 0 restart; {view}; 0 AppendEntries 2 "term":1"#);
+        assert_eq!(after("T1", &lines), refused, "{log}");
     }
 }
 
