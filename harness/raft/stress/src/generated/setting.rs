@@ -181,9 +181,9 @@ impl Kind {
             // A service may have leases, which a clock that jumps would break.
             Part::Service | Part::CompactService => return Kind::Ordinary,
             Part::Elections => [1, 0, 3, 7, 4],
-            Part::Log => [5, 1, 8, 7, 12],
+            Part::Log => [8, 1, 8, 5, 11],
             Part::Persistence | Part::Votes => [6, 3, 2, 4, 9],
-            Part::Snapshots => [4, 1, 7, 3, 9],
+            Part::Snapshots => [6, 2, 6, 3, 9],
         };
         let kinds = [
             (calm, Kind::Interrupted(Besides::Nothing)),
@@ -223,7 +223,7 @@ impl Setting {
             Kind::Heavy | Kind::Long => pick(dice, &[(1, 2), (5, 3)]),
             Kind::Chain => pick(dice, &[(3, 3), (2, 4), (1, 5)]),
             // With an even number, two majorities share a second server, which covers up for the first.
-            Kind::Interrupted(Besides::Nothing) => pick(dice, &[(5, 3), (1, 4), (4, 5)]),
+            Kind::Interrupted(Besides::Nothing) => pick(dice, &[(5, 3), (1, 4), (5, 5)]),
             Kind::Interrupted(_) => pick(dice, &[(4, 3), (1, 4)]),
             Kind::Hurried => pick(dice, &[(2, 3), (5, 4), (3, 5), (2, 6)]),
             Kind::Ordinary => pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)]),
@@ -237,6 +237,11 @@ impl Setting {
         choose_snapshots(&mut environment, part, dice);
         let is_calm = kind == Kind::Interrupted(Besides::Nothing);
         let is_interrupted = scenes.contains(&Scene::Interruption);
+        if is_calm && part == Part::Snapshots && dice.random_bool(0.7) {
+            // An interruption has few commands. Its stalled services then decide where the logs begin.
+            environment.snapshots = Some(vec![1; servers]);
+            environment.snapshot_lags.clear();
+        }
         if is_costly || is_calm {
             environment.chances.clear();
             environment.tried_on_disks = 0.0;
@@ -245,9 +250,9 @@ impl Setting {
             if part.has_crashes() && dice.random_bool(0.3) {
                 environment.crash_between_saves = 0.33;
             }
-        }
-        if part == Part::Snapshots && !is_costly && dice.random_bool(0.5) {
-            environment.slow_snapshots = 0.8;
+            if part == Part::Snapshots && dice.random_bool(0.5) {
+                environment.slow_snapshots = 0.8;
+            }
         }
         // An exchange whose messages are lost seldom gets far enough to be interrupted.
         if matches!(kind, Kind::Interrupted(Besides::Nothing | Besides::StoppedTasks)) {

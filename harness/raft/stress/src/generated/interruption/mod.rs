@@ -64,7 +64,7 @@ pub struct Interruption<'a> {
     others: Vec<ServerId>,
     /// The links that lose or hold back messages at present.
     cuts: Vec<LinkConditions>,
-    /// A service that stalls takes no snapshot, so that the logs begin at different entries.
+    /// The services that stall until the exchange goes on.
     stalls: Vec<Stall>,
 }
 
@@ -145,16 +145,14 @@ impl Interruption<'_> {
         let (subject, others) = (self.subject, self.others.clone());
         // The far side then knows nothing of either log, and depends on what the subject keeps.
         let is_bare = self.dice.random_bool(0.5);
-        let stalls = !is_bare && self.dice.random_bool(0.7);
         if is_bare {
             self.link(&self.near(), Traffic::Free);
-        } else if stalls {
-            self.stall(&[subject]);
         }
+        let _stall = (!is_bare).then(|| self.stall(subject));
         let commands = self.some_commands();
         self.write(subject, commands);
-        if stalls {
-            self.stall(&others);
+        if !is_bare {
+            self.stalls = others.iter().filter_map(|server| self.stall(*server)).collect();
         }
 
         self.link(&[subject], Traffic::Free);
@@ -162,11 +160,11 @@ impl Interruption<'_> {
         self.give(subject, commands);
         self.lab.request(subject, &self.near(), self.dice);
         self.elect_the_partner(!is_bare);
-        if self.dice.random_bool(0.7) {
+        if self.dice.random_bool(0.85) {
             self.elect_the_partner_again(!is_bare);
         }
         // It forgets which entries are committed.
-        if self.dice.random_bool(0.5) && self.means.restarts {
+        if self.dice.random_bool(0.75) && self.means.restarts {
             self.cluster.reboot(subject);
         }
     }
@@ -213,8 +211,12 @@ impl Interruption<'_> {
                 self.lab.request(caller, &near, self.dice);
             }
             self.prompt(caller);
-            for _ in 0..hops {
+            for hop in 1..=hops {
                 self.deliver(&[subject, partner]);
+                // A leader has had a reply. Its next heartbeat finds its retry still under way.
+                if hop.is_multiple_of(2) {
+                    self.beat(caller, 2);
+                }
             }
         } else {
             if !leads {
@@ -330,10 +332,11 @@ impl Interruption<'_> {
         self.cluster.checker().ask(|history| history.applied.highest())
     }
 
-    fn stall(&mut self, servers: &[ServerId]) {
-        if matches!(self.cluster.setup().service, ServiceKind::Tester { snapshots: true }) {
-            self.stalls.extend(servers.iter().map(|server| self.cluster.stall_service(*server)));
-        }
+    /// Keeps a service from taking snapshots, so that the logs begin at different entries.
+    fn stall(&self, server: ServerId) -> Option<Stall> {
+        let takes_snapshots =
+            matches!(self.cluster.setup().service, ServiceKind::Tester { snapshots: true });
+        takes_snapshots.then(|| self.cluster.stall_service(server))
     }
 
     /// Draws a number of commands. The largest is enough for a snapshot in most runs.

@@ -62,6 +62,7 @@ impl Interruption<'_> {
     /// Gives a leader some commands, and time to commit them with the servers that it reaches.
     pub(super) fn write(&mut self, leader: ServerId, commands: u32) {
         self.give(leader, commands);
+        self.cluster.sleep(MOMENT);
         self.beat(leader, 2);
     }
 

@@ -67,7 +67,7 @@ impl Plot {
     pub(super) fn draw(stops_tasks: bool, has_restarts: bool, dice: &mut Rng) -> Plot {
         use Change::{Bypass, Promotion, Reign, Restart, Silence, Vote, Work};
         use Exchange::{Campaigns, Follows, Leads, Votes};
-        let hops = pick(dice, &[(1, 0), (3, 1), (3, 2), (1, 3), (1, 5)]);
+        let hops = pick(dice, &[(1, 0), (3, 1), (3, 2), (2, 3), (1, 5)]);
         let (exchange, held) = if stops_tasks {
             (pick(dice, &[(4, Follows), (1, Votes), (5, Leads), (3, Campaigns)]), Held::Tasks)
         } else {
@@ -97,9 +97,15 @@ impl Plot {
             }
             // The term of a copy gives it away, unless its leader stays.
             (Held::Copies, _) => &[(8, Work), (1, Vote), (1, Reign), restart],
-            (Held::Messages { .. }, _) => {
-                &[(4, Vote), (3, Reign), (1, Bypass), (2, Promotion), (2, Silence), restart]
-            }
+            (Held::Messages { .. }, _) => &[
+                (5, Vote),
+                (3, Reign),
+                (2, Work),
+                (1, Bypass),
+                (2, Promotion),
+                (2, Silence),
+                restart,
+            ],
         };
         let count = if dice.random_bool(0.3) { 2 } else { 1 };
         let changes = (0..count).map(|_| pick(dice, changes)).collect();
