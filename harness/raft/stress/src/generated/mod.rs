@@ -18,6 +18,7 @@ mod clocks;
 mod commands;
 mod ending;
 mod interruption;
+mod kind;
 mod leaders;
 mod links;
 mod other_service;

@@ -10,6 +10,7 @@ use labtester::coverage::Situation;
 use rand::RngExt as _;
 use rand::rngs::Xoshiro256PlusPlus as Rng;
 
+use super::kind::{Besides, Kind};
 use super::scenes::Scene;
 use crate::torture::environment::{Environment, KV, RAFT};
 use crate::torture::injector::Lateness;
@@ -130,74 +131,6 @@ pub fn pick<T: Copy>(dice: &mut impl rand::Rng, weighted: &[(u32, T)]) -> T {
         left -= weight;
     }
     unreachable!("the number is below the sum of the weights")
-}
-
-/// The kind of a run. A large log costs time at every save, and minutes cost heartbeats, so the runs that have these are
-/// otherwise small.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    /// Its payload is large, or has many entries.
-    Heavy,
-    /// It lasts minutes.
-    Long,
-    /// Its scenes do not heal the cluster. Clocks are put forward.
-    Chain,
-    /// Its exchanges are interrupted. Clocks are put forward.
-    Interrupted(Besides),
-    /// Clocks are put forward.
-    Hurried,
-    Ordinary,
-}
-
-/// The faults of a run besides its interruptions.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Besides {
-    /// None, so that each majority must make progress.
-    Nothing,
-    /// Those of other runs, but no task is stopped.
-    Faults,
-    /// Those of other runs on a reliable network. The interruptions hold back tasks instead of messages.
-    StoppedTasks,
-}
-
-impl Kind {
-    fn draw(seed: u64, part: Part, payload: Payload, dice: &mut Rng) -> Kind {
-        if matches!(payload, Payload::Large(_) | Payload::Many(_)) {
-            return Kind::Heavy;
-        }
-        let is_long = dice.random_bool(0.04);
-        let is_raft = !part.is_service();
-        let chains = match part {
-            _ if is_long => 0.6,
-            // Only some of the late messages of a chain are snapshots.
-            Part::Snapshots => 0.22,
-            _ => 0.09,
-        };
-        if is_raft && Stream::new(seed, "generated/chain").fixed_rng().random_bool(chains) {
-            return Kind::Chain;
-        }
-        let [calm, faulty, stopped, hurried, ordinary] = match part {
-            _ if is_long => return Kind::Long,
-            // A service may have leases, which a clock that jumps would break.
-            Part::Service | Part::CompactService => return Kind::Ordinary,
-            Part::Elections => [1, 0, 3, 7, 4],
-            Part::Log => [8, 1, 8, 5, 11],
-            Part::Persistence | Part::Votes => [6, 3, 2, 4, 9],
-            Part::Snapshots => [6, 2, 6, 3, 9],
-        };
-        let kinds = [
-            (calm, Kind::Interrupted(Besides::Nothing)),
-            (faulty, Kind::Interrupted(Besides::Faults)),
-            (stopped, Kind::Interrupted(Besides::StoppedTasks)),
-            (hurried, Kind::Hurried),
-            (ordinary, Kind::Ordinary),
-        ];
-        pick(dice, &kinds)
-    }
-
-    fn is_hurried(self) -> bool {
-        matches!(self, Kind::Chain | Kind::Interrupted(_) | Kind::Hurried)
-    }
 }
 
 impl Setting {
