@@ -6,7 +6,8 @@ use labtester::expect::SMALL_COMMAND;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use super::scenes::{Scene, comeback};
+use super::kind::Kind;
+use super::scenes::comeback;
 use super::setting::{Part, Payload};
 use super::stage::{Stage, TIMEOUT};
 
@@ -24,7 +25,7 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
         return stage.load.expect_progress(&all, dice);
     }
     // Its majorities have been tried already, with many leaders.
-    if stage.setting.is_hurried && stage.setting.scenes.contains(&Scene::Interruption) {
+    if matches!(stage.setting.kind, Kind::Interrupted(_)) {
         return expect_recovery(stage, &all, dice);
     }
     if all.len() > stage.majority() && dice.random_bool(0.4) {

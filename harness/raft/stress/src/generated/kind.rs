@@ -69,6 +69,12 @@ impl Kind {
         pick(dice, &kinds)
     }
 
+    /// Returns `true` if the run has interruptions, and no other faults.
+    pub(super) fn is_calm(self) -> bool {
+        self == Kind::Interrupted(Besides::Nothing)
+    }
+
+    /// Returns `true` if scenes put [clocks](super::clocks) forward, instead of waiting for timeouts.
     pub(super) fn is_hurried(self) -> bool {
         matches!(self, Kind::Chain | Kind::Interrupted(_) | Kind::Hurried)
     }

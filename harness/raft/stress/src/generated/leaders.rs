@@ -55,7 +55,7 @@ impl Stage {
     /// In a hurried run, lets a server campaign now, and returns whether it leads the newest term among the others.
     pub(super) fn urge(&self, server: ServerId, among: &[ServerId]) -> bool {
         // Its first requests may only tell it of that term.
-        self.setting.is_hurried
+        self.setting.kind.is_hurried()
             && (0..2).any(|_| {
                 hurry(&self.cluster, server);
                 if self.cluster.leads(server) {

@@ -104,16 +104,13 @@ pub(super) enum Cuts {
 
 pub(super) struct Setting {
     pub(super) part: Part,
+    pub(super) kind: Kind,
     pub(super) environment: Environment,
     pub(super) scenes: Vec<Scene>,
     pub(super) payload: Payload,
     /// `true` if a call over a dead link may hang for seconds.
     pub(super) has_long_delays: bool,
     pub(super) cuts: Cuts,
-    /// `true` if scenes put [clocks](super::clocks) forward, instead of waiting for timeouts.
-    pub(super) is_hurried: bool,
-    /// `true` if the run has interruptions, and no other faults.
-    pub(super) is_calm: bool,
     pub(super) has_empty_snapshots: bool,
 }
 
@@ -144,13 +141,12 @@ impl Setting {
         let payload = if part.has_commands() { payload(part, dice) } else { Payload::Plain };
         let kind = Kind::draw(seed, part, payload, dice);
         let is_costly = matches!(kind, Kind::Heavy | Kind::Long);
-        let is_hurried = kind.is_hurried();
         let scenes = match kind {
             Kind::Heavy => vec![Scene::Comeback],
             Kind::Long => vec![Scene::Reign, pick(dice, &[(1, Scene::Idle), (2, Scene::Outage)])],
             Kind::Chain => vec![Scene::Chain; 2],
             Kind::Interrupted(_) => vec![Scene::Interruption; 7],
-            Kind::Hurried | Kind::Ordinary => scenes(part, is_hurried, dice),
+            Kind::Hurried | Kind::Ordinary => scenes(part, kind.is_hurried(), dice),
         };
         let servers = match kind {
             Kind::Heavy | Kind::Long => pick(dice, &[(1, 2), (5, 3)]),
@@ -168,14 +164,7 @@ impl Setting {
         }
         limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), dice);
         choose_snapshots(&mut environment, part, dice);
-        let is_calm = kind == Kind::Interrupted(Besides::Nothing);
-        let is_interrupted = scenes.contains(&Scene::Interruption);
-        if is_calm && part == Part::Snapshots && dice.random_bool(0.7) {
-            // An interruption has few commands. Its stalled services then decide where the logs begin.
-            environment.snapshots = Some(vec![1; servers]);
-            environment.snapshot_lags.clear();
-        }
-        if is_costly || is_calm {
+        if is_costly || kind.is_calm() {
             environment.chances.clear();
             environment.tried_on_disks = 0.0;
         } else {
@@ -187,26 +176,19 @@ impl Setting {
                 environment.slow_snapshots = 0.8;
             }
         }
-        // An exchange whose messages are lost seldom gets far enough to be interrupted.
-        if matches!(kind, Kind::Interrupted(Besides::Nothing | Besides::StoppedTasks)) {
-            environment.conditions = Conditions::reliable();
-        }
-        if !is_calm && is_interrupted {
-            // The scene chooses its own stops, which others would get in the way of.
-            let holds_messages = kind == Kind::Interrupted(Besides::Faults);
-            environment.stopping_gaps = if holds_messages { 0.0 } else { 0.02 };
+        if scenes.contains(&Scene::Interruption) {
+            suit_interruptions(&mut environment, kind, dice);
         }
         let slow = if is_costly { 0 } else { 3 };
         let is_heavy = kind == Kind::Heavy;
         Setting {
             part,
+            kind,
             environment,
             scenes,
             payload,
-            has_long_delays: !is_heavy && dice.random_bool(0.2),
+            has_long_delays: !is_heavy && !kind.is_calm() && dice.random_bool(0.2),
             cuts: pick(dice, &[(2, Cuts::Hard), (2, Cuts::Lossy), (slow, Cuts::Slow)]),
-            is_hurried,
-            is_calm,
             has_empty_snapshots: part == Part::Snapshots && !is_heavy && dice.random_bool(0.05),
         }
     }
@@ -230,6 +212,7 @@ impl Setting {
         let clocks = vec![1.0; servers];
         Setting {
             part: Part::Votes,
+            kind: Kind::Hurried,
             environment: Environment {
                 servers,
                 clocks,
@@ -241,8 +224,6 @@ impl Setting {
             payload: Payload::Plain,
             has_long_delays: false,
             cuts: Cuts::Lossy,
-            is_hurried: true,
-            is_calm: false,
             has_empty_snapshots: false,
         }
     }
@@ -385,6 +366,25 @@ fn choose_snapshots(environment: &mut Environment, part: Part, dice: &mut Rng) {
     environment.max_raft_state = (part == Part::CompactService).then_some(limit);
 }
 
+/// Removes from an environment what would get in the way of interruptions.
+fn suit_interruptions(environment: &mut Environment, kind: Kind, dice: &mut Rng) {
+    // An exchange whose messages are lost seldom gets far enough to be interrupted.
+    if matches!(kind, Kind::Interrupted(Besides::Nothing | Besides::StoppedTasks)) {
+        environment.conditions = Conditions::reliable();
+    }
+    // If any task may be stopped, the scene holds back tasks. It chooses them itself, so few others should stop.
+    let holds_messages = matches!(kind, Kind::Interrupted(Besides::Nothing | Besides::Faults));
+    environment.stopping_gaps = if holds_messages { 0.0 } else { 0.02 };
+    // With a snapshot after every entry, the services that the scene stalls decide where the logs begin.
+    if holds_messages
+        && let Some(intervals) = &mut environment.snapshots
+        && dice.random_bool(0.8)
+    {
+        intervals.fill(1);
+        environment.snapshot_lags.clear();
+    }
+}
+
 /// Writes what a student should know about a failed run. `LAB_LOG=test` prints the whole environment.
 impl fmt::Display for Setting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -405,7 +405,7 @@ impl fmt::Display for Setting {
         if !environment.snapshot_lags.is_empty() {
             write!(f, "; snapshot() may be called with an earlier index")?;
         }
-        if self.is_hurried {
+        if self.kind.is_hurried() {
             write!(f, "; clocks jump ahead, so timeouts expire early")?;
         }
         if environment.stopping_gaps > 0.0 {

@@ -201,7 +201,7 @@ impl Majorities for Stage {
 
     fn expect_commit(&mut self, majority: &[ServerId]) {
         let cluster = &self.cluster;
-        if self.setting.is_calm && self.setting.part.has_commands() {
+        if self.setting.kind.is_calm() && self.setting.part.has_commands() {
             cluster.group().split_off(majority);
             cluster.expect_agreement_on(&cluster.command(), 1, PROGRESS + cluster.repairs());
             cluster.heal();

@@ -41,7 +41,7 @@ impl Scene {
         let minutes = Duration::from_secs(dice.random_range(65..190));
         let anybody = stage.cluster.shuffled(dice)[0];
         let means = Means {
-            clock_jumps: stage.setting.is_hurried,
+            clock_jumps: stage.setting.kind.is_hurried(),
             restarts: stage.setting.part.has_crashes(),
         };
         match self {

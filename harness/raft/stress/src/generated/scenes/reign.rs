@@ -52,7 +52,7 @@ fn choose_voters(stage: &Stage, dice: &mut Rng) -> Vec<ServerId> {
         servers.sort_by_key(|server| server != earlier);
     }
     // Those that would go on leading come last, so the majority usually has to elect another.
-    let leaders = if stage.setting.is_hurried {
+    let leaders = if stage.setting.kind.is_hurried() {
         Vec::from_iter(stage.wait_for_leader(&servers, Duration::ZERO))
     } else {
         stage.leaders()
@@ -117,7 +117,7 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng
             stage.load.give(old, 1, dice);
         }
     }
-    if stage.setting.is_hurried && dice.random_bool(0.4) {
+    if stage.setting.kind.is_hurried() && dice.random_bool(0.4) {
         stage.beat(leader, dice.random_range(1..4));
     }
     // Time for a request, for the repair of a log, for a batch of commands, or for a heartbeat or two.
@@ -125,7 +125,7 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng
         (2, round_trip / 2),
         (3, 4 * round_trip),
         (2, Duration::from_millis(30)),
-        (3, Duration::from_millis(if stage.setting.is_hurried { 15 } else { 250 })),
+        (3, Duration::from_millis(if stage.setting.kind.is_hurried() { 15 } else { 250 })),
     ];
     stage.cluster.sleep(pick(dice, &pauses).mul_f64(dice.random_range(0.3..1.3)));
 }
