@@ -57,7 +57,7 @@ impl Kind {
             Part::Elections => [1, 0, 3, 7, 4],
             Part::Log => [8, 1, 8, 5, 11],
             Part::Persistence | Part::Votes => [6, 3, 2, 4, 9],
-            Part::Snapshots => [6, 2, 6, 3, 9],
+            Part::Snapshots => [8, 1, 6, 2, 9],
         };
         let kinds = [
             (calm, Kind::Interrupted(Besides::Nothing)),

@@ -144,7 +144,7 @@ impl Interruption<'_> {
     fn diverge(&mut self) {
         let (subject, others) = (self.subject, self.others.clone());
         // The far side then knows nothing of either log, and depends on what the subject keeps.
-        let is_bare = self.dice.random_bool(0.5);
+        let is_bare = self.dice.random_bool(if self.has_snapshots() { 0.25 } else { 0.5 });
         if is_bare {
             self.link(&self.near(), Traffic::Free);
         }
@@ -207,10 +207,11 @@ impl Interruption<'_> {
             Held::Tasks => self.cuts.clear(),
         }
         if let Held::Messages { hops } = held {
+            self.prompt(caller);
             if leads {
                 self.lab.request(caller, &near, self.dice);
+                self.beat(caller, 1);
             }
-            self.prompt(caller);
             for hop in 1..=hops {
                 self.deliver(&[subject, partner]);
                 // A leader has had a reply. Its next heartbeat finds its retry still under way.
@@ -334,9 +335,11 @@ impl Interruption<'_> {
 
     /// Keeps a service from taking snapshots, so that the logs begin at different entries.
     fn stall(&self, server: ServerId) -> Option<Stall> {
-        let takes_snapshots =
-            matches!(self.cluster.setup().service, ServiceKind::Tester { snapshots: true });
-        takes_snapshots.then(|| self.cluster.stall_service(server))
+        self.has_snapshots().then(|| self.cluster.stall_service(server))
+    }
+
+    fn has_snapshots(&self) -> bool {
+        matches!(self.cluster.setup().service, ServiceKind::Tester { snapshots: true })
     }
 
     /// Draws a number of commands. The largest is enough for a snapshot in most runs.

@@ -1,7 +1,9 @@
 //! The moves of an interruption: who reaches whom, who leads, and what is committed.
 
+use labrt::rand::Rng;
 use labrt::time::Duration;
 use raftapi::{ServerId, Term};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::Interruption;
 use crate::generated::clocks::{hurry, jump};
@@ -41,12 +43,15 @@ impl Interruption<'_> {
         }
     }
 
-    /// Lets the messages arrive that are held back within a group, and returns whether there were any.
-    pub(super) fn deliver(&self, group: &[ServerId]) -> bool {
-        let count =
-            hasten(&self.cluster, |_, from, to| group.contains(&from) && group.contains(&to));
+    /// Lets the messages arrive that are held back within a group, and returns whether there were any. Some overtake others.
+    pub(super) fn deliver(&mut self, group: &[ServerId]) -> bool {
+        // Other dice, so that the rest of the plot does not depend on how many messages there are.
+        let mut order = Rng::seed_from_u64(self.dice.random());
+        let is_within = |from, to| group.contains(&from) && group.contains(&to);
+        let first = hasten(&self.cluster, |_, from, to| is_within(from, to) && order.random());
+        let rest = hasten(&self.cluster, |_, from, to| is_within(from, to));
         self.cluster.sleep(MOMENT);
-        count > 0
+        first + rest > 0
     }
 
     /// Lets a server send its next requests: heartbeats if it leads, or else those for votes.
