@@ -72,8 +72,11 @@ fn most_notable(run: &Run, within: &Range<Micros>) -> String {
         _ => None,
     });
     let unlucky = || messages().find_map(|(message, fault)| Some(format!("{message} {}", fault?)));
+    // That the servers start is no bad luck.
+    let beginning = || "the test and the servers make their first random choices".to_owned();
     unlucky()
         .or(fault)
+        .or_else(|| (within.start == 0).then(beginning))
         .or_else(|| events().find_map(|event| event.what.describe(event.server?)))
         .or_else(|| messages().next().map(|(message, _)| format!("{message} is sent")))
         .unwrap_or_else(|| "a server or the test chooses how long to wait".to_owned())
@@ -119,6 +122,12 @@ mod tests {
             "from 3.412 s to 3.413 s, the chance of this failure rose from 10 % to 100 %: S2 crashes"
         );
         assert!((20..30).contains(&risk.samples.len()), "{risk:?}");
+    }
+
+    #[test]
+    fn a_jump_at_the_start_is_put_down_to_no_server() {
+        let risk = measured(|at| if at == 0 { 3 } else { 30 });
+        assert!(risk.to_string().ends_with("make their first random choices"), "{risk}");
     }
 
     #[test]
