@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A scene is not a script for one bug. It steers the cluster towards a kind of situation, and does nothing if the
-//! servers take another way. The usual one is an [`Interruption`], which alone expects progress. Most begin by healing the
+//! servers take another way. The usual one is an interruption, which may also expect progress. Most begin by healing the
 //! cluster; those of a [`Chain`] do not. The faults at saves, messages and locks are those of the
 //! [stress tests](crate::torture), limited to what a [`Part`] has taught.
 
