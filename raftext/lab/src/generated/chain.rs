@@ -13,7 +13,7 @@ use rand::RngExt as _;
 
 use super::Part;
 use super::requests::{self, other_voters};
-use crate::{ExtCluster, HEARTBEAT, TIMEOUT, add_learner, configuration, reads};
+use crate::{ExtCluster, HEARTBEAT, add_learner, reads};
 
 /// A read that a scene has begun.
 struct Read {
@@ -45,20 +45,13 @@ impl<'a> Visitor<'a> {
 
     pub(super) fn play(&mut self, dice: &mut Rng) {
         if self.part >= Part::Membership && dice.random_bool(0.6) {
-            self.add_learners();
+            requests::try_to_add_learners(self.cluster);
         }
         Chain::play(self.cluster, self.means(), self, dice);
     }
 
     pub(super) fn means(&self) -> Means {
         Means { clock_jumps: self.cluster.clock_ratio().is_none(), restarts: true }
-    }
-
-    /// Tries to make a learner of every server that does not vote. Under faults, there may be fewer.
-    pub(super) fn add_learners(&self) {
-        let voters = self.cluster.voters();
-        let all = configuration(&voters, &self.cluster.all_but(&voters));
-        let _ = self.cluster.reconfigure(&all, 3 * TIMEOUT);
     }
 
     /// Checks that what the scenes have left open ends without a command. All faults must be over.

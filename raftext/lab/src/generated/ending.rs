@@ -17,7 +17,7 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     if part >= Part::Membership {
         cluster.expect_changes_to_end();
     }
-    // Its majorities and its subjects have been examined already.
+    // The interruptions have already tried bare majorities and many leaders.
     if setting.scenes.contains(&Scene::Interruption) {
         return;
     }

@@ -10,6 +10,7 @@ use rand::seq::IndexedRandom as _;
 
 use super::Part;
 use super::chain::Visitor;
+use super::requests::try_to_add_learners;
 use crate::configurations::can_decide;
 use crate::faults::IN_TRANSIT;
 use crate::{add_learner, configuration};
@@ -21,7 +22,7 @@ impl Visitor<'_> {
         cluster.relax_deadlines();
         if self.part >= Part::Membership {
             // Removed servers return, so that there are always some to promote.
-            self.add_learners();
+            try_to_add_learners(cluster);
         }
         let subject = Interruption::play(cluster, self.means(), self, dice);
         // Only a leader shows which configuration it has.

@@ -8,7 +8,7 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
 use super::Part;
-use crate::{ExtCluster, add_learner};
+use crate::{ExtCluster, TIMEOUT, add_learner, configuration};
 
 /// Gives a leader a command, or any other request that the part has taught.
 pub(super) fn make_any(cluster: &ExtCluster, leader: ServerId, part: Part, dice: &mut Rng) {
@@ -57,6 +57,12 @@ pub(super) fn change_any(cluster: &ExtCluster, leader: ServerId, dice: &mut Rng)
 pub(super) fn add_all_as_learners(cluster: &ExtCluster) -> ServerId {
     let voters = cluster.voters();
     cluster.expect_members(&voters, &cluster.all_but(&voters))
+}
+
+/// Like [`add_all_as_learners`], but expects nothing. Under faults, it may add only some.
+pub(super) fn try_to_add_learners(cluster: &ExtCluster) {
+    let voters = cluster.voters();
+    let _ = cluster.reconfigure(&configuration(&voters, &cluster.all_but(&voters)), 3 * TIMEOUT);
 }
 
 /// Returns the voters of a configuration, with one or more members added or removed.

@@ -29,10 +29,7 @@ struct Reign {
 pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     let all = cluster.all_but(&[]);
     if setting.part >= Part::Membership {
-        let voters = cluster.voters();
-        // Under faults, there may be fewer learners.
-        let _ =
-            cluster.reconfigure(&configuration(&voters, &cluster.all_but(&voters)), 3 * TIMEOUT);
+        requests::try_to_add_learners(cluster);
         cluster.sleep(10 * MOMENT);
     }
     let is_slow = |_: &ServerId| dice.random_bool(0.1);

@@ -24,7 +24,7 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
     if stage.setting.part == Part::Votes {
         return stage.load.expect_progress(&all, dice);
     }
-    // Its majorities have been tried already, with many leaders.
+    // The interruptions have already tried bare majorities and many leaders.
     if matches!(stage.setting.kind, Kind::Interrupted(_)) {
         return expect_recovery(stage, &all, dice);
     }

@@ -17,7 +17,7 @@ pub(super) enum Kind {
     /// Its scenes do not heal the cluster. Clocks are put forward.
     Chain,
     /// Its exchanges are interrupted. Clocks are put forward.
-    Interrupted(Besides),
+    Interrupted(OtherFaults),
     /// Clocks are put forward.
     Hurried,
     Ordinary,
@@ -25,11 +25,11 @@ pub(super) enum Kind {
 
 /// The faults of a run besides its interruptions.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Besides {
+pub(super) enum OtherFaults {
     /// None, so that each majority must make progress.
-    Nothing,
+    None,
     /// Those of other runs, but no task is stopped.
-    Faults,
+    Usual,
     /// Those of other runs on a reliable network. The interruptions hold back tasks instead of messages.
     StoppedTasks,
 }
@@ -60,9 +60,9 @@ impl Kind {
             Part::Snapshots => [8, 1, 6, 2, 9],
         };
         let kinds = [
-            (calm, Kind::Interrupted(Besides::Nothing)),
-            (faulty, Kind::Interrupted(Besides::Faults)),
-            (stopped, Kind::Interrupted(Besides::StoppedTasks)),
+            (calm, Kind::Interrupted(OtherFaults::None)),
+            (faulty, Kind::Interrupted(OtherFaults::Usual)),
+            (stopped, Kind::Interrupted(OtherFaults::StoppedTasks)),
             (hurried, Kind::Hurried),
             (ordinary, Kind::Ordinary),
         ];
@@ -71,7 +71,7 @@ impl Kind {
 
     /// Returns `true` if the run has interruptions, and no other faults.
     pub(super) fn is_calm(self) -> bool {
-        self == Kind::Interrupted(Besides::Nothing)
+        self == Kind::Interrupted(OtherFaults::None)
     }
 
     /// Returns `true` if scenes put [clocks](super::clocks) forward, instead of waiting for timeouts.

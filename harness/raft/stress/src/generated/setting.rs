@@ -10,7 +10,7 @@ use labtester::coverage::Situation;
 use rand::RngExt as _;
 use rand::rngs::Xoshiro256PlusPlus as Rng;
 
-use super::kind::{Besides, Kind};
+use super::kind::{Kind, OtherFaults};
 use super::scenes::Scene;
 use crate::torture::environment::{Environment, KV, RAFT};
 use crate::torture::injector::Lateness;
@@ -152,7 +152,7 @@ impl Setting {
             Kind::Heavy | Kind::Long => pick(dice, &[(1, 2), (5, 3)]),
             Kind::Chain => pick(dice, &[(3, 3), (2, 4), (1, 5)]),
             // With an even number, two majorities share a second server, which covers up for the first.
-            Kind::Interrupted(Besides::Nothing) => pick(dice, &[(5, 3), (1, 4), (5, 5)]),
+            Kind::Interrupted(OtherFaults::None) => pick(dice, &[(5, 3), (1, 4), (5, 5)]),
             Kind::Interrupted(_) => pick(dice, &[(4, 3), (1, 4)]),
             Kind::Hurried => pick(dice, &[(2, 3), (5, 4), (3, 5), (2, 6)]),
             Kind::Ordinary => pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)]),
@@ -369,11 +369,11 @@ fn choose_snapshots(environment: &mut Environment, part: Part, dice: &mut Rng) {
 /// Removes from an environment what would get in the way of interruptions.
 fn suit_interruptions(environment: &mut Environment, kind: Kind, dice: &mut Rng) {
     // An exchange whose messages are lost seldom gets far enough to be interrupted.
-    if matches!(kind, Kind::Interrupted(Besides::Nothing | Besides::StoppedTasks)) {
+    if matches!(kind, Kind::Interrupted(OtherFaults::None | OtherFaults::StoppedTasks)) {
         environment.conditions = Conditions::reliable();
     }
     // If any task may be stopped, the scene holds back tasks. It chooses them itself, so few others should stop.
-    let holds_messages = matches!(kind, Kind::Interrupted(Besides::Nothing | Besides::Faults));
+    let holds_messages = matches!(kind, Kind::Interrupted(OtherFaults::None | OtherFaults::Usual));
     environment.stopping_gaps = if holds_messages { 0.0 } else { 0.02 };
     // With a snapshot after every entry, the services that the scene stalls decide where the logs begin.
     if holds_messages

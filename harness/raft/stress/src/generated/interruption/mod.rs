@@ -10,9 +10,9 @@
 //!                   └── far majority ──────┘
 //! ```
 //!
-//! A whole cluster outvotes and repairs a server that has made a mistake. So nothing heals until two majorities have
-//! acted that both need the *subject*, and share as few other servers as possible. The course sees only who sends a
-//! message to whom, so it fits any design.
+//! A whole cluster outvotes and repairs a server that has made a mistake. So two bare majorities act before the cluster
+//! heals. Both need the interrupted server, the *subject*, and they share as few others as possible. The course sees only
+//! who sends a message to whom, so it depends on no name of a method.
 
 mod moves;
 mod plot;
@@ -82,7 +82,7 @@ impl Interruption<'_> {
         let leader = lab.await_leader(&others, 2 * TIMEOUT)?;
         others.retain(|server| *server != leader);
         others.sort_by_key(|server| !cluster.quorum().has(server.0));
-        // The parts are cast so that the plot needs few elections. A leader would not campaign.
+        // The present leader gets the role that saves an election, and never one in which it would have to campaign.
         let subject = match (plot.past, plot.exchange) {
             (Past::Diverged, _) | (_, Exchange::Leads) | (Past::UpToDate, Exchange::Votes) => {
                 leader

@@ -95,7 +95,7 @@ impl Plot {
             (_, Votes | Campaigns) => {
                 &[(6, Reign), (1, Vote), (1, Promotion), (1, Silence), restart]
             }
-            // The term of a copy gives it away, unless its leader stays.
+            // After an election, a copy is simply rejected for its old term. So the leader usually stays.
             (Held::Copies, _) => &[(8, Work), (1, Vote), (1, Reign), restart],
             (Held::Messages { .. }, _) => &[
                 (5, Vote),
