@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use anyhow::{Context as _, Result};
-use grade::parallel;
-use grade::print::{phase, print};
+use grade::print::print;
 use parking_lot::Mutex;
 
 use crate::mutant::Mutant;
@@ -13,7 +12,6 @@ use crate::outcome::{self, PatchResult};
 use crate::runs::Tests;
 use crate::share::Share;
 use crate::sources::Sources;
-use crate::working_copy::by_design;
 use crate::{Options, matrix};
 
 /// Runs the patches, prints a line about each, and returns the results in the same order. With a `matrix`, it only
@@ -49,32 +47,19 @@ pub(crate) fn run<'a>(
         }
     }
 
-    let bar = phase("building and testing servers", Some(open.len()));
-    let try_out = |mutant: &Mutant, tests: Result<Tests>| {
+    // With fewer patches than jobs, the spare jobs run several tests of a patch at once.
+    let jobs_per_patch = options.jobs().div_ceil(open.len().max(1));
+    options.copy(sources)?.test_in_parallel(options.jobs(), &open, |mutant, tests| {
         // Unless it is strict, `view` changes no verdict (`make fairness`), and costs time.
         let view = if mutant.only_view.is_some() { "strict" } else { "no" };
         let outcome = tests
-            .map(|tests| tests.with("LAB_VIEW", view))
+            .map(|tests| Tests { jobs: jobs_per_patch, ..tests.with("LAB_VIEW", view) })
             .and_then(|tests| examine(&tests, mutant, matrix, options))
             .unwrap_or_else(|error| PatchResult::NotRun { problem: format!("{error:#}") });
         if matrix.is_none() && options.tests.is_none() {
             outcome::write(&folder, mutant, &key(mutant), &outcome);
         }
         add(mutant, outcome);
-        bar.inc(1);
-    };
-    let jobs = options.jobs.into();
-    // A single patch gains nothing from a switch.
-    for group in by_design(&open).into_iter().filter(|group| group.len() > 1) {
-        let switched = options.copy(sources, 0).build_switched(&group)?;
-        parallel::each(jobs, &switched, |_, (mutant, tests)| {
-            try_out(mutant, Ok(tests.clone()));
-            Ok(())
-        })?;
-    }
-    open.retain(|mutant| !found.lock().contains_key(&mutant.id()));
-    parallel::each(jobs, &open, |job, mutant| {
-        try_out(mutant, options.copy(sources, job).build_patched(mutant));
         Ok(())
     })?;
     let mut found = found.into_inner();

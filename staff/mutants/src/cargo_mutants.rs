@@ -41,14 +41,17 @@ pub(crate) fn run(
     design: Option<&str>,
     sources: &Sources,
 ) -> Result<bool> {
-    let mut edited = options.root.clone();
+    let copy = options.copy(sources)?;
+    let mut edited = &options.root;
     if let Some(design) = design {
         let home = &lab_of(package, &options.root, &sources.labs)?.mutants;
-        edited = options.copy(sources, 0).folder;
-        workspace::write(sources.design(&format!("{home}/designs/{design}"))?, &edited)?;
+        edited = &copy.folder;
+        workspace::write(sources.design(&format!("{home}/designs/{design}"))?, edited)?;
     }
     let list = ["mutants", "--list", "--json", "--diff", "--no-config", "-p", package];
-    let list = cargo::run(&edited, &list, &[]);
+    let list = cargo::run(edited, &list, &[]);
+    // The campaign locks a copy itself, and should reuse this one.
+    drop(copy);
     let list = list.context("cargo-mutants is needed: cargo install --locked cargo-mutants")?;
     let edits = patches(serde_json::from_slice(&list)?, design, &options.root, &sources.labs)?;
     let survivors = survivors(&options.root, &sources.labs);

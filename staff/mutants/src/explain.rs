@@ -27,6 +27,9 @@ const NEAR: Micros = 100_000;
 /// Wall time limit for one test, including shrinking and drawing.
 const LIMIT: Duration = Duration::from_mins(3);
 
+/// The harness shrinks one failure on up to this many threads.
+const SHRINK_THREADS: usize = 4;
+
 /// Explains a failure of each buggy server, with `Raft::view` and without it. Returns true if each has a report,
 /// and `goal` percent of those with a view are correct.
 pub(crate) fn run(
@@ -43,9 +46,9 @@ pub(crate) fn run(
         !options.recorded && (options.again || !archives.iter().all(is_kept))
     };
     let open: Vec<&Mutant> = buggy.iter().copied().filter(is_open).collect();
-    // One after another, because shrinking uses all cores, and a copy has one folder of timelines.
-    let copy = options.copy(sources, 0);
-    copy.build_each(&open, |mutant, tests| {
+    let copy = options.copy(sources)?;
+    let jobs = options.jobs().div_ceil(SHRINK_THREADS);
+    copy.test_in_parallel(jobs, &open, |mutant, tests| {
         let tests = tests.map_err(|error| format!("{error:#}"));
         for archive in &archives {
             let found = tests.clone().and_then(|tests| {
@@ -85,7 +88,7 @@ pub(crate) fn print_reports(
     goal: usize,
 ) -> Result<bool> {
     let archive = Archive { folder: options.place().join("explained-without-view"), view: "no" };
-    let copy = options.copy(sources, 0);
+    let copy = options.copy(sources)?;
     let mut correct = 0;
     let mut is_complete = true;
     copy.build_each(buggy, |mutant, tests| {
@@ -169,6 +172,7 @@ fn failing_run(
             return Ok(found);
         }
     }
+    let tests = Tests { jobs: options.jobs().min(SHRINK_THREADS), ..tests.clone() };
     let PatchResult::Failed { failed, .. } = tests.try_out(mutant, options)? else {
         bail!("no test fails");
     };

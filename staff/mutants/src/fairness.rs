@@ -47,7 +47,7 @@ fn results(
     view: &str,
 ) -> Result<BTreeMap<String, Results>> {
     let mut all = BTreeMap::new();
-    options.copy(sources, 0).build_each(mutants, |mutant, tests| {
+    options.copy(sources)?.build_each(mutants, |mutant, tests| {
         all.insert(mutant.id(), run_part(&tests?.with("LAB_VIEW", view), mutant, options)?);
         Ok(())
     })?;

@@ -2,6 +2,7 @@
 //! steps. Every graded test is recorded, with `Raft::view` and without it.
 
 use std::fs;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context as _, Result, ensure};
 use grade::print::print;
@@ -19,20 +20,21 @@ pub(crate) const WRONG_VIEW: &str = "C90";
 /// Records these servers, and third-party Rafts unless patches were selected. Prints a line about each, and returns true
 /// if no violation was reported.
 pub(crate) fn run(options: &Options, correct: &[&Mutant], sources: &Sources) -> Result<bool> {
-    let mut clean = true;
-    let copy = options.copy(sources, 0);
-    copy.build_each(correct, |mutant, tests| {
+    let clean = AtomicBool::new(true);
+    let copy = options.copy(sources)?;
+    copy.test_in_parallel(options.jobs(), correct, |mutant, tests| {
         let views: &[&str] = if mutant.number == WRONG_VIEW { &["no"] } else { &["yes", "no"] };
         let found = tests.and_then(|tests| {
             record(&tests, &copy, |test| mutant.is_of_its_lab(test), views, options)
         });
-        clean &= report(&mutant.id(), found);
+        clean.fetch_and(report(&mutant.id(), found), Ordering::Relaxed);
         Ok(())
     })?;
+    let mut clean = clean.into_inner();
     if options.only.is_empty() {
         for name in third_party::names(&options.root)? {
             let folder = third_party::lay_out(&options.root, &name, sources)?;
-            let copy = WorkingCopy { folder, sources, explores: false };
+            let copy = WorkingCopy::at(folder, sources);
             let found = copy
                 .build(sources.labs.of_part("3A").context("there is no Lab 3")?)
                 .and_then(|tests| record(&tests, &copy, |_| true, &["yes", "no"], options));

@@ -54,12 +54,14 @@ mod truth;
 mod working_copy;
 
 use std::fs;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Parser, Subcommand};
+use grade::parallel;
 use grade::print::print;
 
 use crate::mistakes::Mistake;
@@ -96,9 +98,9 @@ struct Options {
     /// The patches in this folder, instead of the corpus. No table is written.
     #[arg(long, global = true)]
     patches: Option<PathBuf>,
-    /// Number of patches to run at the same time.
-    #[arg(long, global = true, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=2))]
-    jobs: u8,
+    /// Number of tests to run at the same time [default: the number of cores].
+    #[arg(long, global = true)]
+    jobs: Option<NonZeroUsize>,
     /// Wall time limit for the tests of one patch, in seconds.
     #[arg(long, global = true, default_value_t = 1200)]
     limit: u64,
@@ -171,11 +173,16 @@ impl Options {
         self.root.join("target/mutants")
     }
 
-    /// Returns the working copy of a job, numbered from 0.
-    fn copy<'a>(&self, sources: &'a Sources, job: u32) -> WorkingCopy<'a> {
-        let folder = self.place().join(format!("job{}", job + 1));
-        let explores = matches!(self.command, Command::Search | Command::Methods(_));
-        WorkingCopy { folder, sources, explores }
+    /// Locks a working copy.
+    fn copy<'a>(&self, sources: &'a Sources) -> Result<WorkingCopy<'a>> {
+        let mut copy = WorkingCopy::lock(&self.place(), sources)
+            .with_context(|| format!("cannot lock a working copy in {}", self.place().display()))?;
+        copy.explores = matches!(self.command, Command::Search | Command::Methods(_));
+        Ok(copy)
+    }
+
+    fn jobs(&self) -> usize {
+        parallel::jobs(self.jobs)
     }
 
     /// Returns true if the patches are cargo-mutants' edits. There are hundreds, and it only matters whether a graded

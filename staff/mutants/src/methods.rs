@@ -88,7 +88,7 @@ impl Comparison {
             self.methods.iter().map(|method| format!("{method:?}").to_lowercase()).collect();
         print(&format!("patch,{}\n", names.join(",")));
         let mut good = true;
-        options.copy(sources, 0).build_each(mutants, |mutant, tests| {
+        options.copy(sources)?.build_each(mutants, |mutant, tests| {
             let tests = tests
                 .with_context(|| mutant.id())?
                 .with("LAB_SEARCH", u64::MAX)

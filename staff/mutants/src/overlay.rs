@@ -61,6 +61,6 @@ impl<'a> Overlay<'a> {
     pub(crate) fn build(&self, lab: &Lab) -> Result<Tests> {
         let mut cargo = self.build.command_for(lab);
         cargo.args(&self.settings);
-        Ok(Tests { binary: self.build.run(cargo)?, variables: Vec::new() })
+        Ok(Tests::new(self.build.run(cargo)?, self.build.root.join("target")))
     }
 }

@@ -22,22 +22,19 @@ const SIDE_BY_SIDE: usize = 12;
 /// Prints a line for each server and test. Returns true if no correct server failed, and every run had a verdict.
 /// Buggy servers may pass.
 pub(crate) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> Result<bool> {
-    let copy = options.copy(sources, 0);
+    let copy = options.copy(sources)?;
     let mut work = Vec::new();
     copy.build_each(mutants, |mutant, tests| {
-        let mut tests = tests?;
+        let tests = tests?;
         let mut build = Command::new(cargo::program());
         build.args(["build", "-p", "raftd", "--target-dir", "target"]).current_dir(&copy.folder);
         let built = build.output()?;
         ensure!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
-        // The next build replaces both programs. Tests write their files relative to their own place.
+        // The next build replaces both programs.
         let folder = std::path::absolute(options.place())?.join("real").join(mutant.id());
-        let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(folder.join("debug/deps"))?;
-        let (raftd, lab) = (folder.join("raftd"), folder.join("debug/deps/lab-0"));
+        let tests = tests.isolated(folder.clone())?;
+        let raftd = folder.join("raftd");
         fs::hard_link(copy.folder.join("target/debug/raftd"), &raftd)?;
-        fs::hard_link(&tests.binary.path, &lab)?;
-        tests.binary.path = lab;
         let tests = tests.with("RAFTD", raftd.display());
         for test in ["real::three_servers", "real::five_servers"] {
             let records = folder.join(format!("{}.jsonl", test.replace("::", ".")));

@@ -4,6 +4,7 @@
 //! and then likewise those of its whole lab. A correct server runs the maximum immediately, and then the stress tests.
 //! A hollow one runs each test that concerns it until that fails.
 
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -60,9 +61,17 @@ impl Tested {
 pub(crate) struct Tests {
     pub(crate) binary: TestBinary,
     pub(crate) variables: Vec<(&'static str, String)>,
+    /// The folder for the files that the tests write.
+    pub(crate) target: PathBuf,
+    /// The number of tests that run at the same time.
+    pub(crate) jobs: usize,
 }
 
 impl Tests {
+    pub(crate) fn new(binary: TestBinary, target: PathBuf) -> Tests {
+        Tests { binary, variables: Vec::new(), target, jobs: 1 }
+    }
+
     #[expect(clippy::needless_pass_by_value, reason = "numbers and words are passed as they are")]
     pub(crate) fn with(mut self, name: &'static str, value: impl ToString) -> Tests {
         self.variables.push((name, value.to_string()));
@@ -193,12 +202,9 @@ impl Tests {
         options: &Options,
         deadline: Instant,
     ) -> Result<()> {
-        // If patches run one after the other, as in `explain`, each can run two tests at a time.
-        let one_by_one =
-            options.jobs == 1 || matches!(options.command, crate::Command::Explain { .. });
         let stop_tests = AtomicBool::new(false);
         let all: Vec<Mutex<Tested>> = tested.drain(..).map(Mutex::new).collect();
-        parallel::each(if one_by_one { 2 } else { 1 }, &all, |_, tested| {
+        parallel::each(self.jobs.min(all.len()), &all, |_, tested| {
             let mut tested = tested.lock();
             let Tested { about, runs: done } = &mut *tested;
             let name = format!("{}{}", options.fresh.as_deref().unwrap_or_default(), about.test);

@@ -12,12 +12,12 @@ use crate::sources::Sources;
 /// cannot reach some bugs.
 pub(crate) fn run(options: &Options, rafts: &[&Mutant], sources: &Sources) -> Result<bool> {
     let mut good = true;
-    let copy = options.copy(sources, 0);
+    let copy = options.copy(sources)?;
     copy.build_each(rafts, |mutant, tests| {
         let id = mutant.id();
         let explored = tests.and_then(|tests| {
             let tests = tests.with("LAB_SEARCH", options.runs).with("LAB_TRACE", "never");
-            let records = copy.execute(&tests, &["search::"], options.limit())?;
+            let records = tests.execute(&["search::"], options.limit())?;
             ensure!(!records.is_empty(), "no exploration finished");
             Ok(records)
         });

@@ -53,7 +53,7 @@ pub(crate) fn run(options: &Options, all: &[Mutant], sources: &Sources) -> Resul
 
     let held = AtomicUsize::new(0);
     let check_all = |cases: &[(&Case, Tests)]| {
-        parallel::each(options.jobs.into(), cases, |_, (case, tests)| {
+        parallel::each(options.jobs().min(cases.len()), cases, |_, (case, tests)| {
             let id = case.mutant.id();
             match case.check(tests, options) {
                 Ok(result) => {

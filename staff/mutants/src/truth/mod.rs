@@ -19,9 +19,11 @@ mod recordings;
 mod states;
 
 use anyhow::{Result, ensure};
+use grade::parallel;
 use grade::print::print;
 use labrecord::Verdict;
 use labspec::Conjunct;
+use parking_lot::Mutex;
 use timeline::fields::Fields;
 use timeline::model::FailureReport;
 use timeline::rules::{Finding, Rule, findings};
@@ -53,16 +55,25 @@ pub(crate) fn run(
     Ok(quotes_are_true && inferences_are_true)
 }
 
+#[derive(Default)]
+struct Counts {
+    servers: usize,
+    runs: usize,
+    /// Runs whose view shows the states.
+    shown: usize,
+    wrong: usize,
+}
+
 fn inferences(options: &Options, mutants: &[&Mutant], sources: &Sources) -> Result<bool> {
     if !options.recorded {
         recordings::update(options, mutants, sources)?;
     }
-    let (mut servers, mut runs, mut shown, mut wrong) = (0, 0, 0, 0);
-    for mutant in mutants {
+    let counts = Mutex::new(Counts::default());
+    parallel::each(options.jobs().min(mutants.len()), mutants, |_, mutant| {
         let pairs = recordings::read(options, mutant)?;
-        shown += pairs.iter().filter(|pair| pair.shows_states()).count();
-        servers += usize::from(!pairs.is_empty());
-        runs += pairs.len();
+        counts.lock().shown += pairs.iter().filter(|pair| pair.shows_states()).count();
+        counts.lock().servers += usize::from(!pairs.is_empty());
+        counts.lock().runs += pairs.len();
         for (number, mut pair) in pairs.into_iter().enumerate() {
             encodings::derive_again(&mut pair.without_view);
             let mut errors = Vec::new();
@@ -78,13 +89,15 @@ fn inferences(options: &Options, mutants: &[&Mutant], sources: &Sources) -> Resu
                     errors.extend(misreadings(&pair.with_view));
                 }
             }
-            wrong += usize::from(!errors.is_empty());
+            counts.lock().wrong += usize::from(!errors.is_empty());
             let Run { test, seed, .. } = &pair.with_view;
             for error in errors {
                 print(&format!("{} {test} {seed}: {error}\n", mutant.id()));
             }
         }
-    }
+        Ok(())
+    })?;
+    let Counts { servers, runs, shown, wrong } = counts.into_inner();
     ensure!(runs > 0, "no run is recorded");
     let all = mutants.len();
     print(&format!(

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use grade::print::print;
+use parking_lot::Mutex;
 
 use super::log::Log;
 use super::recordings::chosen;
@@ -15,14 +16,23 @@ use crate::{Options, write};
 /// A run that takes longer with its log is left out.
 const LIMIT: Duration = Duration::from_secs(5);
 
+#[derive(Default)]
+struct Counts {
+    reports: usize,
+    /// Runs without a report that quotes anything.
+    missing: usize,
+    confirmed: usize,
+    unknown: usize,
+    wrong: usize,
+}
+
 /// Prints each line that the log contradicts, and returns `true` if there is none. The output of each test stays in
 /// `target/mutants/quotes`, with its log if they disagree.
 pub(super) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> Result<bool> {
     let folder = std::path::absolute(options.place())?.join("quotes");
     fs::create_dir_all(&folder)?;
-    let (mut reports, mut missing, mut confirmed, mut unknown, mut wrong) = (0, 0, 0, 0, 0);
-    let copy = options.copy(sources, 0);
-    copy.build_each(mutants, |mutant, tests| {
+    let counts = Mutex::new(Counts::default());
+    options.copy(sources)?.test_in_parallel(options.jobs(), mutants, |mutant, tests| {
         let tests = tests?.with("LAB_SHRINK", "no").with("LAB_WHEN", "no").with("LAB_LOG", "all");
         let failing = chosen(options, mutant, &tests)?;
         for ((test, seed), view) in failing.iter().zip(["no", "yes"]) {
@@ -30,32 +40,34 @@ pub(super) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> 
             let file = folder.join(format!("{name}.log"));
             let tests = tests.clone().with("LAB_SEED", seed).with("LAB_VIEW", view);
             let tests = tests.with("LAB_LOG_FILE", file.display()).with("COLUMNS", 9999);
-            let records = copy.execute(&tests, &[test, "--exact"], LIMIT)?;
-            write(&folder.join(format!("{name}.txt")), &fs::read_to_string(copy.output())?)?;
+            let records = tests.execute(&[test, "--exact"], LIMIT)?;
+            write(&folder.join(format!("{name}.txt")), &fs::read_to_string(tests.output())?)?;
 
-            let wrong_before = wrong;
+            let mut agrees = true;
             if let Some(happened) = records.first().and_then(|record| record.happened()) {
-                reports += 1;
+                counts.lock().reports += 1;
                 let log = Log::parse(&fs::read_to_string(&file)?);
                 for line in happened.lines() {
                     match log.confirms(line) {
-                        Some(true) => confirmed += 1,
+                        Some(true) => counts.lock().confirmed += 1,
                         Some(false) => {
-                            wrong += 1;
+                            counts.lock().wrong += 1;
+                            agrees = false;
                             print(&format!("{name}: not in the log: {}\n", line.trim()));
                         }
-                        None => unknown += 1,
+                        None => counts.lock().unknown += 1,
                     }
                 }
             } else {
-                missing += 1;
+                counts.lock().missing += 1;
             }
-            if wrong == wrong_before {
+            if agrees {
                 let _ = fs::remove_file(file);
             }
         }
         Ok(())
     })?;
+    let Counts { reports, missing, confirmed, unknown, wrong } = counts.into_inner();
     ensure!(reports > 0, "no report quotes anything");
     print(&format!(
         "{wrong} lines of {reports} reports disagree with the log; {confirmed} agree, and it says nothing about \

@@ -49,8 +49,8 @@ pub(super) fn update(options: &Options, mutants: &[&Mutant], sources: &Sources) 
         let key = fs::read_to_string(folder(options, mutant).join("key")).ok();
         options.again || key != Some(sources.key(mutant))
     });
-    let copy = options.copy(sources, 0);
-    copy.build_each(&open, |mutant, tests| {
+    let copy = options.copy(sources)?;
+    copy.test_in_parallel(options.jobs(), &open, |mutant, tests| {
         let tests = tests?.with("LAB_SHRINK", "no").with("LAB_WHEN", "no");
         let folder = folder(options, mutant);
         let _ = fs::remove_dir_all(&folder);
