@@ -2,7 +2,7 @@
 
 RUNS ?= 1000
 GRADE := cargo run -p grade --
-MUTANTS = cargo run -p mutants -- $(if $(JOBS),--jobs $(JOBS)) $(if $(ONLY),--only $(ONLY))
+MUTANTS = cargo run -p mutants -- $(if $(JOBS),--jobs $(JOBS)) $(if $(ONLY),--only $(ONLY)) $(addprefix --shard=,$(SHARD))
 BOOK := cargo run -p labbook --
 CONTENTS = $(addprefix --labs=,$(LABS)) $(if $(filter yes,$(RESTORE)),--restore)
 .DEFAULT_GOAL := help
@@ -11,6 +11,7 @@ CONTENTS = $(addprefix --labs=,$(LABS)) $(if $(filter yes,$(RESTORE)),--restore)
 DIR :=
 SECRET :=
 ASSIGNMENT :=
+SHARD :=
 
 list = grep -hE '^[0-9A-Za-z-]+: $(1) ' Makefile | awk -F ': $(1) ' '{ printf "%-19s%s\n", $$1, $$2 }'
 COMMON := \#\#
@@ -92,7 +93,7 @@ other-systems: #: check the builds for macOS and Windows; compare traces under w
 	.ci/other-systems $(or $(ONLY),check wine qemu)
 
 mutants: RUNS := 200
-mutants: #: check that buggy and hollow solutions fail, and correct ones pass: make mutants ONLY=R01,H,4B RUNS=200 JOBS=2 FRESH=word
+mutants: #: check that buggy and hollow solutions fail, and correct ones pass: make mutants ONLY=R01,H,4B RUNS=200 JOBS=4 SHARD=2/8 FRESH=word
 	$(MUTANTS) --runs $(RUNS) $(addprefix --fresh=,$(FRESH)) run
 
 smoke: #: check on a few patches that each rule fires, as CI does: make smoke ONLY=R01,4B
@@ -109,14 +110,14 @@ fairness: #: check that no verdict depends on view or on the names of methods an
 explain: #: count the reports of buggy servers that infer the incorrect step: make explain ONLY=R50 (QUICK=yes: print them; GOAL=90: fail below 90 %)
 	$(MUTANTS) explain $(if $(QUICK),--quick) $(addprefix --goal=,$(GOAL))
 
-truth: #: check what reports quote against the log, and what they infer against `view`: make truth ONLY=R50 (QUICK=yes: only quotes)
+truth: #: check what reports quote against the log, and what they infer against `view`: make truth ONLY=R SHARD=2/8 (QUICK=yes: only quotes)
 	$(MUTANTS) truth $(if $(QUICK),--quick)
 
 spec: #: check that the specification refuses the runs that `make explain` has recorded
 	$(MUTANTS) spec
 
 false-positives: RUNS := 1
-false-positives: #: check that timelines report no violation of correct servers: make false-positives ONLY=C02 RUNS=2
+false-positives: #: check that timelines report no violation of correct servers: make false-positives ONLY=3 RUNS=2 SHARD=2/8
 	$(MUTANTS) --runs $(RUNS) false-positives
 
 search: RUNS := 10000

@@ -63,6 +63,7 @@ pub(crate) fn run(
     };
     let chosen: Vec<&Mutant> = edits.iter().filter(is_chosen).collect();
     ensure!(!chosen.is_empty(), "there are no edits with {}", options.only.join(", "));
+    let chosen = options.patches_in_shard(chosen)?;
     let outcomes = campaign::run(options, &chosen, sources, None, line)?;
     let (text, good) = sums(&outcomes, &explained);
     print(&format!("\n{text}"));

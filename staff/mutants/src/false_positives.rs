@@ -32,7 +32,7 @@ pub(crate) fn run(options: &Options, correct: &[&Mutant], sources: &Sources) -> 
     })?;
     let mut clean = clean.into_inner();
     if options.only.is_empty() {
-        for name in third_party::names(&options.root)? {
+        for name in options.in_shard(third_party::names(&options.root)?) {
             let folder = third_party::lay_out(&options.root, &name, sources)?;
             let copy = WorkingCopy::at(folder, sources);
             let found = copy

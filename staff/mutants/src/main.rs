@@ -63,6 +63,7 @@ use anyhow::{Context as _, Result, ensure};
 use clap::{Parser, Subcommand};
 use grade::parallel;
 use grade::print::print;
+use grade::shard::Shard;
 
 use crate::mistakes::Mistake;
 use crate::mutant::Mutant;
@@ -101,6 +102,9 @@ struct Options {
     /// Number of tests to run at the same time [default: the number of cores].
     #[arg(long, global = true)]
     jobs: Option<NonZeroUsize>,
+    /// Run only this shard of the selected patches, such as 2/8. MATRIX.csv and TABLE.md are not written.
+    #[arg(long, global = true, value_name = "K/N")]
+    shard: Option<Shard>,
     /// Wall time limit for the tests of one patch, in seconds.
     #[arg(long, global = true, default_value_t = 1200)]
     limit: u64,
@@ -185,6 +189,32 @@ impl Options {
         parallel::jobs(self.jobs)
     }
 
+    /// Returns the items that belong to `--shard`.
+    fn in_shard<T>(&self, items: Vec<T>) -> Vec<T> {
+        let shard = self.shard.unwrap_or(Shard::WHOLE);
+        (0..).zip(items).filter(|(index, _)| shard.has(*index)).map(|(_, item)| item).collect()
+    }
+
+    /// Like [`in_shard`](Self::in_shard), but an empty shard is an error.
+    fn patches_in_shard<'m>(&self, patches: Vec<&'m Mutant>) -> Result<Vec<&'m Mutant>> {
+        let count = patches.len();
+        let patches = self.in_shard(patches);
+        ensure!(
+            !patches.is_empty(),
+            "this shard is empty: the number of shards must not exceed {count}"
+        );
+        Ok(patches)
+    }
+
+    /// Returns `true` if the results belong in MATRIX.csv, which covers all graded tests on the seeds of `cargo test`.
+    /// Shards do not write it, because they would overwrite each other's rows.
+    fn writes_tables(&self) -> bool {
+        self.tests.is_none()
+            && self.patches.is_none()
+            && self.fresh.is_none()
+            && self.shard.is_none()
+    }
+
     /// Returns true if the patches are cargo-mutants' edits. There are hundreds, and it only matters whether a graded
     /// test fails.
     fn tries_edits(&self) -> bool {
@@ -218,6 +248,9 @@ fn main() -> ExitCode {
 
 /// Returns true if every expectation was met.
 fn run(options: &Options) -> Result<bool> {
+    if matches!(options.command, Command::Smoke | Command::Spec | Command::ThirdParty { .. }) {
+        ensure!(options.shard.is_none(), "this command does not support --shard");
+    }
     let sources = Sources::read(&options.root)?;
     match &options.command {
         Command::ThirdParty { names } => return third_party::run(&options.root, names, &sources),
@@ -255,8 +288,9 @@ fn run(options: &Options) -> Result<bool> {
         let some: Vec<&Mutant> = chosen.iter().copied().filter(|mutant| which(mutant)).collect();
         // Trying nothing is not a pass.
         ensure!(!some.is_empty(), "there are no {what} among {}", options.only.join(", "));
-        Ok(some)
+        options.patches_in_shard(some)
     };
+    let patches = || some("patches", |_| true);
     match options.command {
         Command::Explain { quick, goal } => {
             let explain = if quick { explain::print_reports } else { explain::run };
@@ -270,14 +304,14 @@ fn run(options: &Options) -> Result<bool> {
             let correct = some("correct servers", Mutant::is_correct)?;
             false_positives::run(options, &correct, &sources)
         }
-        Command::Truth { quick } => truth::run(options, &chosen, &sources, quick),
-        Command::Fairness => fairness::run(options, &chosen, &sources),
-        Command::Methods(ref comparison) => comparison.run(options, &chosen, &sources),
-        Command::Real => real::run(options, &chosen, &sources),
+        Command::Truth { quick } => truth::run(options, &patches()?, &sources, quick),
+        Command::Fairness => fairness::run(options, &patches()?, &sources),
+        Command::Methods(ref comparison) => comparison.run(options, &patches()?, &sources),
+        Command::Real => real::run(options, &patches()?, &sources),
         Command::Compare => {
             run_tests(options, &all, &some("buggy servers", Mutant::is_buggy)?, &sources)
         }
-        _ => run_tests(options, &all, &chosen, &sources),
+        _ => run_tests(options, &all, &patches()?, &sources),
     }
 }
 
@@ -329,8 +363,7 @@ fn run_folder(
         // A server that was not run has no line to compare.
         return Ok(worse.is_empty() && now.len() == rows.len());
     }
-    // The matrix is about all graded tests, on the seeds of `cargo test`.
-    if options.tests.is_none() && options.patches.is_none() && options.fresh.is_none() {
+    if options.writes_tables() {
         let matrix = matrix::csv(&before, all, &rows)?;
         write(&file, &matrix)?;
         let mistakes = Mistake::read_all(&home)?;
