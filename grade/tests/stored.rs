@@ -52,6 +52,12 @@ fn an_interrupted_grading_of_version_2_resumes_and_gives_the_same_term() {
     resume_assignment("f6287df6");
 }
 
+/// Its roster has groups, and excuses Bob.
+#[test]
+fn an_interrupted_grading_with_gradebook_version_2_resumes_and_gives_the_same_term() {
+    resume_assignment("36622d98");
+}
+
 fn resume_assignment(release: &str) {
     let course = unpack(release, "grading");
     let term = ["term", "--root=toy", "--out=term", "out"];
@@ -208,7 +214,7 @@ fn a_regrade_counts_late_days_as_the_first_grading_did() {
 #[test]
 fn the_released_solutions_pass_the_scan() {
     let labs = Labs::read(root()).unwrap();
-    for release in ["fc4ec35", "9ef42a1c", "4ecb6ec5", "f6287df6"] {
+    for release in ["fc4ec35", "9ef42a1c", "4ecb6ec5", "f6287df6", "36622d98"] {
         let files = workspace::read(&unpack(release, "solution")).unwrap();
         assert!(files.contains_key("raft/src/lib.rs") && files.contains_key("kvraft/src/lib.rs"));
         assert_eq!(scan::scan_for(&files, &labs), [], "{release}");
@@ -221,6 +227,7 @@ fn the_released_manifests_and_policy_are_read() {
         ("9ef42a1c", "2 3 4 4CD 5 6"),
         ("4ecb6ec5", "1 2 3 4 4CD 5 6"),
         ("f6287df6", "1 2 3 4 4CD 5 6"),
+        ("36622d98", "1 2 3 4 4CD 5 6"),
     ] {
         let workspace = unpack(release, "manifests");
         Policy::read(&workspace.join("grade.toml")).unwrap();

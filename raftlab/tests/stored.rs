@@ -1,4 +1,4 @@
-//! A replay file with faults of disks, which a release has written, still repeats its run. See `staff/stored`.
+//! Released replay files with disk faults still reproduce their failures. See `staff/stored`.
 
 use std::io::{self, Read as _, Write as _};
 use std::process::Command;
@@ -21,6 +21,8 @@ const FAULTS: [DiskFault; 7] = [
 ];
 
 const FAILURE: &str = "the server has noticed every fault";
+
+const TORN: &str = "a truncation left zeros in the file";
 
 /// Uses the disk in each way that a fault can hit. Returns `true` if all data is as it should be.
 fn check_disk() -> io::Result<bool> {
@@ -65,16 +67,53 @@ fn every_fault_of_a_disk() {
     });
 }
 
+/// Its failure needs the fault `torn-size`, which version 3 of the replay format added.
+#[test]
+#[ignore = "it fails on purpose, on some seeds"]
+fn torn_truncation() {
+    fn truncate_without_sync() -> io::Result<()> {
+        let mut file = File::create("log")?;
+        file.write_all(&[1; 600])?;
+        file.sync_all()?;
+        file.set_len(100)
+    }
+
+    scenario("torn truncation").run(|world| {
+        let server = start(world, 1, |_, _| {
+            thread::spawn(|| {
+                assert!(!fs::read("log").is_ok_and(|data| data.contains(&0)), "{TORN}");
+                truncate_without_sync().unwrap();
+            });
+            Service::new()
+        });
+        // Only a run that shrinks gets a replay file, so some power losses must be redundant.
+        for _ in 0..20 {
+            lose_power(&server, ServerId(0));
+            world.sleep(Duration::from_millis(100));
+        }
+    });
+}
+
 #[test]
 fn a_released_replay_file_repeats_every_fault_of_a_disk() -> io::Result<()> {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored/f6287df6/disks/faults.replay");
+    expect_failure("every_fault_of_a_disk", "f6287df6/disks/faults.replay", FAILURE)?;
+    expect_failure("every_fault_of_a_disk", "36622d98/disks/faults.replay", FAILURE)
+}
+
+#[test]
+fn a_released_replay_file_reproduces_a_torn_truncation() -> io::Result<()> {
+    expect_failure("torn_truncation", "36622d98/disks/torn-size.replay", TORN)
+}
+
+fn expect_failure(test: &str, replay: &str, failure: &str) -> io::Result<()> {
+    let file = format!("{}/../staff/stored/{replay}", env!("CARGO_MANIFEST_DIR"));
     let output = Command::new(std::env::current_exe()?)
-        .args(["every_fault_of_a_disk", "--exact", "--ignored"])
+        .args([test, "--exact", "--ignored"])
         .env("LAB_REPLAY", file)
         .output()?;
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(!output.status.success() && printed.contains(FAILURE), "{printed}");
+    assert!(!output.status.success() && printed.contains(failure), "{printed}");
     assert!(!printed.contains("no longer fits"), "{printed}");
     Ok(())
 }

@@ -18,7 +18,7 @@ use timeline::why::Story;
 
 use crate::child::WORKSPACE;
 
-const RELEASES: [&str; 5] = ["c3c1b43", "fc4ec35", "9ef42a1c", "4ecb6ec5", "f6287df6"];
+const RELEASES: [&str; 6] = ["c3c1b43", "fc4ec35", "9ef42a1c", "4ecb6ec5", "f6287df6", "36622d98"];
 
 /// The releases whose recorded runs have version 1, and are all of Labs 3 and 4.
 const FIRST_RELEASES: [&str; 2] = ["c3c1b43", "fc4ec35"];

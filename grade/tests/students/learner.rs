@@ -252,6 +252,11 @@ fn a_released_folder_without_the_grader_updates_with_nothing_lost() {
     update_folder_of("f6287df6");
 }
 
+#[test]
+fn a_released_folder_with_labmain_updates_with_nothing_lost() {
+    update_folder_of("36622d98");
+}
+
 fn update_folder_of(release: &str) {
     let mut learner = Learner::new(&format!("released-{release}"));
     learner.raftlab = clone(&format!("released-folder-{release}"), |_| {});

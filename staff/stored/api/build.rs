@@ -15,6 +15,7 @@ fn main() {
     unpack("9ef42a1c", "");
     unpack("4ecb6ec5", "");
     unpack("f6287df6", "");
+    unpack("36622d98", "");
 }
 
 /// Writes `RELEASE.rs`. Each line is one use, after its name: `/* NAME */ CODE`.
