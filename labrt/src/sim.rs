@@ -26,6 +26,8 @@ pub use crate::outcome::{
 };
 use crate::real;
 use crate::scheduler::Scheduler;
+#[doc(hidden)]
+pub use crate::watchdog::output::while_writing;
 use crate::watchdog::{Progress, Watchdog, cpu_time};
 
 /// `false` if this crate was compiled without optimization.

@@ -4,6 +4,7 @@
 //! run-queue wait, so that a busy machine is not mistaken for a stuck task.
 
 mod gauge;
+pub(crate) mod output;
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -147,6 +148,8 @@ pub(crate) struct Watchdog {
     visit: Seen,
     /// The beginning of the latest period of `patience`.
     period: Seen,
+    /// When the output was last seen waiting for its reader, or else when the run began.
+    backed_up: Instant,
 }
 
 /// The state of the run at an instant.
@@ -214,7 +217,7 @@ impl Watchdog {
     pub(crate) fn new(progress: Arc<Progress>, patience: Duration) -> Self {
         let now = Seen::now(&progress);
         let (step, visit) = (now.clone(), now.clone());
-        Watchdog { progress, patience, called: now.at, step, visit, period: now }
+        Watchdog { progress, patience, called: now.at, backed_up: now.at, step, visit, period: now }
     }
 
     /// Returns how often [`check`](Self::check) should be called.
@@ -239,6 +242,8 @@ impl Watchdog {
         let is_blocked = |spent: Spent| {
             spent.wall >= self.patience && spent.is_idle() && is_asleep == Some(true)
         };
+        // Waiting for a slow reader is not the task's fault. Its CPU time still counts.
+        let is_excused = self.backed_up > self.step.at;
         let is_measured = step.used.is_some() && is_asleep.is_some();
 
         let call = self.progress.at.load();
@@ -256,13 +261,13 @@ impl Watchdog {
                 "has computed for {:.1} s {since}: is it an endless loop, or one that polls an atomic?",
                 used.as_secs_f64()
             )
-        } else if is_blocked(step) || is_blocked(now.since(&self.period)) {
+        } else if !is_excused && is_blocked(step) || is_blocked(now.since(&self.period)) {
             let after = call.map(|place| format!(", after its labrt call at {}", file_line(place)));
             format!(
                 "is blocked outside labrt{}: in a sleep, lock or channel of std, or in I/O. Use those of labrt",
                 after.unwrap_or_default()
             )
-        } else if !is_measured && step.wall >= WALL * longest {
+        } else if !is_measured && step.wall.min(now.at - self.backed_up) >= WALL * longest {
             format!("has not returned to labrt for {:.1} s {since}", step.wall.as_secs_f64())
         } else {
             if now.at - self.period.at >= self.patience {
@@ -289,7 +294,11 @@ impl Watchdog {
         let is_fresh =
             has_waited || now.at - self.called > STOPPED || now.thread != self.period.thread;
         self.called = now.at;
-        if is_fresh {
+        let is_backed_up = output::is_backed_up();
+        if is_backed_up {
+            self.backed_up = now.at;
+        }
+        if is_fresh || is_backed_up {
             self.period = now.clone();
         }
         let is_new_step = is_fresh || now.steps != self.step.steps;

@@ -136,11 +136,16 @@ pub(crate) fn watch(world: &World, kit: &'static dyn Kit) {
 struct IsWatched(AtomicBool);
 
 fn put(text: &str) {
-    match STATE.chosen.get().and_then(|log| log.file.as_ref()) {
-        // Errors are ignored: there is no way to report a full disk from within a run.
-        Some(file) => drop(file.lock().write_all(text.as_bytes())),
-        None => print(text),
-    }
+    sim::while_writing(|| {
+        let Some(file) = STATE.chosen.get().and_then(|log| log.file.as_ref()) else {
+            return print(text);
+        };
+        let written = file.lock().write_all(text.as_bytes());
+        if let Err(error) = written {
+            let warning = format!("warning: LAB_LOG_FILE is incomplete: {error}\n");
+            worker::say(&warning, Some(&warning));
+        }
+    });
 }
 
 /// Shows text to the user immediately. What `eprintln!` prints is held back unless the test fails.
