@@ -21,7 +21,8 @@ pub fn print(text: &str) {
 #[must_use]
 pub fn phase(what: &str, steps: Option<usize>) -> ProgressBar {
     if BARS.is_hidden() {
-        eprintln!("{what}{}", steps.map(|steps| format!(" ({steps})")).unwrap_or_default());
+        let steps = steps.map(|steps| format!(" ({steps})")).unwrap_or_default();
+        labsupervisor::terminal::err(&format!("{what}{steps}\n"));
         return ProgressBar::hidden();
     }
     let (bar, template) = match steps {

@@ -192,7 +192,7 @@ fn count_crates(messages: impl BufRead, what: &str, bar: &ProgressBar) -> Vec<u8
             compiled += 1;
             let progress = format!("{} compiled", counted(compiled, "crate"));
             if bar.is_hidden() && reported.elapsed() >= REPORT_EVERY {
-                eprintln!("{what}: {progress}");
+                labsupervisor::terminal::err(&format!("{what}: {progress}\n"));
                 reported = Instant::now();
             }
             bar.set_message(progress);

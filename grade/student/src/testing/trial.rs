@@ -3,10 +3,11 @@
 use std::process::Command;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::Result;
 use labrecord::{About, Answer, Record, RunRecord, Seed, Verdict};
+use labsupervisor::clock::Stopwatch;
 use labsupervisor::outcome::without_result;
 use labworkspace::files::text::counted;
 use parking_lot::Mutex;
@@ -67,11 +68,11 @@ impl Trial<'_> {
     ) -> Result<Notes> {
         let Trial { about, mut seeds, check_determinism, limits } = *self;
         let tests = slice::from_ref(&about.test);
-        let deadline = Instant::now() + limits.wall;
+        let began = Stopwatch::start();
         let mut notes = Notes::default();
         let mut go_on = true;
         while go_on && !seeds.is_empty() && !limits.stop.load(Ordering::Relaxed) {
-            let wall = deadline.saturating_duration_since(Instant::now());
+            let wall = limits.wall.saturating_sub(began.elapsed());
             let rest = Limits { wall, ..limits };
             let (mut received, mut stuck, mut begun) = (0, false, false);
             let mut repeats = false;

@@ -3,11 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{io, slice};
 
 use labrecord::Seed;
 use labsupervisor::arguments;
+use labsupervisor::clock::Stopwatch;
 use labsupervisor::event::{Event, Failed, Job, Pending, Session};
 use labsupervisor::loops::{Loops, Watch};
 use labsupervisor::outcome::{Outcome, Status};
@@ -89,7 +90,7 @@ impl Supervisor<'_> {
         watch: &mut Watch,
         audience: Audience,
     ) -> io::Result<Option<Outcome>> {
-        let began = Instant::now();
+        let began = Stopwatch::start();
         let mut outcome = Outcome::new(test, Status::Failed);
         let mut command = Command::new(&self.program);
         // As an argument, this does not reach the programs that a test starts.

@@ -77,5 +77,6 @@ fn run() -> Result<ExitCode> {
         }
         session::run(&tests, &arguments, &settings)
     })?;
+    terminal::finish()?;
     Ok(if has_passed { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
 }

@@ -41,6 +41,9 @@ pub(crate) fn run(
         || arguments.has("force-run-in-process");
     let stop =
         if is_in_process { Arc::new(AtomicBool::new(false)) } else { process::stop_at_signals()? };
+    if !is_in_process && env::var_os("CARGO").is_some() {
+        terminal::expect_prompt_at_interrupt()?;
+    }
     dispatch::stop_with_the_first_program(&stop);
     let session = Session {
         filters: arguments.filters.clone(),

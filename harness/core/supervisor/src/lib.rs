@@ -18,6 +18,7 @@
 #![expect(clippy::disallowed_methods, reason = "threads and wall time, outside the simulation")]
 
 pub mod arguments;
+pub mod clock;
 pub mod event;
 pub mod loops;
 pub mod outcome;

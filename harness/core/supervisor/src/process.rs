@@ -1,16 +1,19 @@
 //! Supervises a worker: sends it the order, checks and collects its answers, and enforces limits.
 
+mod output;
+
 use std::io::{self, BufRead as _, BufReader, Read, Write as _};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
+use self::output::Output;
+use crate::clock::Stopwatch;
 use crate::event::Job;
 use crate::system;
 
@@ -30,7 +33,8 @@ const LONGEST_LINE: u64 = 1 << 20;
 #[derive(Debug, Clone, Copy)]
 pub struct Limits<'a> {
     pub wall: Duration,
-    /// How many bytes are kept of the end of the output. With 0, the output goes where the command says.
+    /// How many bytes are kept of the end of the output. With 0, it goes to the user in a session, and otherwise where
+    /// the command says.
     pub print: u64,
     pub stop: &'a AtomicBool,
 }
@@ -86,8 +90,8 @@ pub struct Worker<'a> {
     token: String,
     /// Is disconnected once the answers and the output are both read to their ends.
     lines: mpsc::Receiver<Vec<u8>>,
-    printed: Arc<Mutex<Vec<u8>>>,
-    deadline: Option<Instant>,
+    output: Output,
+    time_left: Duration,
     stop: &'a AtomicBool,
 }
 
@@ -101,22 +105,18 @@ impl<'a> Worker<'a> {
     ) -> io::Result<Worker<'a>> {
         command.args(["--exact", "--test-threads=1", "--nocapture"]).args(tests);
         let (sender, lines) = mpsc::sync_channel(16);
-        let printed = Arc::new(Mutex::new(Vec::new()));
+        let output = Output::default();
         if limits.print > 0 {
-            let (output, into_output) = io::pipe()?;
-            command.stdout(into_output.try_clone()?).stderr(into_output);
             let kept = usize::try_from(limits.print).unwrap_or(usize::MAX);
-            let (printed, sender) = (Arc::clone(&printed), sender.clone());
-            thread::spawn(move || {
-                keep_end(output, kept, &printed);
-                drop(sender);
-            });
+            output.capture(&mut command, kept, &sender)?;
+        } else if job.session.is_some() {
+            output.relay(&mut command, &sender)?;
         }
         let (mut orders, answers) = system::connect(&mut command)?;
         let process = Process(system::spawn(&mut command)?);
         // Closes our copies of its streams, so that we notice when it closes them.
         drop(command);
-        thread::spawn(move || forward_lines(answers, &sender));
+        thread::Builder::new().spawn(move || forward_lines(answers, &sender))?;
 
         // If the process has ended already, `receive` says how.
         let _ = orders.write_all(format!("{}\n", serde_json::to_string(job)?).as_bytes());
@@ -125,15 +125,15 @@ impl<'a> Worker<'a> {
             _orders: Box::new(orders),
             token: job.order.token.clone(),
             lines,
-            printed,
-            deadline: Instant::now().checked_add(limits.wall),
+            output,
+            time_left: limits.wall,
             stop: limits.stop,
         })
     }
 
     /// Replaces the limit on wall time with one that counts from now.
     pub fn allow(&mut self, time: Duration) {
-        self.deadline = Instant::now().checked_add(time);
+        self.time_left = time;
     }
 
     /// Waits for the next answer. The error says why there is none.
@@ -143,16 +143,30 @@ impl<'a> Worker<'a> {
                 return Err(End::Stopped);
             }
             let status = self.process.0.try_wait().ok().flatten();
-            match (self.lines.recv_timeout(if status.is_some() { LINGER } else { POLL }), status) {
-                // On Windows, libtest's first lines arrive among the answers.
-                (Ok(line), _) if cfg!(windows) && !line.starts_with(self.token.as_bytes()) => {}
-                (Ok(line), _) => return self.parse(&line),
-                (Err(_), Some(status)) => return Err(End::Ended(status)),
-                (Err(RecvTimeoutError::Disconnected), None) => thread::sleep(CLOSED_POLL),
-                (Err(RecvTimeoutError::Timeout), None) => {}
+            if status.is_some() {
+                self.time_left = self.time_left.min(LINGER);
             }
-            if self.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                return Err(End::OutOfTime);
+
+            let waiting = Stopwatch::start();
+            let received = self.lines.recv_timeout(POLL);
+            if received == Err(RecvTimeoutError::Disconnected) {
+                match status {
+                    Some(status) => return Err(End::Ended(status)),
+                    None => thread::sleep(CLOSED_POLL),
+                }
+            }
+            if !self.output.is_waiting_for_reader() {
+                self.time_left = self.time_left.saturating_sub(waiting.elapsed());
+            }
+
+            match received {
+                // On Windows, libtest's first lines arrive among the answers.
+                Ok(line) if cfg!(windows) && !line.starts_with(self.token.as_bytes()) => {}
+                Ok(line) => return self.parse(&line),
+                Err(_) if self.time_left.is_zero() => {
+                    return Err(status.map_or(End::OutOfTime, End::Ended));
+                }
+                Err(_) => {}
             }
         }
     }
@@ -169,7 +183,7 @@ impl<'a> Worker<'a> {
     /// Ends the process, and returns the end of its output.
     pub fn finish(self) -> String {
         drop(self.process);
-        String::from_utf8_lossy(&self.printed.lock()).into_owned()
+        self.output.captured()
     }
 }
 
@@ -186,23 +200,10 @@ fn forward_lines(answers: impl Read, sender: &SyncSender<Vec<u8>>) {
     }
 }
 
-/// Reads a stream to its end, and keeps its last bytes: at least `kept`, and at most twice as many.
-fn keep_end(mut output: impl Read, kept: usize, printed: &Mutex<Vec<u8>>) {
-    let mut buffer = vec![0; 64 << 10];
-    while let Ok(count @ 1..) = output.read(&mut buffer) {
-        let mut printed = printed.lock();
-        printed.extend_from_slice(&buffer[..count]);
-        let extra = printed.len().saturating_sub(kept);
-        if extra > kept {
-            printed.drain(..extra);
-        }
-    }
-}
-
 /// Runs a process that takes no order, until it ends or has to be killed.
 pub fn run(mut command: Command, limits: &Limits) -> io::Result<End> {
     let mut process = Process(system::spawn(command.stdin(Stdio::null()))?);
-    let began = Instant::now();
+    let began = Stopwatch::start();
     loop {
         match process.0.try_wait()? {
             Some(status) => return Ok(End::Ended(status)),

@@ -1,11 +1,13 @@
 //! Writes to the user: within the width of the terminal, and above the line of progress.
 //!
-//! Errors are ignored, since nothing sensible can be done if the terminal is gone. Unlike `println!`, these functions are
-//! not captured by libtest.
+//! Unlike `println!`, these functions are not captured by libtest, and never panic. [`finish`] reports write errors.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
-use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock, Once, OnceLock};
+use std::thread;
+use std::time::Duration;
 
 use console::Term;
 use parking_lot::Mutex;
@@ -14,6 +16,15 @@ static COLUMNS: OnceLock<Option<usize>> = OnceLock::new();
 
 /// `true` while the last line is that of progress. Its lock also keeps the texts of two threads apart.
 static SHOWS_PROGRESS: Mutex<bool> = Mutex::new(false);
+
+/// The first write error, other than a reader that quit.
+static ERROR: OnceLock<io::Error> = OnceLock::new();
+
+/// Set when Ctrl-C has killed cargo, so that the shell prints its prompt while this process is still running.
+static IS_ORPHANED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
+
+/// How long a shell is given to print its prompt.
+const PROMPT_DELAY: Duration = Duration::from_millis(300);
 
 /// Fits reports to the terminal on standard output, if there is one. Only the first call counts.
 pub fn detect(has_colours: Option<bool>) {
@@ -54,11 +65,11 @@ pub fn fit(text: &str) -> String {
 }
 
 pub fn out(text: &str) {
-    write(io::stdout(), text);
+    write(io::stdout(), text.as_bytes());
 }
 
 pub fn err(text: &str) {
-    write(io::stderr(), text);
+    write(io::stderr(), text.as_bytes());
 }
 
 /// Like [`err`], but prints only the first text with each key.
@@ -69,17 +80,43 @@ pub fn remark(text: &str, key: Option<&str>) {
     }
 }
 
-fn write(mut stream: impl Write, text: &str) {
+pub(crate) fn write(mut stream: impl Write, bytes: &[u8]) {
+    static PASSED_PROMPT: Once = Once::new();
     let mut shows_progress = SHOWS_PROGRESS.lock();
-    if std::mem::take(&mut *shows_progress) {
+    if IS_ORPHANED.load(Relaxed) {
+        PASSED_PROMPT.call_once(|| {
+            thread::sleep(PROMPT_DELAY);
+            let _ = Term::stdout().write_line("");
+        });
+    } else if std::mem::take(&mut *shows_progress) {
         let _ = Term::stdout().clear_line();
     }
-    let _ = stream.write_all(text.as_bytes()).and_then(|()| stream.flush());
+    if let Err(error) = stream.write_all(bytes).and_then(|()| stream.flush())
+        && error.kind() != io::ErrorKind::BrokenPipe
+    {
+        let _ = ERROR.set(error);
+    }
+}
+
+/// Makes the output after Ctrl-C start below the shell's prompt. `cargo test` exits without waiting for its tests.
+pub fn expect_prompt_at_interrupt() -> io::Result<()> {
+    if columns().is_some() {
+        signal_hook::flag::register(signal_hook::consts::SIGINT, Arc::clone(&IS_ORPHANED))?;
+    }
+    Ok(())
+}
+
+/// Ends the output. Returns an error if any of it was lost, for example to a full disk.
+pub fn finish() -> Result<(), String> {
+    if IS_ORPHANED.load(Relaxed) {
+        out("Interrupted. Press Enter for a new prompt.\n");
+    }
+    ERROR.get().map_or(Ok(()), |error| Err(format!("cannot write the test output: {error}")))
 }
 
 /// Shows a line on a terminal, until anything else is printed.
 pub fn progress(line: &str) {
-    let Some(columns) = columns() else { return };
+    let Some(columns) = columns().filter(|_| !IS_ORPHANED.load(Relaxed)) else { return };
     let mut shows_progress = SHOWS_PROGRESS.lock();
     *shows_progress = true;
     let line = labrecord::words::clip(line, columns.saturating_sub(4));

@@ -71,10 +71,18 @@ impl Link {
 /// Shows text to the user immediately. Of the texts with one key, only the first is shown, from whichever test.
 pub fn say(text: &str, key: Option<&str>) {
     match session() {
-        Some((link, _)) => {
+        Some((link, session)) if session.is_captured || key.is_some() => {
             link.send(&Event::Said { text: text.to_owned(), key: key.map(str::to_owned) });
         }
-        None => terminal::remark(text, key),
+        // This keeps log lines in order with the solution's own output.
+        _ => terminal::remark(text, key),
+    }
+}
+
+/// Keeps a worker running while its supervisor is suspended. A test on the wall clock would miss its deadlines otherwise.
+pub fn ignore_suspensions() {
+    if LINK.get().is_some() {
+        system::ignore_suspensions();
     }
 }
 

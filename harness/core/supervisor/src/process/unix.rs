@@ -2,12 +2,22 @@
 
 #![expect(unsafe_code, reason = "std can neither replace a standard stream nor kill a group")]
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{self, Child, Command, ExitStatus};
+use std::sync::Once;
+use std::{mem, ptr, thread};
+
+use parking_lot::Mutex;
+use signal_hook::iterator::Signals;
+
+/// The process groups of the running workers.
+static GROUPS: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
 
 pub(crate) const NOWHERE: &str = "/dev/null";
 
@@ -46,26 +56,73 @@ fn redirect(stream: &impl AsRawFd, file: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// Starts a process that Ctrl-C does not reach.
+/// Returns `true` if standard output and standard error are the same pipe or file.
+pub(crate) fn is_output_merged() -> bool {
+    let identity = |stream: io::Result<File>| {
+        let metadata = stream.ok()?.metadata().ok()?;
+        Some((metadata.dev(), metadata.ino()))
+    };
+    identity(copy(&io::stdout())) == identity(copy(&io::stderr()))
+}
+
+/// Starts a process that Ctrl-C does not reach, but that Ctrl-Z suspends along with this one.
 pub(crate) fn spawn(command: &mut Command) -> io::Result<Child> {
-    command.process_group(0).spawn()
+    static FORWARDING: Once = Once::new();
+    // If this fails, workers merely keep running during a suspension.
+    FORWARDING.call_once(|| _ = forward_suspensions());
+    let mut groups = GROUPS.lock();
+    let child = command.process_group(0).spawn()?;
+    groups.insert(child.id());
+    Ok(child)
+}
+
+fn forward_suspensions() -> io::Result<()> {
+    let mut signals = Signals::new([libc::SIGTSTP])?;
+    thread::Builder::new().spawn(move || {
+        for _ in &mut signals {
+            let groups = GROUPS.lock();
+            let signal_all = |signal| groups.iter().for_each(|group| signal_group(*group, signal));
+            signal_all(libc::SIGTSTP);
+            suspend_self();
+            signal_all(libc::SIGCONT);
+        }
+    })?;
+    Ok(())
+}
+
+/// Takes the default action for Ctrl-Z. Unlike SIGSTOP, that does nothing if there is no shell to resume this process.
+fn suspend_self() {
+    // SAFETY: all zeros are a valid `sigaction`, namely the default one, and the pointers point to live locals.
+    unsafe {
+        let [default, mut ours]: [libc::sigaction; 2] = mem::zeroed();
+        libc::sigaction(libc::SIGTSTP, &raw const default, &raw mut ours);
+        libc::raise(libc::SIGTSTP);
+        libc::sigaction(libc::SIGTSTP, &raw const ours, ptr::null_mut());
+    }
+}
+
+/// Makes this process, and those that it starts, ignore Ctrl-Z.
+pub(crate) fn ignore_suspensions() {
+    // SAFETY: no handler is installed.
+    unsafe { libc::signal(libc::SIGTSTP, libc::SIG_IGN) };
 }
 
 /// Kills a process, and those that it has started.
 pub(crate) fn kill(child: &mut Child) {
-    kill_group(child.id());
+    GROUPS.lock().remove(&child.id());
+    signal_group(child.id(), libc::SIGKILL);
 }
 
 /// Like [`kill`], for this process.
 pub(crate) fn die() -> ! {
-    kill_group(process::id());
+    signal_group(process::id(), libc::SIGKILL);
     // In the sandbox, another process leads the group.
     process::exit(1)
 }
 
-fn kill_group(leader: u32) {
+fn signal_group(leader: u32, signal: libc::c_int) {
     // SAFETY: the call takes no pointer. It does nothing if there is no such group.
-    unsafe { libc::killpg(leader.cast_signed(), libc::SIGKILL) };
+    unsafe { libc::killpg(leader.cast_signed(), signal) };
 }
 
 /// Returns the name of the signal that has killed a process.

@@ -59,6 +59,13 @@ pub(crate) fn spawn(command: &mut Command) -> io::Result<Child> {
     command.creation_flags(CREATE_NEW_PROCESS_GROUP).spawn()
 }
 
+/// A worker prints only to standard error anyway.
+pub(crate) fn is_output_merged() -> bool {
+    true
+}
+
+pub(crate) fn ignore_suspensions() {}
+
 pub(crate) fn kill(child: &mut Child) {
     // It may have ended already.
     let _ = child.kill();

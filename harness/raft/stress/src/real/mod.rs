@@ -17,7 +17,7 @@ use std::{env, panic};
 
 use labrunner::log::print;
 use labrunner::{Lab, Seed, Settings};
-use labsupervisor::worker::{filters, skip};
+use labsupervisor::worker::{filters, ignore_suspensions, skip};
 
 pub use graded::verdict_line;
 pub use schedule::{CLIENTS, KEYS, Link, Op, Rank, Schedule, Step};
@@ -49,6 +49,7 @@ impl RealTest {
             return skip(&test, "real clusters need Linux, macOS or WSL");
         }
         let settings = Settings::from_env().unwrap_or_else(|error| panic!("{error}"));
+        ignore_suspensions();
         if settings.supervised {
             return graded::run(self).unwrap_or_else(|error| panic!("{error}"));
         }
