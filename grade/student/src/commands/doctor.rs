@@ -62,7 +62,7 @@ pub fn run_with(root: &Path, more: fn(&Path) -> Result<Vec<Finding>>) -> Result<
     let build = Build { root };
     for host in labs.binaries() {
         let began = Instant::now();
-        let binary = build.tests_of(host)?;
+        let binary = build.tests_of(host)?.pin()?;
         let abouts = binary.describe(&binary.graded()?, host, &labs)?;
         let (seconds, count) = (began.elapsed().as_secs_f64(), abouts.len());
         tell(good(format!("the tests build in {seconds:.0} s: {count} graded tests")));

@@ -45,7 +45,7 @@ impl Test {
 pub fn run(root: &Path) -> Result<ExitCode> {
     let build = Build { root: workspace::find(root)? };
     let labs = Labs::of_course(&build.root)?;
-    let mut standings = Vec::new();
+    let mut builds = Vec::new();
     // A supplied crate earns no points.
     let supplied = switch::in_use(&build.root, &labs);
     switch::remind(&build.root, &labs);
@@ -59,6 +59,12 @@ pub fn run(root: &Path) -> Result<ExitCode> {
             }
             built => built,
         };
+        builds.push((lab, built.and_then(TestBinary::pin)));
+    }
+
+    // Everything is built first, so that edits made during the tests affect no lab.
+    let mut standings = Vec::new();
+    for (lab, built) in builds {
         let tests = match built {
             Ok(binary) => Ok(try_out(&binary, lab)?),
             Err(error) => Err(error.downcast::<CompileError>()?),

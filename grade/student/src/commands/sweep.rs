@@ -21,7 +21,7 @@ use crate::testing::cargo::{Build, OPTIMIZED};
 use crate::testing::parallel;
 use crate::testing::process::{Limits, stop_after, stop_at_signals};
 use crate::testing::shard::Shard;
-use crate::testing::suite::TestBinary;
+use crate::testing::suite::PinnedBinary;
 use crate::testing::tally::{Plan, Sweep};
 use crate::testing::trial::Trial;
 use labworkspace::files::workspace;
@@ -171,11 +171,11 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 }
 
 /// Returns the graded tests and the stress tests of the chosen labs, and the binary of each by its name.
-fn build(build: &Build, labs: &Labs) -> Result<(Vec<About>, BTreeMap<String, TestBinary>)> {
+fn build(build: &Build, labs: &Labs) -> Result<(Vec<About>, BTreeMap<String, PinnedBinary>)> {
     let mut suite = Vec::new();
     let mut binaries = BTreeMap::new();
     for lab in labs.binaries() {
-        let binary = build.tests_of(lab)?;
+        let binary = build.tests_of(lab)?.pin()?;
         for about in binary.describe(&binary.graded_and_stress()?, lab, labs)? {
             binaries.insert(about.test.clone(), binary.clone());
             suite.push(about);

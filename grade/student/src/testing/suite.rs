@@ -1,10 +1,13 @@
 //! Lists the tests in a test binary.
 
+use std::ops::Deref;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use labrecord::About;
+use labsupervisor::pinned::Pinned;
 use labworkspace::labs::test_names::{crate_and_part, is_graded, is_real};
 use labworkspace::labs::{Lab, Labs};
 
@@ -17,7 +20,28 @@ pub struct TestBinary {
     pub folder: PathBuf,
 }
 
+/// A test binary that later builds do not replace.
+#[derive(Debug, Clone)]
+pub(crate) struct PinnedBinary {
+    binary: TestBinary,
+    _link: Arc<Pinned>,
+}
+
+impl Deref for PinnedBinary {
+    type Target = TestBinary;
+
+    fn deref(&self) -> &TestBinary {
+        &self.binary
+    }
+}
+
 impl TestBinary {
+    pub(crate) fn pin(self) -> Result<PinnedBinary> {
+        let link = Pinned::new(&self.path)?;
+        let binary = TestBinary { path: link.path().to_owned(), ..self };
+        Ok(PinnedBinary { binary, _link: Arc::new(link) })
+    }
+
     /// Returns a command that runs it with an empty environment.
     pub fn command(&self) -> Command {
         let mut command = Command::new(&self.path);
@@ -74,7 +98,8 @@ impl TestBinary {
         command.args(["--list", "--format", "terse"]).args(more);
         let path = self.path.display();
         let output = command.output().with_context(|| path.to_string())?;
-        ensure!(output.status.success(), "{path} --list: {}", output.status);
+        let errors = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "{path} --list: {}\n{}", output.status, errors.trim_end());
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         Ok(text.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
     }

@@ -28,6 +28,7 @@ mod history;
 mod session;
 mod summary;
 
+use std::env;
 use std::error::Error;
 use std::process::ExitCode;
 
@@ -35,6 +36,7 @@ use console::style;
 pub use labattribute::test;
 use labrun::{Settings, variables};
 use labsupervisor::arguments::{self, Arguments};
+use labsupervisor::pinned::Pinned;
 use labsupervisor::terminal;
 #[doc(hidden)]
 pub use linkme;
@@ -70,12 +72,16 @@ fn run() -> Result<ExitCode> {
 
     terminal::detect(arguments.has_colours);
     let settings = Settings::from_env()?;
+    // This comes first, because other labs may run for minutes before this one does.
+    let needs_workers =
+        !tests.is_empty() && !arguments.has("list") && !session::runs_in_process(&arguments);
+    let binary = needs_workers.then(|| Pinned::new(&env::current_exe()?)).transpose()?;
     let has_passed = dispatch::run(&arguments, !tests.is_empty(), || {
         if arguments.has("list") {
             formats::list(&tests, &arguments);
             return Ok(true);
         }
-        session::run(&tests, &arguments, &settings)
+        session::run(&tests, &arguments, &settings, binary.as_ref())
     })?;
     terminal::finish()?;
     Ok(if has_passed { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })

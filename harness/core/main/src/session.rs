@@ -13,6 +13,7 @@ use labsupervisor::arguments::{Arguments, Format, NO_SUPERVISOR};
 use labsupervisor::event::Session;
 use labsupervisor::loops::Loops;
 use labsupervisor::outcome::{Outcome, Status};
+use labsupervisor::pinned::Pinned;
 use labsupervisor::{process, terminal};
 
 use crate::attempt::Supervisor;
@@ -28,17 +29,22 @@ const SILENCE: Duration = Duration::from_secs(30);
 /// No further test starts if none has passed, and those that hang have taken this long together.
 const HOPELESS: Duration = Duration::from_secs(30);
 
-/// Returns `true` if no test has failed, and none was left out.
+/// Returns `true` if the tests run without workers. A debugger sees only this process, and needs Ctrl-C for itself.
+pub(crate) fn runs_in_process(arguments: &Arguments) -> bool {
+    variables::is_set("LAB_STOP")
+        || env::var_os(NO_SUPERVISOR).is_some()
+        || arguments.has("force-run-in-process")
+}
+
+/// Runs the tests in workers of `binary`, or else in this process. Returns `true` if none failed or was left out.
 pub(crate) fn run(
     tests: &[&'static TestFn],
     arguments: &Arguments,
     settings: &Settings,
+    binary: Option<&Pinned>,
 ) -> Result<bool> {
     let began = Instant::now();
-    // A debugger sees only this process, and needs Ctrl-C for itself.
-    let is_in_process = variables::is_set("LAB_STOP")
-        || env::var_os(NO_SUPERVISOR).is_some()
-        || arguments.has("force-run-in-process");
+    let is_in_process = binary.is_none();
     let stop =
         if is_in_process { Arc::new(AtomicBool::new(false)) } else { process::stop_at_signals()? };
     if !is_in_process && env::var_os("CARGO").is_some() {
@@ -53,7 +59,7 @@ pub(crate) fn run(
         has_colours: terminal::has_colours(),
     };
     let supervisor = Supervisor {
-        program: env::current_exe()?,
+        program: binary.map(|binary| binary.path().to_owned()).unwrap_or_default(),
         session,
         records: settings.records.as_deref(),
         loops: Loops::default(),

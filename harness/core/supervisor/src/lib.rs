@@ -7,6 +7,7 @@
 //! ```
 //!
 //! - [`process`] starts a worker, reads what it sends, and ends it. [`loops`] keeps an endless loop cheap.
+//! - [`pinned`] and [`clock`] keep rebuilds and suspensions from affecting a verdict.
 //! - [`worker`] is the other end of that connection.
 //! - The commands of `grade` order seeds, and get a record of each ([`labrecord::Order`]). `cargo test` lets a test
 //!   choose its seeds, and gets [events](event), which add up to its [`outcome`].
@@ -22,6 +23,7 @@ pub mod clock;
 pub mod event;
 pub mod loops;
 pub mod outcome;
+pub mod pinned;
 pub mod process;
 pub mod report;
 #[cfg_attr(unix, path = "process/unix.rs")]

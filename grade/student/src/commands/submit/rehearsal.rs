@@ -12,7 +12,7 @@ use labworkspace::labs::{Labs, Place, Recipe, crates_of, test_names};
 use crate::commands::{scan, switch};
 use crate::print::print;
 use crate::testing::cargo::{Build, CompileError};
-use crate::testing::suite::TestBinary;
+use crate::testing::suite::PinnedBinary;
 use crate::testing::{process, trial, variant};
 
 pub(super) struct Rehearsal<'a> {
@@ -39,7 +39,7 @@ pub(super) struct Outcome {
 }
 
 /// A test binary, or why there is none.
-type Built = Result<TestBinary, String>;
+type Built = Result<PinnedBinary, String>;
 
 impl Rehearsal<'_> {
     pub(super) fn run(&self) -> Result<Outcome> {
@@ -75,7 +75,7 @@ impl Rehearsal<'_> {
         &self,
         recipe: &Recipe<'a>,
         outcome: &mut Outcome,
-    ) -> Result<Option<(Recipe<'a>, TestBinary)>> {
+    ) -> Result<Option<(Recipe<'a>, PinnedBinary)>> {
         let title = recipe.title();
         let (built, binary) = match self.build(recipe)? {
             Ok(binary) => (recipe.clone(), binary),
@@ -111,7 +111,7 @@ impl Rehearsal<'_> {
     }
 
     /// Returns the first alternative of a recipe that compiles.
-    fn alternative<'a>(&self, recipe: &Recipe<'a>) -> Result<Option<(Recipe<'a>, TestBinary)>> {
+    fn alternative<'a>(&self, recipe: &Recipe<'a>) -> Result<Option<(Recipe<'a>, PinnedBinary)>> {
         for other in recipe.alternatives(|name| self.submission.has(name)) {
             if let Ok(binary) = self.build(&other)? {
                 return Ok(Some((other, binary)));
@@ -145,7 +145,7 @@ impl Rehearsal<'_> {
         };
         match built {
             Err(error) if error.is::<CompileError>() => Ok(Err(error.to_string())),
-            built => built.map(Ok),
+            built => built?.pin().map(Ok),
         }
     }
 

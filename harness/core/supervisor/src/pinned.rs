@@ -1,0 +1,73 @@
+//! Keeps one build of a test binary available while cargo replaces it.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::{io, process};
+
+/// A hard link to a binary, which is removed on drop. Workers start from it, so that one run tests one build.
+///
+/// The link keeps the binary's name and stays below its folder, because a test finds the build folder by its own path.
+#[derive(Debug)]
+pub struct Pinned {
+    path: PathBuf,
+    /// A shared lock that tells other processes that the links are in use. `None` if `path` is the original.
+    lock: Option<File>,
+}
+
+impl Pinned {
+    pub fn new(binary: &Path) -> io::Result<Pinned> {
+        use io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
+        match Pinned::link(binary) {
+            // The user cannot rebuild there either.
+            Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => {
+                Ok(Pinned { path: binary.to_owned(), lock: None })
+            }
+            result => result.map_err(|error| {
+                io::Error::other(format!("cannot copy {}: {error}", binary.display()))
+            }),
+        }
+    }
+
+    fn link(binary: &Path) -> io::Result<Pinned> {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        let links = binary.with_file_name(".running-tests");
+        let mut options = File::options();
+        let lock =
+            options.read(true).append(true).create(true).open(links.with_extension("lock"))?;
+        // Killed processes leave their links behind. On a file system without locks, those stay until `cargo clean`.
+        if lock.try_lock().is_ok() {
+            let _ = fs::remove_dir_all(&links);
+            lock.unlock()?;
+        }
+        let _ = lock.lock_shared();
+
+        fs::create_dir_all(&links)?;
+        let folder = loop {
+            let folder = links.join(format!("{}-{}", process::id(), NEXT.fetch_add(1, Relaxed)));
+            match fs::create_dir(&folder) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                created => break created.map(|()| folder)?,
+            }
+        };
+        let path = folder.join(binary.file_name().unwrap_or_default());
+        // Linkers on Windows may overwrite a file in place.
+        if cfg!(windows) || fs::hard_link(binary, &path).is_err() {
+            fs::copy(binary, &path)?;
+        }
+        Ok(Pinned { path, lock: Some(lock) })
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+}
+
+impl Drop for Pinned {
+    fn drop(&mut self) {
+        if let Some(folder) = self.path.parent().filter(|_| self.lock.is_some()) {
+            // A later run removes whatever stays.
+            let _ = fs::remove_dir_all(folder);
+        }
+    }
+}
