@@ -2,6 +2,7 @@ mod files;
 mod summary;
 
 use std::collections::BTreeMap;
+use std::io::{self, IsTerminal as _};
 use std::iter;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -45,7 +46,8 @@ pub struct Options {
     /// Number of processes to run at the same time [default: number of cores].
     #[arg(long, short)]
     jobs: Option<NonZeroUsize>,
-    /// Print tables: each test's times and a bound on its failure rate, and how often each situation occurred.
+    /// Print tables: each test's times and a bound on its failure rate, and how often each situation occurred
+    /// [default: unless the output is a terminal].
     #[arg(long)]
     tables: bool,
     /// Stop at the first failure.
@@ -157,11 +159,14 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut sweep = sweep.into_inner();
     sweep.cut_short = length.is_none_or(|length| sweep.runs() < length);
 
-    if options.tables {
+    // Scripts read the tables or the summary, so a pipe gets both.
+    if options.tables || !io::stdout().is_terminal() {
         print(&sweep.table());
         print(&sums(&sweep, began.elapsed(), jobs));
     } else {
         print(&sweep.problems());
+    }
+    if !options.tables {
         print(&summary::of(&sweep, began.elapsed()));
     }
     if let Some(out) = &options.out {
