@@ -11,7 +11,7 @@ use labsupervisor::report;
 use labsupervisor::terminal::{fit, out};
 use serde_json::{Value, json};
 
-use crate::functions::{TESTS, TestFn};
+use crate::functions::{self, TestFn};
 
 pub(crate) fn list(tests: &[&TestFn], arguments: &Arguments) {
     for test in tests {
@@ -88,7 +88,7 @@ pub(crate) fn end(
     let with = |status| outcomes.iter().filter(move |outcome: &&Outcome| outcome.status == status);
     let (passed, failed) = (with(Status::Passed).count(), with(Status::Failed).count());
     let ignored = outcomes.len() - passed - failed;
-    let (filtered_out, seconds) = (TESTS.len() - selected, took.as_secs_f64());
+    let (filtered_out, seconds) = (functions::all().len() - selected, took.as_secs_f64());
     let status = if passed + ignored == selected { Status::Passed } else { Status::Failed };
 
     match arguments.format {

@@ -11,9 +11,14 @@ use crate::{FAILED, Result};
 /// The exit code of a worker of `cargo test` whose test has passed. A solution that calls `exit(0)` has not.
 pub(crate) const PASSED: u8 = 50;
 
-/// The linker collects the entries, so no code has to run before `main`.
-#[linkme::distributed_slice]
-pub static TESTS: [TestFn];
+inventory::collect!(TestFn);
+
+/// Returns all tests of this binary, sorted by name.
+pub(crate) fn all() -> Vec<&'static TestFn> {
+    let mut tests = Vec::from_iter(inventory::iter::<TestFn>);
+    tests.sort_by_key(|test| test.path);
+    tests
+}
 
 /// What `#[test]` notes about a function.
 pub struct TestFn {
@@ -63,15 +68,14 @@ impl TestFn {
 
 /// Returns the tests that the command line selects, by name.
 pub(crate) fn selected(arguments: &Arguments) -> Vec<&'static TestFn> {
-    let mut tests: Vec<&TestFn> =
-        TESTS.iter().filter(|test| arguments.selects(test.name())).collect();
+    let mut tests = all();
+    tests.retain(|test| arguments.selects(test.name()));
     if arguments.has("ignored") {
         tests.retain(|test| test.ignored.is_some());
     }
     if arguments.has("exclude-should-panic") {
         tests.retain(|test| test.expected_panic.is_none());
     }
-    tests.sort_by_key(|test| test.name());
     tests
 }
 

@@ -33,16 +33,16 @@ use std::error::Error;
 use std::process::ExitCode;
 
 use console::style;
+#[doc(hidden)]
+pub use inventory;
 pub use labattribute::test;
 use labrun::{Settings, variables};
 use labsupervisor::arguments::{self, Arguments};
 use labsupervisor::pinned::Pinned;
 use labsupervisor::terminal;
-#[doc(hidden)]
-pub use linkme;
 
 #[doc(hidden)]
-pub use self::functions::{TESTS, TestFn};
+pub use self::functions::TestFn;
 
 /// The exit code of failed tests. With any other, cargo adds lines about a broken process.
 const FAILED: u8 = 101;

@@ -18,16 +18,14 @@ fn register(mut function: ItemFn) -> syn::Result<TokenStream> {
     let expanded = quote! {
         #function
 
-        const _: () = {
-            #[::labmain::linkme::distributed_slice(::labmain::TESTS)]
-            #[linkme(crate = ::labmain::linkme)]
-            static TEST: ::labmain::TestFn = ::labmain::TestFn {
+        ::labmain::inventory::submit! {
+            ::labmain::TestFn {
                 path: concat!(module_path!(), "::", stringify!(#name)),
                 ignored: #ignored,
                 expected_panic: #expected_panic,
                 function: || ::std::process::Termination::report(#name()),
-            };
-        };
+            }
+        }
 
         // Editors offer "run test" where they find Rust's own attribute. Without libtest, the compiler drops this.
         #[::core::prelude::v1::test]

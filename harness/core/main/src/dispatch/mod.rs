@@ -16,10 +16,10 @@ use labsupervisor::terminal::{err, fit};
 use self::cargo::Program;
 pub(crate) use self::cargo::{PASSED_ON, stop_with_the_first_program};
 use crate::Result;
-use crate::functions::{TESTS, TestFn};
+use crate::functions::{self, TestFn};
 
-const NO_TESTS: &str = "this lab's program has no tests. Its main.rs needs `#[macro_use] extern crate labmain;`. With \
-    MinGW, a RUSTFLAGS of your own must include the flag in .cargo/config.toml";
+const NO_TESTS: &str =
+    "this lab's program has no tests. Its main.rs needs `#[macro_use] extern crate labmain;`";
 
 /// Runs all programs that the filters select, and returns `true` if they pass. `run_own` runs the tests of this one.
 pub(crate) fn run(
@@ -28,7 +28,8 @@ pub(crate) fn run(
     run_own: impl FnOnce() -> Result<bool>,
 ) -> Result<bool> {
     let workspace = Workspace::read()?;
-    let own: Vec<String> = TESTS.iter().map(TestFn::name).map(str::to_owned).collect();
+    let own: Vec<String> =
+        functions::all().into_iter().map(TestFn::name).map(str::to_owned).collect();
     if own.is_empty() && workspace.own_program().is_some() {
         return Err(NO_TESTS.into());
     }
