@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 use labrecord::Verdict;
+pub(crate) use labrecord::words::xml_escaped as escaped;
 
 use super::{Shown, shown};
 use crate::class::grade::{Grade, TestGrade};
@@ -71,23 +72,6 @@ fn counts<'a>(tests: impl IntoIterator<Item = &'a TestGrade>) -> String {
 /// Escapes the value of an attribute, in which a parser would replace line breaks and tabs by spaces.
 fn attribute(value: &str) -> String {
     escaped(value).replace('\n', "&#10;").replace('\t', "&#9;")
-}
-
-/// Escapes text, and drops the characters that XML 1.0 forbids.
-pub(crate) fn escaped(text: &str) -> String {
-    let mut escaped = String::new();
-    for c in text.chars() {
-        match c {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
-            '\r' => escaped.push_str("&#13;"),
-            '\t' | '\n' | ' '..='\u{fffd}' | '\u{10000}'.. => escaped.push(c),
-            _forbidden => {}
-        }
-    }
-    escaped
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use console::{StyledObject, style};
+use labrecord::words::xml_escaped;
 use labsupervisor::arguments::{Arguments, Format};
 use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::report;
@@ -14,12 +15,32 @@ use serde_json::{Value, json};
 use crate::functions::{self, TestFn};
 
 pub(crate) fn list(tests: &[&TestFn], arguments: &Arguments) {
+    if arguments.format == Format::Json {
+        return list_as_json(tests, arguments);
+    }
     for test in tests {
         out(&format!("{}: test\n", test.name()));
     }
     if arguments.format != Format::Terse {
         out(&format!("\n{}, 0 benchmarks\n", count(tests.len())));
     }
+}
+
+fn list_as_json(tests: &[&TestFn], arguments: &Arguments) {
+    event(&json!({ "type": "suite", "event": "discovery" }));
+    let is_ignored = |test: &TestFn| test.why_ignored(arguments).is_some();
+    for test in tests {
+        event(&json!({
+            "type": "test", "event": "discovered", "name": test.name(), "ignore": is_ignored(test),
+            "ignore_message": test.ignored.unwrap_or_default(), "source_path": test.file,
+            "start_line": test.line, "start_col": test.columns.start,
+            "end_line": test.line, "end_col": test.columns.end,
+        }));
+    }
+    event(&json!({
+        "type": "suite", "event": "completed", "tests": tests.len(), "benchmarks": 0, "total": tests.len(),
+        "ignored": tests.iter().filter(|test| is_ignored(test)).count(),
+    }));
 }
 
 pub(crate) fn count(tests: usize) -> String {
@@ -47,10 +68,16 @@ pub(crate) fn verdict(outcome: &Outcome, arguments: &Arguments) {
     match (arguments.format, status) {
         (Format::Json, _) => {
             let (word, seconds) = (word(status).to_lowercase(), took.as_secs_f64());
-            let output = if *status == Status::Failed { output(outcome) } else { String::new() };
-            event(
-                &json!({ "type": "test", "name": name, "event": word, "exec_time": seconds, "stdout": output }),
-            );
+            let mut result = json!({
+                "type": "test", "name": name, "event": word, "exec_time": seconds,
+                "stdout": output(outcome, arguments),
+            });
+            if let Status::Ignored(reason) = status
+                && !reason.is_empty()
+            {
+                result["message"] = json!(reason);
+            }
+            event(&result);
         }
         (Format::Junit, _) => {}
         // The summary says what to write.
@@ -96,7 +123,7 @@ pub(crate) fn end(
             "type": "suite", "event": word(&status).to_lowercase(), "passed": passed, "failed": failed,
             "ignored": ignored, "measured": 0, "filtered_out": filtered_out, "exec_time": seconds,
         })),
-        Format::Junit => out(&junit(outcomes, failed, ignored)),
+        Format::Junit => out(&junit(outcomes, failed, ignored, arguments)),
         format => {
             for Outcome { name, printed, status, failed, .. } in outcomes {
                 let lacks_report = *status == Status::Failed && failed.is_none();
@@ -119,24 +146,25 @@ pub(crate) fn end(
     let Some(file) = arguments.options.opt_str("logfile") else { return Ok(()) };
     let line =
         |outcome: &Outcome| format!("{} {}\n", word(&outcome.status).to_lowercase(), outcome.name);
-    fs::write(file, outcomes.iter().map(line).collect::<String>())
+    fs::write(&file, outcomes.iter().map(line).collect::<String>())
+        .map_err(|error| io::Error::other(format!("cannot write --logfile {file}: {error}")))
 }
 
-fn junit(outcomes: &[Outcome], failed: usize, ignored: usize) -> String {
+fn junit(outcomes: &[Outcome], failed: usize, ignored: usize, arguments: &Arguments) -> String {
     let mut xml = r#"<?xml version="1.0" encoding="UTF-8"?><testsuites>"#.to_owned();
     let counts =
         format!(r#"errors="0" failures="{failed}" tests="{}" skipped="{ignored}""#, outcomes.len());
     let _ = write!(xml, r#"<testsuite name="test" package="test" id="0" {counts}>"#);
     for outcome @ Outcome { name, status, took, .. } in outcomes {
-        let result = match status {
-            Status::Passed => String::new(),
-            Status::Ignored(_) => "<skipped/>".to_owned(),
-            Status::Failed => {
-                let text =
-                    output(outcome).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-                format!(r#"<failure type="assert"/><system-out>{text}</system-out>"#)
-            }
-        };
+        let mut result = String::from(match status {
+            Status::Passed => "",
+            Status::Ignored(_) => "<skipped/>",
+            Status::Failed => r#"<failure type="assert"/>"#,
+        });
+        let text = xml_escaped(&console::strip_ansi_codes(&output(outcome, arguments)));
+        if !text.is_empty() {
+            let _ = write!(result, "<system-out>{text}</system-out>");
+        }
         let names = format!(r#"classname="integration" name="{name}""#);
         let _ =
             write!(xml, r#"<testcase {names} time="{}">{result}</testcase>"#, took.as_secs_f64());
@@ -144,11 +172,14 @@ fn junit(outcomes: &[Outcome], failed: usize, ignored: usize) -> String {
     xml + "</testsuite></testsuites>\n"
 }
 
-/// Returns the last lines and the short report of a failed test, for a format that has a place for each test's output.
-fn output(outcome: &Outcome) -> String {
+/// Returns what a test printed and its short report, for a format that has a place for each test's output.
+fn output(outcome: &Outcome, arguments: &Arguments) -> String {
+    if outcome.status != Status::Failed && !arguments.has("show-output") {
+        return String::new();
+    }
     let parts = outcome.failed.as_ref().map(|failed| report::of(failed, usize::MAX));
     let report = parts.map(|parts| parts.evidence + &parts.conclusion);
-    report::quote(&outcome.printed, 100) + &report.unwrap_or_default()
+    outcome.printed.clone() + &report.unwrap_or_default()
 }
 
 fn event(event: &Value) {

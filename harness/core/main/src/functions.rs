@@ -1,5 +1,6 @@
 //! The functions of this program that are marked `#[test]`.
 
+use std::ops::Range;
 use std::process::ExitCode;
 use std::thread;
 
@@ -24,6 +25,12 @@ pub(crate) fn all() -> Vec<&'static TestFn> {
 pub struct TestFn {
     /// Its path, which begins with the name of the program.
     pub path: &'static str,
+    /// Its source file.
+    pub file: &'static str,
+    /// The line of its name.
+    pub line: usize,
+    /// The columns of its name.
+    pub columns: Range<usize>,
     /// The reason of `#[ignore]`, which may be empty.
     pub ignored: Option<&'static str>,
     /// The text of `#[should_panic]`, which may be empty.

@@ -30,3 +30,20 @@ pub fn clip(text: &str, longest: usize) -> String {
         None => text.to_owned(),
     }
 }
+
+/// Escapes text for XML or HTML, and drops the control characters that XML forbids.
+pub fn xml_escaped(text: &str) -> String {
+    let mut escaped = String::new();
+    for c in text.chars() {
+        match c {
+            '&' => escaped.push_str("&amp;"),
+            '<' => escaped.push_str("&lt;"),
+            '>' => escaped.push_str("&gt;"),
+            '"' => escaped.push_str("&quot;"),
+            '\r' => escaped.push_str("&#13;"),
+            '\t' | '\n' | ' '..='\u{fffd}' | '\u{10000}'.. => escaped.push(c),
+            _forbidden => {}
+        }
+    }
+    escaped
+}

@@ -15,12 +15,17 @@ fn register(mut function: ItemFn) -> syn::Result<TokenStream> {
     let ignored = take_text(&mut function.attrs, "ignore")?;
     let expected_panic = take_text(&mut function.attrs, "should_panic")?;
     let name = &function.sig.ident;
+    let span = name.span().unwrap();
+    let (line, start, end) = (span.line(), span.column(), span.end().column());
     let expanded = quote! {
         #function
 
         ::labmain::inventory::submit! {
             ::labmain::TestFn {
                 path: concat!(module_path!(), "::", stringify!(#name)),
+                file: file!(),
+                line: #line,
+                columns: #start..#end,
                 ignored: #ignored,
                 expected_panic: #expected_panic,
                 function: || ::std::process::Termination::report(#name()),
