@@ -22,7 +22,7 @@ impl Columns {
     /// Formats a message of this node. If the node is not a server, the message begins with `==`.
     pub fn lay_out(self, at: Duration, topic: &str, node: &str, text: &str) -> String {
         let seconds = format!("{}.{:06}", at.as_secs(), at.subsec_micros());
-        let mut margin = format!("{seconds:>11} {topic:<8}");
+        let mut margin = format!("{seconds:>11} {:<8}", abbreviated(topic));
         let column = self.column(node);
         let columns = self.width.saturating_sub(Columns::MARGIN + Columns::TEXT);
         let step = (columns / self.servers.saturating_sub(1).max(1)).clamp(2, 24);
@@ -44,6 +44,14 @@ impl Columns {
         let number: usize = node.rsplit('.').next()?.strip_prefix('S')?.parse().ok()?;
         (number < self.servers).then_some(number)
     }
+}
+
+/// Shortens a topic that would not fit its column. Of a module path, the last segment says the most.
+fn abbreviated(topic: &str) -> String {
+    if topic.chars().count() <= 8 {
+        return topic.to_owned();
+    }
+    topic.rsplit("::").next().unwrap_or(topic).chars().take(7).collect()
 }
 
 /// Cuts text into pieces of at most `width` characters, between words where that is possible.

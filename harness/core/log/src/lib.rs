@@ -5,4 +5,4 @@ pub mod lines;
 mod topics;
 
 pub use columns::Columns;
-pub use topics::Topics;
+pub use topics::{Topics, selects};

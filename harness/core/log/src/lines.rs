@@ -1,21 +1,41 @@
 //! Log lines: an event of `tracing` or a record of `log` is a line, and there are no spans.
 
 use std::fmt::{self, Write as _};
-use std::sync::Once;
+use std::sync::LazyLock;
 
 use tracing::field::{Field, Visit};
 use tracing::span;
+use tracing::subscriber::Interest;
 use tracing::{Event, Metadata, Subscriber};
+use tracing_log::log::{self, LevelFilter};
 use tracing_log::{LogTracer, NormalizeEvent as _};
 
 /// Turns the records of `log` into events of `tracing`, from now on.
 ///
-/// Call this before any run, whether or not it is logged. It makes the macros of `log` evaluate their arguments in the
-/// whole process, and an argument may acquire a lock: a later call could change a run that is in progress.
+/// This claims the global logger, and makes `log`'s macros evaluate their arguments in the whole process. An argument
+/// may take a lock, which changes a run. So call this only if the user asked for a log.
 pub fn forward_log() {
-    static FORWARDED: Once = Once::new();
-    // Fails only if the program has a logger of its own, which then gets the records.
-    FORWARDED.call_once(|| _ = LogTracer::init());
+    std::mem::forget(Forwarding::begin());
+}
+
+/// Like [`forward_log`], but disables `log`'s macros again on drop.
+pub struct Forwarding(LevelFilter);
+
+impl Forwarding {
+    /// Returns `None` if the program has installed a logger, which then keeps its records and its level.
+    pub fn begin() -> Option<Forwarding> {
+        static IS_OURS: LazyLock<bool> =
+            LazyLock::new(|| LogTracer::init_with_filter(LevelFilter::Off).is_ok());
+        let previous = IS_OURS.then(log::max_level)?;
+        log::set_max_level(LevelFilter::Trace);
+        Some(Forwarding(previous))
+    }
+}
+
+impl Drop for Forwarding {
+    fn drop(&mut self) {
+        log::set_max_level(self.0);
+    }
 }
 
 /// Returns the topic of a line, which is its target.
@@ -36,6 +56,11 @@ pub trait Listener: Send + Sync + 'static {
 pub struct Lines<L>(pub L);
 
 impl<L: Listener> Subscriber for Lines<L> {
+    fn register_callsite(&self, _: &'static Metadata<'static>) -> Interest {
+        // A listener may want the lines of only some runs.
+        Interest::sometimes()
+    }
+
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         // Not `is_event`, which would make `tracing::enabled!` return `false`.
         !metadata.is_span() && self.0.wants(metadata)

@@ -7,6 +7,7 @@
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use std::{env, thread};
 
@@ -19,6 +20,18 @@ use crate::event::{Event, Job, Session};
 use crate::{system, terminal};
 
 static LINK: OnceLock<Result<Link, String>> = OnceLock::new();
+
+static IS_EXCLUSIVE: AtomicBool = AtomicBool::new(false);
+
+/// Declares that `labmain` runs this process, one test at a time.
+pub fn claim_process() {
+    IS_EXCLUSIVE.store(true, Relaxed);
+}
+
+/// Returns `true` if no other test runs in this process, so that this one may change its streams and its logger.
+pub fn is_exclusive() -> bool {
+    IS_EXCLUSIVE.load(Relaxed) || session().is_some()
+}
 
 pub struct Link {
     pub job: Job,
@@ -136,8 +149,9 @@ pub fn mute() -> Option<impl Drop> {
         }
     }
 
-    // In any other process, further tests may be printing.
-    session()?;
+    if !is_exclusive() {
+        return None;
+    }
     let stdout = system::copy(&io::stdout()).ok()?;
     let originals = Originals { stdout, stderr: system::copy(&io::stderr()).ok()? };
     let nowhere = File::options().write(true).open(system::NOWHERE).ok()?;

@@ -26,13 +26,17 @@ pub(crate) fn install(me: usize, servers: usize) -> Result<()> {
         topics.map_err(|()| anyhow!("LAB_LOG takes topics, as in `vote,log`; or `all`"))?;
     let printer =
         Printer { topics, node: format!("S{me}"), columns: Columns { servers, width: 240 } };
-    lines::forward_log();
+    if printer.topics.is_some() {
+        lines::forward_log();
+    }
     Ok(tracing::subscriber::set_global_default(Lines(printer))?)
 }
 
 impl Listener for Printer {
     fn wants(&self, metadata: &Metadata<'_>) -> bool {
-        let includes = |topics: &Topics| topics.include(metadata.target(), &[&self.node]);
+        let includes = |topics: &Topics| {
+            lablog::selects(topics, metadata.target(), Some(*metadata.level()), Some(&[&self.node]))
+        };
         metadata.target() == TOPIC || self.topics.as_ref().is_some_and(includes)
     }
 

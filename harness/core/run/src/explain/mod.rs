@@ -10,11 +10,13 @@ mod when;
 
 use std::panic::{self, AssertUnwindSafe};
 
+use lablog::lines::Forwarding;
 use labpage::happened::{self, Stops};
 use labrecord::model::{FailureReport, micros};
 use labrecord::shell::{self, MAKE};
 use labrecord::{DoesNotRepeat, Record, Report, RunRecord, Seed};
 use labrt::sim::Engine;
+use labsupervisor::worker;
 use labworld::report::Attachment;
 
 use self::shrink::{Smaller, shrink};
@@ -129,7 +131,12 @@ impl TestCase {
             ..options.clone()
         };
         let trace = run.report.trace_hash;
-        let mut recording = self.recording(seed, &recorded, trace, verdict(run, record).as_ref());
+        let record_run = || self.recording(seed, &recorded, trace, verdict(run, record).as_ref());
+        // The timeline includes the lines of `log`, unless evaluating their arguments changes the run.
+        let forwarding = worker::is_exclusive().then(Forwarding::begin).flatten();
+        let with_log = forwarding.map(|_forwarding| record_run());
+        let mut recording =
+            with_log.filter(|it| it.trace == format!("{trace:016x}")).unwrap_or_else(record_run);
 
         let is_same = recording.trace == format!("{trace:016x}");
         if is_same {

@@ -22,7 +22,7 @@ use std::sync::{Arc, LazyLock, OnceLock};
 
 pub use lablog::Columns;
 use lablog::Topics;
-use lablog::lines::{self, Line, Lines, Listener};
+use lablog::lines::{self, Forwarding, Line, Lines, Listener};
 use labrpc::{NetEvent, NetEventKind};
 use labrt::node::Node;
 use labrt::sim;
@@ -30,7 +30,7 @@ use labsupervisor::{terminal, worker};
 use labworld::topic::{FAULT, RPC, TEST};
 use labworld::{Measures, World};
 use parking_lot::{Mutex, MutexGuard};
-use tracing::{Event, Metadata};
+use tracing::{Event, Level, Metadata};
 
 use crate::kit::Kit;
 use crate::output::artefacts;
@@ -38,6 +38,7 @@ use crate::settings::{LogSettings, Settings};
 
 /// Held by a run that prints, since only one run prints at a time.
 pub struct Turn {
+    _forwarding: Option<Forwarding>,
     _guard: MutexGuard<'static, ()>,
 }
 
@@ -87,7 +88,11 @@ pub fn begin(log: &LogSettings, heading: &str, servers: usize) -> io::Result<Tur
     }
     STATE.servers.store(servers, Ordering::Relaxed);
     put(&format!("{HEADING}{heading}\n"));
-    Ok(Turn { _guard: guard })
+    // Another test may be repeating a run, which logging must affect in the same way throughout.
+    if !worker::is_exclusive() {
+        lines::forward_log();
+    }
+    Ok(Turn { _forwarding: Forwarding::begin(), _guard: guard })
 }
 
 /// The start of the line before each run, and so of every log.
@@ -117,7 +122,6 @@ fn create(path: &Path) -> io::Result<File> {
 
 /// Gives the servers of a world their columns, and prints its messages, if the log is on and includes them.
 pub(crate) fn watch(world: &World, kit: &'static dyn Kit) {
-    lines::forward_log();
     let Some(log) = STATE.chosen.get().filter(|_| STATE.servers.load(Ordering::Relaxed) > 0) else {
         return;
     };
@@ -182,8 +186,8 @@ pub fn paint(lines: &str, topic: &str) -> String {
         TEST => 1,
         RPC => 90,
         _ => {
-            let sum = topic.bytes().fold(0, |sum: usize, byte| sum * 7 + usize::from(byte));
-            COLOURS[sum % COLOURS.len()]
+            let mix = |sum: usize, byte| (sum * 7 + usize::from(byte)) % COLOURS.len();
+            COLOURS[topic.bytes().fold(0, mix)]
         }
     };
     let mut painted = String::new();
@@ -195,11 +199,18 @@ pub fn paint(lines: &str, topic: &str) -> String {
 
 impl Listener for Printer {
     fn wants(&self, metadata: &Metadata<'_>) -> bool {
-        let topic = metadata.target();
+        if STATE.servers.load(Ordering::Relaxed) == 0 && worker::is_exclusive() {
+            return false;
+        }
+        let (topic, level) = (metadata.target(), Some(*metadata.level()));
         // The target of a line that names none is its module's path. Such a line may be in the old format,
         // with a topic of its own.
         let may_name_another = topic == PRINT || topic.contains("::");
-        may_name_another || STATE.chosen.get().is_some_and(|log| log.topics.may_include(topic))
+        may_name_another
+            || STATE
+                .chosen
+                .get()
+                .is_some_and(|log| lablog::selects(&log.topics, topic, level, None))
     }
 
     fn hear(&self, event: &Event<'_>) {
@@ -212,8 +223,13 @@ impl Listener for Printer {
         }
         let text = Line::of(event);
         match old_style(&text) {
-            Some((topic, server, message)) => line(&topic, &format!("S{server}"), &[], message),
-            None => line(lines::topic(event), &Node::current().name(), &[], &text),
+            Some((topic, server, message)) => {
+                line(&topic, None, &format!("S{server}"), &[], message)
+            }
+            None => {
+                let level = Some(*event.metadata().level());
+                line(lines::topic(event), level, &Node::current().name(), &[], &text);
+            }
         }
     }
 }
@@ -242,7 +258,7 @@ fn message(event: &NetEvent<'_>, kit: &dyn Kit) {
         NetEventKind::CutOff => (from, format!("{request} is cut off")),
         other => (from, format!("{request}: {other}")),
     };
-    line(RPC, node, &[from, to], &text);
+    line(RPC, None, node, &[from, to], &text);
 }
 
 /// Returns the fields of a message that the kit knows, or else the beginning of its contents.
@@ -272,11 +288,11 @@ fn shorten_numbers(text: &str) -> String {
 }
 
 /// Prints a line of this node, if the log includes lines of this topic that concern it or the `others`.
-fn line(topic: &str, node: &str, others: &[&str], text: &str) {
+fn line(topic: &str, level: Option<Level>, node: &str, others: &[&str], text: &str) {
     let servers = STATE.servers.load(Ordering::Relaxed);
     let Some(log) = STATE.chosen.get().filter(|_| servers > 0) else { return };
     let nodes: Vec<&str> = others.iter().copied().chain([node]).collect();
-    if !log.topics.include(topic, &nodes) {
+    if !lablog::selects(&log.topics, topic, level, Some(&nodes)) {
         return;
     }
     let chosen = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
