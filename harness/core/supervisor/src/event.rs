@@ -27,7 +27,7 @@ impl Job {
 }
 
 /// What a worker needs to know about the `cargo test` that has started it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Session {
     /// The filters that the user has typed.
     pub filters: Vec<String>,

@@ -10,7 +10,7 @@ use labrt::sim::Engine;
 use labsupervisor::event::{Event, Failed, Pending};
 use labsupervisor::{report, worker};
 
-use crate::explain::notes;
+use crate::explain::{child, notes};
 use crate::explore::search;
 use crate::method::Method;
 use crate::output::reporter::Reporter;
@@ -93,6 +93,16 @@ impl TestCase {
         run: &Run,
         record: &mut RunRecord,
     ) {
+        let is_reproducible = run.is_worth_analysing()
+            && self.test.method == Method::Seeds
+            && options.settings.engine == Engine::Simulated;
+        if is_reproducible
+            && !options.settings.supervised
+            && let Some(explained) = child::explain(record)
+        {
+            *record = explained;
+            return;
+        }
         let _muted = worker::mute();
         // `grade` pays for no repetitions.
         if !options.settings.supervised {

@@ -1,5 +1,6 @@
 //! Explains a run: repeats it, shrinks it, and then records, quotes, analyses and draws the smaller run.
 
+mod child;
 mod describe;
 pub(crate) mod failures;
 mod notes;

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 
 use labrecord::standing::Scores;
 use labrecord::{Answer, Cause, RunRecord};
+use labsupervisor::arguments::{self, Arguments};
 use labsupervisor::event::Event;
 use labsupervisor::outcome::Outcome;
 use labsupervisor::report::{self, Parts};
@@ -13,7 +14,8 @@ use labsupervisor::terminal;
 use labsupervisor::worker::{self, Link};
 use parking_lot::Mutex;
 
-use crate::settings::Settings;
+use crate::run::name;
+use crate::settings::{Settings, variables};
 
 const STUCK_UNDER_LIBTEST: &str = "The remaining tests are not run, since the stuck task may block them. With the \
     `main` of the crate labmain, each test gets a process of its own.\n";
@@ -33,8 +35,8 @@ impl Reporter {
         if settings.supervised {
             return worker::connect().map(Reporter::Order);
         }
-        if let Some((link, _)) = worker::session() {
-            return Ok(Reporter::Session(link));
+        if variables::is_set("LAB_SUPERVISOR") {
+            return worker::connect().map(Reporter::Session);
         }
         terminal::detect(None);
         Ok(Reporter::Plain(Box::default()))
@@ -46,6 +48,21 @@ impl Reporter {
             Reporter::Order(_) => {}
             Reporter::Plain(outcome) => outcome.borrow_mut().add(event),
         }
+    }
+
+    /// Returns `true` if the user may read what this many seeds print one after another, so that each needs a heading.
+    pub(crate) fn shows_output_of(&self, seeds: usize) -> bool {
+        let is_shown = match self {
+            Reporter::Session(link) => link.job.session.as_ref().is_some_and(|it| !it.is_captured),
+            Reporter::Order(_) => false,
+            // After a failure, libtest also shows the output of the passing seeds. Many headings would bury the report.
+            Reporter::Plain(_) => {
+                let is_captured =
+                    Arguments::parse(&arguments::words()).is_ok_and(|it| it.captures());
+                !name::is_in_main() && (!is_captured || seeds <= 10 && !worker::is_exclusive())
+            }
+        };
+        is_shown && seeds > 1
     }
 
     /// Hands over the record of a seed, and appends it to the file of records, if there is one.

@@ -1,0 +1,57 @@
+//! Explains a failure in a child process when the test runs under libtest.
+//!
+//! An explanation repeats its run dozens of times. libtest collects everything that those runs print, and a test cannot
+//! turn that off, so the output of the failing run would be buried.
+
+use std::process::Command;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+use std::{env, thread};
+
+use labrecord::RunRecord;
+use labsupervisor::arguments::{self, NO_SUPERVISOR};
+use labsupervisor::event::{Event, Job, Session};
+use labsupervisor::process::{Limits, Worker};
+use labsupervisor::{terminal, worker};
+
+use crate::output::artefacts;
+use crate::run::name;
+
+/// How long the child may take to reach its scenario. It may be waiting for something that this process holds.
+const SETUP: Duration = Duration::from_secs(10);
+
+/// Returns the explained record, or `None` if no child can reproduce the failure. The caller then explains it itself.
+pub(super) fn explain(failed: &RunRecord) -> Option<RunRecord> {
+    let binary = env::current_exe().ok()?;
+    let is_libtest = !worker::is_exclusive()
+        && !name::is_in_main()
+        && artefacts::profile_of(&binary).is_some()
+        && !binary.with_file_name("").ends_with("examples");
+    if !is_libtest || env::var_os(NO_SUPERVISOR).is_some() {
+        return None;
+    }
+
+    let mut command = Command::new(binary);
+    command.args(["LAB_SUPERVISOR=session", "--include-ignored"]).envs(arguments::variables());
+    let session = Session { filters: worker::filters(), is_captured: true, ..Session::default() };
+    let job = Job::new(vec![failed.seed], Some(session)).ok()?;
+    let limits = Limits { wall: SETUP, print: 1, stop: &AtomicBool::new(false) };
+    let test = thread::current().name()?.to_owned();
+    let mut child = Worker::start(command, &[test], &job, &limits).ok()?;
+
+    let mut explained = None;
+    loop {
+        match child.receive().ok()? {
+            Event::Began(_) => child.allow(Duration::MAX),
+            Event::Progress(line) => terminal::progress(&line),
+            Event::Failed(again) => {
+                let is_same =
+                    |it: &RunRecord| it.trace == failed.trace && it.signature == failed.signature;
+                explained = Some(again.record).filter(is_same);
+            }
+            Event::Ended if explained.is_some() => return explained,
+            Event::Ended => child.allow(SETUP),
+            _ => {}
+        }
+    }
+}
