@@ -6,13 +6,13 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use std::{io, slice};
 
-use labrecord::Seed;
-use labsupervisor::arguments;
+use labrecord::{Order, Seed, Verdict};
 use labsupervisor::clock::Stopwatch;
 use labsupervisor::event::{Event, Failed, Job, Pending, Session};
 use labsupervisor::loops::{Loops, Watch};
 use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::process::{End, Limits, Worker};
+use labsupervisor::{arguments, terminal};
 
 use crate::FAILED;
 use crate::dispatch::PASSED_ON;
@@ -49,17 +49,27 @@ impl Supervisor<'_> {
         let Some(first) = self.attempt(test, None, &mut watch, Audience::User)? else {
             return Ok(None);
         };
-        let Some(Failed { record, pending: Some(Pending::Confirmation), .. }) = &first.failed
-        else {
-            return Ok(Some(first));
+        let is_in_doubt = match &first.failed {
+            Some(Failed { record, pending: Some(Pending::Confirmation), .. }) => {
+                !watch.accepts(record)
+            }
+            // If several seeds were running, any of them may have killed the process.
+            Some(Failed { record, .. }) => {
+                record.verdict == Verdict::Missing && self.session.spare_cores > 0
+            }
+            None => false,
         };
-        if watch.accepts(record) {
+        if !is_in_doubt {
             return Ok(Some(first));
         }
 
         let Some(second) = self.attempt(test, None, &mut watch, Audience::Report)? else {
             return Ok(None);
         };
+        if second.failed.is_none() && !self.session.is_captured {
+            let note = format!("note: {test} stalled and was rerun, so its output is incomplete\n");
+            terminal::err(&terminal::fit(&note));
+        }
         // The watch learns whether the loop is endless, which saves other tests their second attempt.
         if let Some(record) =
             second.failed.as_ref().map(|failed| &failed.record).or(second.about.as_ref())
@@ -97,10 +107,13 @@ impl Supervisor<'_> {
         command.arg("LAB_SUPERVISOR=session").envs(arguments::variables()).env_remove(PASSED_ON);
         watch.prepare(&mut command);
 
-        let is_captured = self.session.is_captured || audience == Audience::Report;
-        let job =
-            Job::new(Vec::from_iter(seed), Some(Session { is_captured, ..self.session.clone() }))?;
-        let print = if is_captured { PRINT_KEPT } else { 0 };
+        let mut session = self.session.clone();
+        if audience == Audience::Report {
+            (session.is_captured, session.spare_cores) = (true, 0);
+            command.env_remove(Order::PATIENCE_MS);
+        }
+        let print = if session.is_captured { PRINT_KEPT } else { 0 };
+        let job = Job::new(Vec::from_iter(seed), Some(session))?;
         let limits = Limits { wall: LONGEST_SEED, print, stop: self.stop };
         let mut worker = Worker::start(command, slice::from_ref(&outcome.name), &job, &limits)?;
         let end = loop {

@@ -51,7 +51,11 @@ pub(crate) fn run(
         terminal::expect_prompt_at_interrupt()?;
     }
     dispatch::stop_with_the_first_program(&stop);
+    let cores_per_test = arguments.threads.div_ceil(tests.len().max(1));
+    // A test whose parallel seeds kill the worker runs again, which would duplicate its records.
+    let may_share = arguments.hides_output() && settings.records.is_none();
     let session = Session {
+        spare_cores: if may_share { cores_per_test - 1 } else { 0 },
         filters: arguments.filters.clone(),
         is_alone: tests.len() == 1,
         is_captured: arguments.captures() && !is_in_process,

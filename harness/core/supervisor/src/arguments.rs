@@ -140,6 +140,11 @@ impl Arguments {
             && !is_matched(&self.options.opt_strs("skip"))
     }
 
+    /// Returns `true` if nobody sees what a passing test prints.
+    pub fn hides_output(&self) -> bool {
+        self.captures() && !self.has("show-output")
+    }
+
     /// Returns `false` if the user wants to see immediately what the tests print.
     pub fn captures(&self) -> bool {
         let by_variable = env::var_os("RUST_TEST_NOCAPTURE").is_some_and(|value| value != "0");

@@ -35,6 +35,8 @@ pub struct Session {
     pub is_alone: bool,
     /// `false` if the worker prints directly to the user.
     pub is_captured: bool,
+    /// The cores that the test may use for its seeds, besides its own.
+    pub spare_cores: usize,
     /// The columns of the terminal, if there is one.
     pub columns: Option<usize>,
     pub has_colours: bool,

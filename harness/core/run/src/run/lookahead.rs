@@ -1,0 +1,90 @@
+//! Runs the upcoming seeds of a test on spare cores.
+//!
+//! The test still takes its results in seed order, and reruns a failing seed alone. So its report and the output that
+//! the report quotes do not depend on the number of cores.
+
+#![expect(clippy::disallowed_methods, reason = "threads outside the runs")]
+
+use std::collections::VecDeque;
+use std::sync::mpsc::{self, Receiver};
+use std::thread::{self, JoinHandle};
+
+use labrecord::{Cause, Seed};
+use labrt::sim::Engine;
+use labsupervisor::arguments::{self, Arguments};
+use labsupervisor::worker;
+
+use crate::run::{Run, RunOptions, TestCase};
+use crate::settings::{Settings, Timelines, variables};
+
+/// How many results a thread may have waiting, which evens out runs of different lengths.
+const BUFFERED: usize = 4;
+
+/// Threads that take turns with the seeds. The one in front has the next seed.
+#[derive(Default)]
+pub(super) struct Lookahead {
+    results: VecDeque<Receiver<(Seed, Run)>>,
+    threads: Vec<JoinHandle<()>>,
+}
+
+impl Lookahead {
+    pub(super) fn start(case: &TestCase, seeds: &[Seed], options: &RunOptions) -> Lookahead {
+        let mut lookahead = Lookahead::default();
+        let cores = cores(case, &options.settings).min(seeds.len());
+        if cores < 2 {
+            return lookahead;
+        }
+        for first in 0..cores {
+            let seeds: Vec<Seed> = seeds[first..].iter().copied().step_by(cores).collect();
+            let (case, options) = (case.clone(), RunOptions { quiet: true, ..options.clone() });
+            let (sender, results) = mpsc::sync_channel(BUFFERED);
+            lookahead.results.push_back(results);
+            // If a thread cannot start, its channel is closed, and the test carries on alone.
+            lookahead.threads.extend(thread::Builder::new().spawn(move || {
+                for seed in seeds {
+                    let batch = case.run_batch(seed, &options);
+                    let has_failed = batch.1.failure.is_some();
+                    if sender.send(batch).is_err() || has_failed {
+                        return;
+                    }
+                }
+            }));
+        }
+        lookahead
+    }
+
+    /// Returns the result of the next seed. `run_here` runs that seed on this thread.
+    pub(super) fn next(&mut self, run_here: impl FnOnce() -> (Seed, Run)) -> (Seed, Run) {
+        let Some(results) = self.results.pop_front() else { return run_here() };
+        let received = results.recv();
+        self.results.push_back(results);
+        match received {
+            // A stuck task may hold a lock that any further run would wait for.
+            Ok((seed, run)) if run.failure.is_none() || run.cause == Some(Cause::StuckTask) => {
+                (seed, run)
+            }
+            // A solution with a static can fail just because two runs share it, so only a run on its own counts.
+            _ => {
+                self.results.clear();
+                self.threads.drain(..).for_each(|thread| drop(thread.join()));
+                run_here()
+            }
+        }
+    }
+}
+
+/// Returns how many seeds of a test may run at once.
+fn cores(case: &TestCase, settings: &Settings) -> usize {
+    let is_watched = settings.log.is_some() || settings.timelines == Timelines::Always;
+    // Outside the labs, the runs of a scenario may share real resources, such as a file.
+    if is_watched || !case.test.is_lab() || settings.supervised || settings.engine == Engine::Real {
+        return 1;
+    }
+    if let Some((_, session)) = worker::session() {
+        return 1 + session.spare_cores;
+    }
+    // libtest does not say how many other tests are running, so this pays only for long ones.
+    let is_worthwhile = !worker::is_exclusive() && variables::is_set("LAB_RUNS");
+    let arguments = Arguments::parse(&arguments::words()).ok();
+    arguments.filter(|it| is_worthwhile && it.hides_output()).map_or(1, |it| it.threads)
+}
