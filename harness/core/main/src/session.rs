@@ -34,6 +34,7 @@ pub(crate) fn runs_in_process(arguments: &Arguments) -> bool {
     variables::is_set("LAB_STOP")
         || env::var_os(NO_SUPERVISOR).is_some()
         || arguments.has("force-run-in-process")
+        || process::is_debugged()
 }
 
 /// Runs the tests in workers of `binary`, or else in this process. Returns `true` if none failed or was left out.

@@ -16,6 +16,7 @@ use self::output::Output;
 use crate::clock::Stopwatch;
 use crate::event::Job;
 use crate::system;
+pub use crate::system::is_debugged;
 
 /// How often to check a process that sends nothing.
 const POLL: Duration = Duration::from_millis(20);

@@ -125,6 +125,29 @@ fn signal_group(leader: u32, signal: libc::c_int) {
     unsafe { libc::killpg(leader.cast_signed(), signal) };
 }
 
+/// Returns `true` if a debugger is attached. Other tracers, such as strace, follow child processes.
+#[cfg(not(target_os = "macos"))]
+pub fn is_debugged() -> bool {
+    let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
+    let status = read("/proc/self/status");
+    let tracer = status.lines().find_map(|line| line.strip_prefix("TracerPid:")).unwrap_or("0");
+    let name = read(&format!("/proc/{}/comm", tracer.trim()));
+    name.contains("gdb") || name.contains("lldb")
+}
+
+/// Returns `true` if a debugger is attached.
+#[cfg(target_os = "macos")]
+pub fn is_debugged() -> bool {
+    const PROC_FLAG_TRACED: u32 = 2;
+    let size = size_of::<libc::proc_bsdinfo>().try_into().unwrap_or(0);
+    // SAFETY: all zeros are valid for the struct, and the pointer and the size describe this live local.
+    unsafe {
+        let mut info: libc::proc_bsdinfo = mem::zeroed();
+        libc::proc_pidinfo(libc::getpid(), libc::PROC_PIDTBSDINFO, 0, (&raw mut info).cast(), size);
+        info.pbi_flags & PROC_FLAG_TRACED != 0
+    }
+}
+
 /// Returns the name of the signal that has killed a process.
 pub(crate) fn signal(status: ExitStatus) -> Option<&'static str> {
     Some(signal_hook::low_level::signal_name(status.signal()?).unwrap_or("a signal"))

@@ -76,6 +76,12 @@ pub(crate) fn die() -> ! {
     process::exit(1)
 }
 
+/// Returns `true` if a debugger is attached.
+pub fn is_debugged() -> bool {
+    // SAFETY: it has no preconditions.
+    unsafe { windows_sys::Win32::System::Diagnostics::Debug::IsDebuggerPresent() != 0 }
+}
+
 pub(crate) fn signal(_: ExitStatus) -> Option<&'static str> {
     None
 }
