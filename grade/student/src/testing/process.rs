@@ -12,14 +12,14 @@ use labsupervisor::process::Worker;
 pub use labsupervisor::process::{End, Limits, run, stop_after, stop_at_signals};
 
 /// The most bytes that a grading asks to keep of the output of a process.
-const PRINT_KEPT: u64 = 2 << 10;
+pub(crate) const PRINT_KEPT: u64 = 2 << 10;
 
 /// Asks a test binary to describe these tests, and returns the descriptions in the same order.
 pub fn describe(command: Command, tests: &[String]) -> Result<Vec<About>> {
     let stop = AtomicBool::new(false);
-    let limits = Limits { wall: Duration::from_mins(1), print: 0, stop: &stop };
+    let limits = Limits { wall: Duration::from_mins(1), print: PRINT_KEPT, stop: &stop };
     let mut abouts: Vec<About> = Vec::new();
-    let (end, _) = supervise(command, tests, &[], false, &limits, |message| match message {
+    let (end, printed) = supervise(command, tests, &[], false, &limits, |message| match message {
         Answer::About(about) => {
             abouts.push(about);
             Ok(())
@@ -28,7 +28,11 @@ pub fn describe(command: Command, tests: &[String]) -> Result<Vec<About>> {
     })?;
     for test in tests {
         let described = abouts.iter().any(|about| about.test == *test);
-        ensure!(described, "the test binary does not describe {test}: {}", end.words(&limits));
+        ensure!(
+            described,
+            "the test binary does not describe {test}: {}\n{printed}",
+            end.words(&limits)
+        );
     }
     abouts.sort_by_key(|about| tests.iter().position(|test| *test == about.test));
     Ok(abouts)

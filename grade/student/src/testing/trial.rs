@@ -5,10 +5,10 @@ use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use labrecord::{About, Answer, Record, RunRecord, Seed, Verdict};
 use labsupervisor::clock::Stopwatch;
-use labsupervisor::outcome::without_result;
+use labsupervisor::outcome::{Culprit, without_result};
 use labworkspace::files::text::counted;
 use parking_lot::Mutex;
 
@@ -108,14 +108,16 @@ impl Trial<'_> {
                 process::supervise(command, tests, seeds, check_determinism, &rest, receive)?;
             seeds = &seeds[received..];
             notes.timed_out |= end.is_timeout() && !seeds.is_empty();
+            let mut culprit = Culprit::Solution;
             match &end {
                 End::Stopped => return Ok(notes),
                 // After a stuck task the tester ends its process.
                 End::Ended(_) if stuck || repeats || seeds.is_empty() => continue,
                 End::Forged(what) => notes.forged = Some(what.clone()),
                 End::Ended(_) if !begun || end.is_from_outside() => {
-                    notes.disturbed = Some(end.words(&limits));
+                    culprit = Culprit::Environment;
                 }
+                End::OutOfTime if !begun && seeds == self.seeds => culprit = Culprit::Environment,
                 _ => {}
             }
             if printed.contains(cargo::OUT_OF_MEMORY) {
@@ -126,9 +128,12 @@ impl Trial<'_> {
             let lost = if over { seeds.len() } else { seeds.len().min(1) };
             // A time limit is reported as that of the whole trial, not as what was left for the last process.
             let why = end.words(&limits);
-            seeds[..lost]
-                .iter()
-                .for_each(|seed| go_on &= record(RunRecord::new(no_record(about, *seed, &why))));
+            for seed in &seeds[..lost] {
+                go_on &= record(RunRecord::new(lost_run(about, *seed, &why, culprit)));
+            }
+            if culprit == Culprit::Environment {
+                notes.disturbed = Some(why);
+            }
             seeds = &seeds[lost..];
         }
         Ok(notes)
@@ -168,9 +173,9 @@ pub fn run_each(
     );
     parallel::each(parallel::jobs(None), tests, |_, about| {
         let seeds: Vec<Seed> = (0..seeds).map(|n| Seed::derived(&about.test, n)).collect();
-        let limits = Limits { wall: TEST_WALL_LIMIT, print: 0, stop: &stop };
+        let limits = Limits { wall: TEST_WALL_LIMIT, print: process::PRINT_KEPT, stop: &stop };
         let trial = Trial { about, seeds: &seeds, check_determinism, limits };
-        trial.run_while(
+        let Notes { disturbed, printed, .. } = trial.run_while(
             || Ok(command()),
             Watch::new(Some(&loops)),
             |record| {
@@ -178,6 +183,9 @@ pub fn run_each(
                 true
             },
         )?;
+        if let Some(how) = disturbed {
+            bail!("harness error in {}, so no verdict on your code: {how}\n{printed}", about.test);
+        }
         bar.inc(1);
         Ok(())
     })?;
@@ -188,6 +196,10 @@ pub fn run_each(
 
 /// Returns a record for a run that ended without one.
 pub fn no_record(about: &About, seed: Seed, why: &str) -> Record {
+    lost_run(about, seed, why, Culprit::Solution)
+}
+
+fn lost_run(about: &About, seed: Seed, why: &str, culprit: Culprit) -> Record {
     let rerun = format!("LAB_SEED={seed} cargo test {} -- --exact", about.test);
-    without_result(Record::new(about, seed), why, &rerun)
+    without_result(Record::new(about, seed), why, culprit, &rerun)
 }

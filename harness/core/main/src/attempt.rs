@@ -10,13 +10,13 @@ use labrecord::{Order, Seed, Verdict};
 use labsupervisor::clock::Stopwatch;
 use labsupervisor::event::{Event, Failed, Job, Pending, Session};
 use labsupervisor::loops::{Loops, Watch};
-use labsupervisor::outcome::{Outcome, Status};
+use labsupervisor::outcome::{Culprit, Outcome, Status};
 use labsupervisor::process::{End, Limits, Worker};
 use labsupervisor::{arguments, terminal};
 
-use crate::FAILED;
 use crate::dispatch::PASSED_ON;
 use crate::functions::PASSED;
+use crate::{FAILED, io_error};
 
 /// The wall time of one seed. A worker finds a stuck task within seconds, so this is only the last resort.
 const LONGEST_SEED: Duration = Duration::from_mins(5);
@@ -80,17 +80,28 @@ impl Supervisor<'_> {
     }
 
     /// Has a failed run shrunk and recorded, unless that is done. Its verdict stays, whatever happens meanwhile.
-    pub(crate) fn explain(&self, test: &str, failed: &mut Failed) -> io::Result<()> {
-        let Some(Pending::Explanation(warning)) = failed.pending.take() else { return Ok(()) };
+    pub(crate) fn explain(&self, test: &str, failed: &mut Failed) {
+        let Some(Pending::Explanation(warning)) = failed.pending.take() else { return };
         let seed = Some(failed.record.seed);
-        let Some(again) = self.attempt(test, seed, &mut Watch::new(None), Audience::Report)? else {
-            return Ok(());
+        let cause = match self.attempt(test, seed, &mut Watch::new(None), Audience::Report) {
+            Ok(None) => return,
+            Err(error) => error.to_string(),
+            Ok(Some(again)) => match again.failed {
+                Some(explained) if explained.record.trace == failed.record.trace => {
+                    *failed = explained;
+                    return;
+                }
+                Some(lost) if lost.record.verdict == Verdict::Missing => {
+                    lost.record.base.report.map(|report| report.observed).unwrap_or_default()
+                }
+                None if again.status == Status::Failed => again.printed,
+                _ => {
+                    failed.record.does_not_repeat = Some(warning);
+                    return;
+                }
+            },
         };
-        match again.failed {
-            Some(explained) if explained.record.trace == failed.record.trace => *failed = explained,
-            _ => failed.record.does_not_repeat = Some(warning),
-        }
-        Ok(())
+        failed.record.warnings.push(format!("the analysis did not finish: {}", cause.trim_end()));
     }
 
     fn attempt(
@@ -115,7 +126,8 @@ impl Supervisor<'_> {
         let print = if session.is_captured { PRINT_KEPT } else { 0 };
         let job = Job::new(Vec::from_iter(seed), Some(session))?;
         let limits = Limits { wall: LONGEST_SEED, print, stop: self.stop };
-        let mut worker = Worker::start(command, slice::from_ref(&outcome.name), &job, &limits)?;
+        let mut worker = Worker::start(command, slice::from_ref(&outcome.name), &job, &limits)
+            .map_err(|error| io_error("start", &self.program, &error))?;
         let end = loop {
             let is_limited = outcome.running.as_ref().is_some_and(|seed| !seed.is_open_ended);
             worker.allow(if is_limited { LONGEST_SEED } else { Duration::MAX });
@@ -145,9 +157,11 @@ impl Supervisor<'_> {
     fn settle(&self, outcome: &mut Outcome, end: &End, how: &str) -> io::Result<()> {
         let has_code =
             |code: u8| matches!(end, End::Ended(status) if status.code() == Some(code.into()));
-        if let Some(death) = outcome.death(how) {
+        let culprit = if end.is_from_outside() { Culprit::Environment } else { Culprit::Solution };
+        if let Some(death) = outcome.death(how, culprit) {
+            outcome.lacks_verdict = culprit == Culprit::Environment;
             if let Some(file) = self.records {
-                death.record.append_to(file)?;
+                death.record.append_to(file).map_err(|error| io_error("write", file, &error))?;
             }
             outcome.failed = Some(death);
         } else if has_code(PASSED) {
@@ -160,9 +174,12 @@ impl Supervisor<'_> {
         } else if !has_code(FAILED) {
             match &mut outcome.failed {
                 Some(failed) => {
-                    failed.record.warnings.push(format!("the analysis has not finished: {how}"));
+                    failed.record.warnings.push(format!("the analysis did not finish: {how}"));
                 }
-                None => outcome.printed.extend([how, "\n"]),
+                None => {
+                    outcome.lacks_verdict |= culprit == Culprit::Environment;
+                    outcome.printed.extend([how, "\n"]);
+                }
             }
         }
         outcome.status = Status::Failed;

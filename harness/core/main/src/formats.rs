@@ -147,7 +147,7 @@ pub(crate) fn end(
     let line =
         |outcome: &Outcome| format!("{} {}\n", word(&outcome.status).to_lowercase(), outcome.name);
     fs::write(&file, outcomes.iter().map(line).collect::<String>())
-        .map_err(|error| io::Error::other(format!("cannot write --logfile {file}: {error}")))
+        .map_err(|error| crate::io_error("write", file.as_ref(), &error))
 }
 
 fn junit(outcomes: &[Outcome], failed: usize, ignored: usize, arguments: &Arguments) -> String {

@@ -28,9 +28,10 @@ mod history;
 mod session;
 mod summary;
 
-use std::env;
 use std::error::Error;
+use std::path::Path;
 use std::process::ExitCode;
+use std::{env, io};
 
 use console::style;
 #[doc(hidden)]
@@ -48,6 +49,11 @@ pub use self::functions::TestFn;
 const FAILED: u8 = 101;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
+
+/// Adds the action and the file to an I/O error.
+fn io_error(action: &str, path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("cannot {action} {}: {error}", path.display()))
+}
 
 /// Runs the tests that the command line selects.
 pub fn main() -> ExitCode {

@@ -97,7 +97,7 @@ pub(crate) fn run(
             &supervisor,
             &summary::left_out(&left_out, reason),
             arguments,
-        )?;
+        );
     }
     Ok(left_out.is_empty() && outcomes.iter().all(|outcome| outcome.status != Status::Failed))
 }
@@ -221,6 +221,7 @@ fn is_hopeless(outcomes: &[Outcome]) -> bool {
 mod tests {
     use labrecord::{About, Record, RunRecord};
     use labsupervisor::event::{Event, Running};
+    use labsupervisor::outcome::Culprit;
 
     use super::*;
 
@@ -230,7 +231,11 @@ mod tests {
         let mut outcome = Outcome::default();
         outcome.add(Event::Began(Box::new(RunRecord::new(blank))));
         outcome.add(Event::Seed(Running { seed: Seed(1), rerun, is_open_ended: false }));
-        Outcome { failed: outcome.death("too late"), took: Duration::from_secs(seconds), ..outcome }
+        Outcome {
+            failed: outcome.death("too late", Culprit::Solution),
+            took: Duration::from_secs(seconds),
+            ..outcome
+        }
     }
 
     #[test]

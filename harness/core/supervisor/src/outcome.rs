@@ -28,6 +28,8 @@ pub struct Outcome {
     /// A line of measurements for each story that has passed.
     pub passes: String,
     pub failed: Option<Failed>,
+    /// `true` from the start of a scenario until its verdict. If it stays so, the harness has failed.
+    pub lacks_verdict: bool,
     pub habit: Option<Remark>,
     /// The end of the output. If a story has failed, only that of its last run.
     pub printed: String,
@@ -39,7 +41,19 @@ impl Outcome {
         Outcome { name: name.to_owned(), status, ..Outcome::default() }
     }
 
+    /// Returns `true` if the test failed because of the harness or the machine, whatever the solution does.
+    pub fn is_harness_error(&self) -> bool {
+        let is_testers = |failed: &Failed| failed.record.verdict == Verdict::Tester;
+        self.status == Status::Failed
+            && (self.lacks_verdict || self.failed.as_ref().is_some_and(is_testers))
+    }
+
     pub fn add(&mut self, event: Event) {
+        match event {
+            Event::Began(_) => self.lacks_verdict = true,
+            Event::Passed(_) | Event::Failed(_) => self.lacks_verdict = false,
+            _ => {}
+        }
         match event {
             Event::Began(about) => (self.about, self.failed) = (Some(*about), None),
             Event::Seed(running) => self.running = Some(running),
@@ -59,10 +73,10 @@ impl Outcome {
     }
 
     /// Returns the failure of the run during which the process has ended in this way, if it was in one.
-    pub fn death(&self, how: &str) -> Option<Failed> {
+    pub fn death(&self, how: &str, culprit: Culprit) -> Option<Failed> {
         let Running { seed, rerun, .. } = self.running.as_ref()?;
         let mut record = self.about.clone()?;
-        record.base = without_result(Record { seed: *seed, ..record.base }, how, rerun);
+        record.base = without_result(Record { seed: *seed, ..record.base }, how, culprit, rerun);
         // A process says why it aborts, for example which task has overflowed its stack.
         if let Some(line) = self.printed.trim_end().lines().next_back() {
             let line = words::clip(line, 400);
@@ -91,15 +105,31 @@ impl Outcome {
     }
 }
 
+/// Who ended a worker before it had a verdict.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Culprit {
+    Solution,
+    /// Another program killed it, or it could not start its test.
+    Environment,
+}
+
 /// Turns a blank record into that of a run whose process has ended in this way.
-pub fn without_result(blank: Record, how: &str, rerun: &str) -> Record {
+pub fn without_result(blank: Record, how: &str, culprit: Culprit, rerun: &str) -> Record {
+    let hint = match culprit {
+        Culprit::Solution => {
+            "check for code that ends or stalls the whole process: exit, abort, an endless recursion, or a \
+             panic in a destructor"
+        }
+        Culprit::Environment => {
+            "this is a harness error, not a verdict on your code. Check that the machine has free memory, and \
+             run the test again"
+        }
+    };
     let report = Report {
         title: "the process ended during a run".to_owned(),
         expected: "each run goes on until the tester has a verdict".to_owned(),
         observed: how.to_owned(),
-        hint: "check for code that ends or stalls the whole process: exit, abort, an endless recursion, or a \
-               panic in a destructor"
-            .to_owned(),
+        hint: hint.to_owned(),
         rerun: rerun.to_owned(),
     };
     let signature = Some(format!("no record: {how}"));

@@ -5,7 +5,6 @@ mod rejected;
 mod scores;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 
 use console::style;
 use labrecord::standing::{failures_in_order, position};
@@ -28,7 +27,7 @@ pub(crate) fn print(
     supervisor: &Supervisor,
     left_out: &str,
     arguments: &Arguments,
-) -> io::Result<()> {
+) {
     outcomes.sort_by(|a, b| a.about.as_ref().map(position).cmp(&b.about.as_ref().map(position)));
     // On a terminal, these lines would only stand between the verdicts and the report.
     if terminal::columns().is_none()
@@ -44,19 +43,21 @@ pub(crate) fn print(
     let scanned = rejected::warning(&parts);
     let warnings = fit(&(habits(outcomes) + &scanned.text));
     let warnings = style(warnings).for_stderr().yellow().to_string();
-    let points = left_out.to_owned() + &scores::lines(outcomes, &mits, supervisor.session.is_alone);
+    let points = left_out.to_owned()
+        + &harness_errors(outcomes)
+        + &scores::lines(outcomes, &mits, supervisor.session.is_alone);
 
     let failures = in_order(outcomes, &mits);
     let Some(&(outcome, failed)) = failures.first() else {
         err(&(warnings + &points));
-        return Ok(());
+        return;
     };
     let failures: Vec<&Failed> = failures.iter().map(|(_, failed)| *failed).collect();
     err(&list::of(&failures));
 
     let mut failed = failed.clone();
     terminal::progress("shrinking and recording the failed run (Ctrl-C skips that)");
-    supervisor.explain(&outcome.name, &mut failed)?;
+    supervisor.explain(&outcome.name, &mut failed);
     rejected::blame(&scanned, &mut failed.record);
 
     let next = list::where_to_begin(&failed.record);
@@ -74,7 +75,14 @@ pub(crate) fn print(
     err(&warnings);
     show(&format!("\n{}", report::paint(&(conclusion + &next))));
     err(&points);
-    Ok(())
+}
+
+/// Returns the lines about tests that the harness could not judge, if there are any.
+fn harness_errors(outcomes: &[Outcome]) -> String {
+    let errors = outcomes.iter().filter(|outcome| outcome.is_harness_error());
+    let tests: Vec<&str> = errors.map(|outcome| &*outcome.name).collect();
+    let Some(names) = list::names("  ", &tests) else { return String::new() };
+    format!("Harness error, so no verdict on your code: {}\n{names}\n", count(tests.len()))
 }
 
 /// Returns the line about tests that have no verdict, if there are any.
