@@ -3,12 +3,13 @@
 use std::fs::File;
 use std::io::Read as _;
 use std::path::PathBuf;
-use std::process::Stdio;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
+use labrecord::words::clip;
 use labrecord::{Cause, Record, RunRecord, Seed, Verdict};
+use labsupervisor::process::run_captured;
 
 use super::binary::Binary;
 use super::real;
@@ -98,7 +99,7 @@ impl Examiner<'_> {
     }
 
     /// Repeats a failed run as the student would. Returns the full report, and its replay and timeline by their
-    /// names, or `None` if the run does not fail in the same way.
+    /// names, or `None` if the run does not fail in the same way. It is an error if the run leaves no result.
     ///
     /// The process learns no other seed, and nothing that it writes affects a score.
     pub(crate) fn analyse(
@@ -131,12 +132,15 @@ impl Examiner<'_> {
         command.env("LAB_SHRINK", SHRINK_SECONDS);
         // This process is its supervisor.
         command.env(process::NO_SUPERVISOR, "1");
-        command.stdout(Stdio::null()).stderr(Stdio::null());
-        process::run(command, &self.supervision(ANALYSIS_SEEDS))?;
+        let limits = Limits { print: 1 << 10, ..self.supervision(ANALYSIS_SEEDS) };
+        let (end, printed) = run_captured(command, &limits)?;
 
-        let Ok(again) = serde_json::from_str::<RunRecord>(&contents(record?.1)?) else {
-            return Ok(None);
+        let records = contents(record?.1)?;
+        let Some(last) = records.lines().next_back() else {
+            let last_line = printed.trim_end().lines().next_back().unwrap_or_default();
+            bail!("{}; its last output was {:?}", end.words(&limits), clip(last_line, 300));
         };
+        let again: RunRecord = serde_json::from_str(last)?;
         // An analysis may add lines.
         let observed =
             |record: &Record| Some(record.report.as_ref()?.observed.lines().next()?.to_owned());

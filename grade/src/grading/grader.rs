@@ -120,7 +120,7 @@ impl Grader<'_> {
         Ok(())
     }
 
-    /// Grades submissions. It fails only if results cannot be written, or a replay cannot be started.
+    /// Grades submissions. It fails only if results cannot be written.
     pub(crate) fn grade_all(&self, entries: &[&Entry], jobs: usize) -> Result<()> {
         self.results.checkpoint()?;
         let tasks = entries.iter().map(|entry| Task::Prepare(entry));
@@ -237,6 +237,7 @@ impl Grader<'_> {
     /// Writes replays and timelines of the first failures that differ, if the student may see them.
     fn analyse(&self, grade: &mut Grade, binaries: &Binaries) -> Result<()> {
         let mut seen = BTreeSet::new();
+        let mut missing = Vec::new();
         for (n, binary) in binaries {
             let test = &mut grade.tests[*n];
             if let Some(failed) = test.failure_to_analyse()
@@ -245,11 +246,22 @@ impl Grader<'_> {
                 && !self.is_stopped()
             {
                 self.progress.stage(&grade.submission, &format!("replaying {}", failed.test));
-                let (report, files) = self.examiner.analyse(binary, failed)?.unzip();
-                self.results.add_feedback(&grade.submission, &files.unwrap_or_default())?;
-                test.analysis = report;
+                match self.examiner.analyse(binary, failed) {
+                    Ok(Some((report, files))) => {
+                        self.results.add_feedback(&grade.submission, &files)?;
+                        test.analysis = Some(report);
+                    }
+                    _ if self.is_stopped() => {}
+                    Ok(None) => {
+                        missing.push(format!("{}: the seed gave a different run", failed.test))
+                    }
+                    Err(error) => {
+                        missing.push(format!("{}: harness error: {error:#}", failed.test))
+                    }
+                }
             }
         }
+        grade.note_missing_replays(&missing);
         Ok(())
     }
 

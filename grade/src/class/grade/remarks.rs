@@ -16,6 +16,9 @@ const ON_THEIR_OWN: &str = "does not compile with the staff's ";
 /// The reason in `ignored` for a crate on which the student has not worked.
 const SKELETON: &str = "nothing was added to the skeleton";
 
+/// The start of the reason in `ignored`, for failures that could not be replayed.
+const NO_REPLAY: &str = "a replay is missing, which does not affect the score";
+
 /// Something about a graded submission that staff should know.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Remark {
@@ -89,6 +92,15 @@ impl Grade {
         self.ignored.insert(name.to_owned(), SKELETON.to_owned());
     }
 
+    /// Notes why the feedback lacks some replays, with one line for each test.
+    pub(crate) fn note_missing_replays(&mut self, reasons: &[String]) {
+        self.ignored.retain(|_, why| !why.starts_with(NO_REPLAY));
+        if !reasons.is_empty() {
+            self.ignored
+                .insert("feedback".to_owned(), format!("{NO_REPLAY}\n\n{}", reasons.join("\n")));
+        }
+    }
+
     /// Lists the parts of the tests at these positions.
     pub(crate) fn parts_of(&self, tests: &[usize]) -> String {
         let mut parts: Vec<&str> =
@@ -106,5 +118,5 @@ impl Problem {
 }
 
 fn is_remark(why: &str) -> bool {
-    why.starts_with(ON_THEIR_OWN) || why == SKELETON
+    why.starts_with(ON_THEIR_OWN) || why.starts_with(NO_REPLAY) || why == SKELETON
 }

@@ -87,7 +87,9 @@ impl fmt::Display for Report {
         writeln!(f, "{}", wrap(&self.title, 0))?;
         writeln!(f, "{}", labelled_line("expected", &self.expected))?;
         writeln!(f, "{}", labelled_line("observed", &self.observed))?;
-        writeln!(f, "{}", labelled_line("hint", &self.hint))?;
+        if !self.hint.is_empty() {
+            writeln!(f, "{}", labelled_line("hint", &self.hint))?;
+        }
         f.write_str(&command_line("rerun", &self.rerun))
     }
 }

@@ -215,6 +215,17 @@ pub fn run(mut command: Command, limits: &Limits) -> io::Result<End> {
     }
 }
 
+/// Like [`run`], but also returns the end of the output.
+pub fn run_captured(mut command: Command, limits: &Limits) -> io::Result<(End, String)> {
+    let (reading, finished) = mpsc::sync_channel(0);
+    let output = Output::default();
+    output.capture(&mut command, usize::try_from(limits.print).unwrap_or(usize::MAX), &reading)?;
+    drop(reading);
+    let end = run(command, limits)?;
+    let _ = finished.recv_timeout(LINGER);
+    Ok((end, output.captured()))
+}
+
 /// Returns a flag that Ctrl-C or SIGTERM sets. A second signal ends this process immediately.
 pub fn stop_at_signals() -> io::Result<Arc<AtomicBool>> {
     let stop = Arc::new(AtomicBool::new(false));

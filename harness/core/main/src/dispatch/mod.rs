@@ -90,9 +90,9 @@ struct Workspace {
 impl Workspace {
     fn read() -> Result<Workspace> {
         let root = labrun::workspace();
-        // The grader runs a test program outside any workspace.
-        let labs =
-            if root.join("Cargo.toml").exists() { manifest::read_all(&root)? } else { Vec::new() };
+        // The grader runs a test binary directly, in a sandbox that may hide a workspace above it.
+        let is_needed = env::var_os("CARGO").is_some() && root.join("Cargo.toml").exists();
+        let labs = if is_needed { manifest::read_all(&root)? } else { Vec::new() };
         Ok(Workspace { labs, here: env::current_dir()?, root })
     }
 
