@@ -1,5 +1,7 @@
 use std::path::Path;
 
+use labscan::manifest;
+
 use super::*;
 
 /// Routes a command line in this workspace, as the program in a folder with these tests would.

@@ -1,0 +1,171 @@
+//! Decides which test binary a filter is meant for, or what the user may have meant instead.
+
+use std::env;
+use std::path::PathBuf;
+
+use labscan::manifest::{self, Lab};
+use labsupervisor::arguments::Arguments;
+use labsupervisor::terminal::{err, fit};
+
+use super::cargo::Program;
+use super::sources;
+use crate::Result;
+
+pub(super) struct Workspace {
+    pub(super) root: PathBuf,
+    pub(super) labs: Vec<Lab>,
+    /// The folder of this program's package, in which cargo runs it.
+    pub(super) here: PathBuf,
+}
+
+impl Workspace {
+    pub(super) fn read() -> Result<Workspace> {
+        let root = labrun::workspace();
+        // The grader runs a test binary directly, in a sandbox that may hide a workspace above it.
+        let is_needed = env::var_os("CARGO").is_some() && root.join("Cargo.toml").exists();
+        let labs = if is_needed { manifest::read_all(&root)? } else { Vec::new() };
+        Ok(Workspace { labs, here: env::current_dir()?, root })
+    }
+
+    pub(super) fn is_here(&self, folder: &str) -> bool {
+        self.root.join(folder) == self.here
+    }
+
+    pub(super) fn has_part(&self, filter: &str) -> bool {
+        self.labs.iter().any(|lab| names(filter, lab))
+    }
+
+    pub(super) fn own_program(&self) -> Option<Program> {
+        self.labs.iter().find(|lab| self.is_here(&lab.tests)).map(Program::of_lab)
+    }
+
+    /// Returns the other programs that the filters select, or an error for a filter that matches no test at all.
+    pub(super) fn route(&self, arguments: &Arguments, own: &[String]) -> Result<Vec<Program>> {
+        let other_labs = || self.labs.iter().filter(|lab| !self.is_here(&lab.tests));
+        let is_in_a_crate =
+            self.labs.iter().flat_map(|lab| &lab.crates).any(|name| self.is_here(name));
+        let mut programs = Vec::new();
+        if arguments.filters.is_empty() && is_in_a_crate {
+            err(&fit(
+                "note: only the crate's own tests run here. For graded ones, name a part: `cargo test PART`\n",
+            ));
+        } else if arguments.filters.is_empty() {
+            self.mention_unit_tests();
+            // In a hand-out with further labs, this program has no tests, and stands for all of them.
+            if own.is_empty() {
+                programs.extend(other_labs().map(Program::of_lab));
+            }
+        }
+
+        for filter in &arguments.filters {
+            let is_own = own.iter().any(|test| arguments.matches(filter, test));
+            let mut found: Vec<Program> =
+                other_labs().filter(|lab| names(filter, lab)).map(Program::of_lab).collect();
+            let mut known = own.to_vec();
+            if !self.has_part(filter) {
+                // Cargo runs the crate's own tests and doctests, which the filter is for.
+                if is_in_a_crate && !is_like_a_part(filter) {
+                    continue;
+                }
+                // A further lab is built only if this program has no such test.
+                let labs =
+                    other_labs().filter(|_| !is_own).map(|lab| sources::of_lab(&self.root, lab));
+                for listing in self.unit_tests().into_iter().chain(labs) {
+                    if listing.tests.iter().any(|test| arguments.matches(filter, test)) {
+                        found.push(listing.program);
+                    }
+                    known.extend(listing.tests);
+                }
+            }
+            if found.is_empty() && !is_own {
+                return Err(self.no_match(filter, &known).into());
+            }
+            programs.extend(found);
+        }
+
+        let mut distinct = Vec::new();
+        for program in programs {
+            if !distinct.contains(&program) {
+                distinct.push(program);
+            }
+        }
+        Ok(distinct)
+    }
+
+    /// Returns the ordinary tests of the students' crates, and of this package.
+    fn unit_tests(&self) -> Vec<sources::Listing> {
+        let own = self.labs.iter().map(|lab| &lab.tests).filter(|folder| self.is_here(folder));
+        let mut folders: Vec<&String> =
+            self.labs.iter().flat_map(|lab| &lab.crates).chain(own).collect();
+        folders.sort();
+        folders.dedup();
+        folders.into_iter().flat_map(|folder| sources::of_package(&self.root, folder)).collect()
+    }
+
+    fn mention_unit_tests(&self) {
+        let mut folders: Vec<String> =
+            self.unit_tests().into_iter().map(|listing| listing.program.folder).collect();
+        folders.retain(|folder| !self.is_here(folder));
+        folders.dedup();
+        if !folders.is_empty() {
+            err(&fit(&format!(
+                "note: the unit tests run with `cargo test -p {}`\n",
+                folders.join(" -p ")
+            )));
+        }
+    }
+
+    /// Returns the error for a filter that matches none of these tests.
+    pub(super) fn no_match(&self, filter: &str, tests: &[String]) -> String {
+        if let Some(test) = tests.iter().find(|test| test.contains(filter)) {
+            return format!("no test is called `{filter}`: did you mean `{test}`?");
+        }
+        let mut own_labs = self.labs.iter().filter(|lab| self.is_here(&lab.tests));
+        let written =
+            own_labs.next().map(|lab| sources::of_lab(&self.root, lab).tests).unwrap_or_default();
+        if let Some(test) = written.iter().find(|test| test.contains(filter)) {
+            return format!(
+                "`{test}` is not compiled: put its file beside the lab's main.rs, and add a `mod` line there"
+            );
+        }
+
+        let parts: Vec<&str> =
+            self.labs.iter().flat_map(|lab| &lab.parts).map(String::as_str).collect();
+        let advice = match nearest(filter, &parts, tests) {
+            Some(meant) => format!("did you mean `{meant}`?"),
+            None => format!(
+                "the parts are {}, and `cargo test PART -- --list` prints the names in one",
+                parts.join(", ")
+            ),
+        };
+        format!("no test has `{filter}` in its name: {advice}")
+    }
+}
+
+/// Returns `true` if a filter has a part of this lab in it, or is the beginning of one.
+pub(super) fn names(filter: &str, lab: &Lab) -> bool {
+    lab.is_named_by(filter)
+        || !filter.is_empty() && lab.parts.iter().any(|part| part.starts_with(filter))
+}
+
+/// Returns `true` for `3a` or `9Z`, which can hardly be meant for a unit test.
+pub(super) fn is_like_a_part(filter: &str) -> bool {
+    matches!(filter.as_bytes(), [digit, letter] if digit.is_ascii_digit() && letter.is_ascii_alphabetic())
+}
+
+/// Returns the part, or the piece of a test's name, that differs from a filter only in case or by a typo.
+fn nearest<'a>(filter: &str, parts: &[&'a str], tests: &'a [String]) -> Option<&'a str> {
+    let filter = filter.to_ascii_lowercase();
+    let all = || parts.iter().copied().chain(tests.iter().map(String::as_str));
+    let by_case =
+        all().find_map(|name| name[name.to_ascii_lowercase().find(&filter)?..].get(..filter.len()));
+
+    // People type the end of a name, such as `3A::re_election`.
+    let ends = |name: &'a str| {
+        name.match_indices(['_', ':']).map(move |(at, _)| &name[at + 1..]).chain([name])
+    };
+    let distance = |end: &&str| strsim::osa_distance(&filter, &end.to_ascii_lowercase());
+    by_case.or_else(|| {
+        all().flat_map(ends).min_by_key(distance).filter(|end| distance(end) <= filter.len() / 5)
+    })
+}
