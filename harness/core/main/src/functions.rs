@@ -45,6 +45,11 @@ impl TestFn {
         self.path.split_once("::").map_or(self.path, |(_program, name)| name)
     }
 
+    /// Returns the crate name of its test binary.
+    pub(crate) fn binary(&self) -> &'static str {
+        self.path.split("::").next().unwrap_or_default()
+    }
+
     /// Returns why it is selected but does not run, if that is so.
     pub(crate) fn why_ignored(&self, arguments: &Arguments) -> Option<&'static str> {
         if arguments.has("bench") && !arguments.has("test") {

@@ -85,7 +85,7 @@ fn run() -> Result<ExitCode> {
     let has_passed = dispatch::run(&arguments, !tests.is_empty(), || {
         if arguments.has("list") {
             formats::list(&tests, &arguments);
-            return Ok(true);
+            return Ok(session::Conclusion::Passed);
         }
         session::run(&tests, &arguments, &settings, binary.as_ref())
     })?;

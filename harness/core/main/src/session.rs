@@ -29,6 +29,14 @@ const SILENCE: Duration = Duration::from_secs(30);
 /// No further test starts if none has passed, and those that hang have taken this long together.
 const HOPELESS: Duration = Duration::from_secs(30);
 
+#[derive(PartialEq, Eq)]
+pub(crate) enum Conclusion {
+    Passed,
+    /// A test failed, or was left out.
+    Failed,
+    AllIgnored,
+}
+
 /// Returns `true` if the tests run without workers. A debugger sees only this process, and needs Ctrl-C for itself.
 pub(crate) fn runs_in_process(arguments: &Arguments) -> bool {
     variables::is_set("LAB_STOP")
@@ -37,13 +45,13 @@ pub(crate) fn runs_in_process(arguments: &Arguments) -> bool {
         || process::is_debugged()
 }
 
-/// Runs the tests in workers of `binary`, or else in this process. Returns `true` if none failed or was left out.
+/// Runs the tests in workers of `binary`, or else in this process.
 pub(crate) fn run(
     tests: &[&'static TestFn],
     arguments: &Arguments,
     settings: &Settings,
     binary: Option<&Pinned>,
-) -> Result<bool> {
+) -> Result<Conclusion> {
     let began = Instant::now();
     let is_in_process = binary.is_none();
     let stop =
@@ -99,7 +107,14 @@ pub(crate) fn run(
             arguments,
         );
     }
-    Ok(left_out.is_empty() && outcomes.iter().all(|outcome| outcome.status != Status::Failed))
+    let has = |status| outcomes.iter().any(|outcome: &Outcome| outcome.status == status);
+    Ok(if has(Status::Failed) || !left_out.is_empty() {
+        Conclusion::Failed
+    } else if has(Status::Passed) || arguments.has("bench") {
+        Conclusion::Passed
+    } else {
+        Conclusion::AllIgnored
+    })
 }
 
 fn in_order(

@@ -8,10 +8,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, io, thread};
 
 use labscan::manifest::Lab;
-use labsupervisor::arguments;
+use labsupervisor::arguments::{self, Arguments};
+
+use crate::io_error;
 
 /// Is set for a program to which filters were passed on, so that it does not pass them on again.
 pub(crate) const PASSED_ON: &str = "FILTERS_PASSED_ON";
+
+/// The value of [`PASSED_ON`] for a program that is only asked for its tests.
+const LISTING: &str = "listing";
 
 /// A test program of the workspace.
 #[derive(Debug, PartialEq, Eq)]
@@ -24,6 +29,10 @@ pub(super) struct Program {
 
 pub(super) fn has_started_this_program_for_the_user() -> bool {
     env::var_os("CARGO").is_some() && env::var_os(PASSED_ON).is_none()
+}
+
+pub(super) fn is_only_listing() -> bool {
+    env::var_os(PASSED_ON).is_some_and(|value| value == LISTING)
 }
 
 /// Sets the flag when the program that has passed its filters on to this one is gone. That closes standard input.
@@ -44,22 +53,58 @@ impl Program {
 
     /// Builds it, and runs it with the arguments of this program. Returns `true` if its tests pass.
     pub(super) fn run(&self, root: &Path) -> io::Result<bool> {
-        let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-        cargo.current_dir(root).env(PASSED_ON, "yes").args(["test", &self.target]);
-        cargo.arg(format!("--manifest-path={}/Cargo.toml", self.folder));
-        if let Some(profile) = labrun::profile_folder(&env::current_exe()?) {
-            build_in(profile, &mut cargo);
-        }
-        // Cargo has set these for this program. A build script that reads one would run again.
-        for (name, _) in env::vars_os() {
-            let name = name.to_string_lossy();
-            if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST") {
-                cargo.env_remove(&*name);
-            }
-        }
+        let mut cargo = cargo_test(&root.join(&self.folder))?;
         let (stdin, _open_while_this_lives) = io::pipe()?;
-        Ok(cargo.stdin(stdin).arg("--").args(arguments::words()).status()?.success())
+        cargo.stdin(stdin).args([&self.target, "--"]).args(arguments::words());
+        let status = cargo.status().map_err(|error| io_error("run", "cargo".as_ref(), &error))?;
+        Ok(status.success())
     }
+
+    /// Returns the names of its tests, whatever the filters.
+    pub(super) fn list(&self, root: &Path, arguments: &Arguments) -> io::Result<Vec<String>> {
+        list(cargo_test(&root.join(&self.folder))?.arg(&self.target), arguments)
+    }
+
+    /// Returns `false` for a lab that was copied from a template older than `labmain`.
+    pub(super) fn uses_labmain(&self, root: &Path) -> bool {
+        let manifest = fs::read_to_string(root.join(&self.folder).join("Cargo.toml"));
+        manifest.is_ok_and(|manifest| manifest.contains("labmain"))
+    }
+}
+
+/// Returns `true` if any test of the package in this folder matches the filter, including its doctests.
+pub(super) fn package_has(filter: &str, package: &Path, arguments: &Arguments) -> bool {
+    let tests = cargo_test(package).and_then(|mut cargo| list(&mut cargo, arguments));
+    tests.is_ok_and(|tests| tests.iter().any(|test| arguments.matches(filter, test)))
+}
+
+fn list(cargo: &mut Command, arguments: &Arguments) -> io::Result<Vec<String>> {
+    cargo.env(PASSED_ON, LISTING).args(["--", "--list", "--format=terse"]);
+    let output = cargo.args(arguments.has("ignored").then_some("--ignored")).output()?;
+    if !output.status.success() {
+        let cause = String::from_utf8_lossy(&output.stderr);
+        return Err(io::Error::other(format!("cannot list the tests:\n{cause}")));
+    }
+    let text = String::from_utf8_lossy(&output.stdout);
+    Ok(text.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
+}
+
+/// Returns `cargo test` for the package in this folder, with the profile and the build folder of this program.
+fn cargo_test(package: &Path) -> io::Result<Command> {
+    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo.current_dir(labrun::workspace()).env(PASSED_ON, "yes");
+    cargo.args(["test", "--manifest-path"]).arg(package.join("Cargo.toml"));
+    if let Some(profile) = labrun::profile_folder(&env::current_exe()?) {
+        build_in(profile, &mut cargo);
+    }
+    // Cargo has set these for this program. A build script that reads one would run again.
+    for (name, _) in env::vars_os() {
+        let name = name.to_string_lossy();
+        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST") {
+            cargo.env_remove(&*name);
+        }
+    }
+    Ok(cargo)
 }
 
 /// Adds the options with which cargo builds in this folder, which is `BUILD/PROFILE` or `BUILD/TARGET/PROFILE`.
@@ -88,15 +133,14 @@ pub(super) fn outdate_builds_of_others(root: &Path, labs: &[Lab]) -> io::Result<
         return Ok(false);
     }
 
-    fs::write(&note, name)?;
-    let now = fs::metadata(&note)?.modified()?;
-    let open = |path| File::options().read(true).write(cfg!(windows)).open(path);
-    for source in labs
-        .iter()
-        .flat_map(|lab| &lab.crates)
-        .flat_map(|name| open(root.join(name).join("src/lib.rs")))
-    {
-        source.set_modified(now)?;
+    let now = fs::write(&note, name)
+        .and_then(|()| fs::metadata(&note)?.modified())
+        .map_err(|error| io_error("write", &note, &error))?;
+    for name in labs.iter().flat_map(|lab| &lab.crates) {
+        let path = root.join(name).join("src/lib.rs");
+        if let Ok(source) = File::options().read(true).write(cfg!(windows)).open(&path) {
+            source.set_modified(now).map_err(|error| io_error("touch", &path, &error))?;
+        }
     }
     Ok(true)
 }

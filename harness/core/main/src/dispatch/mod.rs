@@ -14,9 +14,10 @@ use labsupervisor::terminal::{err, fit};
 
 use self::cargo::Program;
 pub(crate) use self::cargo::{PASSED_ON, stop_with_the_first_program};
-use self::workspace::{Workspace, is_like_a_part};
-use crate::Result;
+use self::workspace::{Workspace, is_like_a_part, names};
 use crate::functions::{self, TestFn};
+use crate::session::Conclusion;
+use crate::{Result, summary};
 
 const NO_TESTS: &str =
     "this lab's program has no tests. Its main.rs needs `#[macro_use] extern crate labmain;`";
@@ -25,7 +26,7 @@ const NO_TESTS: &str =
 pub(crate) fn run(
     arguments: &Arguments,
     selects_own: bool,
-    run_own: impl FnOnce() -> Result<bool>,
+    run_own: impl FnOnce() -> Result<Conclusion>,
 ) -> Result<bool> {
     let workspace = Workspace::read()?;
     let own: Vec<String> =
@@ -35,10 +36,11 @@ pub(crate) fn run(
     }
     // Tools ask for lists that may be empty.
     let is_unfiltered = arguments.filters.is_empty() && !own.is_empty();
-    if arguments.has("list") && (is_unfiltered || cfg!(feature = "workspace")) {
-        return run_own();
+    let is_one_of_many = cfg!(feature = "workspace") || workspace.is_beside_a_lab();
+    if arguments.has("list") && (is_unfiltered || is_one_of_many || cargo::is_only_listing()) {
+        return Ok(run_own()? != Conclusion::Failed);
     }
-    if cfg!(feature = "workspace") {
+    if is_one_of_many {
         // Only a part can be checked here. Any other filter may be for a test of any package.
         let mut parts = arguments.filters.iter().filter(|filter| is_like_a_part(filter));
         if let Some(unknown) =
@@ -46,41 +48,91 @@ pub(crate) fn run(
         {
             return Err(workspace.no_match(unknown, &own).into());
         }
-        return if selects_own { run_own() } else { Ok(true) };
+        return Ok(!selects_own || run_own()? != Conclusion::Failed);
     }
 
     let mut others = Vec::new();
     let mut is_outdated = false;
     // Nextest names only tests that this program has listed.
-    let may_pass_on =
-        own.is_empty() || workspace.own_program().is_some() && env::var_os("NEXTEST").is_none();
-    if may_pass_on && cargo::has_started_this_program_for_the_user() {
-        others = workspace.route(arguments, &own)?;
+    let is_nextest = env::var_os("NEXTEST").is_some();
+    let may_pass_on = own.is_empty() || workspace.own_program().is_some() && !is_nextest;
+    let is_first = may_pass_on && cargo::has_started_this_program_for_the_user();
+    if is_first {
+        let package_has = |filter: &str| cargo::package_has(filter, &workspace.here, arguments);
+        others = workspace.route(arguments, &own, package_has)?;
         is_outdated = cargo::outdate_builds_of_others(&workspace.root, &workspace.labs)?;
+    } else if let Some(program) = workspace.own_program() {
+        workspace.check_filters(&program, &own, arguments)?;
     }
     if !selects_own && others.is_empty() && !own.is_empty() && !arguments.filters.is_empty() {
         let is_matched = |filter: &&String| own.iter().any(|test| arguments.matches(filter, test));
-        return Err(match arguments.filters.iter().find(is_matched) {
-            Some(filter) => format!("the options leave no test of `{filter}` to run").into(),
-            None => workspace.no_match(&arguments.filters[0], &own).into(),
-        });
+        match arguments.filters.iter().find(is_matched) {
+            Some(filter) => return Err(filtered_out(filter).into()),
+            // Routing has found the tests in another binary of this package.
+            None if is_first => return Ok(true),
+            None => return Err(workspace.no_match(&arguments.filters[0], &own).into()),
+        }
     }
 
     let mut failed = workspace.run_others(&others, arguments)?;
     let has_passed = match workspace.own_program() {
         _ if !selects_own && !is_unfiltered => return Ok(failed.is_empty()),
         Some(program) if is_outdated => program.run(&workspace.root)?,
-        _ => run_own()?,
+        _ => match run_own()? {
+            Conclusion::AllIgnored if !is_unfiltered && !is_nextest && others.is_empty() => {
+                return Err("no test ran: all tests matching the filter are ignored".into());
+            }
+            conclusion => conclusion != Conclusion::Failed,
+        },
     };
     if has_passed && let Some(program) = failed.pop() {
-        return Err(
-            format!("tests in {} have failed; their output is further up", program.folder).into()
-        );
+        return Err(format!("tests in {} failed; see their output above", program.folder).into());
     }
     Ok(has_passed)
 }
 
+fn filtered_out(filter: &str) -> String {
+    format!("all tests matching `{filter}` were filtered out")
+}
+
 impl Workspace {
+    /// Returns an error for a filter that names a part of this program, but matches none of its tests.
+    fn check_filters(
+        &self,
+        program: &Program,
+        tests: &[String],
+        arguments: &Arguments,
+    ) -> Result<()> {
+        for filter in &arguments.filters {
+            let is_meant = self.labs_of(program).any(|lab| names(filter, lab));
+            if is_meant && !tests.iter().any(|test| arguments.matches(filter, test)) {
+                return Err(self.no_match(filter, tests).into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a program. For one that uses libtest, this adds the scan and the filter check that `labmain` would have made.
+    fn run_other(&self, program: &Program, is_alone: bool, arguments: &Arguments) -> Result<bool> {
+        let has_passed = program.run(&self.root)?;
+        let parts: Vec<&str> =
+            self.labs_of(program).flat_map(|lab| &lab.parts).map(String::as_str).collect();
+        if !parts.is_empty() && program.uses_labmain(&self.root) || arguments.has("list") {
+            return Ok(has_passed);
+        }
+        err(&fit(&summary::scan(&parts).text));
+
+        if has_passed && let Some(filter) = arguments.filters.first() {
+            let tests = program.list(&self.root, arguments)?;
+            self.check_filters(program, &tests, arguments)?;
+            let is_only_target = is_alone && functions::selected(arguments).is_empty();
+            if is_only_target && !tests.iter().any(|test| arguments.selects(test)) {
+                return Err(filtered_out(filter).into());
+            }
+        }
+        Ok(has_passed)
+    }
+
     /// Runs these programs, and returns those that fail. One that fails, or does not compile, does not stop the others.
     fn run_others<'a>(
         &self,
@@ -90,12 +142,11 @@ impl Workspace {
         let (mut failed, mut left_out) = (Vec::new(), Vec::new());
         // Cargo runs the other programs of this package itself.
         for program in programs.iter().filter(|program| !self.is_here(&program.folder)) {
-            let labs = self.labs.iter().filter(|lab| Program::of_lab(lab) == *program);
             // A lab that nobody has named or begun would only push the report of a failure off the screen.
             let may_wait = !failed.is_empty() && arguments.filters.is_empty();
-            if may_wait && labs.clone().all(|lab| sources::is_unwritten(&self.root, lab)) {
-                left_out.extend(labs.map(|lab| &*lab.name));
-            } else if !program.run(&self.root)? {
+            if may_wait && self.labs_of(program).all(|lab| sources::is_unwritten(&self.root, lab)) {
+                left_out.extend(self.labs_of(program).map(|lab| &*lab.name));
+            } else if !self.run_other(program, programs.len() == 1, arguments)? {
                 failed.push(program);
             }
         }

@@ -11,7 +11,8 @@ fn route(folder: &str, own: &[&str], line: &str) -> String {
         Workspace { labs: manifest::read_all(&root).unwrap(), here: root.join(folder), root };
     let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
     let own: Vec<String> = own.iter().copied().map(str::to_owned).collect();
-    match workspace.route(&Arguments::parse(&words).unwrap(), &own) {
+    match workspace.route(&Arguments::parse(&words).unwrap(), &own, |filter| filter == "a_doctest")
+    {
         Ok(programs) => {
             let named =
                 programs.iter().map(|program| format!("{} {}", program.folder, program.target));
@@ -43,9 +44,12 @@ fn a_unit_test_is_found_by_its_name() {
 }
 
 #[test]
-fn the_folder_of_a_crate_passes_only_parts_on() {
+fn the_folder_of_a_crate_passes_graded_tests_on() {
+    assert_eq!(route("raft", &[], "initial_election"), "tests --test=lab");
+    assert_eq!(route("raft", &[], "persist::tests"), "");
+    assert!(route("raft", &[], "no_such").starts_with("no test has `no_such`"));
     assert_eq!(route("kvsrv", &[], "raft_3A::re_election"), "tests --test=lab");
-    assert_eq!(route("kvsrv", &[], "a_unit_test"), "");
+    assert_eq!(route("kvsrv", &[], "a_doctest"), "");
     assert_eq!(route("kvsrv", &[], ""), "");
     assert!(route("kvsrv", &[], "2a").ends_with("did you mean `2A`?"));
 }
@@ -70,6 +74,7 @@ fn a_filter_that_matches_nothing_is_named() {
             "re_election --exact",
             "no test is called `re_election`: did you mean `raft_3A::re_election`?",
         ),
+        ("raft_3 --exact", "remove --exact"),
         ("3E", "the parts are 1A, 1B, 2A"),
         ("one_server_commits", "`alone::one_server_commits` is not compiled"),
     ] {

@@ -9,7 +9,7 @@ use labsupervisor::terminal::{err, fit};
 
 use super::cargo::Program;
 use super::sources;
-use crate::Result;
+use crate::{Result, functions};
 
 pub(super) struct Workspace {
     pub(super) root: PathBuf,
@@ -36,11 +36,30 @@ impl Workspace {
     }
 
     pub(super) fn own_program(&self) -> Option<Program> {
-        self.labs.iter().find(|lab| self.is_here(&lab.tests)).map(Program::of_lab)
+        let lab = self.labs.iter().find(|lab| self.is_here(&lab.tests));
+        lab.filter(|_| !self.is_beside_a_lab()).map(Program::of_lab)
+    }
+
+    /// Returns `true` if this is an additional test binary in a lab's package. The lab's binary checks the filters.
+    pub(super) fn is_beside_a_lab(&self) -> bool {
+        let Some(test) = functions::all().pop() else { return false };
+        let mut labs = self.labs.iter().filter(|lab| self.is_here(&lab.tests)).peekable();
+        labs.peek().is_some() && labs.all(|lab| lab.binary.replace('-', "_") != test.binary())
+    }
+
+    pub(super) fn labs_of(&self, program: &Program) -> impl Iterator<Item = &Lab> {
+        self.labs.iter().filter(move |lab| Program::of_lab(lab) == *program)
     }
 
     /// Returns the other programs that the filters select, or an error for a filter that matches no test at all.
-    pub(super) fn route(&self, arguments: &Arguments, own: &[String]) -> Result<Vec<Program>> {
+    ///
+    /// `package_has` asks cargo whether this package has a matching test that the sources do not show, such as a doctest.
+    pub(super) fn route(
+        &self,
+        arguments: &Arguments,
+        own: &[String],
+        package_has: impl Fn(&str) -> bool,
+    ) -> Result<Vec<Program>> {
         let other_labs = || self.labs.iter().filter(|lab| !self.is_here(&lab.tests));
         let is_in_a_crate =
             self.labs.iter().flat_map(|lab| &lab.crates).any(|name| self.is_here(name));
@@ -63,21 +82,34 @@ impl Workspace {
                 other_labs().filter(|lab| names(filter, lab)).map(Program::of_lab).collect();
             let mut known = own.to_vec();
             if !self.has_part(filter) {
-                // Cargo runs the crate's own tests and doctests, which the filter is for.
-                if is_in_a_crate && !is_like_a_part(filter) {
+                let mut search = |listings: Vec<sources::Listing>| {
+                    known.extend(listings.iter().flat_map(|listing| listing.tests.clone()));
+                    let matching = listings.into_iter().filter(|listing| {
+                        listing.tests.iter().any(|test| arguments.matches(filter, test))
+                    });
+                    matching.map(|listing| listing.program).collect::<Vec<_>>()
+                };
+                found = search(self.unit_tests());
+                // In a crate's folder, its unit tests take precedence, and cargo runs those itself.
+                if is_in_a_crate && found.iter().any(|program| self.is_here(&program.folder)) {
                     continue;
                 }
-                // A further lab is built only if this program has no such test.
-                let labs =
-                    other_labs().filter(|_| !is_own).map(|lab| sources::of_lab(&self.root, lab));
-                for listing in self.unit_tests().into_iter().chain(labs) {
-                    if listing.tests.iter().any(|test| arguments.matches(filter, test)) {
-                        found.push(listing.program);
-                    }
-                    known.extend(listing.tests);
+                // Another lab is built only if this program has no such test.
+                if !is_own {
+                    found.extend(search(
+                        other_labs().map(|lab| sources::of_lab(&self.root, lab)).collect(),
+                    ));
+                }
+                // Next comes the crate's own lab.
+                let has_crate = |lab: &&Lab| lab.crates.iter().any(|name| self.is_here(name));
+                let mut nearest = self.labs.iter().filter(has_crate).map(Program::of_lab);
+                if let Some(program) = nearest.find(|program| found.contains(program)) {
+                    found = vec![program];
                 }
             }
-            if found.is_empty() && !is_own {
+            if found.is_empty() && !is_own && (is_like_a_part(filter) || !package_has(filter)) {
+                known.sort();
+                known.dedup();
                 return Err(self.no_match(filter, &known).into());
             }
             programs.extend(found);
@@ -117,8 +149,14 @@ impl Workspace {
 
     /// Returns the error for a filter that matches none of these tests.
     pub(super) fn no_match(&self, filter: &str, tests: &[String]) -> String {
-        if let Some(test) = tests.iter().find(|test| test.contains(filter)) {
-            return format!("no test is called `{filter}`: did you mean `{test}`?");
+        match tests.iter().filter(|test| test.contains(filter)).collect::<Vec<_>>()[..] {
+            [] => {}
+            [test] => return format!("no test is called `{filter}`: did you mean `{test}`?"),
+            _ => {
+                return format!(
+                    "no test is called `{filter}`: remove --exact to run all tests that match it"
+                );
+            }
         }
         let mut own_labs = self.labs.iter().filter(|lab| self.is_here(&lab.tests));
         let written =
@@ -133,6 +171,7 @@ impl Workspace {
             self.labs.iter().flat_map(|lab| &lab.parts).map(String::as_str).collect();
         let advice = match nearest(filter, &parts, tests) {
             Some(meant) => format!("did you mean `{meant}`?"),
+            None if parts.is_empty() => "--list prints the names".to_owned(),
             None => format!(
                 "the parts are {}, and `cargo test PART -- --list` prints the names in one",
                 parts.join(", ")

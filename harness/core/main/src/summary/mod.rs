@@ -15,6 +15,7 @@ use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::report::{self, Parts};
 use labsupervisor::terminal::{self, err, fit};
 
+pub(crate) use self::rejected::scan;
 use crate::attempt::Supervisor;
 use crate::formats::count;
 

@@ -26,6 +26,11 @@ pub(crate) fn blame(warning: &Warning, record: &mut Record) {
     }
 }
 
+/// Scans the crates that these parts use.
+pub(crate) fn scan(parts: &[&str]) -> Warning {
+    labscan::warning(&labrun::workspace(), parts, &format!("{MAKE} lint"))
+}
+
 /// A scan costs as much as several short tests. Every edit rebuilds this program, so a clean scan holds until then.
 fn of_scan(parts: &[&str]) -> Warning {
     let mut parts = parts.to_vec();
@@ -40,7 +45,7 @@ fn of_scan(parts: &[&str]) -> Warning {
         return Warning::default();
     }
 
-    let warning = labscan::warning(&labrun::workspace(), &parts, &format!("{MAKE} lint"));
+    let warning = scan(&parts);
     if warning.text.is_empty() {
         // Without the note, the next run scans again.
         let _ = fs::write(note, scanned);
