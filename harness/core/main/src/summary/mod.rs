@@ -7,8 +7,10 @@ mod scores;
 use std::collections::{BTreeMap, BTreeSet};
 
 use console::style;
+use labrecord::shell::MAKE;
 use labrecord::standing::{failures_in_order, position};
 use labrecord::{RunRecord, wrap};
+use labrun::variables::is_set;
 use labsupervisor::arguments::{Arguments, Format};
 use labsupervisor::event::Failed;
 use labsupervisor::outcome::{Outcome, Status};
@@ -50,7 +52,10 @@ pub(crate) fn print(
 
     let failures = in_order(outcomes, &mits);
     let Some(&(outcome, failed)) = failures.first() else {
-        err(&(warnings + &points));
+        let has_passed =
+            left_out.is_empty() && outcomes.iter().all(|it| it.status != Status::Failed);
+        let advice = if has_passed { sweep_advice(&parts) } else { String::new() };
+        err(&(warnings + &advice + &points));
         return;
     };
     let failures: Vec<&Failed> = failures.iter().map(|(_, failed)| *failed).collect();
@@ -76,6 +81,16 @@ pub(crate) fn print(
     err(&warnings);
     show(&format!("\n{}", report::paint(&(conclusion + &next))));
     err(&points);
+}
+
+/// Returns the line that points to new seeds. Students who know the Go labs would rerun `cargo test` in a loop instead.
+fn sweep_advice(parts: &[&str]) -> String {
+    let chose_runs = ["LAB_RUNS", "LAB_SEED", "LAB_REPLAY", "LAB_CLOCK"].into_iter().any(is_set);
+    let Some(first) = parts.first().filter(|_| !chose_runs) else { return String::new() };
+    let only = if cfg!(windows) { "" } else { "ONLY=" };
+    let is_one_part = parts.iter().all(|part| part == first);
+    let filter = if is_one_part { format!(" {only}{first}") } else { String::new() };
+    fit(&format!("Every run uses the same seeds. To try new ones: {MAKE} sweep{filter}\n"))
 }
 
 /// Returns the lines about tests that the harness could not judge, if there are any.
