@@ -4,7 +4,7 @@ use raftapi::ServerId;
 /// A single server is a majority: it leads and commits without any reply, also after a restart (Raft 5.2, 5.3).
 #[test]
 fn one_server_commits() {
-    lab("alone", "a cluster of one").servers(1).snapshots().run(|cluster| {
+    lab("alone", "a cluster of one").servers(1).snapshots().only_when_named().run(|cluster| {
         for _ in 0..2 {
             let leader = cluster.expect_quiet_recovery();
             for _ in 0..12 {

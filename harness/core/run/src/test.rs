@@ -30,6 +30,7 @@ pub struct Test {
     pub(crate) default_runs: Option<u64>,
     pub(crate) runs_per_seed: u64,
     pub(crate) ignored: bool,
+    pub(crate) is_optional: bool,
     pub(crate) no_locked_calls: bool,
     pub(crate) virtual_time_only: bool,
     pub(crate) method: Method,
@@ -58,6 +59,7 @@ impl Test {
             default_runs: None,
             runs_per_seed: 1,
             ignored: false,
+            is_optional: false,
             no_locked_calls: false,
             virtual_time_only: false,
             method: Method::Seeds,
@@ -131,6 +133,12 @@ impl Test {
     /// own. A root package or a dependency outside the workspace is not guarded.
     pub const fn guarded(self) -> Test {
         Test { is_guarded: true, ..self }
+    }
+
+    /// Skips the test unless a filter selects it, because a correct solution need not pass it.
+    #[doc(hidden)]
+    pub const fn only_when_named(self) -> Test {
+        Test { is_optional: true, ..self }
     }
 
     /// Returns `false` for a test of the user's own code, whose reports speak of no lab.

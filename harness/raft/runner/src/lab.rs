@@ -157,6 +157,12 @@ impl Lab {
         Lab { test: self.test.ignored(), ..self }
     }
 
+    /// Skips the test unless a filter selects it.
+    #[doc(hidden)]
+    pub const fn only_when_named(self) -> Lab {
+        Lab { test: self.test.only_when_named(), ..self }
+    }
+
     /// Runs the story on every seed that the environment asks for, each time with a new cluster.
     /// Prints one line if all pass; the first failure ends the test.
     ///
