@@ -1,5 +1,7 @@
 //! Adapts the manifests of a tree to what the tree has.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context as _, Result};
 use labscan::dependencies;
 use labworkspace::files::Files;
@@ -8,7 +10,7 @@ use labworkspace::labs::packages::{Packages, document};
 use labworkspace::labs::{Labs, Place, crates_of};
 use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, TableLike, Value, value};
 
-use super::tree::{ALL_TESTS, SOLUTIONS};
+use super::tree::{ALL_TESTS, FIRST_TESTS, SOLUTIONS};
 
 /// The program that passes the filters of `cargo test` on to the labs.
 const PARTS: &str = "tests/parts.rs";
@@ -49,8 +51,12 @@ pub(super) fn adapt(tree: &mut Files) -> Result<()> {
     let labs = Labs::of(tree)?;
     // The workspace of an earlier release has only the second.
     let filters = [PARTS, "tests/filters.rs"].into_iter().find(|file| tree.contains_key(*file));
+    let paths: BTreeSet<String> = tree.keys().cloned().collect();
     for folder in &folders {
         edit(tree, &format!("{folder}/Cargo.toml"), |manifest| {
+            if folder == FIRST_TESTS {
+                retain_tests(manifest, |file| paths.contains(&format!("{folder}/{file}")));
+            }
             let dev_dependencies = table(manifest.as_item_mut(), &["dev-dependencies"]);
             retain(dev_dependencies, |name, _| !missing.iter().any(|it| it == name));
             if labs.all().iter().all(|lab| lab.tests != *folder) && folder != ALL_TESTS {
@@ -76,6 +82,16 @@ pub(super) fn adapt(tree: &mut Files) -> Result<()> {
         })?;
     }
     Ok(())
+}
+
+/// Removes the test binaries whose sources are not handed out. Staff may keep private ones outside `tests/lab`.
+fn retain_tests(manifest: &mut DocumentMut, is_handed_out: impl Fn(&str) -> bool) {
+    if let Some(tests) = manifest.get_mut("test").and_then(Item::as_array_of_tables_mut) {
+        tests.retain(|test| {
+            let path = test.get("path").and_then(Item::as_str);
+            path.is_some_and(|path| is_handed_out(path.trim_start_matches("./")))
+        });
+    }
 }
 
 /// Removes the other members. The comment above a layer belongs to its first member, so it moves to the first that stays.

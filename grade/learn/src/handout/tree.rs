@@ -59,7 +59,7 @@ const NOT_BUILT: [&str; 7] =
     ["benches/", "book/", "browser/", "examples/", "mutants/", "skeleton/", "tests/"];
 
 /// The package of Labs 3 and 4. Instructors keep files of their own in it, so only its sources are handed out.
-const FIRST_TESTS: &str = "tests";
+pub(super) const FIRST_TESTS: &str = "tests";
 
 /// The package with which `cargo test` reaches several packages of tests.
 pub(super) const ALL_TESTS: &str = "tests/all";
