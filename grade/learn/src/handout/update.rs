@@ -195,6 +195,9 @@ impl Handout {
                 }
                 Step::Write(..) | Step::PutBeside => {
                     changes.note(path, Change::Beside(self.put_beside(path, tree)?));
+                    if let Some(base) = self.base.get(path) {
+                        changes.note_diff(path, base, ours);
+                    }
                 }
             }
         }

@@ -9,6 +9,9 @@ use labworkspace::files::Files;
 /// The number of files that one line names.
 const NAMED: usize = 3;
 
+/// The number of lines that are shown of an upstream change.
+const DIFF_LINES: usize = 20;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Change {
     Added,
@@ -26,6 +29,8 @@ pub(super) enum Change {
 #[derive(Debug, Default)]
 pub struct Changes {
     files: BTreeMap<String, Change>,
+    /// What changed upstream in each conflicting file, as the lines of a unified diff.
+    diffs: BTreeMap<String, Vec<String>>,
     /// Files of the skeleton that no `mod` names.
     uncompiled: Vec<String>,
 }
@@ -33,6 +38,21 @@ pub struct Changes {
 impl Changes {
     pub(super) fn note(&mut self, path: &str, change: Change) {
         self.files.insert(path.to_owned(), change);
+    }
+
+    /// Notes how the handout's version of a file changed. Comparing a finished file with a skeleton would not show that.
+    pub(super) fn note_diff(&mut self, path: &str, old: &[u8], new: &[u8]) {
+        let (Ok(old), Ok(new)) = (str::from_utf8(old), str::from_utf8(new)) else { return };
+        let patch = diffy::DiffOptions::new().set_context_len(1).create_patch(old, new).to_string();
+        let hunks = patch.lines().skip_while(|line| !line.starts_with("@@"));
+        let mut lines: Vec<String> = hunks.map(str::to_owned).collect();
+        if lines.len() > DIFF_LINES {
+            let more = lines.split_off(DIFF_LINES - 1).len();
+            lines.push(format!("... and {more} more lines"));
+        }
+        if !lines.is_empty() {
+            self.diffs.insert(path.to_owned(), lines);
+        }
     }
 
     /// Forgets what every update finds again while it lasts.
@@ -88,6 +108,10 @@ impl fmt::Display for Changes {
         for (path, change) in &self.files {
             if let Change::Beside(ours) = change {
                 writeln!(f, "  conflict  {path} is untouched; the new version is {ours}")?;
+                if let Some(diff) = self.diffs.get(path) {
+                    writeln!(f, "            What changed in the handout:")?;
+                    diff.iter().try_for_each(|line| writeln!(f, "              {line}"))?;
+                }
                 has_conflicts = true;
             }
         }
