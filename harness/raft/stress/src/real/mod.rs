@@ -12,12 +12,15 @@ mod story;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 use std::time::Duration;
-use std::{env, panic};
+use std::{env, io, panic};
 
 use labrunner::log::print;
 use labrunner::{Lab, Seed, Settings};
+use labsupervisor::pinned::Pinned;
 use labsupervisor::worker::{filters, ignore_suspensions, skip};
+use serde_json::Value;
 
 pub use graded::verdict_line;
 pub use schedule::{CLIENTS, KEYS, Link, Op, Rank, Schedule, Step};
@@ -61,7 +64,7 @@ impl RealTest {
                 record.append_to(file).unwrap_or_else(|error| panic!("LAB_RECORDS: {error}"));
                 record.report.inspect(|report| print(&format!("{report}\n"))).is_none()
             } else {
-                let output = self.command(seed, &self.folder()).output().expect("cargo can be run");
+                let output = self.command(seed, &self.folder()).output().expect("raftd can be run");
                 print(&String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
                 output.status.success()
             };
@@ -129,11 +132,20 @@ impl RealTest {
     }
 }
 
-/// Returns the command that runs `raftd`: the program in the variable `RAFTD`, or else a fresh build.
+/// Returns the command that runs `raftd`: the program in the variable `RAFTD`, or else one fresh build for all seeds.
 fn raftd() -> Command {
+    static BUILT: LazyLock<Pinned> = LazyLock::new(|| {
+        build_raftd().unwrap_or_else(|error| panic!("cannot build raftd: {error}"))
+    });
     if let Some(program) = env::var_os("RAFTD") {
         return Command::new(program);
     }
+    let mut raftd = Command::new(BUILT.path());
+    raftd.current_dir("..");
+    raftd
+}
+
+fn build_raftd() -> io::Result<Pinned> {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or("cargo".into()));
     // Cargo has set these for the test. Build scripts that watch them would run again.
     for (name, _) in env::vars_os() {
@@ -144,8 +156,11 @@ fn raftd() -> Command {
             cargo.env_remove(name);
         }
     }
-    cargo.args(["run", "--quiet", "--package", "raftd", "--"]).current_dir("..");
-    cargo
+    cargo.args(["build", "--quiet", "--package=raftd", "--message-format=json-render-diagnostics"]);
+    let output = cargo.current_dir("..").output()?;
+    let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
+    let program = messages.flatten().find_map(|it| it["executable"].as_str().map(PathBuf::from));
+    Pinned::new(&program.ok_or_else(|| io::Error::other(String::from_utf8_lossy(&output.stderr)))?)
 }
 
 /// Reads the schedule of a test, which has a few KiB and lasts for 15 s unless the machine was very busy.
