@@ -253,10 +253,10 @@ impl Grader<'_> {
                     }
                     _ if self.is_stopped() => {}
                     Ok(None) => {
-                        missing.push(format!("{}: the seed gave a different run", failed.test))
+                        missing.push(format!("{}: the seed gave a different run", failed.test));
                     }
                     Err(error) => {
-                        missing.push(format!("{}: harness error: {error:#}", failed.test))
+                        missing.push(format!("{}: harness error: {error:#}", failed.test));
                     }
                 }
             }

@@ -172,14 +172,11 @@ impl Supervisor<'_> {
             }
             return Ok(());
         } else if !has_code(FAILED) {
-            match &mut outcome.failed {
-                Some(failed) => {
-                    failed.record.warnings.push(format!("the analysis did not finish: {how}"));
-                }
-                None => {
-                    outcome.lacks_verdict |= culprit == Culprit::Environment;
-                    outcome.printed.extend([how, "\n"]);
-                }
+            if let Some(failed) = &mut outcome.failed {
+                failed.record.warnings.push(format!("the analysis did not finish: {how}"));
+            } else {
+                outcome.lacks_verdict |= culprit == Culprit::Environment;
+                outcome.printed.extend([how, "\n"]);
             }
         }
         outcome.status = Status::Failed;

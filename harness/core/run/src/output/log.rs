@@ -222,14 +222,11 @@ impl Listener for Printer {
             return;
         }
         let text = Line::of(event);
-        match old_style(&text) {
-            Some((topic, server, message)) => {
-                line(&topic, None, &format!("S{server}"), &[], message)
-            }
-            None => {
-                let level = Some(*event.metadata().level());
-                line(lines::topic(event), level, &Node::current().name(), &[], &text);
-            }
+        if let Some((topic, server, message)) = old_style(&text) {
+            line(&topic, None, &format!("S{server}"), &[], message);
+        } else {
+            let level = Some(*event.metadata().level());
+            line(lines::topic(event), level, &Node::current().name(), &[], &text);
         }
     }
 }
