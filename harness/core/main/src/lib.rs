@@ -12,7 +12,7 @@
 //! Tests are then written with `#[test]`, `#[ignore]` and `#[should_panic]` as usual, and the program takes libtest's
 //! options.
 //!
-//! - `functions.rs` has the tests of the program, and calls one in a worker.
+//! - `functions.rs` has the tests of the program, and calls one in a worker. `dropped.rs` reports those that are missing.
 //! - `dispatch` passes filters on to other programs: to those of further labs, and to unit tests.
 //! - `session.rs` runs the tests in the order of `history.rs`, and `attempt.rs` supervises the worker of each.
 //! - `formats.rs` prints verdicts as libtest does, and `summary` prints the report and the points.
@@ -22,6 +22,7 @@
 
 mod attempt;
 mod dispatch;
+mod dropped;
 mod formats;
 mod functions;
 mod history;
@@ -78,6 +79,7 @@ fn run() -> Result<ExitCode> {
 
     terminal::detect(arguments.has_colours);
     let settings = Settings::from_env()?;
+    dropped::check(&arguments)?;
     // This comes first, because other labs may run for minutes before this one does.
     let needs_workers =
         !tests.is_empty() && !arguments.has("list") && !session::runs_in_process(&arguments);

@@ -1,0 +1,112 @@
+//! Finds tests that the compiler dropped from this binary.
+//!
+//! Macros such as `#[test_case]` and `#[tokio::test]` expand to the built-in `#[test]` by its full path, which bypasses
+//! ours. Without libtest, the compiler silently discards such functions, so only the sources show them.
+
+use std::fs;
+use std::path::Path;
+
+use labsupervisor::arguments::Arguments;
+use labsupervisor::terminal::{err, fit};
+use syn::{Attribute, Item};
+
+use crate::Result;
+use crate::functions;
+
+/// Returns an error if the command line selects a dropped test.
+pub(crate) fn check(arguments: &Arguments) -> Result<()> {
+    let registered = functions::all();
+    let root = labrun::workspace();
+    let mut folders = registered.iter().flat_map(|test| Path::new(test.file).ancestors().skip(1));
+    let folder = folders.find(|folder| root.join(folder).join("main.rs").exists());
+    // Parsing takes longer than a short test, and few labs use such a macro.
+    let Some(folder) = folder.map(|it| root.join(it)).filter(|it| mentions_test_macro(it)) else {
+        return Ok(());
+    };
+
+    for name in generated_tests(&items_in(&folder.join("main.rs")), &folder, "") {
+        let cases = format!("{name}::");
+        let is_kept =
+            registered.iter().any(|it| it.name() == name || it.name().starts_with(&cases));
+        let names_a_case = arguments.filters.iter().any(|filter| filter.starts_with(&cases));
+        if is_kept || !arguments.selects(&name) && !names_a_case {
+            continue;
+        }
+        let message = format!(
+            "`{name}` cannot run: its attribute needs libtest, which a lab's test binary does not use. Call it \
+             from a plain #[test] function, use #[rstest], or move it to a separate [[test]] target"
+        );
+        // The grader lists the tests. It must not lose a graded one, but others do not concern it.
+        if !arguments.has("list") || is_in_a_part(&name, &root) {
+            return Err(message.into());
+        }
+        err(&fit(&format!("warning: {message}\n")));
+    }
+    Ok(())
+}
+
+fn is_in_a_part(test: &str, root: &Path) -> bool {
+    labscan::manifest::read_all(root).is_ok_and(|labs| labs.iter().any(|lab| lab.is_named_by(test)))
+}
+
+/// Returns `true` for the path of an attribute that generates tests, other than the plain `test`.
+fn is_test_macro(path: &str) -> bool {
+    path != "test" && (path.contains("test") || path.contains("quickcheck"))
+}
+
+fn mentions_test_macro(path: &Path) -> bool {
+    if path.extension().is_some_and(|extension| extension == "rs") {
+        let text = fs::read_to_string(path).unwrap_or_default();
+        let attributes = text.split('#').filter_map(|rest| rest.strip_prefix('['));
+        return attributes.filter_map(|rest| rest.split(['(', ']', ' ']).next()).any(is_test_macro);
+    }
+    fs::read_dir(path).into_iter().flatten().flatten().any(|it| mentions_test_macro(&it.path()))
+}
+
+fn items_in(file: &Path) -> Vec<Item> {
+    let parsed = fs::read_to_string(file).ok().and_then(|text| syn::parse_file(&text).ok());
+    parsed.filter(|file| !is_conditional(&file.attrs)).map(|file| file.items).unwrap_or_default()
+}
+
+/// Returns the paths of the functions with a test macro. `folder` has the files of this module's children.
+fn generated_tests(items: &[Item], folder: &Path, module: &str) -> Vec<String> {
+    let mut tests = Vec::new();
+    for item in items {
+        match item {
+            Item::Fn(function) if !is_conditional(&function.attrs) => {
+                let mut paths = function.attrs.iter().map(|attribute| {
+                    attribute
+                        .path()
+                        .segments
+                        .iter()
+                        .map(|it| it.ident.to_string())
+                        .collect::<String>()
+                });
+                if paths.any(|path| is_test_macro(&path)) {
+                    tests.push(format!("{module}{}", function.sig.ident));
+                }
+            }
+            Item::Mod(child) if !is_conditional(&child.attrs) => {
+                let folder = folder.join(child.ident.to_string());
+                let files = [folder.with_extension("rs"), folder.join("mod.rs")];
+                let items = match &child.content {
+                    Some((_, items)) => items,
+                    None => &files.iter().flat_map(|file| items_in(file)).collect(),
+                };
+                tests.extend(generated_tests(
+                    items,
+                    &folder,
+                    &format!("{module}{}::", child.ident),
+                ));
+            }
+            _ => {}
+        }
+    }
+    tests
+}
+
+/// Returns `true` if a `cfg` other than `cfg(test)` may have removed the item on purpose.
+fn is_conditional(attributes: &[Attribute]) -> bool {
+    let mut conditions = attributes.iter().filter(|attribute| attribute.path().is_ident("cfg"));
+    conditions.any(|cfg| !cfg.parse_args::<syn::Ident>().is_ok_and(|name| name == "test"))
+}
