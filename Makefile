@@ -35,6 +35,10 @@ $(foreach lab,0 1 2 3 4 5 6 7 8 9,$(eval $(lab)%: ; cargo test $$@))
 test: #: run every test of the workspace
 	cargo test --workspace
 
+e2e: #: run the end-to-end tests as a student, an instructor and an engineer (Linux): make e2e ONLY=student
+	scratch=$$(mktemp -d) && trap 'rm -rf "$$scratch"' EXIT && chmod 755 "$$scratch" && \
+	    E2E_DIR=$${E2E_DIR:-$$scratch} cargo test -p e2e -- --ignored --test-threads=1 $(ONLY)
+
 lint: #: check format, clippy and rustdoc; warnings are errors
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --all-features -- -D warnings

@@ -1,0 +1,112 @@
+//! An instructor hands out Lab 3, and grades a correct and a buggy Raft.
+
+mod own_lab;
+
+use std::sync::LazyLock;
+
+use parking_lot::{Mutex, MutexGuard};
+
+use crate::folder::{Folder, Output};
+
+const GRADE_CLASS: &str = "./grade --root staff run class/* --tests raft_3B::fail_agree,raft_3B::backup \
+    --policy grade.toml --secret e2e --build build --out graded";
+
+/// Gives the user `nobody` this folder and a copy of the toolchain, which is usually in root's private home.
+const SET_UP_USER: &str = r#"mkdir -p rust .cargo && cargo_home=${CARGO_HOME:-~/.cargo} &&
+    cp -au "$(rustc --print sysroot)"/{bin,lib} rust && cp -au "$cargo_home/registry" .cargo &&
+    { test ! -f "$cargo_home/config.toml" || cp "$cargo_home/config.toml" .cargo; } && chown -R nobody ."#;
+
+const AS_USER: &str = r#"setpriv --reuid=nobody --regid="$(id -g nobody)" --clear-groups \
+    env -i HOME="$PWD" PATH="$PWD/rust/bin:/usr/bin:/bin" CARGO_NET_OFFLINE=true"#;
+
+/// Returns the instructor's folder.
+fn course() -> MutexGuard<'static, Folder> {
+    static FOLDER: LazyLock<Mutex<Folder>> = LazyLock::new(|| Mutex::new(set_up("instructor")));
+    FOLDER.lock()
+}
+
+/// Creates a folder with the `grade` binary, a policy, the staff's clone, and two submissions.
+fn set_up(name: &str) -> Folder {
+    let home = Folder::scratch(name);
+    let staff = Folder::clone_workspace(&format!("{name}/staff"));
+    // A few short runs do not repay the optimizer.
+    staff.ok(r#"sed -i -E 's/opt-level = ("s"|[0-9])/opt-level = 0/' Cargo.toml"#);
+    // With this process's settings, cargo reuses what it has built for the workspace's tests.
+    let incremental =
+        std::env::var("CARGO_INCREMENTAL").map(|it| format!("CARGO_INCREMENTAL={it}"));
+    let build = incremental.unwrap_or_default()
+        + " cargo build --workspace --bin grade --target-dir target";
+    Folder::workspace().ok(&format!("{build} && cp target/debug/grade '{}'", home.0.display()));
+
+    home.write("grade.toml", "seeds = 5\n");
+    home.ok("rm -rf class graded && mkdir -p class/{correct,buggy}/raft");
+    home.ok("for raft in class/*/raft; do cp -r staff/raft/src $raft; done");
+    home.ok("patch -d class/buggy -p1 < staff/raft/mutants/wrong/R10-no-log-check.patch");
+    home
+}
+
+/// Checks the results of [`GRADE_CLASS`], and returns the feedback on the buggy Raft.
+fn check_grades(home: &Folder) -> Output {
+    let score = |student| {
+        let grades = home.read("graded/grades.csv");
+        let row = grades.lines().find(|row| row.starts_with(student)).unwrap();
+        let cells: Vec<f64> = row.split(',').skip(1).take(2).flat_map(str::parse).collect();
+        cells[0] / cells[1]
+    };
+    assert!(score("correct") >= 1.0 && score("buggy") < 1.0);
+    home.ok("ls graded/buggy/feedback").has(".html").has(".replay");
+    let feedback = Output(home.read("graded/buggy/feedback/report.txt"));
+    feedback.has("shrunk").has("happened").lacks("hint rerun").lacks("replay is missing");
+    feedback
+}
+
+#[test]
+#[ignore = "end to end"]
+fn a_graded_failure_is_reproduced_in_the_handout() {
+    let home = course();
+    home.ok(GRADE_CLASS);
+    let feedback = check_grades(&home);
+
+    home.ok("rm -rf handout && make -C staff handout GRADE=../grade DIR=../handout LABS=3,4,6");
+    // The handout was checked in the staff's build folder.
+    let student =
+        |command: &str| format!("cd handout && CARGO_TARGET_DIR=../staff/target {command}");
+    home.fails(&student("cargo test 6A")).has("raft/src/extensions.rs:");
+    home.ok("rm -r handout/raft/src && cp -r class/buggy/raft/src handout/raft");
+    home.fails(&student(&feedback.field("rerun"))).has(&feedback.field("expected"));
+
+    let replay = home.ok("ls graded/buggy/feedback/*.replay | head -1").0;
+    let test = replay.rsplit('/').next().unwrap().split('-').next().unwrap().replace('.', "::");
+    let replay = format!("LAB_REPLAY=../{} cargo test {test} -- --exact", replay.trim());
+    let observed = home.fails(&student(&replay)).field("observed");
+    feedback.has(&observed);
+
+    let two_filters = student("cargo test -- 3A::initial_election 3A::initial_electoin");
+    home.fails(&two_filters).has("did you mean `3A::initial_election`?");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn an_ordinary_user_gets_the_same_feedback() {
+    let home = Folder::scratch("assistant");
+    let is_root = home.ok("id -u").0.trim() == "0";
+    home.ok(r#"chown -R "$(id -u)" ."#);
+    set_up("assistant");
+    if is_root {
+        home.ok(SET_UP_USER);
+    }
+    home.ok(&format!("{} {GRADE_CLASS}", if is_root { AS_USER } else { "" }));
+    check_grades(&home);
+}
+
+#[test]
+#[ignore = "end to end"]
+fn a_second_test_binary_runs_and_stays_private() {
+    let home = course();
+    let staff = home.join("staff");
+    let _test = staff.edit("tests/extra.rs", "//! Extra.\n\n#[test]\nfn staff_only() {}\n");
+    let _target = staff.append("tests/Cargo.toml", "[[test]]\nname = 'extra'\npath = 'extra.rs'");
+    staff.ok("cargo test -p labtests staff_only").has("staff_only ... ok");
+    staff.ok("git add tests && rm -rf ../second && ../grade learn ../second --labs 3");
+    home.join("second").ok("cargo fmt --all --check && test ! -e tests/extra.rs");
+}

@@ -1,0 +1,130 @@
+//! An instructor adds a lab, starting from today's template or a released one.
+
+use serde_json::Value;
+
+use super::course;
+use crate::folder::{Edit, Folder, Output, repository};
+
+/// Lab 7 in the staff's clone, which is removed on drop.
+struct Counter {
+    staff: Folder,
+    _manifests: [Edit; 2],
+}
+
+impl Counter {
+    fn new(home: &Folder, release: Option<&str>) -> Counter {
+        let staff = home.join("staff");
+        let copy = release.map_or("cp -r staff/lab-template counter".to_owned(), |release| {
+            let archive = repository(&format!("staff/stored/{release}/template.tar.gz"));
+            format!("mkdir counter && tar -xzmf '{archive}' -C counter")
+        });
+        staff.ok(&format!("{copy} && git add -A"));
+        let members =
+            staff.replace("Cargo.toml", "members = [", "members = ['counter', 'counter/lab',");
+        Counter { _manifests: [members, staff.append("Cargo.lock", "")], staff }
+    }
+
+    fn forget_to_save(&self) {
+        self.staff.ok("sed -i 's/disk.save(.*/let _ = SnapshotWrite::Keep;/' counter/src/lib.rs");
+    }
+}
+
+impl Drop for Counter {
+    fn drop(&mut self) {
+        self.staff.ok("rm -r counter && git add -A");
+    }
+}
+
+#[test]
+#[ignore = "end to end"]
+fn the_template_is_tested_and_handed_out() {
+    let home = course();
+    let lab = Counter::new(&home, None);
+    lab.staff.ok("cargo test 7A").has("Points: 10 of 10 in 7A");
+    lab.staff.ok("cargo clippy -p counter -p counter-lab --all-targets --no-deps -- -D warnings");
+    lab.staff.ok("rm -rf ../lab7 && make handout GRADE=../grade LABS=7 DIR=../lab7");
+    home.fails(r"grep -r 'zh/src/counter\|kvraft_4' lab7/{README.md,book}");
+    lab.forget_to_save();
+    lab.staff.fails("cargo test 7A").has("Points: 4 of 10 in 7A");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn labs_from_released_templates_still_work() {
+    let home = course();
+    for release in ["f6287df6", "36622d98"] {
+        let lab = Counter::new(&home, Some(release));
+        let staff = &lab.staff;
+        let forbidden = staff.append("counter/src/lib.rs", "static mut _SHARED: u8 = 0;");
+        staff.ok("cargo test 7A").has("Points: 10 of 10 in 7A").has("fix this first");
+        staff.fails("cargo test 7A::no_such").has("no test has `7A::no_such`");
+        staff.fails("cargo test 7A -- --exact").has("remove --exact");
+        staff.fails("cargo test 7A -- --skip 7A").has("filtered out");
+        drop(forbidden);
+
+        lab.forget_to_save();
+        staff.ok("rm -rf ../graded7 && ../grade run . --labs 7 --build ../build --out ../graded7");
+        home.ok("cat graded7/*/feedback/report.txt").has("4 of 10 points").has("happened");
+    }
+}
+
+#[test]
+#[ignore = "end to end"]
+fn a_replay_that_fails_in_the_sandbox_is_reported() {
+    let home = course();
+    let lab = Counter::new(&home, None);
+    lab.forget_to_save();
+    let broken = r#"fn main() -> std::process::ExitCode {
+        if std::env::var_os("LAB_SEED").is_some() { eprintln!("a broken main"); return 3.into(); }
+        labmain::main()
+    }"#;
+    lab.staff.replace("counter/lab/main.rs", "use labmain::main;", broken).keep();
+    lab.staff.ok("cargo metadata --format-version 1 > /dev/null && rm -rf ../graded7");
+    let summary = lab.staff.ok("../grade run . --labs 7 --build ../build --out ../graded7");
+    summary.has("a replay is missing");
+    home.ok("cat graded7/*/feedback/report.txt").has("4 of 10 points").has("a broken main");
+}
+
+const ORDINARY_TESTS: &str = r#"
+#[test]
+fn plain_passes() { println!("some output"); }
+
+#[test]
+fn plain_fails() { panic!("\x1b[31mred\x1b[0m ]]> <&"); }
+"#;
+
+#[test]
+#[ignore = "end to end"]
+fn scripts_get_libtests_formats() {
+    let home = course();
+    let lab = Counter::new(&home, None);
+    lab.staff.append("counter/lab/main.rs", ORDINARY_TESTS).keep();
+    let test = |options| format!("cargo test -p counter-lab -- {options} 2> /dev/null");
+    let second_last = |Output(json)| -> Value {
+        serde_json::from_str(json.lines().nth_back(1).unwrap()).expect(&json)
+    };
+
+    let passed = second_last(lab.staff.ok(&test("plain_passes --format json --show-output")));
+    assert_eq!(passed["stdout"], "some output\n");
+    let listed = second_last(lab.staff.ok(&test("plain_passes --list --format json")));
+    assert!(listed["event"] == "discovered" && listed["source_path"] == "counter/lab/main.rs");
+    let xml = lab.staff.fails(&test("plain --format junit")).0;
+    let junit = roxmltree::Document::parse(&xml).expect(&xml);
+    assert!(junit.descendants().filter_map(|it| it.text()).any(|it| it.contains("red ]]> <&")));
+}
+
+#[test]
+#[ignore = "end to end"]
+fn a_test_from_another_crates_macro_is_not_lost() {
+    let home = course();
+    let lab = Counter::new(&home, None);
+    let table =
+        "#[test_case::test_case(3)]\nfn in_a_table(servers: u8) { assert_eq!(servers, 5); }";
+    lab.staff.append("counter/lab/main.rs", table).keep();
+    lab.staff.ok("cargo add --package counter-lab --dev test-case@3");
+    for filter in ["", "in_a_table"] {
+        let output = lab.staff.fails(&format!("cargo test -p counter-lab {filter}"));
+        output.has("`in_a_table` cannot run").has("#[test]");
+    }
+    lab.staff.ok("cargo test -p counter-lab 7A");
+}

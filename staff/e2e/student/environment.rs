@@ -1,0 +1,159 @@
+//! The environment never changes a verdict or loses output.
+
+use std::thread;
+use std::time::Duration;
+
+use super::{my_labs, on_request_vote};
+use crate::terminal::{CTRL_C, CTRL_Z, Terminal};
+
+/// A test that runs for several seconds.
+const LONG_TEST: &str = "LAB_RUNS=100 cargo test 3B::backup";
+
+#[test]
+#[ignore = "end to end"]
+fn a_slow_reader_gets_every_line() {
+    let labs = my_labs();
+    labs.ok("cargo test --no-run");
+    for (options, line) in
+        [("LAB_LOG=all LAB_TRACE=always LAB_RUNS=1", " rpc "), ("--nocapture", "got App")]
+    {
+        let test = format!("LAB_RUNS=8 cargo test 3B::backup -- {options} 2>&1");
+        let (quick, slow) = (labs.ok(&test), labs.ok(&format!("{test} | (sleep 9; cat)")));
+        assert!(quick.0.len() > 200_000, "too little output to fill a pipe");
+        assert_eq!(slow.count(line), quick.count(line), "{options}");
+    }
+}
+
+#[test]
+#[ignore = "end to end"]
+fn a_closed_pipe_costs_no_points() {
+    my_labs().ok("LAB_RUNS=1 cargo test 3A -- --nocapture | head -1").has("Points: 15 of 15");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn each_seeds_output_has_a_heading() {
+    let output = my_labs().ok("cargo test 3A::initial_election -- --nocapture");
+    assert_eq!(output.count("---- raft_3A::initial_election, seed 0x"), 10);
+}
+
+#[test]
+#[ignore = "end to end"]
+fn ctrl_z_suspends_the_workers_too() {
+    let labs = my_labs();
+    let mut terminal = Terminal::open(&labs);
+    terminal.start(LONG_TEST);
+    let worker = terminal.worker();
+    terminal.press(CTRL_Z);
+    terminal.wait_for("]$");
+    thread::sleep(Duration::from_secs(4));
+    labs.ok(&format!("ps -o state= {worker}")).has("T");
+    terminal.run("fg", 0).has("100 seeds");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn ctrl_c_keeps_the_prompt_out_of_the_summary() {
+    let labs = my_labs();
+    let mut terminal = Terminal::open(&labs);
+    terminal.start(LONG_TEST);
+    terminal.worker();
+    terminal.press(CTRL_C);
+    terminal.wait_for("Press Enter for a new prompt").has("[130]$ test result: FAILED");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn rebuilding_does_not_change_a_running_test() {
+    let labs = my_labs();
+    let commands = ["LAB_RUNS=30 cargo test 3A", "cargo sweep 3A --runs 30"];
+    let mut terminals = commands.map(|command| {
+        let mut terminal = Terminal::open(&labs);
+        terminal.start(command);
+        terminal.worker();
+        // Otherwise it would finish before the build does.
+        terminal.press(CTRL_Z);
+        terminal.wait_for("]$");
+        terminal
+    });
+    let _bug = on_request_vote(&labs, "assert_eq!(args.term.0, 0);");
+    labs.fails("cargo test 3A::initial_election").has("a server panicked");
+    for terminal in &mut terminals {
+        terminal.run("fg", 0);
+    }
+}
+
+#[test]
+#[ignore = "end to end"]
+fn log_lines_are_selected_by_module_or_level() {
+    let labs = my_labs();
+    let mut terminal = Terminal::open(&labs);
+    for topic in ["all", "raft", "debug", "raft=debug"] {
+        let test = format!("LAB_RUNS=1 LAB_LOG={topic} cargo test 3A::initial_election");
+        terminal.run(&test, 0).has(" install | ").has("a log line");
+    }
+    labs.ok("LAB_LOG=raft=info cargo test 3A::initial_election").lacks("a log line");
+    labs.ok("LAB_RUNS=3 LAB_LOG=all cargo test 3B::backup 2>&1 | tail").lacks("CPU");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn side_effects_of_log_calls_change_no_verdict() {
+    let labs = my_labs();
+    let code =
+        r#"let m = labrt::sync::Mutex::new(0); let _held = m.lock(); log::trace!("{}", m.lock());"#;
+    let _deadlock = on_request_vote(&labs, code);
+    labs.ok("cargo test 3A::initial_election");
+    labs.ok("LAB_LOG=all cargo test 3A::initial_election").has("runs differently without LAB_LOG");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn harness_errors_name_their_cause() {
+    let labs = my_labs();
+    let test = "cargo test 3A::initial_election --";
+    labs.fails(&format!("{test} LAB_RECORDS=no/file")).has("no/file").has("Harness error");
+    labs.fails(&format!("{test} --logfile no/file")).has("cannot write no/file");
+    labs.fails(&format!("{test} > /dev/full")).has("cannot write the test output");
+    labs.ok(&format!("{test} LAB_LOG_FILE=/dev/full")).has("LAB_LOG_FILE is incomplete");
+
+    let mut terminal = Terminal::open(&labs);
+    terminal.start(&format!("RUST_TEST_THREADS=1 {LONG_TEST}"));
+    labs.ok(&format!("sleep 0.2; kill -KILL {}", terminal.worker()));
+    terminal.wait_for("[101]$").has("SIGKILL").has("Harness error").lacks("check for code");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn one_test_runs_its_seeds_in_parallel() {
+    let labs = my_labs();
+    let mut terminal = Terminal::open(&labs);
+    terminal.start(&format!("{LONG_TEST} -- --test-threads 4"));
+    let worker = terminal.worker();
+    let busy = format!("ps -L -o state= {worker} | grep -c R");
+    labs.ok(&format!("until (($({busy}) >= 4)); do kill -0 {worker} || exit; done"));
+
+    let parallel = terminal.wait_for("[0]$");
+    let serial =
+        labs.ok(&format!("{LONG_TEST} -- --test-threads 1 2>&1 | grep -o Passed.* | xargs"));
+    parallel.has(serial.0.trim());
+}
+
+#[test]
+#[ignore = "end to end"]
+fn an_editors_debugger_hits_breakpoints() {
+    let labs = my_labs();
+    let built = labs.ok("cargo test --no-run 2>&1 | grep -o 'target/debug/[^)]*'").0;
+    let gdb = "gdb --batch -ex 'break election.rs:on_request_vote' -ex run --args";
+    let arguments = "raft_3A::initial_election --exact --nocapture";
+    labs.ok(&format!("{gdb} {} {arguments}", built.trim())).has("hit Breakpoint 1");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn a_users_cargo_settings_merge_with_ours() {
+    let labs = my_labs();
+    let settings = "target.x86_64-pc-windows-gnu.rustflags = ['-Clink-arg=-s']";
+    let _settings = labs.edit("../.cargo/config.toml", settings);
+    labs.ok("cargo test 3A::initial_election");
+}

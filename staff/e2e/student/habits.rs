@@ -1,0 +1,51 @@
+//! Everyday Rust and Cargo habits work, or get advice.
+
+use super::{ELECTION, my_labs, on_request_vote};
+
+const FAMILIAR_CRATES: &str = r#"
+mod habits {
+    use labrt::rand::{self, RngExt as _};
+    use labrt::{collections::*, sync::*};
+
+    static GREETING: &str = "hello";
+
+    #[derive(Debug, thiserror::Error)]
+    #[error("too short")]
+    struct TooShort;
+
+    pub fn try_all() -> anyhow::Result<()> {
+        let timeouts = Mutex::new(HashMap::new());
+        timeouts.lock().insert(1, rand::rng().random_range(300..600));
+        anyhow::ensure!(rand::thread_rng().random_range(1..9) > 0, TooShort);
+        std::eprintln!("{GREETING}");
+        log::info!("{GREETING} from log");
+        Ok(())
+    }
+}"#;
+
+#[test]
+#[ignore = "end to end"]
+fn cargos_commands_reach_the_students_code() {
+    let labs = my_labs();
+    let _typo = labs.append("raft/src/state.rs", "fn broken( {");
+    for command in ["check", "build", "clippy", "doc --no-deps"] {
+        labs.fails(&format!("cargo {command}")).has("raft/src/state.rs");
+    }
+}
+
+#[test]
+#[ignore = "end to end"]
+fn familiar_crates_work_and_others_get_advice() {
+    let labs = my_labs();
+    let _call = on_request_vote(&labs, "habits::try_all().unwrap();");
+    let _module = labs.append(ELECTION, FAMILIAR_CRATES);
+    let output = labs.ok("LAB_LOG=all LAB_RUNS=1 cargo test 3A::initial_election");
+    output.has("hello from log").has("write `rng()`").lacks("fix this first").lacks("staff");
+
+    let _clock = labs.append("raft/src/lib.rs", "pub fn now() { std::time::Instant::now(); }");
+    let _manifests = ["Cargo.lock", "raft/Cargo.toml"].map(|file| labs.append(file, ""));
+    labs.ok("cargo add --offline --package raft log anyhow thiserror parking_lot");
+    let output = labs.ok("RUST_LOG=debug cargo test 3A::initial_election");
+    output.has("RUST_LOG has no effect").has("Use `labrt::time::Instant`");
+    output.has("grading does not have `parking_lot`").lacks("grading does not have `log`");
+}
