@@ -71,6 +71,7 @@ fn merged_shards_equal_the_sweep_in_one_piece() {
 #[test]
 fn a_sweep_without_a_failure_says_so_in_a_few_lines() {
     let printed = sweep(&toy("success"), &["elects", "torture::raft", "--runs", "30"]);
+    let (_tables, printed) = printed.split_once("faster than one by one\n").expect(&printed);
     assert!(printed.contains("Every run passed: 60 runs of 2 tests"), "{printed}");
     assert!(printed.lines().count() <= 4, "{printed}");
     assert!(printed.lines().all(|line| line.len() <= 80), "{printed}");

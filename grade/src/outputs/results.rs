@@ -264,13 +264,19 @@ fn adopt_submission(
     formats: &Formats,
     preface: &str,
 ) -> Result<()> {
-    // Earlier releases showed findings of the scan only in Gradescope's data for staff.
-    let unremarked = Grade { findings: Vec::new(), ..grade.clone() };
+    // Earlier releases printed the label of an empty hint, as a blank one still does.
+    let mut labelled = grade.clone();
+    let records = labelled.tests.iter_mut().flat_map(|test| &mut test.records);
+    for report in records.flat_map(|record| &mut record.report).filter(|it| it.hint.is_empty()) {
+        report.hint.push('\n');
+    }
+    // Before that, they showed findings of the scan only in Gradescope's data for staff.
+    let unremarked = Grade { findings: Vec::new(), ..labelled.clone() };
     let listed = gradescope::listing(&unremarked, &grade.findings)?;
-    for (output, earlier) in
-        formats.of(grade, preface)?.into_iter().zip(formats.of(&unremarked, "")?)
-    {
-        ledger.adopt(folder.join(output.name), &[&listed, &earlier.text, &output.text])?;
+    let released = formats.of(&unremarked, "")?.into_iter().zip(formats.of(&labelled, preface)?);
+    for (output, (earlier, later)) in formats.of(grade, preface)?.into_iter().zip(released) {
+        let versions = [&listed, &earlier.text, &later.text, &output.text];
+        ledger.adopt(folder.join(output.name), &versions)?;
     }
     for failed in grade.tests.iter().filter_map(|test| test.first_failure()) {
         for ending in ["html", "replay", "txt"] {
