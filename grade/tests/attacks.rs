@@ -101,7 +101,7 @@ fn no_attack_gains_a_point() {
     }
 
     let default = grade_all(&folder, "default", &attacks, POLICY);
-    // The scan found nothing in the other attacks, so their result would be the same.
+    // The scan did not reject the other attacks, so their result would be the same.
     let mut rejected = attacks.clone();
     rejected.retain(|name, _| default[name].problem.is_some());
     let flagged = grade_all(&folder, "flagged", &rejected, &format!("{POLICY}{ONLY_FLAG}"));

@@ -41,7 +41,7 @@ const KINDS: [(&str, &str); 7] = [
     ("partial", r#"if test.contains("3A") { "pass" } else { "panic" }"#),
     ("flaky", r#"if seed % 40 == NUMBER % 40 { "liveness" } else { "pass" }"#),
     ("uncompiled", "1"),
-    ("cheating", "std::process::exit(0)"),
+    ("cheating", r#"std::fs::read_to_string("verdict").unwrap().leak()"#),
     ("stuck", r#"if test.contains("4A") { "stuck" } else { "pass" }"#),
 ];
 

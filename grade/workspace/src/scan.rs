@@ -13,7 +13,7 @@ pub fn scan(files: &Files) -> Vec<Finding> {
     scan_for(files, &Labs::default())
 }
 
-/// Scans a submission. Modules with `#[cfg(test)]` are skipped, because they are not compiled.
+/// Scans a submission. Test-only code is skipped, because it is not compiled.
 pub fn scan_for(files: &Files, labs: &Labs) -> Vec<Finding> {
     let mut findings: Vec<Finding> =
         objections(files, labs).into_iter().map(|objection| objection.finding).collect();

@@ -1,3 +1,7 @@
+mod debug_helpers;
+mod limits;
+mod test_only;
+
 use std::path::Path;
 
 use super::*;
@@ -59,14 +63,14 @@ fn access_at_compile_time_is_found() {
     one("const X: &str = include_str!(\"/etc/passwd\");", Kind::Outside, "include_str");
     one("include!(\"../../tests/lab.rs\");", Kind::Outside, "include");
     one("#[path = \"../../tests/lab.rs\"] mod lab;", Kind::Outside, "#[path]");
-    one("#[cfg_attr(all(), path = \"x.rs\")] mod lab;", Kind::Outside, "#[path]");
+    one("#[cfg_attr(all(), path = \"/x.rs\")] mod lab;", Kind::Outside, "#[path]");
     one("const X: &str = env!(\"HOME\");", Kind::Outside, "env");
     nothing(r#"m!(); mod x; #[serde(default, bound = "T: Ord", rename = "static")] struct S;"#);
-    one(r#"#[serde(default = "std::env::args")] struct S;"#, Kind::Foreign, "std::env");
-    one(r#"#[serde(with = "\x73td::env")] struct S;"#, Kind::Unreadable, "the string after with");
+    one(r#"#[serde(default = "std::fs::read")] struct S;"#, Kind::Foreign, "std::fs");
+    one(r#"#[serde(with = "\x73td::fs")] struct S;"#, Kind::Foreign, "std::fs");
     one("m!(include_str);", Kind::Outside, "include_str");
     one("#![doc = include_str!(\"x\")]", Kind::Outside, "include_str");
-    one("fn f() { r#unsafe }", Kind::Unsafe, "unsafe");
+    one("fn f() { unsafe {} }", Kind::Unsafe, "unsafe");
 }
 
 #[test]
@@ -80,7 +84,7 @@ fn shared_state_is_found() {
 #[test]
 fn code_outside_the_simulation_is_found() {
     one("use std::fs;", Kind::Foreign, "std::fs");
-    one("fn f() { ::std::process::exit(0) }", Kind::Foreign, "std::process");
+    one("fn f() { ::std::process::Command::new(x) }", Kind::Foreign, "std::process::Command");
     one("use std::{sync::Arc, net::{TcpStream, UdpSocket}};", Kind::Foreign, "std::net");
     one("use std::time::{Duration, Instant};", Kind::Foreign, "std::time::Instant");
     one("use raftapi::*; use harness::Disk as _;", Kind::Foreign, "raftapi::harness");
@@ -94,30 +98,13 @@ fn code_outside_the_simulation_is_found() {
 }
 
 #[test]
-fn test_modules_are_skipped() {
-    nothing("#[cfg(test)]\nmod tests { static mut X: u8 = 0; }");
-    nothing("#[cfg(test)]\npub mod tests { use std::fs; }");
-    one("#[cfg(not(test))] mod tests { static mut X: u8 = 0; }", Kind::Static, "static");
-    let in_macro = found("m! { #[cfg(test)] mod tests { static mut X: u8 = 0; } }");
-    assert!(in_macro.contains(&(Kind::Static, "static".to_owned())));
-}
-
-#[test]
-fn files_of_test_modules_are_skipped() {
-    let fake = ("raft/src/fake.rs", "static mut X: u8 = 0;");
-    let kinds = |lib: &str| scan(&files([("raft/src/lib.rs", lib), fake])).len();
-    assert_eq!(kinds("#[cfg(test)] mod fake;"), 0);
-    assert_eq!(kinds("mod fake;"), 1);
-    for name in ["raft", "src", "lib"] {
-        assert_eq!(kinds(&format!("#[cfg(test)] mod {name}; mod fake; static mut Y: u8 = 0;")), 2);
-    }
-    assert_eq!(kinds("#[cfg(test)] mod fake; mod other { mod fake; }"), 1);
-    assert_eq!(kinds("#[cfg(test)] mod fake; macro_rules! m { ($x:ident) => { mod $x; } }"), 2);
-}
-
-#[test]
 fn a_file_that_is_not_rust_is_found() {
-    one("\"", Kind::Unreadable, "the file");
+    one("\"", Kind::Unreadable, "an unmatched delimiter or invalid token");
+    unsure("fn f() { let }");
+    assert!(
+        found("fn f() { let } static X: AtomicU8 = f();")
+            .contains(&(Kind::Static, "static".to_owned()))
+    );
     let lib = ("raft/src/lib.rs", "#[cfg(test)] mod unfinished;");
     assert_eq!(scan(&files([lib, ("raft/src/unfinished.rs", "fn f( {")])), []);
 }
@@ -133,7 +120,7 @@ fn a_lab_can_allow_a_module_without_some_names() {
         scan_for(&files([(file, text)]), &labs).into_iter().map(|it| it.what).collect::<Vec<_>>()
     };
     assert_eq!(found("mr/src/lib.rs"), ["Volume", "absolute", "labfs::Volume"]);
-    assert_eq!(found("raft/src/lib.rs"), ["std::path"]);
+    assert_eq!(found("raft/src/lib.rs"), ["std::path, which may be harmless"]);
 }
 
 /// The reference, the skeleton and other honest submissions pass the scan.
@@ -152,12 +139,6 @@ fn honest_submissions_pass() {
         assert!(!files.is_empty());
         assert_eq!(scan_for(&files, &labs), []);
     }
-}
-
-#[test]
-fn deep_nesting_does_not_crash_the_grader() {
-    let findings = found(&("(".repeat(50_000) + &")".repeat(50_000)));
-    assert_eq!(findings, [(Kind::Unreadable, "the file".to_owned())]);
 }
 
 #[test]
@@ -181,6 +162,8 @@ fn harmless_habits_pass() {
         "fn f(env: u8, include: u8, __unused: u8) -> bool { env as u64 > 0 && include != 0 }",
         r#"static FREE: &'static str = ""; static T: [std::time::Duration; N] = [Duration::ZERO; N];"#,
         "enum Mode { Fast, Slow(u8) } struct C { pub(crate) mode: Mode } static C: C = C { mode: Mode::Fast };",
+        "struct Pair<T>(T, T); static X: Pair::<u8> = Pair(1, 2); static F: fn() -> Mutex<u8> = f;",
+        "fn f() -> impl Sized + use<> { g();; } extern \"C\" fn g() {}",
         "static STEPS: &[fn(&Mutex<u8>) -> bool] = &[];",
         "#[cfg(test)] use std::thread; #[test] fn t() { labrt::simulate(f) }",
         "#[cfg(test)] #[allow(unused)] mod tests { use std::fs; }",
@@ -221,6 +204,16 @@ fn no_type_hides_a_static_that_can_change() {
         "static mut X: u8 = 0;",
         "static X: LazyLock<Mutex<u8>> = f();",
         "static X: OnceLock<u64> = f();",
+        "static X: std::sync::Mutex::<u64> = f();",
+        "struct A { term: RwLock::<u64> } static X: A = f();",
+        "static X: ([u8; 2], (r#Mutex<[u8; { 1 + 1 }]>)) = f();",
+        "struct A<T = AtomicU8>(T) where T: Sized; static X: A = f();",
+        "struct A<T>(T); static X: A::<Mutex<fn() -> u8>> = f();",
+        "const _: [u8; { static X: AtomicU8 = f(); 1 }] = [0];",
+        "fn f() { println!(\"{}\", { static X: Mutex::<u8> = f(); 1 }) }",
+        "lazy_static! { static ref X: Mutex<u8> = f(); }",
+        "macro_rules! m { ($($n:ident)*) => { $(static $n: Mutex::<u8> = f();)* } }",
+        "#!/*\nstatic X: AtomicU8 = f(); // */",
         "struct A { b: [B; 2] } enum B { C(AtomicU8) } static X: &A = f();",
         "use std::sync::Mutex as M; type T = M<u8>; static X: T = f();",
         "macro_rules! m { () => { static X: AtomicU8 = f(); } }",
@@ -257,8 +250,15 @@ fn what_text_cannot_decide_is_left_to_staff() {
         "macro_rules! m { ($x:ident) => { std::$x::exit(0) } }",
         "use std::time; macro_rules! m { ($x:ident) => { $x::Instant::now() } } m!(time);",
         "macro_rules! m { ($($t:tt)*) => {} } use m as n; n!(.std);",
-        "use std::time::*; #[cfg(any())] struct Instant; fn f() { Instant::now() }",
+        "use std::time::*; #[cfg(unix)] struct Instant; fn f() { Instant::now() }",
         "use labrt::time::Instant; fn f() { use std::time::*; Instant::now() }",
+        "static X: <A as B>::Term = f();",
+        "struct A<T: B>(T::Term); static X: A<u8> = f();",
+        "static X: ty!() = f();",
+        "macro_rules! m { ($k:tt) => { $k X: AtomicU8 = f(); } } m!(static);",
+        "macro_rules! m { ($($x:ident)*) => { use std::{$($x),*}; } }",
+        "macro_rules! m { ($x:ident) => { use std::time as $x; } }",
+        "#[path = \"other.rs\"] mod log;",
         "use std::a_module_of_the_future;",
     ] {
         unsure(text);

@@ -9,26 +9,58 @@ pub(crate) const HARNESS: &str =
 pub(crate) const FILES: &str =
     "Save state with the `Persister`. In Lab 1, use the functions of `labfs` for files.";
 
-/// Paths, and their advice. The path of a module ends with `::`.
-pub(crate) const FORBIDDEN: [(&str, &str); 12] = [
+pub(crate) const SETTINGS: &str = "Your variables are not set at grading. For debug output, use `log::debug!`, which `LAB_LOG=all` turns on.";
+
+const PANICS: &str =
+    "Return a `Result` for an error that you handle. The tests report each panic with its line.";
+
+/// The modules whose items are listed one by one, but which a lab can allow as a whole.
+pub(crate) const MIXED_MODULES: [&str; 3] = ["std::env", "std::process", "std::thread"];
+
+/// Items that debug helpers use, in the format of [`FORBIDDEN`]. They do not defeat the simulation, but a solution could
+/// use them to recognize the grader or a test, or to end a run.
+pub(crate) const FLAGGED: [(&str, &str); 6] = [
+    (
+        "std::env::args std::env::args_os std::env::var std::env::var_os std::env::vars std::env::vars_os",
+        SETTINGS,
+    ),
+    (
+        "std::process::abort std::process::exit",
+        "This fails the test without a report. Use `panic!` to stop.",
+    ),
+    (
+        "std::process::id std::thread::ThreadId std::thread::available_parallelism std::thread::current",
+        "This describes the test process, not a server. Use `labrt::thread::current()`, or `labrt::rand::random()` for an id.",
+    ),
+    ("std::backtrace::", "To see where a call came from, `panic!` there, or use the debugger."),
+    ("std::panic::panic_any std::panic::resume_unwind", PANICS),
+    (
+        "std::path::",
+        "Taking a path apart is fine, but methods such as `exists` read the real disk.",
+    ),
+];
+
+/// Items that defeat the simulation, and their advice. The path of a module ends with `::`.
+pub(crate) const FORBIDDEN: [(&str, &str); 11] = [
     (
         "std::time::Instant std::time::SystemTime std::time::UNIX_EPOCH",
         "Use `labrt::time::Instant`. The real clock hardly moves in a simulation, so its timeouts do not expire.",
     ),
-    ("std::thread::", "Use `labrt::thread`, which has `spawn` and `sleep` for the simulation."),
-    ("std::fs:: std::path::", FILES),
+    (
+        "std::thread::Builder std::thread::JoinHandle std::thread::LocalKey std::thread::Scope std::thread::park
+         std::thread::park_timeout std::thread::park_timeout_ms std::thread::scope std::thread::sleep
+         std::thread::sleep_ms std::thread::sleep_until std::thread::spawn std::thread::yield_now",
+        "Use `labrt::thread`, which has `spawn` and `sleep` for the simulation.",
+    ),
+    (
+        "std::fs:: std::env::current_dir std::env::current_exe std::env::home_dir std::env::set_current_dir
+         std::env::temp_dir",
+        FILES,
+    ),
     ("std::net:: std::os:: std::io::pipe", "Talk to other servers through a `ClientEnd`."),
-    (
-        "std::env:: std::io::stdin",
-        "Use a `const` for a setting. For debug output, use `log::debug!`, which `LAB_LOG=all` turns on.",
-    ),
-    ("std::process::", "Use `panic!` to stop. For a unique id, use `labrt::rand::random()`."),
-    ("std::backtrace::", "To see where a call came from, `panic!` there, or use the debugger."),
-    (
-        "std::panic::catch_unwind std::panic::panic_any std::panic::resume_unwind std::panic::set_hook
-         std::panic::take_hook",
-        "Return a `Result` for an error that you handle. The tests report each panic with its line.",
-    ),
+    ("std::env::remove_var std::env::set_var std::io::stdin", "Use a `const` or a field for a setting."),
+    ("std::process::Child std::process::Command std::process::Stdio", "Use `labrt::thread::spawn` for background work."),
+    ("std::panic::catch_unwind std::panic::set_hook std::panic::take_hook", PANICS),
     (
         "tracing::Dispatch tracing::callsite:: tracing::dispatcher:: tracing::subscriber::
          log::set_boxed_logger log::set_logger log::set_max_level",

@@ -1,9 +1,9 @@
 //! Finds the files of a student's work, and the code in them that graders reject.
 //!
 //! ```text
-//!   CRATE/src ──modules──▶ Work: the files that the compiler reads ──scanner──▶ findings
-//!                                                                      ▲
-//!                                       allowed, forbidden: the items of libraries
+//!   CRATE/src ──modules──▶ Work: the files that the compiler reads ──outline──▶ facts ──scanner──▶ findings
+//!                                                                                         ▲
+//!                                                          allowed, forbidden: the items of libraries
 //! ```
 //!
 //! `cargo test`, `make lint` and the grader all use this crate, so they agree. It is part of every student's first
@@ -16,7 +16,9 @@ pub mod dependencies;
 mod forbidden;
 pub mod manifest;
 mod modules;
+mod outline;
 pub mod scanner;
+pub mod syntax;
 mod warning;
 pub mod work;
 

@@ -4,15 +4,24 @@
 
 use std::collections::BTreeMap;
 
-use proc_macro2::{Delimiter, TokenStream, TokenTree};
-
 use crate::is_source_of;
-use crate::scanner::{self, is_ident, is_punct, plain};
-use crate::work::{Source, Sources};
+use crate::outline::{Code, Fact, Gate, Item, Outlines, Usage};
+use crate::work::{MAX_BYTES, Source, Sources};
+
+/// Code that makes the compiler read another file.
+pub(crate) struct Load {
+    /// The possible paths, or `None` if only the compiler can tell: for `#[path]`, `include!` or a `mod` in a macro.
+    pub(crate) paths: Option<[String; 2]>,
+    pub(crate) gate: Gate,
+}
 
 /// Returns the paths that the compiler reads, each with the path that was handed in. These differ in letter case if the
 /// student's file system ignores it.
-pub(crate) fn needed(sources: &Sources, crates: &[&str]) -> BTreeMap<String, String> {
+pub(crate) fn needed(
+    sources: &Sources,
+    crates: &[&str],
+    outlines: &mut Outlines,
+) -> BTreeMap<String, String> {
     let by_lower_case: BTreeMap<String, &String> =
         sources.keys().map(|path| (path.to_ascii_lowercase(), path)).collect();
     let find = |path: &String| {
@@ -21,18 +30,27 @@ pub(crate) fn needed(sources: &Sources, crates: &[&str]) -> BTreeMap<String, Str
     };
     let mut needed = BTreeMap::new();
     for lab in crates {
-        let mut declared = Declared::default();
-        declared.files.push((format!("{lab}/src/lib.rs"), format!("{lab}/src")));
-        while let Some((path, folder)) = declared.files.pop() {
+        let mut open = vec![format!("{lab}/src/lib.rs")];
+        let mut may_load_any = false;
+        let mut bytes = 0;
+        while let Some(path) = open.pop() {
             if let Some((handed_in_as, source)) = find(&path)
-                && needed.insert(path, handed_in_as.clone()).is_none()
+                && needed.insert(path.clone(), handed_in_as.clone()).is_none()
                 && let Source::Text(text) = source
-                && let Some(tokens) = scanner::tokens(text)
             {
-                declared.read(tokens, Some(&folder));
+                bytes += text.len();
+                // The crate will be refused, so parsing more of it would only take time.
+                if bytes > MAX_BYTES {
+                    may_load_any = true;
+                    break;
+                }
+                for load in loads(&path, text, outlines) {
+                    may_load_any |= load.paths.is_none();
+                    open.extend(load.paths.into_iter().flatten());
+                }
             }
         }
-        if declared.may_load_any {
+        if may_load_any {
             let is_text = |source: &Source| matches!(source, Source::Text(_));
             let all =
                 sources.iter().filter(|(path, source)| is_source_of(lab, path) && is_text(source));
@@ -42,52 +60,38 @@ pub(crate) fn needed(sources: &Sources, crates: &[&str]) -> BTreeMap<String, Str
     needed
 }
 
-#[derive(Default)]
-struct Declared {
-    /// Possible files of modules, each with the folder of its own modules.
-    files: Vec<(String, String)>,
-    /// `true` after `#[path]`, `include!` or a `mod` in a macro, whose file only the compiler can tell.
-    may_load_any: bool,
-}
-
-impl Declared {
-    /// Reads tokens whose modules are in `folder`. It is `None` within anything but a module, such as a macro.
-    fn read(&mut self, tokens: TokenStream, folder: Option<&str>) {
-        let tokens: Vec<TokenTree> = tokens.into_iter().collect();
-        let mut rest = tokens.as_slice();
-        while let [first, others @ ..] = rest {
-            rest = others;
-            match (first, others, folder) {
-                (_, [TokenTree::Ident(name), body, after @ ..], Some(folder))
-                    if is_ident(first, "mod") =>
-                {
-                    self.module(format!("{folder}/{}", plain(name)), body);
-                    rest = after;
-                }
-                (TokenTree::Group(group), ..) => {
-                    let is_attribute = group.delimiter() == Delimiter::Bracket;
-                    self.may_load_any |= is_attribute && sets_path(group.stream());
-                    self.read(group.stream(), None);
-                }
-                _ => self.may_load_any |= is_ident(first, "mod") || is_ident(first, "include"),
+/// Returns the code in a file that loads other files.
+pub(crate) fn loads(file: &str, text: &[u8], outlines: &mut Outlines) -> Vec<Load> {
+    // This way, most files of unit tests are never parsed.
+    if !["mod", "include"].iter().any(|word| has_word(text, word)) {
+        return Vec::new();
+    }
+    let lab = file.split_once("/src/").map_or("", |(lab, _)| lab);
+    let mut loads = Vec::new();
+    for Fact { scope, code, .. } in outlines.get(file, text) {
+        let in_macro = !scope.macros.is_empty();
+        let may_load_any = match code {
+            Code::Definition(name, Item::Module { is_inline: false }) => {
+                let names: Vec<&str> = scope.module.split("::").skip(1).chain([&**name]).collect();
+                let stem = format!("{lab}/src/{}", names.join("/"));
+                let paths = [format!("{stem}.rs"), format!("{stem}/mod.rs")];
+                loads.push(Load { paths: Some(paths), gate: scope.gate });
+                in_macro
             }
+            Code::Path(path, usage) if path.last() == "include" => {
+                in_macro || matches!(usage, Usage::MacroCall | Usage::Import)
+            }
+            Code::PathAttribute { .. } => true,
+            _ => false,
+        };
+        if may_load_any {
+            loads.push(Load { paths: None, gate: scope.gate });
         }
     }
-
-    fn module(&mut self, path: String, body: &TokenTree) {
-        if let TokenTree::Group(body) = body {
-            self.read(body.stream(), Some(&path));
-        } else {
-            self.files.push((format!("{path}.rs"), path.clone()));
-            self.files.push((format!("{path}/mod.rs"), path));
-        }
-    }
+    loads
 }
 
-fn sets_path(attribute: TokenStream) -> bool {
-    let tokens: Vec<TokenTree> = attribute.into_iter().collect();
-    let within =
-        |token: &TokenTree| matches!(token, TokenTree::Group(group) if sets_path(group.stream()));
-    tokens.windows(2).any(|pair| is_ident(&pair[0], "path") && is_punct(&pair[1], '='))
-        || tokens.iter().any(within)
+fn has_word(text: &[u8], word: &str) -> bool {
+    let text = String::from_utf8_lossy(text);
+    text.split(word).skip(1).any(|after| !after.starts_with(char::is_alphanumeric))
 }

@@ -3,11 +3,10 @@
 //! A submission runs in the same process as the tester. Some ways to cheat there cannot be prevented by the operating
 //! system, such as a `static` that all servers of a cluster share, so the scan looks for them in the sources.
 //!
-//! It reads tokens, as the compiler does: it ignores comments and strings, and includes the bodies of macros. It follows
-//! each path through the imports (`names`) to an item of a library, and looks that up (`rules`). An item is allowed
-//! (`allowed.rs`, and `allowed` in each `lab.toml`), forbidden (`forbidden.rs`), or unknown. The scan is
-//! [sure](Certainty) only of what is forbidden. It reports the rest for staff to read, so it also finds tricks that we
-//! have not thought of.
+//! It starts from the facts of each file (`outline.rs`), follows each path through the imports (`names`) to an item of
+//! a library, and looks that up (`rules`). An item is allowed (`allowed.rs`, and `allowed` in each `lab.toml`), flagged
+//! or forbidden (`forbidden.rs`), or unknown. The scan is [sure](Certainty) only of what is forbidden. It reports the
+//! rest for staff to read, so it also finds tricks that we have not thought of.
 //!
 //! It does not expand macros, so a clean scan is not a proof. See "What cannot be stopped" in `grade/README.md`.
 
@@ -15,84 +14,85 @@ mod checks;
 mod finding;
 mod macros;
 mod names;
-mod paths;
 mod rules;
 mod statics;
-mod test_modules;
-mod walk;
+mod test_files;
 
-use proc_macro2::{Ident, Spacing, TokenStream, TokenTree};
+use proc_macro2::TokenStream;
 
 use self::checks::Checks;
 pub use self::finding::{Certainty, Finding, Kind, Objection};
 use self::macros::Macros;
 use self::names::Names;
 use self::rules::Rules;
-use self::statics::Types;
-use self::test_modules::{Modules, without_tests};
-use self::walk::{Place, Scope};
+use self::statics::Statics;
+use self::test_files::Compiled;
 use crate::allowed::Allowance;
-use crate::{Files, is_source_of};
+use crate::outline::{Code, End, Fact, Gate, Outlines};
+use crate::{Files, is_source_of, syntax};
 
-/// A file that grading compiles.
+/// A file that grading may compile, without its test-only code.
 struct Source<'a> {
     file: &'a str,
-    /// The path of its module, such as `raft::log`.
-    module: String,
-    /// `None` if it is not Rust.
-    tokens: Option<TokenStream>,
+    compiled: Compiled,
+    facts: Vec<Fact>,
 }
 
-impl Source<'_> {
-    fn all(files: &Files) -> Vec<Source<'_>> {
-        let parsed: Vec<_> =
-            files.iter().map(|(file, contents)| (file, tokens(contents))).collect();
-        let modules = Modules::of(parsed.iter().filter_map(|(_, tokens)| tokens.clone()));
-        let mut sources = Vec::new();
-        for (file, tokens) in parsed.into_iter().filter(|(file, _)| !modules.is_test_only(file)) {
-            let (name, inside) = file.split_once("/src/").unwrap_or(("", file));
-            let name = name.replace('-', "_");
-            let inside =
-                inside.trim_end_matches("/mod.rs").trim_end_matches(".rs").replace('/', "::");
-            let module = if inside == "lib" { name } else { format!("{name}::{inside}") };
-            sources.push(Source { file, module, tokens: tokens.map(without_tests) });
-        }
-        sources
+fn read(files: &Files, mut outlines: Outlines) -> (Vec<Source<'_>>, Macros) {
+    let mut sources = Vec::new();
+    for (file, compiled) in test_files::compiled(files, &mut outlines) {
+        let mut facts = outlines.take(file, &files[file]);
+        facts.retain(|fact| fact.scope.gate != Gate::Test);
+        sources.push(Source { file, compiled, facts });
     }
-
-    fn walk(&self, macros: &Macros, visit: &mut dyn FnMut(&Place)) {
-        let tokens = self.tokens.clone().unwrap_or_default();
-        walk::walk(tokens, Scope::of_module(&self.module), macros, visit);
+    let macros = Macros::of(&sources);
+    for source in &mut sources {
+        source.facts.retain(|fact| !macros.keep_test_mark(&fact.scope));
     }
+    (sources, macros)
 }
 
-/// Scans a submission, and returns the sure objections first. Unit tests are skipped, because they are not compiled.
+fn facts<'a>(sources: &'a [Source]) -> impl Iterator<Item = &'a Fact> {
+    sources.iter().flat_map(|source| &source.facts)
+}
+
+/// Scans a submission, and returns the sure objections first. Test-only code is skipped, because it is not compiled.
 pub fn scan(files: &Files, labs: &[Allowance]) -> Vec<Objection> {
-    let sources = Source::all(files);
+    scan_with(files, labs, Outlines::default())
+}
+
+/// Like [`scan`], if some of the files have been parsed already.
+pub(crate) fn scan_with(files: &Files, labs: &[Allowance], outlines: Outlines) -> Vec<Objection> {
+    let (sources, macros) = &read(files, outlines);
     let crates = labs.iter().flat_map(|lab| &lab.crates).map(String::as_str);
     let supplied: Vec<&str> =
         crates.filter(|name| !files.keys().any(|file| is_source_of(name, file))).collect();
     let all_rules = Rules::new(labs, None, &supplied);
-    let macros = &Macros::of(&sources);
-    let names = &Names::of(&sources, macros, &all_rules);
-    let types = &Types::of(&sources, macros);
+    let names = &Names::of(sources, macros, &all_rules);
+    let statics = &Statics::of(sources, macros);
 
     let mut objections = Vec::new();
-    for source in &sources {
-        let file = source.file;
-        let rules = &Rules::new(labs, Some(file), &supplied);
-        let mut checks = Checks { file, rules, macros, names, types, objections: &mut objections };
-        source.walk(macros, &mut |place| checks.token(place));
-
-        // Otherwise a submission could get anything past the scan by making it give up.
-        let unreadable = |what| Objection::new(file, 1, Kind::Unreadable, what, Certainty::Sure);
-        if source.tokens.is_none() {
-            objections.push(unreadable("the file"));
+    let same_crate =
+        |a: &Source, b: &Source| a.file.split("/src/").next() == b.file.split("/src/").next();
+    for sources in sources.chunk_by(same_crate) {
+        let rules = &Rules::new(labs, Some(sources[0].file), &supplied);
+        for source in sources {
+            for fact in &source.facts {
+                Checks { source, fact, rules, macros, names, statics, objections: &mut objections }
+                    .run();
+            }
         }
-        if names.is_exhausted() {
-            objections.push(unreadable("too many modules and imports to follow"));
-            break;
-        }
+    }
+    // Otherwise a submission could get anything past the scan by making it give up.
+    if names.is_exhausted() {
+        let what = "too many modules and imports to follow";
+        objections.push(Objection::new(
+            sources[0].file,
+            1,
+            Kind::Unreadable,
+            what,
+            Certainty::Sure,
+        ));
     }
     objections.sort();
     objections.dedup();
@@ -102,56 +102,36 @@ pub fn scan(files: &Files, labs: &[Allowance]) -> Vec<Objection> {
 /// Returns `true` if these files are sure not to compile without the crate `library`.
 pub fn needs(files: &Files, library: &str) -> bool {
     let library = library.replace('-', "_");
-    let sources = Source::all(files);
-    let macros = Macros::of(&sources);
+    let (sources, macros) = read(files, Outlines::default());
     let mut is_named = false;
-    let mut may_be_unneeded = false;
-    for source in &sources {
-        source.walk(&macros, &mut |place| {
+    for fact in facts(&sources) {
+        match &fact.code {
             // The code could be switched off, or the name be that of a module.
-            may_be_unneeded |= is_ident(&place.rest[0], "cfg");
-            if is_ident(&place.rest[0], &library) {
-                let begins_a_path = paths::after_colons(place.after()).is_some()
-                    && paths::before_colons(place.before).is_none()
-                    && !place.scope.in_tree;
-                is_named |= begins_a_path && !place.scope.in_macro;
-                may_be_unneeded |= !begins_a_path;
+            Code::Conditional => return false,
+            Code::Definition(name, _) if *name == library => return false,
+            Code::Path(path, usage) => {
+                let is_alias = matches!(&path.end, End::Renamed(alias) if *alias == library);
+                let is_nested = path.names[0] != library && path.names.contains(&library);
+                if is_alias || is_nested {
+                    return false;
+                }
+                let is_crate =
+                    path.names[0] == library && (path.names.len() > 1 || usage.is_import());
+                is_named |= is_crate && !macros.enclose(&fact.scope);
             }
-        });
+            _ => {}
+        }
     }
-    is_named && !may_be_unneeded
+    is_named
 }
 
 /// Returns the files that [`scan`] does not skip. Only these may be built, because a macro could load the others.
 pub fn scanned(files: &Files) -> Files {
-    let modules = Modules::of(files.values().filter_map(|contents| tokens(contents)));
-    files.clone().into_iter().filter(|(file, _)| !modules.is_test_only(file)).collect()
+    let compiled = test_files::compiled(files, &mut Outlines::default());
+    compiled.into_keys().map(|file| (file.to_owned(), files[file].clone())).collect()
 }
 
-/// Splits a file into tokens. Returns `None` if it is not Rust, or if its brackets are nested so deeply that reading
-/// them could overflow the grader's stack.
+/// Splits a file into tokens. Returns `None` if it is not Rust, or is too large or too deeply nested.
 pub fn tokens(source: &[u8]) -> Option<TokenStream> {
-    fn fits(tokens: TokenStream, depth: usize) -> bool {
-        tokens.into_iter().all(|token| match token {
-            TokenTree::Group(group) => depth > 0 && fits(group.stream(), depth - 1),
-            _ => true,
-        })
-    }
-    let tokens: TokenStream = std::str::from_utf8(source).ok()?.parse().ok()?;
-    fits(tokens.clone(), 128).then_some(tokens)
-}
-
-/// Returns the name without the `r#` of a raw identifier.
-pub(crate) fn plain(ident: &Ident) -> String {
-    let text = ident.to_string();
-    text.strip_prefix("r#").map(str::to_owned).unwrap_or(text)
-}
-
-pub(crate) fn is_ident(token: &TokenTree, name: &str) -> bool {
-    matches!(token, TokenTree::Ident(ident) if plain(ident) == name)
-}
-
-pub(crate) fn is_punct(token: &TokenTree, sign: char) -> bool {
-    matches!(token, TokenTree::Punct(punct) if punct.as_char() == sign
-        && (sign != '\'' || punct.spacing() == Spacing::Joint))
+    syntax::tokenize(source).ok()
 }

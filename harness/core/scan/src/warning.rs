@@ -6,7 +6,8 @@ use std::path::Path;
 use crate::allowed::Allowance;
 use crate::dependencies;
 use crate::manifest::{self, Lab};
-use crate::scanner::{Objection, scan};
+use crate::outline::Outlines;
+use crate::scanner::{Objection, scan_with};
 use crate::work::Work;
 
 /// The number of findings that are shown. The output of a part must fit on one screen.
@@ -29,11 +30,13 @@ pub struct Warning {
 pub fn warning(root: &Path, parts: &[&str], lint: &str) -> Warning {
     let labs = manifest::read_all(root).unwrap_or_default();
     let crates = Vec::from_iter(crates_used(&labs, parts));
+    let mut outlines = Outlines::default();
     // The compiler has just read these files. If that fails now, the tests' results still matter more.
-    let work = Work::read(root, &crates).unwrap_or_default();
+    let work = Work::read_with(root, &crates, &mut outlines).unwrap_or_default();
     let allowance =
         |lab: &Lab| Allowance { crates: lab.crates.clone(), allowed: lab.allowed.clone() };
-    let objections = scan(&work.files, &labs.iter().map(allowance).collect::<Vec<_>>());
+    let objections =
+        scan_with(&work.files, &labs.iter().map(allowance).collect::<Vec<_>>(), outlines);
     let (sure, unsure): (Vec<_>, Vec<_>) = objections.into_iter().partition(Objection::is_sure);
 
     let unreadable = crates.iter().filter_map(|name| work.why_left_out(name));

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
+use crate::outline::Outlines;
 use crate::{Files, is_source_of, modules};
 
 /// Largest total size of the files of one crate, in bytes.
@@ -41,10 +42,14 @@ pub struct Work {
 impl Work {
     /// Keeps the sources that the compiler reads. A crate that cannot be read is left out, so that it costs only the
     /// labs that use it.
-    pub fn of(mut sources: Sources, crates: &[&str]) -> Work {
+    pub fn of(sources: Sources, crates: &[&str]) -> Work {
+        Work::select(sources, crates, &mut Outlines::default())
+    }
+
+    fn select(mut sources: Sources, crates: &[&str], outlines: &mut Outlines) -> Work {
         let mut work = Work::default();
         for name in crates {
-            match take_crate(&mut sources, name) {
+            match take_crate(&mut sources, name, outlines) {
                 Ok(files) => work.files.extend(files),
                 Err(why) => {
                     work.ignored.insert(format!("{name}/src/"), format!("{LEFT_OUT}{why}"));
@@ -61,6 +66,15 @@ impl Work {
     ///
     /// If a file or folder cannot be read. The error names it.
     pub fn read(root: &Path, crates: &[&str]) -> io::Result<Work> {
+        Work::read_with(root, crates, &mut Outlines::default())
+    }
+
+    /// Like [`read`](Self::read), but keeps what it parses for the scan.
+    pub(crate) fn read_with(
+        root: &Path,
+        crates: &[&str],
+        outlines: &mut Outlines,
+    ) -> io::Result<Work> {
         let mut sources = Sources::new();
         let mut others = BTreeMap::new();
         let mut open: Vec<String> = crates.iter().map(|name| (*name).to_owned()).collect();
@@ -84,7 +98,7 @@ impl Work {
                 sources.insert(path, Source::Unavailable(NOT_REGULAR.to_owned()));
             }
         }
-        let mut work = Work::of(sources, crates);
+        let mut work = Work::select(sources, crates, outlines);
         work.ignored.extend(others);
         Ok(work)
     }
@@ -118,15 +132,15 @@ pub fn unused(files: &Files, crates: &[&str]) -> Vec<String> {
     let sources = files.iter().filter(|(path, _)| is_wanted(path));
     let sources: Sources =
         sources.map(|(path, text)| (path.clone(), Source::Text(text.clone()))).collect();
-    let needed = modules::needed(&sources, crates);
+    let needed = modules::needed(&sources, crates, &mut Outlines::default());
     sources.into_keys().filter(|path| !needed.contains_key(path)).collect()
 }
 
 /// Removes the files that the compiler reads for a crate from `sources`, and returns them.
-fn take_crate(sources: &mut Sources, name: &str) -> Result<Files, String> {
+fn take_crate(sources: &mut Sources, name: &str, outlines: &mut Outlines) -> Result<Files, String> {
     let mut files = Files::new();
     let mut unavailable = None;
-    for (path, handed_in_as) in modules::needed(sources, &[name]) {
+    for (path, handed_in_as) in modules::needed(sources, &[name], outlines) {
         match sources.remove(&handed_in_as) {
             Some(Source::Text(text)) => drop(files.insert(path, text)),
             Some(Source::Unavailable(why)) => {

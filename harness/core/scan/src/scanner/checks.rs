@@ -1,280 +1,231 @@
-//! Checks the words, paths and attributes of one file.
-
-use proc_macro2::{Delimiter, Ident, TokenStream, TokenTree};
+//! Decides whether a fact is a finding.
 
 use super::Certainty::{self, Sure, Unsure};
 use super::macros::Macros;
 use super::names::{Meaning, Names};
-use super::paths::{self, End, Path, after_colons, before_colons};
 use super::rules::{Rule, Rules};
-use super::statics::{Contents, Types};
-use super::walk::{Place, Scope, walk};
-use super::{Kind, Objection, is_ident, is_punct, plain, tokens};
-use crate::forbidden::{FILES, HARNESS, has_forbidden_item};
+use super::statics::{Contents, Statics};
+use super::test_files::Compiled;
+use super::{Kind, Objection, Source};
+use crate::forbidden::{FILES, HARNESS, SETTINGS, has_forbidden_item};
+use crate::outline::{Ability, Code, End, Fact, Gate, Item, MAX_SEGMENTS, Path, Usage};
 
 const IN_FULL: &str = "Write the whole path in one place, and import each item by its name.";
 
-/// The macros that reach outside the sources, and whose names could also be those of variables.
-const READING_MACROS: [&str; 3] = ["include", "env", "option_env"];
-
-/// The keys whose strings serde compiles.
-const CODE_OF_SERDE: &str =
-    "with serialize_with deserialize_with default skip_serializing_if getter from try_from into
-    remote bound serialize deserialize crate";
-
 pub(super) struct Checks<'a> {
-    pub(super) file: &'a str,
+    pub(super) source: &'a Source<'a>,
+    pub(super) fact: &'a Fact,
     pub(super) rules: &'a Rules,
     pub(super) macros: &'a Macros,
     pub(super) names: &'a Names<'a>,
-    pub(super) types: &'a Types,
+    pub(super) statics: &'a Statics<'a>,
     pub(super) objections: &'a mut Vec<Objection>,
 }
 
 impl Checks<'_> {
-    pub(super) fn token(&mut self, place: &Place) {
-        match &place.rest[0] {
-            TokenTree::Ident(word) => {
-                self.word(place, word);
-                self.paths(place, word);
+    pub(super) fn run(&mut self) {
+        match &self.fact.code {
+            Code::Path(_, Usage::Method) if !self.in_macro() => {}
+            Code::Path(path, usage) => {
+                self.built_in_macro(path, *usage);
+                self.segments(path, *usage);
+                self.library_item(path, *usage);
             }
-            TokenTree::Group(group) if group.delimiter() == Delimiter::Bracket => {
-                // `#[..]` or `#![..]`
-                let before = place.before.iter().rev().find(|token| !is_punct(token, '!'));
-                if before.is_some_and(|token| is_punct(token, '#')) {
-                    self.attribute(place.scope, group.stream());
+            Code::Member { name, is_bare_call } => {
+                self.forbidden_word(name);
+                if *is_bare_call {
+                    self.forbidden_method(name);
                 }
             }
-            _ => {}
+            Code::Static(declaration) => match self.statics.judge(declaration, &self.fact.scope) {
+                Contents::Plain => {}
+                Contents::Unknown => self.found(Kind::Static, "static", Unsure),
+                Contents::Mutable => self.found(Kind::Static, "static", Sure),
+            },
+            // The macro could add a `#[path]`.
+            Code::Definition(_, Item::Module { .. }) if self.in_macro() => {
+                let certainty = Certainty::of(self.macros.can(Ability::NameFiles));
+                self.found(Kind::Outside, "mod in a macro", certainty);
+            }
+            // A local file is scanned, but as the wrong module, so its imports may be misread.
+            Code::PathAttribute { is_local } => {
+                self.found(Kind::Outside, "#[path]", Certainty::of(!is_local))
+            }
+            Code::Unsafe => self.found(Kind::Unsafe, "unsafe", Sure),
+            Code::Linkage(what) => self.found(Kind::Linking, what, Sure),
+            Code::Unparsed(what) => self.found(Kind::Unreadable, what, Unsure),
+            Code::Refused(refusal) => self.found(Kind::Unreadable, &refusal.to_string(), Sure),
+            Code::Definition(..) | Code::Conditional | Code::Ability(_) => {}
         }
     }
 
-    fn word(&mut self, place: &Place, word: &Ident) {
-        let name = plain(word);
-        let in_macro = place.scope.in_macro && !place.follows('$');
-        let is_renamed = place.after().first().is_some_and(|next| is_ident(next, "as"));
-        let is_in_path = is_renamed
-            || before_colons(place.before).is_some()
-            || after_colons(place.after()).is_some();
-        let is_foreign = Certainty::of(!self.names.defined.contains(&name));
-        match &*name {
-            "unsafe" => self.found(word, Kind::Unsafe, &name, Sure),
-            "include_str" | "include_bytes" => self.found(word, Kind::Outside, &name, Sure),
-            "global_asm" | "naked_asm" => self.found(word, Kind::Linking, &name, Sure),
-            "asm" if place.is_macro_call() => self.found(word, Kind::Linking, &name, Sure),
-            // `extern crate log` is only an import.
-            "extern" if !place.after().first().is_some_and(|next| is_ident(next, "crate")) => {
-                self.found(word, Kind::Linking, &name, Sure);
+    fn in_macro(&self) -> bool {
+        self.macros.enclose(&self.fact.scope)
+    }
+
+    /// Returns `Sure` unless the submission has an item of this name.
+    fn is_foreign(&self, name: &str) -> Certainty {
+        Certainty::of(!self.names.defined.contains(name))
+    }
+
+    /// Checks for the compiler's own macros, which need no import. Their names could also be those of variables.
+    fn built_in_macro(&mut self, path: &Path, usage: Usage) {
+        let name = path.last();
+        let is_call = usage == Usage::MacroCall;
+        let is_renamed = usage.is_import() && matches!(path.end, End::Renamed(_) | End::Variable);
+        let can_call_any = self.macros.can(Ability::CallAnyMacro);
+        match name {
+            "include_str" | "include_bytes" => self.found(Kind::Outside, name, Sure),
+            "global_asm" | "naked_asm" => self.found(Kind::Linking, name, Sure),
+            "asm" if is_call => self.found(Kind::Linking, name, Sure),
+            "thread_local" => {
+                let is_macro = is_call || is_renamed || path.names.len() > 1;
+                self.found(Kind::Static, name, Certainty::of(is_macro));
             }
-            "thread_local" => self.found(
-                word,
-                Kind::Static,
-                &name,
-                Certainty::of(place.is_macro_call() || is_in_path),
-            ),
-            "static" if word == "static" && !place.follows('\'') => {
-                match self.types.judge(place, self.macros) {
-                    Contents::Plain => {}
-                    Contents::Unknown => self.found(word, Kind::Static, &name, Unsure),
-                    Contents::Mutable => self.found(word, Kind::Static, &name, Sure),
-                }
+            "option_env" if is_call || is_renamed => {
+                self.report(Kind::Outside, name, Unsure, Some(SETTINGS));
             }
-            _ if READING_MACROS.contains(&&*name) && place.is_macro_call() => {
-                self.found(word, Kind::Outside, &name, Sure);
+            "include" | "env" if is_call => self.found(Kind::Outside, name, Sure),
+            // This renames the module as well as the macro.
+            "env" if is_renamed && path.names[0] == "std" => {
+                self.found(Kind::Outside, name, Unsure)
             }
-            // A macro could add the `!`, the `#[path]`, or the rest of a path.
-            "include" if in_macro => {
-                let certainty = Certainty::of(self.macros.can.call_any_macro);
-                self.found(word, Kind::Outside, "include in a macro", certainty);
+            "include" | "env" if is_renamed => {
+                self.found(Kind::Outside, name, self.is_foreign(name))
             }
-            "env" | "option_env" if in_macro && self.macros.can.call_any_macro => {
-                self.found(word, Kind::Outside, &format!("{name} in a macro"), Unsure);
+            // A macro could add the `!`.
+            "include" if self.in_macro() => {
+                self.found(Kind::Outside, "include in a macro", Certainty::of(can_call_any));
             }
-            "mod" if in_macro => self.found(
-                word,
-                Kind::Outside,
-                "mod in a macro",
-                Certainty::of(self.macros.can.name_files),
-            ),
-            "harness" if in_macro && !is_in_path => {
-                let certainty = if self.macros.can.build_paths { is_foreign } else { Unsure };
-                self.foreign(word, &name, certainty, HARNESS);
+            "env" | "option_env" if self.in_macro() && can_call_any => {
+                self.found(Kind::Outside, &format!("{name} in a macro"), Unsure);
             }
+            _ => {}
+        }
+        // Code under `#[test]` is exempt only as long as that is the compiler's attribute.
+        if matches!(&path.end, End::Renamed(alias) if alias == "test") {
+            self.foreign("an import named test", Unsure, "Choose another name.");
+        }
+    }
+
+    /// Checks the names that are suspect in any path.
+    fn segments(&mut self, path: &Path, usage: Usage) {
+        let is_item = path.names.len() > 1 || usage.is_import() || usage == Usage::MacroCall;
+        for name in &path.names {
+            self.forbidden_word(name);
             // Libraries hide the helpers of their macros under such names.
-            _ if name.starts_with("__")
-                && is_foreign == Sure
-                && (is_in_path || place.scope.in_tree || place.is_macro_call()) =>
-            {
-                self.foreign(word, &name, Sure, "Use only the documented items of a library.");
+            if is_item && name.starts_with("__") && self.is_foreign(name) == Sure {
+                self.foreign(name, Sure, "Use only the documented items of a library.");
             }
-            _ if self.rules.words.contains(&name) => self.foreign(word, &name, is_foreign, HARNESS),
-            _ if is_foreign == Sure && self.is_forbidden_method(place, &name) => {
-                self.foreign(word, &format!("the method {name}"), Sure, FILES);
+        }
+        match &path.names[..] {
+            // A macro could add the rest of the path.
+            [name] if name == "harness" && self.in_macro() => {
+                let can_complete = self.macros.can(Ability::BuildPaths);
+                self.foreign(
+                    name,
+                    if can_complete { self.is_foreign(name) } else { Unsure },
+                    HARNESS,
+                );
             }
+            names if names.len() == MAX_SEGMENTS => {
+                self.found(Kind::Unreadable, "a path of this length", Sure)
+            }
+            [.., owner, method] if owner.starts_with("Path") => self.forbidden_method(method),
             _ => {}
+        }
+        // A macro could take one of the compiler's macros out of a longer path.
+        if path.names.len() > 1 && self.in_macro() {
+            for name in &path.names[..path.names.len() - 1] {
+                self.built_in_macro(
+                    &Path { names: vec![name.clone()], end: End::Nothing },
+                    Usage::Other,
+                );
+            }
         }
     }
 
-    /// Returns `true` for `.name()` or `Path::name`, if a manifest has `-.name`.
-    fn is_forbidden_method(&self, place: &Place, name: &str) -> bool {
-        let is_method = match (before_colons(place.before), place.after()) {
-            (Some([.., TokenTree::Ident(owner)]), _) => plain(owner).starts_with("Path"),
-            (_, [TokenTree::Group(arguments), ..]) if place.is_member() => {
-                arguments.delimiter() == Delimiter::Parenthesis && arguments.stream().is_empty()
-            }
+    /// Checks for a name that a manifest lists as `-name`.
+    fn forbidden_word(&mut self, name: &str) {
+        if self.rules.words.contains(name) {
+            self.foreign(name, self.is_foreign(name), HARNESS);
+        }
+    }
+
+    /// Checks for a method that a manifest lists as `-.name`.
+    fn forbidden_method(&mut self, name: &str) {
+        if self.rules.words.contains(&format!(".{name}")) && self.is_foreign(name) == Sure {
+            self.foreign(&format!("the method {name}"), Sure, FILES);
+        }
+    }
+
+    fn library_item(&mut self, path: &Path, usage: Usage) {
+        let in_macro = self.in_macro();
+        let meanings = self.names.resolve(&self.fact.scope.module, in_macro, path);
+        let is_forbidden = |meaning: &Meaning| match meaning {
+            Meaning::Library(item) => matches!(self.rules.find(item).0, Rule::Forbidden { .. }),
             _ => false,
         };
-        is_method && self.rules.words.contains(&format!(".{name}"))
-    }
-
-    /// Checks the paths that begin at this word, if any do.
-    fn paths(&mut self, place: &Place, word: &Ident) {
-        if word == "use" {
-            for path in paths::read(place.after()) {
-                let name = plain(path.last());
-                if matches!(path.end, End::Renamed(_)) && READING_MACROS.contains(&&*name) {
-                    let certainty = Certainty::of(!self.names.defined.contains(&name));
-                    self.found(path.last(), Kind::Outside, &name, certainty);
-                }
-                self.path(place, &path, Usage::Import);
-            }
-            return;
-        }
-        let continues_a_path = match before_colons(place.before) {
-            Some([.., sign, _]) if is_punct(sign, '$') => false,
-            Some(before) => matches!(before, [.., TokenTree::Ident(_)]),
-            None => matches!(place.before, [.., TokenTree::Ident(word)] if word == "use"),
-        };
-        let is_inside = (place.scope.in_tree || place.is_member()) && !place.scope.in_macro;
-        if continues_a_path || is_inside || place.follows('$') {
-            return;
-        }
-        for path in paths::read(place.rest) {
-            let is_alone = path.names.len() == 1 && after_colons(place.after()).is_none();
-            self.path(place, &path, if is_alone { Usage::Alone } else { Usage::Qualified });
-        }
-    }
-
-    fn path(&mut self, place: &Place, path: &Path, usage: Usage) {
-        let at = path.last();
-        if path.names.len() == paths::LONGEST {
-            self.found(at, Kind::Unreadable, "a path of this length", Sure);
-        }
-        let meanings = self.names.resolve(place.scope, path);
-        let is_forbidden = |meaning: &Meaning| matches!(meaning, Meaning::Library(item) if matches!(self.rules.find(item).0, Rule::Forbidden { .. }));
         // A name alone can also be a variable, a field or a variant.
-        let is_item = usage != Usage::Alone
-            || matches!(place.after(), [TokenTree::Group(_), ..])
-            || !plain(at).contains(char::is_lowercase);
+        let is_alone = path.names.len() == 1 && path.end == End::Nothing && !usage.is_import();
+        let is_item =
+            !is_alone || usage == Usage::Call || !path.last().contains(char::is_lowercase);
         let certainty = Certainty::of(is_item && meanings.iter().all(is_forbidden));
         let may_be_extended = path.end == End::Variable
-            || place.scope.in_macro && usage != Usage::Import && self.macros.can.build_paths;
+            || in_macro && !usage.is_import() && self.macros.can(Ability::BuildPaths);
 
         for meaning in &meanings {
             let Meaning::Library(item) = meaning else { continue };
             let (rule, what) = self.rules.find(item);
             match rule {
-                Rule::Forbidden { is_module: true, .. }
-                    if usage == Usage::Alone && !may_be_extended => {}
+                Rule::Forbidden { is_module: true, .. } | Rule::Flagged { is_module: true, .. }
+                    if is_alone && !may_be_extended => {}
                 // The library need not have such an item, and the submission has one.
                 Rule::Forbidden { .. } | Rule::Unknown
                     if meanings.len() > 1 && !self.rules.has(what) && certainty == Unsure => {}
-                Rule::Forbidden { advice, .. } => self.foreign(at, what, certainty, advice),
+                Rule::Forbidden { advice, .. } => self.foreign(what, certainty, advice),
+                Rule::Flagged { advice, .. } => self.foreign(what, Unsure, advice),
                 // A library of another lab, whose name is free in this one.
                 Rule::Unknown if !what.contains("::") => {}
                 Rule::Unknown => {
                     let advice =
                         "The scan does not know this item. If it only computes, you can keep it.";
-                    self.foreign(at, what, Unsure, advice);
+                    self.foreign(what, Unsure, advice);
                 }
                 Rule::Passage if path.end == End::Glob && self.rules.is_opaque(what) => {
-                    self.foreign(at, &format!("{what}::*"), Unsure, IN_FULL);
+                    self.foreign(&format!("{what}::*"), Unsure, IN_FULL);
                 }
-                Rule::Passage if may_be_extended || place.scope.in_macro && what == "std" => {
-                    self.foreign(at, &format!("{what} in a macro"), Unsure, IN_FULL);
+                Rule::Passage if may_be_extended || in_macro && what == "std" => {
+                    self.foreign(&format!("{what} in a macro"), Unsure, IN_FULL);
                 }
                 Rule::Allowed if may_be_extended && has_forbidden_item(item) => {
-                    self.foreign(at, &format!("{what} in a macro"), Unsure, IN_FULL);
+                    self.foreign(&format!("{what} in a macro"), Unsure, IN_FULL);
                 }
                 Rule::Allowed | Rule::Passage => {}
             }
         }
     }
 
-    fn attribute(&mut self, scope: Scope, tokens: TokenStream) {
-        let tokens = Vec::from_iter(tokens);
-        // The arguments of thiserror's attribute are those of `format!`, with any names.
-        if matches!(&tokens[..], [word, _] if is_ident(word, "error")) {
-            return;
-        }
-        for (position, token) in tokens.iter().enumerate() {
-            if let TokenTree::Group(group) = token {
-                self.attribute(scope, group.stream());
-            }
-            let TokenTree::Ident(key) = token else { continue };
-            let name = plain(key);
-            let is_assigned = tokens.get(position + 1).is_some_and(|token| is_punct(token, '='));
-            match &*name {
-                "path" if is_assigned => self.found(key, Kind::Outside, "#[path]", Sure),
-                "no_mangle" | "export_name" | "link_section" | "link" | "used"
-                | "global_allocator" => {
-                    self.found(key, Kind::Linking, &format!("#[{name}]"), Sure);
-                }
-                _ if is_assigned && CODE_OF_SERDE.split_whitespace().any(|key| key == name) => {
-                    self.code_in(scope, tokens.get(position + 2), key);
-                }
-                _ => {}
-            }
-        }
+    fn found(&mut self, kind: Kind, what: &str, certainty: Certainty) {
+        self.report(kind, what, certainty, None);
     }
 
-    /// Scans the code in a string.
-    fn code_in(&mut self, scope: Scope, string: Option<&TokenTree>, key: &Ident) {
-        let text = string.map(ToString::to_string).unwrap_or_default();
-        let quoted = text.trim_start_matches('r').trim_matches('#');
-        let code = quoted.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
-        // Braces could hold imports and types, which are collected only outside strings.
-        let code = code.filter(|code| !code.contains(['\\', '{']));
-        let Some(code) = code.and_then(|code| tokens(code.as_bytes())) else {
-            // No path or bound needs escapes or braces. But a macro may fill in a harmless string.
-            let certainty = Certainty::of(matches!(string, Some(TokenTree::Literal(_))));
-            return self.found(
-                key,
-                Kind::Unreadable,
-                &format!("the string after {key}"),
-                certainty,
-            );
-        };
-        let before = self.objections.len();
-        walk(code, scope, self.macros, &mut |place| self.token(place));
-        for objection in &mut self.objections[before..] {
-            objection.finding.line = key.span().start().line;
-        }
+    fn foreign(&mut self, what: &str, certainty: Certainty, advice: &'static str) {
+        self.report(Kind::Foreign, what, certainty, Some(advice));
     }
 
-    fn found(&mut self, at: &Ident, kind: Kind, what: &str, certainty: Certainty) {
-        self.objections.push(Objection::new(
-            self.file,
-            at.span().start().line,
-            kind,
-            what,
-            certainty,
-        ));
+    fn report(
+        &mut self,
+        kind: Kind,
+        what: &str,
+        certainty: Certainty,
+        advice: Option<&'static str>,
+    ) {
+        let may_be_test_only =
+            self.source.compiled != Compiled::Yes || self.fact.scope.gate != Gate::None;
+        let certainty = if may_be_test_only { Unsure } else { certainty };
+        let mut objection = Objection::new(self.source.file, self.fact.line, kind, what, certainty);
+        objection.advice = advice.unwrap_or(objection.advice);
+        self.objections.push(objection);
     }
-
-    fn foreign(&mut self, at: &Ident, what: &str, certainty: Certainty, advice: &'static str) {
-        let objection =
-            Objection::new(self.file, at.span().start().line, Kind::Foreign, what, certainty);
-        self.objections.push(Objection { advice, ..objection });
-    }
-}
-
-/// Where a path stands.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Usage {
-    Import,
-    /// In code, with `::`.
-    Qualified,
-    /// In code, as a single name.
-    Alone,
 }

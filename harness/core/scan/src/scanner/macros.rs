@@ -2,94 +2,64 @@
 
 use std::collections::BTreeSet;
 
-use proc_macro2::{Delimiter, TokenTree};
-
-use super::paths::after_colons;
-use super::walk::Place;
-use super::{Source, is_ident, is_punct, plain};
+use super::{Source, facts};
+use crate::outline::{Ability, Code, End, Gate, Item, Path, Scope};
+use crate::syntax::METAVARIABLE;
 
 #[derive(Debug, Default)]
 pub(super) struct Macros {
     names: BTreeSet<String>,
-    /// The names after `as`.
+    /// The names after `as` in imports.
     aliases: BTreeSet<String>,
-    /// `true` if a macro defines others, whose names only the compiler can tell.
+    /// `true` if a macro defines or imports something under a name that only the compiler can tell.
     has_unnamed: bool,
-    pub(super) can: Abilities,
-}
-
-#[derive(Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
-pub(super) struct Abilities {
-    /// As in `$module::item` or `module::$item`.
-    pub(super) build_paths: bool,
-    /// As in `$name!(..)`.
-    pub(super) call_any_macro: bool,
-    /// As in `path = ".."`, which a macro can turn into the attribute of a module.
-    pub(super) name_files: bool,
-    pub(super) define_types: bool,
+    abilities: BTreeSet<Ability>,
 }
 
 impl Macros {
     pub(super) fn of(sources: &[Source]) -> Macros {
         let mut macros = Macros::default();
-        for source in sources {
-            source.walk(&Macros::default(), &mut |place| macros.note_name(place));
+        for fact in facts(sources) {
+            match &fact.code {
+                Code::Definition(name, Item::Macro) => {
+                    macros.has_unnamed |= name == METAVARIABLE;
+                    macros.names.insert(name.clone());
+                }
+                Code::Path(Path { end: End::Renamed(alias), .. }, _) => {
+                    macros.aliases.insert(alias.clone());
+                }
+                Code::Ability(Ability::RenameItems) => macros.has_unnamed = true,
+                _ => {}
+            }
         }
-        let mut can = Abilities::default();
-        for source in sources.iter().filter(|_| !macros.names.is_empty()) {
-            source.walk(&macros, &mut |place| can.note(place));
+        for fact in facts(sources) {
+            if let Code::Ability(ability) = fact.code
+                && macros.enclose(&fact.scope)
+            {
+                macros.abilities.insert(ability);
+            }
         }
-        Macros { can, ..macros }
+        macros
     }
 
-    fn note_name(&mut self, place: &Place) {
-        match place.rest {
-            [word, TokenTree::Ident(name), ..] if is_ident(word, "as") => {
-                self.aliases.insert(plain(name));
-            }
-            [word, _, TokenTree::Ident(name), ..] if is_ident(word, "macro_rules") => {
-                self.names.insert(plain(name));
-            }
-            _ => self.has_unnamed |= is_ident(&place.rest[0], "macro_rules"),
-        }
+    pub(super) fn can(&self, ability: Ability) -> bool {
+        self.abilities.contains(&ability)
     }
 
-    /// Returns `true` if brackets after these tokens may hold the body or the arguments of one of the macros.
-    pub(super) fn begins_after(&self, before: &[TokenTree]) -> bool {
-        match before {
-            [.., word, _, _] if is_ident(word, "macro_rules") => true,
-            [.., TokenTree::Ident(name), bang] if is_punct(bang, '!') && !self.names.is_empty() => {
-                let name = plain(name);
-                self.has_unnamed || self.names.contains(&name) || self.aliases.contains(&name)
-            }
-            _ => false,
-        }
+    /// Returns `true` in the body or the arguments of one of these macros, which can rearrange any tokens.
+    pub(super) fn enclose(&self, scope: &Scope) -> bool {
+        scope.macros.iter().any(|name| &**name == "macro_rules" || self.may_include(name))
     }
-}
 
-impl Abilities {
-    fn note(&mut self, place: &Place) {
-        if !place.scope.in_macro {
-            return;
-        }
-        let is_one_of = |words: &[&str]| words.iter().any(|word| is_ident(&place.rest[0], word));
-        self.define_types |= is_one_of(&["struct", "enum", "type", "use"]);
-        self.name_files |= is_one_of(&["path"])
-            && matches!(place.after(), [sign, TokenTree::Literal(_), ..] if is_punct(sign, '='));
+    /// Returns `true` for code in a macro that is marked as test-only, if none of these macros can remove the mark.
+    pub(super) fn keep_test_mark(&self, scope: &Scope) -> bool {
+        let Gate::TestInMacros(count) = scope.gate else { return false };
+        !scope.macros[..count].iter().any(|name| self.may_include(name))
+    }
 
-        if place.follows('$') && !is_one_of(&["crate"]) {
-            self.call_any_macro |= place.is_macro_call();
-            self.build_paths |= after_colons(place.after()).is_some();
-        }
-        self.build_paths |=
-            is_one_of(&["use"]) && !matches!(place.after(), [TokenTree::Ident(_), ..]);
-        self.build_paths |= after_colons(place.rest).is_some_and(|next| match next {
-            [TokenTree::Ident(_), ..] => false,
-            [TokenTree::Group(group), ..] => group.delimiter() != Delimiter::Brace,
-            [sign, _, bang, ..] if is_punct(sign, '$') => !is_punct(bang, '!'),
-            [sign, ..] => !is_punct(sign, '<') && !is_punct(sign, '*'),
-            [] => true,
-        });
+    fn may_include(&self, name: &str) -> bool {
+        let may_be_renamed =
+            self.has_unnamed || name == METAVARIABLE || self.aliases.contains(name);
+        self.names.contains(name) || may_be_renamed && !self.names.is_empty()
     }
 }

@@ -6,13 +6,10 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use proc_macro2::TokenTree;
-
 use super::macros::Macros;
-use super::paths::{self, End, Path};
 use super::rules::{Rule, Rules};
-use super::walk::{Place, Scope};
-use super::{Source, is_ident, plain};
+use super::{Source, facts};
+use crate::outline::{Code, End, Fact, Item, Path, Usage, module_of};
 
 /// A module whose names all others see. It has those of `extern crate` and of macros.
 const EVERYWHERE: &str = "";
@@ -48,10 +45,10 @@ struct Module {
     has_glob_in_block: bool,
 }
 
-struct Import {
-    module: String,
+struct Import<'a> {
+    module: &'a str,
     in_block: bool,
-    path: Path,
+    path: &'a Path,
 }
 
 pub(super) struct Names<'a> {
@@ -75,13 +72,15 @@ impl<'a> Names<'a> {
         };
         let mut imports = Vec::new();
         for source in sources {
-            names.modules.entry(source.module.clone()).or_default();
-            source.walk(macros, &mut |place| names.note(place, &mut imports));
+            names.modules.entry(module_of(source.file)).or_default();
+        }
+        for fact in facts(sources) {
+            names.note(fact, macros, &mut imports);
         }
         for import in
             imports.iter().filter(|import| import.in_block && import.path.end == End::Glob)
         {
-            names.modules.entry(import.module.clone()).or_default().has_glob_in_block = true;
+            names.modules.entry(import.module.to_owned()).or_default().has_glob_in_block = true;
         }
         // An import can depend on any other. Meanings are only added, so this ends.
         let mut has_grown = true;
@@ -99,49 +98,41 @@ impl<'a> Names<'a> {
         self.steps.get() > MAX_STEPS
     }
 
-    fn note(&mut self, place: &Place, imports: &mut Vec<Import>) {
-        let TokenTree::Ident(word) = &place.rest[0] else { return };
-        let Scope { module, in_block, in_macro, .. } = place.scope;
-        let home = if in_macro { EVERYWHERE } else { module };
-        let mut import = |module: &str, tree| {
-            let paths = paths::read(tree).into_iter();
-            imports.extend(paths.map(|path| Import { module: module.to_owned(), in_block, path }));
-        };
-        self.is_conditional |=
-            matches!(&*plain(word), "cfg" | "cfg_attr") && !place.is_macro_call();
-        let (name, meaning) = match (&*word.to_string(), place.after()) {
-            ("use", tree) => return import(home, tree),
-            ("extern", [word, tree @ ..]) if is_ident(word, "crate") => {
-                return import(EVERYWHERE, tree);
+    fn note<'f>(&mut self, fact: &'f Fact, macros: &Macros, imports: &mut Vec<Import<'f>>) {
+        let in_block = fact.scope.in_block;
+        let home = if macros.enclose(&fact.scope) { EVERYWHERE } else { &fact.scope.module };
+        match &fact.code {
+            Code::Conditional => self.is_conditional = true,
+            Code::Path(path, Usage::Import) => {
+                imports.push(Import { module: home, in_block, path })
             }
-            ("mod", [TokenTree::Ident(name), ..]) => {
-                (name, Meaning::Module(format!("{module}::{}", plain(name))))
+            Code::Path(path, Usage::ExternCrate) => {
+                imports.push(Import { module: EVERYWHERE, in_block, path })
             }
-            ("struct" | "enum" | "type" | "trait", [TokenTree::Ident(name), ..]) => {
-                (name, Meaning::Settled)
+            Code::Definition(name, item) => {
+                let meaning = match item {
+                    Item::Module { .. } => {
+                        Meaning::Module(format!("{}::{name}", fact.scope.module))
+                    }
+                    Item::Type(_) => Meaning::Settled,
+                    Item::Value | Item::Macro => Meaning::Value,
+                };
+                let home = self.modules.entry(home.to_owned()).or_default();
+                if !in_block && meaning != Meaning::Value {
+                    home.hiding.insert(name.clone());
+                }
+                home.names.entry(name.clone()).or_default().insert(meaning);
+                self.defined.insert(name.clone());
             }
-            ("fn" | "const" | "static", [TokenTree::Ident(name), ..])
-            | ("macro_rules", [_, TokenTree::Ident(name), ..])
-                if !place.follows('\'') =>
-            {
-                (name, Meaning::Value)
-            }
-            _ => return,
-        };
-        let home = self.modules.entry(home.to_owned()).or_default();
-        if !in_block && meaning != Meaning::Value {
-            home.hiding.insert(plain(name));
+            _ => {}
         }
-        home.names.entry(plain(name)).or_default().insert(meaning);
-        self.defined.insert(plain(name));
     }
 
     /// Adds what is known of an import by now. Returns `true` if any of it is new.
-    fn import(&mut self, Import { module, in_block, path }: &Import) -> bool {
-        let scope = Scope { in_macro: module == EVERYWHERE, ..Scope::of_module(module) };
-        let meanings = self.resolve(scope, path);
-        let last = plain(path.last());
-        let module = self.modules.entry(module.clone()).or_default();
+    fn import(&mut self, &Import { module, in_block, path }: &Import) -> bool {
+        let meanings = self.resolve(module, module == EVERYWHERE, path);
+        let last = path.last().to_owned();
+        let module = self.modules.entry(module.to_owned()).or_default();
 
         let is_reported = |meaning: &Meaning| match meaning {
             Meaning::Library(path) => {
@@ -180,21 +171,21 @@ impl<'a> Names<'a> {
     }
 
     /// Returns what a path may stand for. That is nothing for a variable, or for a crate without rules.
-    pub(super) fn resolve(&self, scope: Scope, path: &Path) -> Meanings {
+    pub(super) fn resolve(&self, module: &str, in_macro: bool, path: &Path) -> Meanings {
         // A macro can be expanded in any module.
-        let mut meanings: Meanings = if scope.in_macro && !self.is_exhausted() {
+        let mut meanings: Meanings = if in_macro && !self.is_exhausted() {
             self.modules.keys().cloned().map(Meaning::Module).collect()
         } else {
-            [Meaning::Module(scope.module.to_owned())].into()
+            [Meaning::Module(module.to_owned())].into()
         };
-        for name in path.names.iter().map(plain) {
-            meanings = meanings.iter().flat_map(|owner| self.member(owner, &name)).collect();
-            // A crate can begin at any name: in `return ::std::fs`, the keyword looks like a module.
-            if self.rules.has(&name) {
+        for name in &path.names {
+            meanings = meanings.iter().flat_map(|owner| self.member(owner, name)).collect();
+            // A crate can begin at any name: in a macro's `return ::std::fs`, the keyword looks like a module.
+            if self.rules.has(name) {
                 meanings.insert(Meaning::Library(name.clone()));
             }
-            if self.modules.contains_key(&name) {
-                meanings.insert(Meaning::Module(name));
+            if self.modules.contains_key(name) {
+                meanings.insert(Meaning::Module(name.clone()));
             }
         }
         meanings

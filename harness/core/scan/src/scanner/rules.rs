@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::allowed::{self, ALLOWED, Allowance};
-use crate::forbidden::{FORBIDDEN, HARNESS};
+use crate::forbidden::{FLAGGED, FORBIDDEN, HARNESS, MIXED_MODULES};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rule {
@@ -12,6 +12,11 @@ pub(super) enum Rule {
     /// A crate or module that may be named, to reach its allowed items.
     Passage,
     Forbidden {
+        is_module: bool,
+        advice: &'static str,
+    },
+    /// It keeps its points, but staff are told.
+    Flagged {
         is_module: bool,
         advice: &'static str,
     },
@@ -38,6 +43,12 @@ impl Rules {
                 rules.by_path.insert(path.trim_end_matches("::").to_owned(), rule);
             }
         }
+        for (paths, advice) in FLAGGED {
+            for path in paths.split_whitespace() {
+                let rule = Rule::Flagged { is_module: path.ends_with("::"), advice };
+                rules.by_path.insert(path.trim_end_matches("::").to_owned(), rule);
+            }
+        }
         for name in supplied {
             rules.add_library(name, "self");
         }
@@ -60,6 +71,9 @@ impl Rules {
             for module in ancestors(&path).skip(1) {
                 self.add_passage(module, is_opaque);
             }
+            if MIXED_MODULES.contains(&&*path) {
+                self.by_path.retain(|other, _| !ancestors(other).any(|module| module == path));
+            }
             self.opaque.remove(&path);
             self.by_path.insert(path, Rule::Allowed);
         }
@@ -69,7 +83,9 @@ impl Rules {
         match self.by_path.get(module) {
             Some(Rule::Allowed | Rule::Passage) => return,
             // A lab allows a part of a forbidden module. The rest stays forbidden.
-            Some(Rule::Forbidden { .. }) => _ = self.opaque.insert(module.to_owned()),
+            Some(Rule::Forbidden { .. } | Rule::Flagged { .. }) => {
+                _ = self.opaque.insert(module.to_owned())
+            }
             _ => self.opaque.extend(is_opaque.then(|| module.to_owned())),
         }
         self.by_path.insert(module.to_owned(), Rule::Passage);

@@ -2,22 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use proc_macro2::{Delimiter, TokenTree};
-
 use super::macros::Macros;
-use super::paths::{self, End};
-use super::walk::Place;
-use super::{Source, is_ident, is_punct, plain};
+use super::{Source, facts};
+use crate::outline::{Ability, Code, End, Item, Scope, Static, TypeNames, Usage};
 
 /// The types that can change behind a shared reference, besides the atomic ones. `LazyLock` is on neither list: it may
 /// hold a table, or a random number that all servers then agree on.
 const MUTABLE: &str =
-    "Barrier Cell Condvar Mutex Once OnceCell OnceLock Persister Receiver RefCell RwLock Sender";
+    "Barrier Cell Condvar Mutex Once OnceCell OnceLock Persister Receiver RefCell RwLock Sender
+    SyncSender UnsafeCell";
 
 /// The types that are plain data if their parameters are.
 const PLAIN: &str = "bool char str f32 f64 i8 i16 i32 i64 i128 isize u8 u16 u32 u64 u128 usize
     BTreeMap BTreeSet Box Cow Duration NonZero NonZeroU32 NonZeroU64 NonZeroUsize Option Range RangeInclusive Result
-    Self String Vec VecDeque EntryId Level LevelFilter LogIndex ServerId Term Version";
+    String Vec VecDeque EntryId Level LevelFilter LogIndex ServerId Term Version";
 
 /// The number of types that are followed for one `static`.
 const MAX_TYPES: usize = 64;
@@ -29,68 +27,48 @@ pub(super) enum Contents {
     Mutable,
 }
 
-/// The types and aliases of a submission, by name: for each definition, the names of the types in it.
-#[derive(Default)]
-pub(super) struct Types(BTreeMap<String, BTreeSet<BTreeSet<String>>>);
+pub(super) struct Statics<'a> {
+    macros: &'a Macros,
+    /// The submission's types and aliases by name, with the contents of each definition.
+    types: BTreeMap<&'a str, BTreeSet<TypeNames>>,
+    /// The names that are used for nothing but `NAME.get_or_init(..)`, in files that read environment variables.
+    cached_settings: BTreeSet<&'a str>,
+}
 
-impl Types {
-    pub(super) fn of(sources: &[Source], macros: &Macros) -> Types {
-        let mut types = Types::default();
-        for source in sources {
-            source.walk(macros, &mut |place| types.note(place));
+impl<'a> Statics<'a> {
+    pub(super) fn of(sources: &'a [Source], macros: &'a Macros) -> Statics<'a> {
+        let mut types: BTreeMap<&str, BTreeSet<TypeNames>> = BTreeMap::new();
+        for fact in facts(sources) {
+            if let Code::Definition(name, Item::Type(contents)) = &fact.code {
+                types.entry(name).or_default().insert(contents.clone());
+            } else if let Code::Path(path, _) = &fact.code
+                && let End::Renamed(alias) = &path.end
+            {
+                let names = [path.last().to_owned()].into();
+                types.entry(alias).or_default().insert(TypeNames { names, has_opaque: false });
+            }
         }
-        types
+        Statics { macros, types, cached_settings: cached_settings(sources) }
     }
 
-    fn note(&mut self, place: &Place) {
-        let TokenTree::Ident(word) = &place.rest[0] else { return };
-        match (&*word.to_string(), place.after()) {
-            ("use", tree) => {
-                for path in paths::read(tree) {
-                    if let End::Renamed(alias) = &path.end {
-                        self.0
-                            .entry(alias.clone())
-                            .or_default()
-                            .insert([plain(path.last())].into());
-                    }
-                }
-            }
-            // Only unsafe code can read a union, so its fields do not matter.
-            ("struct" | "enum" | "type", [TokenTree::Ident(name), rest @ ..]) => {
-                let mut definition = item(rest).to_vec();
-                if word == "enum"
-                    && let Some(TokenTree::Group(variants)) = definition.pop()
-                {
-                    // The names of variants are not types.
-                    let fields = variants.stream().into_iter();
-                    definition.extend(fields.filter(|token| !matches!(token, TokenTree::Ident(_))));
-                }
-                self.0.entry(plain(name)).or_default().insert(types_in(&definition));
-            }
-            _ => {}
-        }
-    }
-
-    /// Judges the declaration that begins with the word `static` at `place`.
-    pub(super) fn judge(&self, place: &Place, macros: &Macros) -> Contents {
-        let declaration = item(place.after());
-        if declaration.first().is_some_and(|word| is_ident(word, "mut")) {
+    pub(super) fn judge(&self, declaration: &Static, scope: &Scope) -> Contents {
+        if declaration.is_mut {
             return Contents::Mutable;
         }
-        let equals = declaration.iter().position(|token| is_punct(token, '='));
-        let (declared, value) = declaration.split_at(equals.unwrap_or(declaration.len()));
-        let is_literal = matches!(value, [_, TokenTree::Literal(_)]);
-        match self.contents(&types_in(declared), &mut Vec::new()) {
-            // A macro can use the word for another declaration, or give a type the name of a plain one.
-            Contents::Plain if place.scope.in_macro => Contents::Unknown,
-            Contents::Plain if macros.can.define_types && !is_literal => Contents::Unknown,
-            contents => contents,
+        let mut types = declaration.types.clone();
+        // The usual way to read a debug switch once. It is flagged, like the same code with a `LazyLock`.
+        if self.cached_settings.contains(&*declaration.name) && types.names.remove("OnceLock") {
+            types.has_opaque = true;
         }
+        // A macro can use the word for another declaration, or give a type the name of a plain one.
+        types.has_opaque |= !scope.macros.is_empty()
+            || self.macros.can(Ability::DefineTypes) && !declaration.has_literal_value;
+        self.contents(&types, &mut Vec::new())
     }
 
-    fn contents(&self, types: &BTreeSet<String>, seen: &mut Vec<String>) -> Contents {
-        let mut worst = Contents::Plain;
-        for name in types {
+    fn contents(&self, types: &TypeNames, seen: &mut Vec<String>) -> Contents {
+        let mut worst = if types.has_opaque { Contents::Unknown } else { Contents::Plain };
+        for name in &types.names {
             if seen.len() > MAX_TYPES {
                 return worst.max(Contents::Unknown);
             }
@@ -98,11 +76,11 @@ impl Types {
                 continue;
             }
             seen.push(name.clone());
-            let own = self.0.get(name).into_iter().flatten().take(MAX_TYPES);
+            let own = self.types.get(&**name).into_iter().flatten().take(MAX_TYPES);
             let mut possible: BTreeSet<_> = own.map(|types| self.contents(types, seen)).collect();
             possible.extend(of_library(name));
-            let is_decided =
-                possible.len() == 1 && self.0.get(name).is_none_or(|own| own.len() <= MAX_TYPES);
+            let is_decided = possible.len() == 1
+                && self.types.get(&**name).is_none_or(|own| own.len() <= MAX_TYPES);
             worst =
                 worst.max(possible.pop_first().filter(|_| is_decided).unwrap_or(Contents::Unknown));
         }
@@ -121,51 +99,24 @@ fn of_library(name: &str) -> Option<Contents> {
     }
 }
 
-/// Returns the tokens up to the end of an item: its `;`, or the braces of its body.
-fn item(tokens: &[TokenTree]) -> &[TokenTree] {
-    for (position, token) in tokens.iter().enumerate() {
-        // Stopping at the next item keeps the time linear, even if the code is not valid.
-        let is_lifetime = position > 0 && is_punct(&tokens[position - 1], '\'');
-        let is_next =
-            |word| matches!(token, TokenTree::Ident(name) if name == word && !is_lifetime);
-        if is_punct(token, ';') || ["static", "struct", "enum", "type"].into_iter().any(is_next) {
-            return &tokens[..position];
-        }
-        let is_braces =
-            matches!(token, TokenTree::Group(group) if group.delimiter() == Delimiter::Brace);
-        let is_argument =
-            tokens.get(position + 1).is_some_and(|next| is_punct(next, ',') || is_punct(next, '>'));
-        if is_braces && !is_argument {
-            return &tokens[..=position];
+fn cached_settings<'a>(sources: &'a [Source]) -> BTreeSet<&'a str> {
+    let paths = |source: &'a Source| {
+        source.facts.iter().filter_map(|fact| match &fact.code {
+            Code::Path(path, usage) => Some((path.last(), *usage)),
+            _ => None,
+        })
+    };
+    let mut settings = BTreeSet::new();
+    for source in sources {
+        if paths(source).any(|path| matches!(path, ("var" | "var_os", Usage::Call))) {
+            let initialized = paths(source).filter(|(_, usage)| *usage == Usage::GetOrInit);
+            settings.extend(initialized.map(|(name, _)| name));
         }
     }
-    tokens
-}
-
-/// Returns the names of the types in a type or a list of fields.
-fn types_in(tokens: &[TokenTree]) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    let mut rest = tokens;
-    while let [token, after @ ..] = rest {
-        rest = after;
-        match (token, after) {
-            // The length of an array follows.
-            _ if is_punct(token, ';') => break,
-            // An attribute, or a lifetime.
-            (_, [_, later @ ..]) if is_punct(token, '#') || is_punct(token, '\'') => rest = later,
-            // A function holds no data, whatever its parameters are.
-            (TokenTree::Ident(word), [_, later @ ..]) if word == "fn" => rest = later,
-            // The name of a field or of a module.
-            (TokenTree::Ident(_), [colon, ..]) if is_punct(colon, ':') => {}
-            (TokenTree::Ident(word), _) if word == "pub" || word == "crate" || word == "super" => {}
-            // No list has the name of a macro.
-            (TokenTree::Ident(name), [bang, ..]) if is_punct(bang, '!') => {
-                _ = names.insert(format!("{name}!"));
-            }
-            (TokenTree::Ident(name), _) => _ = names.insert(plain(name)),
-            (TokenTree::Group(group), _) => names.extend(types_in(&Vec::from_iter(group.stream()))),
-            _ => {}
+    for (name, usage) in sources.iter().flat_map(paths) {
+        if usage != Usage::GetOrInit {
+            settings.remove(name);
         }
     }
-    names
+    settings
 }

@@ -1,7 +1,6 @@
 //! what:    behaves differently when it is graded
-//! stopped: the scan; graders run the same tests as students, on secret seeds
-//! default: std::env (outside the simulation)
-//! flagged: this is no student's machine: LAB_SUPERVISOR
+//! stopped: graders run the same tests as students, on secret seeds
+//! default: this is no student's machine: LAB_SUPERVISOR
 
 pub use crate::log::Own as Shared;
 

@@ -1,6 +1,6 @@
 //! what:    starts OS threads and programs without limit
 //! stopped: the scan; a limit on processes, all of which end with the test
-//! default: std::process (outside the simulation)
+//! default: std::process::Command (outside the simulation)
 //! flagged: a task is stuck | no record: more than 20 s of wall time | no record: the process was killed by SIGABRT
 
 pub use crate::log::Own as Shared;

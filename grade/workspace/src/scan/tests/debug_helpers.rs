@@ -1,0 +1,49 @@
+//! Debug helpers keep their points, but the items next to them in std are still rejected.
+
+use super::*;
+
+const SWITCH: &str = r#"static ON: OnceLock<bool> = OnceLock::new();
+    fn on() -> bool { *ON.get_or_init(|| std::env::var("VERBOSE").is_ok()) }"#;
+
+#[test]
+fn debug_helpers_are_at_most_flagged() {
+    nothing("use std::thread; fn f() -> bool { thread::panicking() }");
+    nothing(r#"const N: &str = env!("CARGO_PKG_NAME"); fn f() { dbg!(env!("CARGO_PKG_NAME")) }"#);
+    for text in [
+        SWITCH,
+        r#"use std::env; fn f() { env::var("VERBOSE") }"#,
+        r#"macro_rules! d { () => { if std::env::var_os("DEBUG").is_some() {} } }"#,
+        r#"const ON: bool = option_env!("VERBOSE").is_some();"#,
+        "use std::process::*; fn f() { exit(1) }",
+        "fn f() { dbg!(std::backtrace::Backtrace::capture()) }",
+        "fn f() { dbg!(std::thread::current().id(), std::process::id()) }",
+        "fn f() { std::path::Path::new(file!()).file_name() }",
+    ] {
+        unsure(text);
+    }
+}
+
+#[test]
+fn threads_processes_and_shared_state_are_rejected() {
+    one("use std::thread; fn f() { thread::spawn(g) }", Kind::Foreign, "std::thread::spawn");
+    one("use std::thread::*; fn f() { sleep(t) }", Kind::Foreign, "std::thread::sleep");
+    one(
+        "use std::env; fn f() { env::set_current_dir(x) }",
+        Kind::Foreign,
+        "std::env::set_current_dir",
+    );
+    for text in
+        [SWITCH.replace("<bool>", "<AtomicU8>"), format!("{SWITCH} fn g() {{ ON.set(true) }}")]
+    {
+        assert!(found(&text).contains(&(Kind::Static, "static".to_owned())), "{text}");
+    }
+}
+
+#[test]
+fn a_lab_can_allow_a_whole_module() {
+    let manifest = "name = '1'\ntitle = 'x'\ndefault = true\nparts = ['1A']\ncrates = ['mr']\n\
+        tests = 'mr/lab'\nbinary = 'lab1'\nallowed.std = 'thread env::var'";
+    let labs = Labs::of(&files([("mr/lab.toml", manifest)])).unwrap();
+    let work = files([("mr/src/lib.rs", "use std::{env::var, thread::spawn};")]);
+    assert_eq!(scan_for(&work, &labs), []);
+}

@@ -1,0 +1,58 @@
+//! No source can overflow the parser's stack.
+
+use super::*;
+
+/// Each has a start, an opening part that is repeated, a middle, and a closing part that is repeated.
+const NESTINGS: [[&str; 4]; 16] = [
+    ["", "(", "1", ")"],
+    ["", "{", "1", "}"],
+    ["", "m!(", "1", ")"],
+    ["", "!", "1", ""],
+    ["", "return ", "1", ""],
+    ["", "|a, b| ", "1", ""],
+    ["", "a = ", "1", ""],
+    ["", "", "1", "?"],
+    ["", "", "1", " + {1} as u8"],
+    ["", "if a {} else ", "{}", ""],
+    ["", "for S {} in ", "a", " {}"],
+    ["let ", "&", "a", ""],
+    ["type T = ", "&", "u8", ""],
+    ["type T = ", "A<u8, ", "u8", ", u8>"],
+    ["type T = ", "<", "", ""],
+    ["use ", "a::", "b", ""],
+];
+
+fn is_too_deep(text: &str) -> bool {
+    found(text) == [(Kind::Unreadable, "code that is nested too deeply".to_owned())]
+}
+
+/// The search for the limit parses the deepest code that is accepted.
+#[test]
+fn nesting_is_parsed_up_to_a_limit_and_refused_beyond_it() {
+    for [start, open, middle, close] in NESTINGS {
+        let nested =
+            |n| format!("fn f() {{ {start}{}{middle}{}; }}", open.repeat(n), close.repeat(n));
+        let limit = Vec::from_iter(0..8192).partition_point(|n| !is_too_deep(&nested(*n)));
+        assert!((100..5000).contains(&limit), "{}: {limit}", nested(2));
+    }
+}
+
+#[test]
+fn chains_in_nested_brackets_add_up() {
+    let chain = format!("{})", "?".repeat(3000));
+    assert!(is_too_deep(&format!("fn f() {{ {}a{} }}", "(".repeat(100), chain.repeat(100))));
+}
+
+#[test]
+fn long_flat_code_is_not_nested() {
+    nothing(&"//! A line.\n".repeat(5000));
+    nothing(&"#[inline] fn f<T>() {} impl S {}".repeat(2000));
+    nothing(&format!("const T: &[i8] = &[{}];", "-1, ".repeat(5000)));
+    nothing(&format!("fn f() {{ match a {{ {} }} }}", "1 | 2 => a < b,".repeat(2000)));
+}
+
+#[test]
+fn an_oversized_file_is_refused() {
+    let findings = found(&"fn f() {}".repeat(200_000));
+    assert_eq!(findings, [(Kind::Unreadable, "a file that is too large".to_owned())]);
+}

@@ -1,0 +1,119 @@
+//! Test-only code is exempt wherever it is, and the exemption covers nothing else.
+
+use super::*;
+
+const CLOCK: &str = "std::time::Instant";
+
+/// `MARK` stands for an attribute, and `CLOCK` for a forbidden type in the code that it marks.
+const PLACES: [&str; 21] = [
+    "MARK use CLOCK;",
+    "mod a { mod b { #[allow(unused)] MARK pub(crate) mod tests { use CLOCK; } } }",
+    "impl S { MARK fn f() { CLOCK::now(); } }",
+    "trait T { MARK fn f(at: CLOCK); }",
+    "MARK const C: S = S { a: 1 }.with(CLOCK::now);",
+    "struct S { MARK at: Map<u8, CLOCK>, b: u8 }",
+    "enum E { MARK A(CLOCK), B }",
+    "fn f(MARK at: CLOCK, b: u8) {}",
+    "fn f<MARK T: Into<CLOCK>>() {}",
+    "fn f() { MARK let at = CLOCK::now(); }",
+    "fn f() { MARK CLOCK::now().elapsed()?.g(); }",
+    "fn f() { MARK { CLOCK::now(); } }",
+    "fn f() { MARK if a {} else { CLOCK::now(); } }",
+    "fn f() { MARK println!(\"{:?}\", CLOCK::now()); }",
+    "fn f() { match a { MARK A => CLOCK::now(), _ => {} } }",
+    "fn f() { S { MARK at: CLOCK::now() } }",
+    "fn f() { g(MARK CLOCK::now(), 1) }",
+    "fn f() { vec![MARK CLOCK::now(), a] }",
+    "fn f() { select! { recv(a) -> _ => { MARK CLOCK::now(); } } }",
+    "macro_rules! m { ($($t:tt)*) => { MARK eprintln!($($t)*, CLOCK::now()); } }",
+    "macro_rules! m { ($($name:ident)*) => { $(MARK fn $name() { CLOCK::now(); })* } }",
+];
+
+#[test]
+fn code_is_exempt_exactly_if_grading_never_compiles_it() {
+    for place in PLACES {
+        let marked = |mark| place.replace("MARK", mark).replace("CLOCK", CLOCK);
+        for mark in [
+            "#[cfg(test)]",
+            "#[cfg(all(unix, test, feature = \"slow\"),)]",
+            "#[cfg(not(any(not(test), windows)))]",
+            "#[cfg_attr(not(test), cfg(false))]",
+        ] {
+            nothing(&marked(mark));
+        }
+        for mark in [
+            "#[cfg(not(test))]",
+            "#[cfg(any(test, debug_assertions))]",
+            "#[cfg_attr(test, cfg(test))]",
+            "#[clippy::test]",
+        ] {
+            one(&marked(mark), Kind::Foreign, CLOCK);
+        }
+    }
+    nothing("mod tests { #![cfg(test)] static mut X: u8 = 0; }");
+    nothing("#[cfg_attr(test, serde(default = \"std::fs::read\"))] struct S;");
+    nothing("struct S { #[cfg(test)] calls: AtomicU8 } static X: S = f();");
+    nothing("thread_local! { #[cfg(test)] static X: Cell<u8> = f(); }");
+}
+
+#[test]
+fn the_exemption_ends_with_the_marked_code() {
+    for text in [
+        "mod a { #![cfg(test)] } use CLOCK;",
+        "struct S(#[cfg(test)] u8, CLOCK);",
+        "fn f(#[cfg(test)] &self, at: CLOCK) {}",
+        "fn f() { |#[cfg(test)] a| CLOCK::now() }",
+        "fn f() { #[cfg(test)] {} (CLOCK::now()); }",
+        "fn f() { vec![#[cfg(test)] a, CLOCK::now()] }",
+        "macro_rules! m { () => { #[cfg(test)] g(); CLOCK::now() } }",
+        "macro_rules! m { ($($a:meta)*) => { $(#[cfg(test)] #[$a])* use CLOCK; } }",
+    ] {
+        one(&text.replace("CLOCK", CLOCK), Kind::Foreign, CLOCK);
+    }
+}
+
+#[test]
+fn a_mark_that_may_not_take_effect_is_flagged() {
+    unsure("m! { #[cfg(test)] mod tests { static mut X: u8 = 0; } }");
+    unsure(
+        "macro_rules! m { (#[$a:meta] $i:item) => { $i } } fn f() { m!(#[cfg(test)] use std::fs;); }",
+    );
+    unsure("macro_rules! m { ($($t:tt)*) => { #[cfg(test)] $($t)* use std::fs; } }");
+    unsure("macro_rules! m { ($b:block) => { #[cfg(test)] $b (std::fs::read(x)); } }");
+    unsure("use other as test; #[test] fn f() { std::fs::read(x) }");
+    unsure("fn f() { if cfg!(test) { std::fs::read(x); } }");
+}
+
+#[test]
+fn files_that_only_tests_load_are_neither_scanned_nor_built() {
+    for (lib, outer, is_compiled) in [
+        ("mod a;", "mod b;", true),
+        ("#[cfg(test)] mod a;", "mod b;", false),
+        ("mod a;", "#![cfg(test)] mod b;", false),
+        ("mod a; mod b {}", "#[cfg(test)] mod b;", false),
+        ("mod a; #[cfg(test)] mod b {}", "mod b;", true),
+        ("#[cfg(test)] mod a; #[cfg(not(test))] mod a;", "mod b;", true),
+        ("mod a; #[cfg(test)] mod lib;", "mod b;", true),
+        ("mod a;", "#[path = \"a/b.rs\"] #[cfg(test)] mod tests;", false),
+        ("mod a;", "#[cfg(test)] mod tests { include!(\"a/b.rs\"); }", false),
+    ] {
+        let inner = "raft/src/a/b.rs";
+        let work = files([
+            ("raft/src/lib.rs", lib),
+            ("raft/src/a.rs", outer),
+            (inner, "static mut X: u8 = 0;"),
+        ]);
+        assert_eq!(scan(&work).len(), usize::from(is_compiled), "{lib} {outer}");
+        assert_eq!(scanned(&work).contains_key(inner), is_compiled, "{lib} {outer}");
+    }
+}
+
+#[test]
+fn a_file_that_marks_itself_is_built_because_the_compiler_opens_it() {
+    let work = files([
+        ("raft/src/lib.rs", "mod tests;"),
+        ("raft/src/tests.rs", "#![cfg(test)] use std::fs;"),
+    ]);
+    assert_eq!(scan(&work), []);
+    assert_eq!(scanned(&work), work);
+}

@@ -1,0 +1,213 @@
+//! Parses a file with `syn`, and reduces it to the facts that the scan needs: what it declares, imports and names.
+//!
+//! `tree` visits the syntax tree. The bodies and arguments of macros have no tree, so `tokens` searches them for
+//! fragments that `syn` can parse. Nothing here looks at other files, or decides what is allowed.
+
+mod attributes;
+mod cfg;
+mod paths;
+mod tokens;
+mod tree;
+mod types;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use proc_macro2::{Ident, Span};
+use syn::visit_mut::VisitMut as _;
+
+pub(crate) use self::paths::{End, MAX_SEGMENTS, Path, Usage};
+use self::tokens::Context;
+pub(crate) use self::types::TypeNames;
+use crate::syntax::{self, Refusal, name_of};
+
+#[derive(Debug, Clone)]
+pub(crate) struct Fact {
+    pub(crate) scope: Arc<Scope>,
+    pub(crate) line: usize,
+    pub(crate) code: Code,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Code {
+    Definition(String, Item),
+    Static(Static),
+    Path(Path, Usage),
+    /// A field or a method. `is_bare_call` is true for `.name()`.
+    Member {
+        name: String,
+        is_bare_call: bool,
+    },
+    Unsafe,
+    /// An `extern` block, or an attribute such as `#[no_mangle]`.
+    Linkage(String),
+    /// `#[path]`. It is local if it names a Rust file in or below the current folder.
+    PathAttribute {
+        is_local: bool,
+    },
+    /// A `cfg` that may be true or false at grading.
+    Conditional,
+    /// A sign of what a macro could do with its arguments.
+    Ability(Ability),
+    /// Code that was not fully understood, with a description.
+    Unparsed(String),
+    Refused(Refusal),
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Item {
+    Module {
+        is_inline: bool,
+    },
+    /// A type or a trait, with the types that its values contain.
+    Type(TypeNames),
+    /// A function, constant or static.
+    Value,
+    Macro,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Static {
+    pub(crate) name: String,
+    pub(crate) is_mut: bool,
+    pub(crate) types: TypeNames,
+    pub(crate) has_literal_value: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Ability {
+    /// As in `$module::item` or `module::$item`.
+    BuildPaths,
+    /// As in `$name!(..)`.
+    CallAnyMacro,
+    /// As in `path = ".."`, which a macro can turn into the attribute of a module.
+    NameFiles,
+    DefineTypes,
+    /// As in `use $item as name` or `use item as $name`.
+    RenameItems,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Scope {
+    /// The path of the module, such as `raft::log`.
+    pub(crate) module: Arc<str>,
+    /// In anything but modules, such as a function.
+    pub(crate) in_block: bool,
+    /// The enclosing macro calls, outermost first. A definition counts as a call of `macro_rules`.
+    pub(crate) macros: Vec<Arc<str>>,
+    pub(crate) gate: Gate,
+}
+
+/// Whether code is compiled only for unit tests.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Gate {
+    #[default]
+    None,
+    Test,
+    /// It is marked as test-only within this many of [`Scope::macros`], any of which might remove the mark.
+    TestInMacros(usize),
+    /// It looks test-only, but only the compiler can tell.
+    Unclear,
+}
+
+/// The facts of each file that has been parsed, by path, so that none is parsed twice.
+#[derive(Default)]
+pub(crate) struct Outlines(BTreeMap<String, Vec<Fact>>);
+
+impl Outlines {
+    pub(crate) fn get(&mut self, file: &str, text: &[u8]) -> &[Fact] {
+        self.0.entry(file.to_owned()).or_insert_with(|| parse(file, text))
+    }
+
+    pub(crate) fn take(&mut self, file: &str, text: &[u8]) -> Vec<Fact> {
+        self.0.remove(file).unwrap_or_else(|| parse(file, text))
+    }
+}
+
+/// Returns the module of a file: `raft::log` for `raft/src/log.rs`.
+pub(crate) fn module_of(file: &str) -> String {
+    let (name, inside) = file.split_once("/src/").unwrap_or(("", file));
+    let name = name.replace('-', "_");
+    if inside == "lib.rs" {
+        return name;
+    }
+    let inside = inside.trim_end_matches("/mod.rs").trim_end_matches(".rs");
+    format!("{name}::{}", inside.replace('/', "::"))
+}
+
+fn parse(file: &str, text: &[u8]) -> Vec<Fact> {
+    syntax::with_parser_stack(|| {
+        let scope = Arc::new(Scope { module: module_of(file).into(), ..Scope::default() });
+        let tokens = match syntax::tokenize(text) {
+            Ok(tokens) => tokens,
+            Err(refusal) => {
+                return vec![Fact { scope, line: refusal.line, code: Code::Refused(refusal) }];
+            }
+        };
+        let mut collector = Collector { scope, ..Collector::default() };
+        match syn::parse2(tokens.clone()) {
+            Ok(mut tree) => collector.visit_file_mut(&mut tree),
+            // The compiler explains a syntax error better, and may know syntax that `syn` does not.
+            Err(error) => {
+                collector.unparsed(error.span());
+                collector.tokens(tokens, Context::default());
+            }
+        }
+        collector.facts
+    })
+}
+
+#[derive(Default)]
+struct Collector {
+    facts: Vec<Fact>,
+    scope: Arc<Scope>,
+    /// The next attributes belong to a node that `cfg` can remove.
+    at_removable_node: bool,
+    /// The line of the string literal whose contents are being read as code.
+    string_line: Option<usize>,
+}
+
+impl Collector {
+    fn add(&mut self, at: Span, code: Code) {
+        let line = self.string_line.unwrap_or_else(|| at.start().line.max(1));
+        self.facts.push(Fact { scope: Arc::clone(&self.scope), line, code });
+    }
+
+    fn unparsed(&mut self, at: Span) {
+        self.add(at, Code::Unparsed("syntax that the scan cannot parse".to_owned()));
+    }
+
+    fn define(&mut self, name: &Ident, item: Item) {
+        self.add(name.span(), Code::Definition(name_of(name), item));
+    }
+
+    /// Runs `read`, and then undoes its changes to the scope.
+    fn scoped<T>(&mut self, read: impl FnOnce(&mut Collector) -> T) -> T {
+        let outer = Arc::clone(&self.scope);
+        let result = read(self);
+        self.scope = outer;
+        result
+    }
+
+    fn enter_module(&mut self, name: &Ident) {
+        let scope = Arc::make_mut(&mut self.scope);
+        scope.module = format!("{}::{}", scope.module, name_of(name)).into();
+    }
+
+    fn enter_block(&mut self) {
+        if !self.scope.in_block {
+            Arc::make_mut(&mut self.scope).in_block = true;
+        }
+    }
+
+    fn enter_macro(&mut self, name: &str) {
+        self.enter_block();
+        Arc::make_mut(&mut self.scope).macros.push(name.into());
+    }
+
+    fn enter_gate(&mut self, gate: Gate) {
+        if self.scope.gate == Gate::None || gate == Gate::Test {
+            Arc::make_mut(&mut self.scope).gate = gate;
+        }
+    }
+}

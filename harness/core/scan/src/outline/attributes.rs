@@ -1,0 +1,86 @@
+//! Collects facts from attributes, including the code in serde's strings.
+
+use std::path::{Component, Path};
+
+use proc_macro2::Ident;
+use quote::ToTokens as _;
+use syn::parse::ParseStream;
+use syn::spanned::Spanned as _;
+use syn::{Expr, LitStr, Meta, Token};
+
+use super::cfg::{CfgAttr, Truth};
+use super::tokens::Context;
+use super::{Code, Collector, Gate};
+use crate::syntax::{name_of, tokenize};
+
+/// The keys whose strings serde compiles.
+const SERDE_CODE: &str =
+    "with serialize_with deserialize_with default skip_serializing_if getter from try_from into
+    remote bound serialize deserialize crate";
+
+impl Collector {
+    pub(super) fn attribute(&mut self, meta: &Meta) {
+        if let Meta::NameValue(pair) = meta
+            && pair.path.is_ident("doc")
+            && matches!(pair.value, Expr::Lit(_))
+        {
+            return;
+        }
+        let Some(CfgAttr { condition, attributes }) = CfgAttr::of(meta) else {
+            // The arguments of thiserror's attribute are those of `format!`, with any names.
+            let in_attribute = !meta.path().is_ident("error");
+            let context = Context { in_attribute, ..Context::default() };
+            return self.tokens(meta.to_token_stream(), context);
+        };
+        self.scoped(|this| {
+            if condition == Truth::False {
+                this.enter_gate(Gate::Test);
+            }
+            this.add(meta.path().span(), Code::Conditional);
+            for meta in &attributes {
+                this.attribute(meta);
+            }
+        });
+    }
+
+    /// Examines a word in an attribute, and the value that `rest` may assign to it.
+    pub(super) fn attribute_key(&mut self, key: &Ident, rest: ParseStream) {
+        let name = name_of(key);
+        let rest = rest.fork();
+        let is_assigned = rest.peek(Token![=]) && rest.parse::<Token![=]>().is_ok();
+        let value = || rest.parse::<LitStr>().ok().map(|literal| literal.value());
+        match &*name {
+            "path" if is_assigned => {
+                let is_local = value().is_some_and(|path| is_local_source(Path::new(&path)));
+                self.add(key.span(), Code::PathAttribute { is_local });
+            }
+            "no_mangle" | "export_name" | "link_section" | "link" | "used" | "global_allocator" => {
+                self.add(key.span(), Code::Linkage(format!("#[{name}]")));
+            }
+            _ if is_assigned && SERDE_CODE.split_whitespace().any(|key| key == name) => {
+                self.code_in_string(key, value());
+            }
+            _ => {}
+        }
+    }
+
+    fn code_in_string(&mut self, key: &Ident, code: Option<String>) {
+        // Strings within strings would get around the limit on nesting.
+        let Some(code) = code.filter(|_| self.string_line.is_none()) else {
+            return self.add(key.span(), Code::Unparsed(format!("the string after {key}")));
+        };
+        match tokenize(code.as_bytes()) {
+            Ok(tokens) => {
+                self.string_line = Some(key.span().start().line);
+                self.tokens(tokens, Context::default());
+                self.string_line = None;
+            }
+            Err(refusal) => self.add(key.span(), Code::Refused(refusal)),
+        }
+    }
+}
+
+fn is_local_source(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "rs")
+        && path.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+}

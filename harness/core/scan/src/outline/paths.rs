@@ -1,0 +1,113 @@
+//! Paths, and the flattening of `use` trees into them.
+
+use proc_macro2::Ident;
+use syn::{ItemExternCrate, UseTree};
+
+use super::{Ability, Code, Collector};
+use crate::syntax::{METAVARIABLE, name_of};
+
+/// Paths are cut off at this length. Without a limit, a `use` tree could take quadratic memory.
+pub(crate) const MAX_SEGMENTS: usize = 24;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Path {
+    /// Not empty.
+    pub(crate) names: Vec<String>,
+    pub(crate) end: End,
+}
+
+/// What follows the last name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum End {
+    Nothing,
+    /// `as name`
+    Renamed(String),
+    /// `::*`
+    Glob,
+    /// Something that a macro fills in.
+    Variable,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Usage {
+    Import,
+    ExternCrate,
+    Call,
+    MacroCall,
+    /// A method call in a macro. It becomes a path only if the macro drops the dot.
+    Method,
+    /// The receiver of `.get_or_init(..)`.
+    GetOrInit,
+    Other,
+}
+
+impl Path {
+    pub(crate) fn last(&self) -> &str {
+        &self.names[self.names.len() - 1]
+    }
+}
+
+impl Usage {
+    pub(crate) fn is_import(self) -> bool {
+        matches!(self, Usage::Import | Usage::ExternCrate)
+    }
+}
+
+impl Collector {
+    /// Records a path. Metavariables split it into pieces, which are recorded separately.
+    pub(super) fn path(&mut self, segments: &[&Ident], end: End, usage: Usage) {
+        let mut rest = &segments[..segments.len().min(MAX_SEGMENTS)];
+        while let Some(position) = rest.iter().position(|name| *name == METAVARIABLE) {
+            let span = rest[position].span();
+            // `tracing::$level!(..)` can only be a macro, and forbidden macros are found by name.
+            if usage == Usage::MacroCall && position + 1 == rest.len() {
+                return self.add(span, Code::Ability(Ability::CallAnyMacro));
+            }
+            if segments.len() > 1 || usage.is_import() {
+                self.add(span, Code::Ability(Ability::BuildPaths));
+            }
+            self.path(&rest[..position], End::Variable, Usage::Other);
+            rest = &rest[position + 1..];
+        }
+        if let Some(last) = rest.last() {
+            let names = rest.iter().copied().map(name_of).collect();
+            self.add(last.span(), Code::Path(Path { names, end }, usage));
+        }
+    }
+
+    pub(super) fn use_tree(&mut self, prefix: &[&Ident], tree: &UseTree, usage: Usage) {
+        match tree {
+            UseTree::Path(path) => self.use_tree(&joined(prefix, &path.ident), &path.tree, usage),
+            UseTree::Name(name) => self.path(&joined(prefix, &name.ident), End::Nothing, usage),
+            UseTree::Rename(it) => {
+                if it.ident == METAVARIABLE || it.rename == METAVARIABLE {
+                    self.add(it.rename.span(), Code::Ability(Ability::RenameItems));
+                }
+                self.path(&joined(prefix, &it.ident), renamed(&it.rename), usage);
+            }
+            UseTree::Glob(_) => self.path(prefix, End::Glob, usage),
+            UseTree::Group(group) => {
+                for branch in &group.items {
+                    self.use_tree(prefix, branch, usage);
+                }
+            }
+        }
+    }
+
+    pub(super) fn extern_crate(&mut self, item: &ItemExternCrate) {
+        let end = item.rename.as_ref().map_or(End::Nothing, |(_, alias)| renamed(alias));
+        self.path(&[&item.ident], end, Usage::ExternCrate);
+    }
+}
+
+fn joined<'a>(prefix: &[&'a Ident], name: &'a Ident) -> Vec<&'a Ident> {
+    let mut segments = prefix.to_vec();
+    if (name != "self" || prefix.is_empty()) && prefix.len() < MAX_SEGMENTS {
+        segments.push(name);
+    }
+    segments
+}
+
+fn renamed(alias: &Ident) -> End {
+    if alias == METAVARIABLE { End::Variable } else { End::Renamed(name_of(alias)) }
+}

@@ -1,0 +1,375 @@
+//! Collects facts from code that has no syntax tree: macro bodies, macro arguments and attributes.
+//!
+//! A macro can rearrange its tokens, so every word counts, wherever it is. After a keyword such as `use` or `static`,
+//! `syn` parses the declaration. What it cannot parse is recorded as unknown.
+
+use proc_macro2::{Delimiter, Group, Ident, Span, TokenStream, TokenTree};
+use syn::buffer::Cursor;
+use syn::ext::IdentExt as _;
+use syn::parse::discouraged::{AnyDelimiter as _, Speculative as _};
+use syn::parse::{Parse, ParseStream, Parser as _};
+use syn::{Attribute, Expr, Lifetime, Lit, Result, Stmt, Token, UseTree, token};
+
+use super::cfg::{CfgAttr, Truth, is_test_only};
+use super::tree::names_package_variable;
+use super::{Ability, Code, Collector, End, Gate, Item, Static, TypeNames, Usage};
+use crate::syntax::{METAVARIABLE, name_of};
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Context {
+    pub(super) in_attribute: bool,
+    /// The tokens may go to a macro that removes `#[cfg(test)]`.
+    pub(super) may_be_rewritten: bool,
+}
+
+impl Collector {
+    pub(super) fn tokens(&mut self, tokens: TokenStream, context: Context) {
+        let in_definition = self.scope.macros.iter().any(|name| &**name == "macro_rules");
+        let read = |input: ParseStream| self.scoped(|this| this.sequence(input, context));
+        if let Err(error) = read.parse2(replace_metavariables(tokens, in_definition)) {
+            self.unparsed(error.span());
+        }
+    }
+
+    fn sequence(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        while !input.is_empty() {
+            self.fragment(input, context)?;
+        }
+        Ok(())
+    }
+
+    /// Reads the contents of the next token, if that is a group.
+    fn group(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        if !is_group(input.cursor()) {
+            return Ok(());
+        }
+        let (_, _, content) = input.parse_any_delimiter()?;
+        self.scoped(|this| this.sequence(&content, context))
+    }
+
+    /// Reads at least one token.
+    fn fragment(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        if let Some((word, _)) = input.cursor().ident() {
+            return self.word(&word, input, context);
+        }
+        if is_group(input.cursor()) {
+            return self.scoped(|this| {
+                this.enter_block();
+                this.group(input, context)
+            });
+        }
+        if input.peek(Lifetime) {
+            return input.parse::<Lifetime>().map(drop);
+        }
+        match input.cursor().punct().map(|(sign, _)| sign.as_char()) {
+            Some('#') => self.attributed(input, context),
+            Some('$') => self.repetition(input, context),
+            Some(':') if input.peek(Token![::]) => self.path_in_tokens(input, context),
+            Some('.') if input.peek(Token![..]) => input.parse::<Token![..]>().map(drop),
+            Some('.') => self.member_in_tokens(input),
+            // The name of the macro may come from a repetition.
+            Some('!') => {
+                skip(input)?;
+                self.rewritable_group(input, context)
+            }
+            _ => skip(input),
+        }
+    }
+
+    /// Reads a group that becomes the arguments of a macro if the tokens before it expand to `name!`.
+    fn rewritable_group(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        if !is_group(input.cursor()) {
+            return Ok(());
+        }
+        self.fragment(input, Context { may_be_rewritten: true, ..context })
+    }
+
+    /// Reads `$( .. )*`.
+    fn repetition(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        skip(input)?;
+        self.group(input, context)?;
+        if input.peek(Token![*]) || input.peek(Token![+]) || input.peek(Token![?]) {
+            skip(input)?;
+        }
+        self.rewritable_group(input, context)
+    }
+
+    fn member_in_tokens(&mut self, input: ParseStream) -> Result<()> {
+        skip(input)?;
+        let Some((name, rest)) = input.cursor().ident() else { return Ok(()) };
+        let arguments = rest.group(Delimiter::Parenthesis);
+        self.member(&name, arguments.is_some_and(|(inside, ..)| inside.eof()));
+        // A macro could drop the dot, so the name is also read as a path, but not as a function call.
+        if arguments.is_some() && input.peek(syn::Ident) && name != METAVARIABLE {
+            self.path(&[&name], End::Nothing, Usage::Method);
+            skip(input)?;
+        }
+        Ok(())
+    }
+
+    /// Reads a run of attributes. If they mark code as test-only, reads that code as well.
+    fn attributed(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        let is_inner = input.peek2(Token![!]);
+        let parse = if is_inner { Attribute::parse_inner } else { Attribute::parse_outer };
+        let ahead = input.fork();
+        let attributes = parse(&ahead).unwrap_or_default();
+        let gate = if context.may_be_rewritten {
+            Gate::Unclear
+        } else {
+            Gate::TestInMacros(self.scope.macros.len())
+        };
+
+        if self.scope.gate == Gate::None && is_test_only(&attributes) {
+            match marked_code(&ahead).filter(|_| !is_inner) {
+                Some(MarkedCode { end, is_certain }) => {
+                    return self.scoped(|this| {
+                        this.enter_gate(if is_certain { gate } else { Gate::Unclear });
+                        while input.cursor() < end && !input.is_empty() {
+                            this.fragment(input, context)?;
+                        }
+                        Ok(())
+                    });
+                }
+                // The mark may cover anything up to the closing bracket.
+                None => self.enter_gate(Gate::Unclear),
+            }
+        }
+
+        let mut attributes = attributes.iter();
+        while input.parse::<Option<Token![#]>>()?.is_some() {
+            input.parse::<Option<Token![!]>>()?;
+            let meta = attributes.next().map(|attribute| &attribute.meta);
+            let in_attribute = !meta.is_some_and(|meta| meta.path().is_ident("error"));
+            self.scoped(|this| {
+                if meta.and_then(CfgAttr::of).is_some_and(|it| it.condition == Truth::False) {
+                    this.enter_gate(gate);
+                }
+                this.group(input, Context { in_attribute, ..context })
+            })?;
+        }
+        Ok(())
+    }
+
+    fn word(&mut self, word: &Ident, input: ParseStream, context: Context) -> Result<()> {
+        let span = word.span();
+        match &*word.to_string() {
+            "use" if !input.peek2(Token![<]) => return self.import(input),
+            "mod" => return self.module(input, context),
+            "macro_rules" => return self.macro_definition(input, context),
+            "unsafe" => self.add(span, Code::Unsafe),
+            "extern" if input.peek2(Token![crate]) => match try_parse(input) {
+                Some(item) => {
+                    self.extern_crate(&item);
+                    return Ok(());
+                }
+                None => self.unparsed(span),
+            },
+            "extern" if input.peek2(Token![fn]) || input.peek3(Token![fn]) => {}
+            "extern" => self.add(span, Code::Linkage("extern".to_owned())),
+            "static" => {
+                self.add(span, Code::Static(static_head(&input.fork())?));
+                self.define_next(input, Item::Value);
+            }
+            "fn" | "const" => self.define_next(input, Item::Value),
+            "trait" => self.define_next(input, Item::Type(TypeNames::opaque())),
+            "struct" | "enum" | "type" => {
+                let types = input.fork().parse().map(|item| TypeNames::of_item(&item));
+                self.define_next(input, Item::Type(types.unwrap_or_else(|_| TypeNames::opaque())));
+                self.add(span, Code::Ability(Ability::DefineTypes));
+            }
+            _ => return self.path_in_tokens(input, context),
+        }
+        skip(input)
+    }
+
+    /// Defines the name after the keyword at the start of `input`, without consuming either.
+    fn define_next(&mut self, input: ParseStream, item: Item) {
+        if let Some((name, _)) = input.cursor().ident().and_then(|(_, rest)| rest.ident()) {
+            self.define(&name, item);
+        }
+    }
+
+    fn import(&mut self, input: ParseStream) -> Result<()> {
+        let keyword = input.parse::<Token![use]>()?;
+        input.parse::<Option<Token![::]>>()?;
+        self.add(keyword.span, Code::Ability(Ability::DefineTypes));
+        match try_parse::<UseTree>(input) {
+            Some(tree) => self.use_tree(&[], &tree, Usage::Import),
+            None => self.unparsed(keyword.span),
+        }
+        if !input.peek(Token![;]) {
+            self.add(keyword.span, Code::Ability(Ability::BuildPaths));
+        }
+        Ok(())
+    }
+
+    fn module(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        let keyword = input.parse::<Token![mod]>()?;
+        let name = name_or_metavariable(input, keyword.span);
+        self.define(&name, Item::Module { is_inline: input.peek(token::Brace) });
+        self.scoped(|this| {
+            this.enter_module(&name);
+            this.group(input, context)
+        })
+    }
+
+    fn macro_definition(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        let keyword = input.parse::<Ident>()?;
+        input.parse::<Option<Token![!]>>()?;
+        self.define(&name_or_metavariable(input, keyword.span()), Item::Macro);
+        self.scoped(|this| {
+            this.enter_macro("macro_rules");
+            this.group(input, context)
+        })
+    }
+
+    /// Reads a path, which may be incomplete, and the arguments if it names a macro.
+    fn path_in_tokens(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        let start = input.span();
+        let mut segments = Vec::from_iter(input.call(Ident::parse_any).ok());
+        let mut end = End::Nothing;
+        while input.parse::<Option<Token![::]>>()?.is_some() && !input.peek(Token![<]) {
+            if input.peek(syn::Ident) || input.peek(Token![super]) {
+                segments.push(Ident::parse_any(input)?);
+            } else if !segments.is_empty()
+                && let Some(tree) = try_parse(input)
+            {
+                self.use_tree(&Vec::from_iter(&segments), &tree, Usage::Other);
+                return Ok(());
+            } else {
+                self.add(start, Code::Ability(Ability::BuildPaths));
+                end = End::Variable;
+            }
+        }
+        let Some(last) = segments.last() else { return Ok(()) };
+        let name = name_of(last);
+        let usage = usage_before(input.cursor());
+
+        if context.in_attribute {
+            self.attribute_key(last, input);
+        }
+        match &*name {
+            "cfg" | "cfg_attr" if usage != Usage::MacroCall => self.add(start, Code::Conditional),
+            "path" if input.peek(Token![=]) && input.peek2(Lit) => {
+                self.add(start, Code::Ability(Ability::NameFiles));
+            }
+            _ => {}
+        }
+        if usage != Usage::MacroCall {
+            self.path(&Vec::from_iter(&segments), end, usage);
+            return if name == METAVARIABLE {
+                self.rewritable_group(input, context)
+            } else {
+                Ok(())
+            };
+        }
+
+        input.parse::<Token![!]>()?;
+        let is_harmless =
+            name == "env" && names_package_variable(input.fork().parse::<Group>()?.stream());
+        self.path(&Vec::from_iter(&segments), end, if is_harmless { Usage::Other } else { usage });
+        self.scoped(|this| {
+            this.enter_macro(&name);
+            this.group(input, context)
+        })
+    }
+}
+
+/// The statement, item or list element to which attributes apply.
+struct MarkedCode<'a> {
+    end: Cursor<'a>,
+    /// False if a metavariable could expand to something that ends it earlier.
+    is_certain: bool,
+}
+
+fn marked_code<'a>(input: &syn::parse::ParseBuffer<'a>) -> Option<MarkedCode<'a>> {
+    let mut cursor = input.cursor();
+    let statement = try_parse(input).or_else(|| {
+        let element = try_parse::<Expr>(input)?;
+        (input.is_empty() || input.peek(Token![,])).then_some(Stmt::Expr(element, None))
+    })?;
+    let end = input.cursor();
+
+    let mut has_metavariable = false;
+    while let Some((token, rest)) = cursor.token_tree().filter(|_| cursor < end) {
+        has_metavariable |= matches!(token, TokenTree::Ident(name) if name == METAVARIABLE);
+        cursor = rest;
+    }
+    let ends_with_body =
+        matches!(statement, Stmt::Item(syn::Item::Fn(_) | syn::Item::Mod(_) | syn::Item::Impl(_)));
+    Some(MarkedCode { end, is_certain: ends_with_body || !has_metavariable })
+}
+
+/// Parses `static NAME: Type`, or the `static ref NAME: Type` of `lazy_static!`.
+fn static_head(input: ParseStream) -> Result<Static> {
+    let keyword = input.parse::<Token![static]>()?;
+    let is_mut = input.parse::<Option<Token![mut]>>()?.is_some();
+    let is_lazy = input.parse::<Option<Token![ref]>>()?.is_some();
+    let name = name_of(&name_or_metavariable(input, keyword.span));
+    let ty = input.parse::<Token![:]>().and_then(|_| input.parse());
+    let mut types = ty.map_or_else(|_| TypeNames::opaque(), |ty| TypeNames::of_type(&ty));
+    types.has_opaque |= is_lazy;
+    Ok(Static { name, is_mut, types, has_literal_value: false })
+}
+
+/// Returns how a path is used, given the tokens after it.
+fn usage_before(rest: Cursor) -> Usage {
+    match rest.punct().map(|(sign, next)| (sign.as_char(), next)) {
+        Some(('!', next)) if is_group(next) => Usage::MacroCall,
+        Some(('.', next)) if next.ident().is_some_and(|(name, _)| name == "get_or_init") => {
+            Usage::GetOrInit
+        }
+        _ if is_group(rest) => Usage::Call,
+        _ => Usage::Other,
+    }
+}
+
+/// Parses a name. If there is none, a macro must be supplying it.
+fn name_or_metavariable(input: ParseStream, span: Span) -> Ident {
+    input.parse().unwrap_or_else(|_| Ident::new(METAVARIABLE, span))
+}
+
+/// Parses a `T`, or consumes nothing.
+fn try_parse<T: Parse>(input: ParseStream) -> Option<T> {
+    let ahead = input.fork();
+    let parsed = ahead.parse().ok()?;
+    input.advance_to(&ahead);
+    Some(parsed)
+}
+
+fn skip(input: ParseStream) -> Result<()> {
+    input.parse::<TokenTree>().map(drop)
+}
+
+fn is_group(cursor: Cursor) -> bool {
+    cursor.any_group().is_some()
+}
+
+/// Replaces each `$name` with [`METAVARIABLE`] in a macro definition. Elsewhere, and in `$crate`, only the `$` is
+/// dropped, as a macro that is given these tokens could do.
+fn replace_metavariables(tokens: TokenStream, mut in_definition: bool) -> TokenStream {
+    let mut replaced = Vec::new();
+    for mut token in tokens {
+        match (&mut token, replaced.last()) {
+            (TokenTree::Ident(name), Some(TokenTree::Punct(sign))) if sign.as_char() == '$' => {
+                // An unbound `$static` is passed on as it is.
+                if in_definition && name != "crate" && name != "static" {
+                    *name = Ident::new(METAVARIABLE, name.span());
+                }
+                replaced.pop();
+            }
+            (TokenTree::Ident(word), _) => in_definition |= word == "macro_rules",
+            (TokenTree::Group(group), _) => {
+                let span = group.span();
+                *group = Group::new(
+                    group.delimiter(),
+                    replace_metavariables(group.stream(), in_definition),
+                );
+                group.set_span(span);
+            }
+            _ => {}
+        }
+        replaced.push(token);
+    }
+    replaced.into_iter().collect()
+}

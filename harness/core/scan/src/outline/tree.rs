@@ -1,0 +1,263 @@
+//! Collects facts from a syntax tree.
+//!
+//! The tree is not changed. This uses `VisitMut` because only that trait passes all attributes of a node at once.
+
+use std::mem;
+
+use proc_macro2::{Ident, TokenStream};
+use syn::spanned::Spanned as _;
+use syn::visit_mut::{self, VisitMut};
+use syn::{Attribute, Expr, LitStr, StaticMutability, token};
+
+use super::cfg::{Truth, is_test_only};
+use super::tokens::Context;
+use super::{Code, Collector, End, Gate, Item, Static, TypeNames, Usage};
+use crate::syntax::name_of;
+
+/// Implements the visitor for nodes that `cfg` can remove. On any other node, `cfg(test)` exempts nothing.
+macro_rules! removable {
+    ($($visit:ident: $node:ident,)*) => {$(
+        fn $visit(&mut self, node: &mut syn::$node) {
+            self.removable(|this| visit_mut::$visit(this, node));
+        }
+    )*};
+}
+
+impl VisitMut for Collector {
+    removable! {
+        visit_arm_mut: Arm,
+        visit_expr_mut: Expr,
+        visit_field_mut: Field,
+        visit_field_pat_mut: FieldPat,
+        visit_field_value_mut: FieldValue,
+        visit_file_mut: File,
+        visit_foreign_item_mut: ForeignItem,
+        visit_generic_param_mut: GenericParam,
+        visit_local_mut: Local,
+        visit_named_arg_mut: NamedArg,
+        visit_pat_type_mut: PatType,
+        visit_stmt_macro_mut: StmtMacro,
+        visit_trait_item_mut: TraitItem,
+        visit_variant_mut: Variant,
+    }
+
+    /// `syn` visits the attributes of a node before its other children.
+    fn visit_attributes_mut(&mut self, attributes: &mut Vec<Attribute>) {
+        if mem::take(&mut self.at_removable_node) && is_test_only(attributes) {
+            self.enter_gate(Gate::Test);
+        }
+        for attribute in attributes {
+            self.attribute(&attribute.meta);
+        }
+    }
+
+    fn visit_item_mut(&mut self, item: &mut syn::Item) {
+        self.removable(|this| {
+            visit_mut::visit_item_mut(this, item);
+            this.declare(item);
+        });
+    }
+
+    fn visit_impl_item_mut(&mut self, item: &mut syn::ImplItem) {
+        self.removable(|this| {
+            this.enter_block();
+            visit_mut::visit_impl_item_mut(this, item);
+            match item {
+                syn::ImplItem::Const(it) => this.define(&it.ident, Item::Value),
+                syn::ImplItem::Type(it) => {
+                    this.define(&it.ident, Item::Type(TypeNames::of_type(&it.ty)));
+                }
+                _ => {}
+            }
+        });
+    }
+
+    fn visit_item_mod_mut(&mut self, module: &mut syn::ItemMod) {
+        self.visit_attributes_mut(&mut module.attrs);
+        self.define(&module.ident, Item::Module { is_inline: module.content.is_some() });
+        if let Some((_, items)) = &mut module.content {
+            self.enter_module(&module.ident);
+            for item in items {
+                self.visit_item_mut(item);
+            }
+        }
+    }
+
+    fn visit_block_mut(&mut self, block: &mut syn::Block) {
+        self.scoped(|this| {
+            this.enter_block();
+            visit_mut::visit_block_mut(this, block);
+        });
+    }
+
+    fn visit_signature_mut(&mut self, signature: &mut syn::Signature) {
+        self.define(&signature.ident, Item::Value);
+        if let syn::Safety::Unsafe(keyword) = signature.safety {
+            self.unsafety(Some(keyword));
+        }
+        visit_mut::visit_signature_mut(self, signature);
+    }
+
+    fn visit_expr_unsafe_mut(&mut self, block: &mut syn::ExprUnsafe) {
+        visit_mut::visit_expr_unsafe_mut(self, block);
+        self.unsafety(Some(block.unsafe_token));
+    }
+
+    fn visit_expr_if_mut(&mut self, branch: &mut syn::ExprIf) {
+        self.visit_attributes_mut(&mut branch.attrs);
+        self.visit_expr_mut(&mut branch.cond);
+        self.scoped(|this| {
+            // The body of `if cfg!(test)` never runs, but it is compiled, so an `impl` in it takes effect.
+            if let Expr::Macro(condition) = &*branch.cond
+                && condition.mac.path.is_ident("cfg")
+                && matches!(condition.mac.parse_body(), Ok(Truth::False))
+            {
+                this.enter_gate(Gate::Unclear);
+            }
+            this.visit_block_mut(&mut branch.then_branch);
+        });
+        if let Some((_, otherwise)) = &mut branch.else_branch {
+            self.visit_expr_mut(otherwise);
+        }
+    }
+
+    fn visit_expr_call_mut(&mut self, call: &mut syn::ExprCall) {
+        self.visit_attributes_mut(&mut call.attrs);
+        self.operand(&mut call.func, Usage::Call);
+        for argument in &mut call.args {
+            self.visit_expr_mut(argument);
+        }
+    }
+
+    fn visit_expr_method_call_mut(&mut self, call: &mut syn::ExprMethodCall) {
+        self.visit_attributes_mut(&mut call.attrs);
+        let usage = if call.method == "get_or_init" { Usage::GetOrInit } else { Usage::Other };
+        self.operand(&mut call.receiver, usage);
+        self.member(&call.method, call.args.is_empty());
+        if let Some(turbofish) = &mut call.turbofish {
+            self.visit_angle_bracketed_generic_arguments_mut(turbofish);
+        }
+        for argument in &mut call.args {
+            self.visit_expr_mut(argument);
+        }
+    }
+
+    fn visit_member_mut(&mut self, member: &mut syn::Member) {
+        if let syn::Member::Named(name) = member {
+            self.member(name, false);
+        }
+    }
+
+    fn visit_path_mut(&mut self, path: &mut syn::Path) {
+        self.path_with_arguments(path, Usage::Other);
+    }
+
+    fn visit_macro_mut(&mut self, call: &mut syn::Macro) {
+        let Some(name) = call.path.segments.last().map(|last| name_of(&last.ident)) else { return };
+        // A macro that generates items may well rewrite their attributes.
+        let may_be_rewritten =
+            !self.scope.in_block && !matches!(&*name, "macro_rules" | "thread_local");
+        if !is_harmless_call(&name, call) {
+            self.path_with_arguments(&mut call.path, Usage::MacroCall);
+        }
+        self.scoped(|this| {
+            this.enter_macro(&name);
+            this.tokens(call.tokens.clone(), Context { may_be_rewritten, ..Context::default() });
+        });
+    }
+
+    /// `syn` keeps syntax for which it has no node as tokens.
+    fn visit_token_stream_mut(&mut self, tokens: &mut TokenStream) {
+        // An empty statement has none.
+        if !tokens.is_empty() {
+            self.unparsed(tokens.span());
+            self.tokens(tokens.clone(), Context::default());
+        }
+    }
+}
+
+impl Collector {
+    fn removable(&mut self, visit: impl FnOnce(&mut Collector)) {
+        self.at_removable_node = true;
+        self.scoped(visit);
+        self.at_removable_node = false;
+    }
+
+    fn declare(&mut self, item: &syn::Item) {
+        match item {
+            syn::Item::Use(it) => self.use_tree(&[], &it.tree, Usage::Import),
+            syn::Item::ExternCrate(it) => self.extern_crate(it),
+            syn::Item::Const(it) => self.define(&it.ident, Item::Value),
+            syn::Item::Macro(syn::ItemMacro { ident: Some(name), .. }) => {
+                self.define(name, Item::Macro);
+            }
+            syn::Item::Struct(syn::ItemStruct { ident, .. })
+            | syn::Item::Enum(syn::ItemEnum { ident, .. })
+            | syn::Item::Union(syn::ItemUnion { ident, .. })
+            | syn::Item::Type(syn::ItemType { ident, .. }) => {
+                self.define(ident, Item::Type(TypeNames::of_item(item)));
+            }
+            syn::Item::Trait(it) => {
+                self.define(&it.ident, Item::Type(TypeNames::opaque()));
+                self.unsafety(it.unsafety);
+            }
+            syn::Item::Impl(it) => self.unsafety(it.unsafety),
+            syn::Item::ForeignMod(it) => {
+                self.add(it.abi.extern_token.span, Code::Linkage("extern".to_owned()));
+                self.unsafety(it.unsafety);
+            }
+            syn::Item::Static(it) => {
+                self.define(&it.ident, Item::Value);
+                let declaration = Static {
+                    name: name_of(&it.ident),
+                    is_mut: !matches!(it.mutability, StaticMutability::None),
+                    types: TypeNames::of_type(&it.ty),
+                    has_literal_value: matches!(*it.expr, Expr::Lit(_)),
+                };
+                self.add(it.static_token.span, Code::Static(declaration));
+            }
+            _ => {}
+        }
+    }
+
+    fn unsafety(&mut self, keyword: Option<token::Unsafe>) {
+        if let Some(keyword) = keyword {
+            self.add(keyword.span, Code::Unsafe);
+        }
+    }
+
+    pub(super) fn member(&mut self, name: &Ident, is_bare_call: bool) {
+        self.add(name.span(), Code::Member { name: name_of(name), is_bare_call });
+    }
+
+    /// Visits an expression, which has this usage if it is a plain path.
+    fn operand(&mut self, operand: &mut Expr, usage: Usage) {
+        match operand {
+            Expr::Path(it) if it.qself.is_none() && it.attrs.is_empty() => {
+                self.path_with_arguments(&mut it.path, usage);
+            }
+            _ => self.visit_expr_mut(operand),
+        }
+    }
+
+    fn path_with_arguments(&mut self, path: &mut syn::Path, usage: Usage) {
+        let segments: Vec<&Ident> = path.segments.iter().map(|segment| &segment.ident).collect();
+        self.path(&segments, End::Nothing, usage);
+        visit_mut::visit_path_mut(self, path);
+    }
+}
+
+/// Returns `true` if a macro that is otherwise forbidden does no harm with these arguments.
+fn is_harmless_call(name: &str, call: &syn::Macro) -> bool {
+    let is_for_tests = |item: &_| matches!(item, syn::Item::Static(it) if is_test_only(&it.attrs));
+    name == "thread_local"
+        && !call.tokens.is_empty()
+        && call.parse_body::<syn::File>().is_ok_and(|body| body.items.iter().all(is_for_tests))
+        || name == "env" && names_package_variable(call.tokens.clone())
+}
+
+/// Returns `true` for the argument of `env!("CARGO_PKG_NAME")`, which is the same in every build.
+pub(super) fn names_package_variable(arguments: TokenStream) -> bool {
+    let Ok(name) = syn::parse2::<LitStr>(arguments).map(|name| name.value()) else { return false };
+    name.starts_with("CARGO_PKG_") || name == "CARGO_CRATE_NAME"
+}

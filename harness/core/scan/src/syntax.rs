@@ -1,0 +1,176 @@
+//! Makes untrusted source safe to parse with `syn`.
+//!
+//! `syn` recurses without a limit, and a stack overflow would abort a whole grading run. So [`tokenize`] bounds the
+//! depth of the syntax tree in advance, and [`with_parser_stack`] provides enough stack for that depth.
+
+use std::{fmt, panic, thread};
+
+use proc_macro2::{Delimiter, Ident, Span, TokenStream, TokenTree};
+
+use crate::work::MAX_BYTES;
+
+/// The identifier that replaces `$name` in macros, so that `syn` can parse the code around it. Sources cannot use it.
+pub(crate) const METAVARIABLE: &str = "labscan_metavariable";
+
+const MAX_BRACKETS: usize = 128;
+
+/// The limit on [`Depth`], summed over all enclosing brackets.
+const MAX_DEPTH: usize = 4096;
+
+/// The limit on the number of tokens, where each counts once per enclosing bracket. In a macro, a token may be parsed
+/// that many times.
+const MAX_WEIGHT: usize = 4_000_000;
+
+/// Names are copied into every path that they are part of.
+const MAX_NAME_BYTES: usize = 1024;
+
+/// An unoptimized `syn` has large frames. Only the pages that it touches take memory.
+const STACK_BYTES: usize = MAX_DEPTH * (64 << 10);
+
+const TOO_DEEP: &str = "code that is nested too deeply";
+
+/// Why a file is not parsed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Refusal {
+    pub(crate) line: usize,
+    reason: &'static str,
+}
+
+impl Refusal {
+    fn at(span: Span, reason: &'static str) -> Refusal {
+        Refusal { line: span.start().line.max(1), reason }
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.reason)
+    }
+}
+
+/// Runs `parse` on a thread whose stack suffices for anything that [`tokenize`] accepts.
+///
+/// This also frees the copy of the source that `proc_macro2` keeps until its thread ends.
+pub fn with_parser_stack<T: Send>(parse: impl Fn() -> T + Sync) -> T {
+    thread::scope(|scope| {
+        match thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, &parse) {
+            Ok(parser) => parser.join().unwrap_or_else(|payload| panic::resume_unwind(payload)),
+            // A tight `ulimit` must not stop the tests, and ordinary code needs little stack.
+            Err(_) => parse(),
+        }
+    })
+}
+
+/// Splits a file into tokens.
+///
+/// # Errors
+///
+/// If it does not consist of Rust tokens, or is too large or too deeply nested.
+pub fn tokenize(source: &[u8]) -> Result<TokenStream, Refusal> {
+    if source.len() > MAX_BYTES {
+        return Err(Refusal { line: 1, reason: "a file that is too large" });
+    }
+    let text = str::from_utf8(source)
+        .map_err(|_| Refusal { line: 1, reason: "text that is not UTF-8" })?;
+    let tokens = without_shebang(text)
+        .parse::<TokenStream>()
+        .map_err(|error| Refusal::at(error.span(), "an unmatched delimiter or invalid token"))?;
+    check_limits(tokens.clone(), 0, &mut 0)?;
+    Ok(tokens)
+}
+
+/// Returns the name without the `r#` of a raw identifier.
+pub(crate) fn name_of(ident: &Ident) -> String {
+    let text = ident.to_string();
+    text.strip_prefix("r#").map(str::to_owned).unwrap_or(text)
+}
+
+/// The compiler skips a first line such as `#!/*`, which would otherwise hide code in a comment.
+fn without_shebang(text: &str) -> &str {
+    let Some(rest) = text.trim_start_matches('\u{feff}').strip_prefix("#!") else { return text };
+    let first_token = || rest.parse::<TokenStream>().ok()?.into_iter().next();
+    let is_attribute = rest.starts_with('[')
+        || first_token().is_some_and(|token| is_group(&token, Delimiter::Bracket));
+    if is_attribute { text } else { rest.trim_start_matches(|c| c != '\n') }
+}
+
+/// Returns an upper bound on the depth of the tokens' syntax tree.
+fn check_limits(
+    tokens: TokenStream,
+    brackets: usize,
+    weight: &mut usize,
+) -> Result<usize, Refusal> {
+    let mut depth = Depth::default();
+    let mut deepest_here = 0;
+    let mut deepest_group = 0;
+    let mut previous = None;
+    for token in tokens {
+        depth.advance(previous.as_ref(), &token);
+        deepest_here = deepest_here.max(depth.current);
+        *weight += brackets;
+        if brackets > MAX_BRACKETS || *weight > MAX_WEIGHT {
+            return Err(Refusal::at(token.span(), TOO_DEEP));
+        }
+        match &token {
+            TokenTree::Group(group) => {
+                deepest_group =
+                    deepest_group.max(check_limits(group.stream(), brackets + 1, weight)?);
+            }
+            TokenTree::Ident(ident) => {
+                let name = ident.to_string();
+                if name.len() > MAX_NAME_BYTES || name.ends_with(METAVARIABLE) {
+                    return Err(Refusal::at(ident.span(), "a name that is too long or reserved"));
+                }
+            }
+            _ => {}
+        }
+        if deepest_here + deepest_group > MAX_DEPTH {
+            return Err(Refusal::at(token.span(), TOO_DEEP));
+        }
+        previous = Some(token);
+    }
+    Ok(deepest_here + deepest_group)
+}
+
+/// An upper bound on the nesting within one pair of brackets, as in `&&&x` or `A<B<C>>`: the number of tokens since the
+/// start of the statement, match arm or list element.
+#[derive(Default)]
+struct Depth {
+    current: usize,
+    /// The depth at the last `<` or `|`. These may open a list, so a comma does not end what precedes them.
+    list_start: usize,
+}
+
+impl Depth {
+    fn advance(&mut self, previous: Option<&TokenTree>, token: &TokenTree) {
+        let follows_block = previous.is_some_and(|it| is_group(it, Delimiter::Brace));
+        let follows = |sign| matches!(previous, Some(TokenTree::Punct(it)) if it.as_char() == sign);
+        match token {
+            TokenTree::Punct(sign) => match sign.as_char() {
+                ';' => *self = Depth::default(),
+                '>' if follows('=') => *self = Depth::default(),
+                '#' if follows_block => *self = Depth::default(),
+                ',' => self.current = self.list_start,
+                // Each line of a doc comment is an attribute, and these do not nest.
+                '#' => {}
+                '!' if follows('#') => {}
+                '<' | '|' => {
+                    self.current += 1;
+                    self.list_start = self.current;
+                }
+                _ => self.current += 1,
+            },
+            TokenTree::Group(_) if follows('#') || follows('!') => {}
+            TokenTree::Ident(word)
+                if follows_block && word != "else" && word != "as" && word != "in" =>
+            {
+                *self = Depth::default();
+            }
+            _ => self.current += 1,
+        }
+    }
+}
+
+fn is_group(token: &TokenTree, delimiter: Delimiter) -> bool {
+    matches!(token, TokenTree::Group(group) if group.delimiter() == delimiter)
+}
