@@ -6,8 +6,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use labscan::manifest::Lab;
-use proc_macro2::TokenStream;
-use proc_macro2::TokenTree::{self, Group, Ident, Punct};
+use labscan::syntax::{tokenize, with_parser_stack};
+use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
+use syn::parse::discouraged::Speculative as _;
+use syn::parse::{ParseStream, Parser as _};
+use syn::{Attribute, Ident, Item, ItemMod, Token};
 
 use super::cargo::Program;
 
@@ -70,32 +73,124 @@ fn tests_in(file: &Path, top: &Path) -> Vec<String> {
             module.extend([&name.to_string_lossy(), "::"]);
         }
     }
-    let text = fs::read_to_string(file).ok().filter(|text| text.contains("test]"));
-    text.and_then(|text| text.parse().ok()).map_or_else(Vec::new, |code| tests_among(code, &module))
+    let text = fs::read_to_string(file).unwrap_or_default();
+    // Parsing is slow, and most files have no tests.
+    let mut attributes = text.split("#[").skip(1).filter_map(|rest| rest.split(['(', ']']).next());
+    if !attributes.any(is_test_attribute) {
+        return Vec::new();
+    }
+    with_parser_stack(|| {
+        tokenize(text.as_bytes()).map_or_else(|_| Vec::new(), |code| tests_among(code, &module))
+    })
 }
 
 fn tests_among(code: TokenStream, module: &str) -> Vec<String> {
-    let tokens: Vec<TokenTree> = code.into_iter().collect();
     let mut tests = Vec::new();
-    let mut is_marked = false;
-    for window in tokens.windows(3) {
-        match window {
-            [Punct(hash), Group(attribute), _] if hash.as_char() == '#' => {
-                is_marked |= attribute.stream().to_string().rsplit(' ').next() == Some("test");
+    let read = |input: ParseStream| {
+        input.call(Attribute::parse_inner)?;
+        while !input.is_empty() {
+            let ahead = input.fork();
+            if let Ok(item) = ahead.parse() {
+                input.advance_to(&ahead);
+                tests.extend(tests_in_item(item, module));
+            } else {
+                tests.extend(tests_in_invalid_item(input, module)?);
             }
-            [Ident(keyword), Ident(name), _] if keyword == "fn" && is_marked => {
-                tests.push(format!("{module}{name}"));
-                is_marked = false;
-            }
-            [Ident(keyword), Ident(name), Group(body)] if keyword == "mod" => {
-                tests.extend(tests_among(body.stream(), &format!("{module}{name}::")));
-            }
-            // Macros such as `proptest!` contain ordinary tests.
-            [_, Punct(bang), Group(body)] if bang.as_char() == '!' => {
-                tests.extend(tests_among(body.stream(), module));
-            }
-            _ => {}
         }
-    }
+        Ok(())
+    };
+    // The compiler reports syntax errors. The tests before one are still worth finding.
+    let _ = read.parse2(without_bodies(code));
     tests
+}
+
+fn tests_in_item(item: Item, module: &str) -> Vec<String> {
+    match item {
+        Item::Fn(function) if marks_test(&function.attrs) => {
+            vec![format!("{module}{}", function.sig.ident)]
+        }
+        Item::Mod(ItemMod { ident, content: Some((_, items)), .. }) => {
+            let module = format!("{module}{ident}::");
+            items.into_iter().flat_map(|item| tests_in_item(item, &module)).collect()
+        }
+        Item::Macro(call) if call.ident.is_none() => tests_among(call.mac.tokens, module),
+        _ => Vec::new(),
+    }
+}
+
+/// Reads the start of an item with a syntax error, or with a macro's own syntax, as in `proptest!`'s `fn f(n in 0..9)`.
+fn tests_in_invalid_item(input: ParseStream, module: &str) -> syn::Result<Vec<String>> {
+    let attributes = input.call(Attribute::parse_outer)?;
+    input.parse::<syn::Visibility>()?;
+    if input.parse::<Option<Token![mod]>>()?.is_some() {
+        let module = format!("{module}{}::", input.parse::<Ident>()?);
+        return Ok(input
+            .parse::<Group>()
+            .map(|body| tests_among(body.stream(), &module))
+            .unwrap_or_default());
+    }
+    if marks_test(&attributes) && input.parse::<Option<Token![fn]>>()?.is_some() {
+        return Ok(vec![format!("{module}{}", input.parse::<Ident>()?)]);
+    }
+    input.parse::<TokenTree>()?;
+    Ok(Vec::new())
+}
+
+fn marks_test(attributes: &[Attribute]) -> bool {
+    let mut names = attributes.iter().filter_map(|attribute| attribute.path().segments.last());
+    names.any(|name| is_test_attribute(&name.ident.to_string()))
+}
+
+/// Returns `true` for `test`, `rstest`, `test_case` and the like. The tests that these generate are in a module named
+/// after the function, so its name selects them.
+fn is_test_attribute(name: &str) -> bool {
+    name.contains("test") || name.contains("quickcheck")
+}
+
+/// Empties all braces but those of modules and macros. They hold most of the code, and no test.
+fn without_bodies(code: TokenStream) -> TokenStream {
+    let mut tokens = Vec::new();
+    for mut token in code {
+        if let TokenTree::Group(group) = &mut token
+            && group.delimiter() == Delimiter::Brace
+        {
+            let body = match &tokens[..] {
+                [.., TokenTree::Ident(keyword), _] if keyword == "mod" => {
+                    without_bodies(group.stream())
+                }
+                [.., TokenTree::Punct(bang)] if bang.as_char() == '!' => group.stream(),
+                _ => TokenStream::new(),
+            };
+            *group = Group::new(Delimiter::Brace, body);
+        }
+        tokens.push(token);
+    }
+    tokens.into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{env, process};
+
+    use super::*;
+
+    #[test]
+    fn tests_are_found_under_any_test_attribute() {
+        let file = env::temp_dir().join(format!("labmain-sources-{}.rs", process::id()));
+        for (code, expected) in [
+            ("#[test] #[ignore] pub fn a() {} fn helper() {} #[cfg(test)] fn b() {}", "a"),
+            ("#[test_case(1 => 2; \"one\")] #[test_case(2)] fn a(n: u8) -> u8 { n }", "a"),
+            ("#[fixture] fn f() {} #[rstest] #[case(1)] fn a(#[case] n: u8) {}", "a"),
+            ("//! Docs\n#[tokio::test(start_paused = true)] async fn a() {}", "a"),
+            ("mod x { #![cfg(test)] mod y { #[test] fn a() {} } } mod z;", "x::y::a"),
+            ("proptest! { #![proptest_config(c())] #[test] fn a(n in 0..9) {} }", "a"),
+            ("mod x { struct; #[test] fn a() { let } } #[test] fn b() {}", "x::a b"),
+            ("// #[test] fn a() {}\nconst S: &str = \"#[test] fn b() {}\";", ""),
+            (&format!("#[test] fn a(x: {}u8) {{}}", "&".repeat(100_000)), ""),
+        ] {
+            fs::write(&file, code).unwrap();
+            assert_eq!(tests_in(&file, &file).join(" "), expected, "{code}");
+        }
+        fs::remove_file(file).unwrap();
+    }
 }
