@@ -51,6 +51,7 @@ impl fmt::Display for Refusal {
 /// Runs `parse` on a thread whose stack suffices for anything that [`tokenize`] accepts.
 ///
 /// This also frees the copy of the source that `proc_macro2` keeps until its thread ends.
+#[expect(clippy::disallowed_methods, reason = "parsing happens outside any simulation")]
 pub fn with_parser_stack<T: Send>(parse: impl Fn() -> T + Sync) -> T {
     thread::scope(|scope| {
         match thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, &parse) {

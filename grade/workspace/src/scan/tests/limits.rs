@@ -32,7 +32,8 @@ fn nesting_is_parsed_up_to_a_limit_and_refused_beyond_it() {
     for [start, open, middle, close] in NESTINGS {
         let nested =
             |n| format!("fn f() {{ {start}{}{middle}{}; }}", open.repeat(n), close.repeat(n));
-        let limit = Vec::from_iter(0..8192).partition_point(|n| !is_too_deep(&nested(*n)));
+        let depths: Vec<usize> = (0..8192).collect();
+        let limit = depths.partition_point(|n| !is_too_deep(&nested(*n)));
         assert!((100..5000).contains(&limit), "{}: {limit}", nested(2));
     }
 }

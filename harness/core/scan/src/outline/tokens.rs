@@ -229,9 +229,11 @@ impl Collector {
         let mut segments = Vec::from_iter(input.call(Ident::parse_any).ok());
         let mut end = End::Nothing;
         while input.parse::<Option<Token![::]>>()?.is_some() && !input.peek(Token![<]) {
-            if input.peek(syn::Ident) || input.peek(Token![super]) {
+            let is_relative = input.peek(Token![self]) || input.peek(Token![super]);
+            if input.peek(syn::Ident) || is_relative {
                 segments.push(Ident::parse_any(input)?);
             } else if !segments.is_empty()
+                && !input.peek(Ident::peek_any)
                 && let Some(tree) = try_parse(input)
             {
                 self.use_tree(&Vec::from_iter(&segments), &tree, Usage::Other);

@@ -49,7 +49,7 @@ impl Checks<'_> {
             }
             // A local file is scanned, but as the wrong module, so its imports may be misread.
             Code::PathAttribute { is_local } => {
-                self.found(Kind::Outside, "#[path]", Certainty::of(!is_local))
+                self.found(Kind::Outside, "#[path]", Certainty::of(!is_local));
             }
             Code::Unsafe => self.found(Kind::Unsafe, "unsafe", Sure),
             Code::Linkage(what) => self.found(Kind::Linking, what, Sure),
@@ -88,10 +88,10 @@ impl Checks<'_> {
             "include" | "env" if is_call => self.found(Kind::Outside, name, Sure),
             // This renames the module as well as the macro.
             "env" if is_renamed && path.names[0] == "std" => {
-                self.found(Kind::Outside, name, Unsure)
+                self.found(Kind::Outside, name, Unsure);
             }
             "include" | "env" if is_renamed => {
-                self.found(Kind::Outside, name, self.is_foreign(name))
+                self.found(Kind::Outside, name, self.is_foreign(name));
             }
             // A macro could add the `!`.
             "include" if self.in_macro() => {
@@ -129,7 +129,7 @@ impl Checks<'_> {
                 );
             }
             names if names.len() == MAX_SEGMENTS => {
-                self.found(Kind::Unreadable, "a path of this length", Sure)
+                self.found(Kind::Unreadable, "a path of this length", Sure);
             }
             [.., owner, method] if owner.starts_with("Path") => self.forbidden_method(method),
             _ => {}

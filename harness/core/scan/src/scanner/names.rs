@@ -104,10 +104,10 @@ impl<'a> Names<'a> {
         match &fact.code {
             Code::Conditional => self.is_conditional = true,
             Code::Path(path, Usage::Import) => {
-                imports.push(Import { module: home, in_block, path })
+                imports.push(Import { module: home, in_block, path });
             }
             Code::Path(path, Usage::ExternCrate) => {
-                imports.push(Import { module: EVERYWHERE, in_block, path })
+                imports.push(Import { module: EVERYWHERE, in_block, path });
             }
             Code::Definition(name, item) => {
                 let meaning = match item {

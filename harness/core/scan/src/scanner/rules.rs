@@ -84,7 +84,7 @@ impl Rules {
             Some(Rule::Allowed | Rule::Passage) => return,
             // A lab allows a part of a forbidden module. The rest stays forbidden.
             Some(Rule::Forbidden { .. } | Rule::Flagged { .. }) => {
-                _ = self.opaque.insert(module.to_owned())
+                _ = self.opaque.insert(module.to_owned());
             }
             _ => self.opaque.extend(is_opaque.then(|| module.to_owned())),
         }
