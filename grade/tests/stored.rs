@@ -193,6 +193,12 @@ fn excuses_and_doubts_are_part_of_a_term() {
     assert_eq!(notes, ["service: excused", "service: a draft that was not submitted", ""]);
 }
 
+/// `grading-4` has version 3 of `gradebook.json`. Al's submission is reviewed, and Bo's grade cell says `pending`.
+#[test]
+fn an_unknown_grade_is_no_zero_in_a_term() {
+    assert_eq!(term_of("grading-4", "23:59", &[], "service_score"), ["10", ""]);
+}
+
 #[test]
 fn a_regrade_counts_late_days_as_the_first_grading_did() {
     let course = scratch("stored-regrade");

@@ -12,7 +12,8 @@ use super::unused::Unused;
 use crate::files::read_json;
 
 /// The version of `gradebook.json`. A file without one has version 0. Version 1 adds `deadlines`, and 2 the rest.
-pub(super) const VERSION: u32 = 2;
+/// Version 3 adds the kind `unknown_grade` to `unused`.
+pub(super) const VERSION: u32 = 3;
 
 /// What the download and the tables say about a class, beyond its submissions and their times.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -31,6 +31,7 @@ mod people;
 mod platforms;
 pub(crate) mod reserved;
 mod roster;
+mod routine;
 pub mod sheet;
 pub(crate) mod spreadsheet;
 mod statements;
@@ -159,12 +160,17 @@ impl Class {
             platform,
             unused,
         };
-        class.note_unused(roster.as_ref(), times.as_ref());
+        class.note_unused(roster.as_ref(), times.as_ref(), tables.assignment.as_deref());
         Ok(class)
     }
 
     /// Records the uploads and the cells that nothing has used.
-    fn note_unused(&mut self, roster: Option<&Roster>, times: Option<&Table>) {
+    fn note_unused(
+        &mut self,
+        roster: Option<&Roster>,
+        times: Option<&Table>,
+        assignment: Option<&str>,
+    ) {
         let mut submissions: BTreeMap<&str, usize> = BTreeMap::new();
         for Entry { student, skipped, doubt, .. } in &self.entries {
             *submissions.entry(student).or_default() += 1;
@@ -181,13 +187,18 @@ impl Class {
                 let is_in_all = |n: &usize| lists.iter().all(|list| list.contains(n));
                 table.ignored().into_iter().filter(is_in_all).collect::<Vec<_>>()
             };
-            let statements = Statements::new(table, &ignored(), self.sheet.as_ref());
+            let statements = Statements::new(table, &ignored(), self.sheet.as_ref(), assignment);
             for (student, row) in rows {
                 let count = submissions.get(student).copied().unwrap_or(0);
                 self.unused.add(student, statements.facts(row, count));
             }
-            if let rest @ [_, ..] = &ignored()[..] {
-                eprintln!("{}: ignored columns: {}", table.name, table.headers(rest));
+            let headers = &table.header.cells;
+            let mut rest = ignored();
+            rest.retain(|n| {
+                !table.is_about_scores(*n) && !routine::is_routine(headers, &headers[*n])
+            });
+            if !rest.is_empty() {
+                eprintln!("{}: ignored columns: {}", table.name, table.headers(&rest));
             }
         };
         if let Some(roster) = roster {

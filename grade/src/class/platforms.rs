@@ -22,6 +22,7 @@ use super::adapter::{Adapter, Hints, OTHERWISE, Upload};
 use super::columns::Column;
 use super::entry::Entry;
 use super::item::{GRADESCOPE_INDEX, Item};
+use super::routine;
 use super::sheet::{Sheet, Students};
 use super::table::{Heading, Row, Table};
 use crate::files::text;
@@ -188,7 +189,9 @@ pub(super) fn sheet(
 ) -> Result<Option<Sheet>> {
     let of_canvas = if platform == Platform::Canvas { entries } else { &[] };
     Ok(Some(match (roster, platform) {
-        (Some(roster), _) if moodle::Moodle.has_written(roster.table) => moodle::worksheet(roster),
+        (Some(roster), _) if moodle::Moodle.has_written(roster.table) => {
+            return Ok(moodle::worksheet(roster));
+        }
         (Some(roster), _) if canvas::is_export(roster.table) => {
             canvas::sheet(Some(roster), of_canvas, named)?
         }
@@ -220,10 +223,20 @@ pub(super) fn table(
     Table::parse(name, text, known, |headers| {
         let heading = |(key, header): (String, &String)| Heading {
             key,
-            is_about_scores: is_assignment(header) || gradescope::is_about_scores(headers, header),
+            is_about_scores: is_assignment(header)
+                || routine::is_total(headers, header)
+                || gradescope::is_about_scores(headers, header),
         };
         gradescope::keys(headers, named).into_iter().zip(headers).map(heading).collect()
     })
+}
+
+/// Returns the title of the assignment whose grades are in the column with this header, if there is one.
+pub(super) fn assignment_title<'a>(headers: &[String], header: &'a str) -> Option<&'a str> {
+    let readers =
+        [canvas::assignment, blackboard::assignment, brightspace::assignment, moodle::assignment];
+    let title = readers.iter().find_map(|read| read(header)).map(|assignment| assignment.title);
+    title.or_else(|| gradescope::is_assignment(headers, header).then_some(header))
 }
 
 /// Returns `true` if a header is that of an assignment in some platform's gradebook.

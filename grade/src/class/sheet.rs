@@ -119,7 +119,9 @@ impl Sheet {
     ) -> Result<Option<usize>> {
         let headers = &table.header.cells;
         let all: Vec<usize> = (0..headers.len()).filter(|n| read(&headers[*n]).is_some()).collect();
-        let has_no_score = |cell: &str| cell.is_empty() || awaits_grade(cell) || is_excuse(cell);
+        let has_no_score = |cell: &str| {
+            cell.is_empty() || awaits_grade(cell) || is_excuse(cell) || is_unassigned(cell)
+        };
         let is_meant = |n: &usize| match (named, read(&headers[*n])) {
             (Some(named), Some(one)) => [key(&headers[*n]), key(one.title)].contains(&key(named)),
             _ => all.len() == 1 && table.rows.iter().all(|row| has_no_score(&row.cells[*n])),
@@ -144,6 +146,11 @@ impl Sheet {
 /// Returns `true` if a cell of a gradebook says that the student need not do the assignment.
 pub(super) fn is_excuse(cell: &str) -> bool {
     ["ex", "excused", "exempt", "exempted"].contains(&&*key(cell))
+}
+
+/// Returns `true` for what Canvas writes if a student was not given the assignment.
+pub(super) fn is_unassigned(cell: &str) -> bool {
+    cell.eq_ignore_ascii_case("N/A")
 }
 
 /// Returns `true` if a cell of a gradebook says that there is work without a grade.

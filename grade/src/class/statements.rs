@@ -1,15 +1,12 @@
 //! What a row of a table says about a student, other than names, times and deadlines.
 
 use super::claims::says_nothing;
+use super::platforms::{self, canvas};
+use super::routine::is_routine;
 use super::sheet::{self, Sheet};
 use super::table::{Row, Table};
 use super::unused::{Fact, Kind};
-use crate::files::text::{excerpt, key};
-
-/// The keys of columns that platforms fill in for everybody, and that cannot bear on a grade.
-const BOOKKEEPING: &str = "section sections sectionname lastaccess integrationid rootaccount canvasgroupid groupid \
-    githubid studentrepositoryname studentrepositoryurl viewcount submissioncount totalscore pointsawarded \
-    lastmodifiedgrade lastmodifiedsubmission submissiontime submissiontimestamp";
+use crate::files::text::{excerpt, key, normalized};
 
 /// How the keys of a status begin if the platform has the work, and if it does not count any as submitted.
 const SUBMITTED: [&str; 3] = ["submitted", "graded", "ungraded"];
@@ -20,14 +17,22 @@ const ABSENT: [&str; 2] = ["nosubmission", "missing"];
 #[derive(Clone, Copy)]
 enum Topic {
     Status,
-    /// The grade in this assignment.
+    /// The grade in this assignment, which an import replaces.
     Grade,
+    /// The grade in this assignment, in a column that no import changes.
+    ReadOnlyGrade,
     /// The grade in an assignment that may be this one.
     AnyGrade,
+    /// Any other column about scores, if it is unknown which one has this assignment's.
+    OtherScore,
+    /// A column `grade` or `score` that staff have added.
+    OwnGrade,
     /// Whether the student is excused.
     Excuse,
     /// Whether the student can get a grade.
     Eligibility,
+    /// An unknown column in which most rows have `no` or 0.
+    Exception,
     Unknown,
 }
 
@@ -36,13 +41,30 @@ pub(super) struct Statements<'a> {
     table: &'a Table,
     /// Each with its position.
     columns: Vec<(usize, Topic)>,
+    is_canvas: bool,
 }
 
 impl<'a> Statements<'a> {
     /// `ignored` has the positions of the columns that nothing else has used.
-    pub(super) fn new(table: &'a Table, ignored: &[usize], sheet: Option<&Sheet>) -> Self {
+    pub(super) fn new(
+        table: &'a Table,
+        ignored: &[usize],
+        sheet: Option<&Sheet>,
+        assignment: Option<&str>,
+    ) -> Self {
         let grade = sheet.and_then(|sheet| table.position(sheet.header.last()?));
-        let topic = |n: usize| match &*key(&table.header.cells[n]) {
+        let headers = &table.header.cells;
+        let of_scores =
+            |n: usize| match (platforms::assignment_title(headers, &headers[n]), assignment) {
+                (Some(title), Some(named)) if key(title) == key(named) => Topic::ReadOnlyGrade,
+                (Some(_), None) => Topic::AnyGrade,
+                _ => Topic::OtherScore,
+            };
+        let is_mostly_negative = |n: usize| {
+            let cells = table.rows.iter().map(|row| &row.cells[n]);
+            2 * cells.filter(|cell| is_negative(cell)).count() > table.rows.len()
+        };
+        let topic = |n: usize| match &*key(&headers[n]) {
             _ if Some(n) == grade => Some(Topic::Grade),
             "status" | "submissionstatus" => Some(Topic::Status),
             "excused" | "exempt" => {
@@ -51,14 +73,17 @@ impl<'a> Statements<'a> {
             }
             "availability" | "gradecanbechanged" => Some(Topic::Eligibility),
             _ if !ignored.contains(&n) => None,
-            _ if table.is_about_scores(n) => grade.is_none().then_some(Topic::AnyGrade),
-            header if BOOKKEEPING.split(' ').any(|known| known == header) => None,
+            _ if table.is_about_scores(n) => grade.is_none().then(|| of_scores(n)),
+            "totalscore" | "pointsawarded" => Some(Topic::ReadOnlyGrade),
+            _ if is_routine(headers, &headers[n]) => None,
             // What all rows have in common is about the assignment.
             _ if table.rows.iter().all(|row| row.cells[n] == table.rows[0].cells[n]) => None,
+            "grade" | "score" => Some(Topic::OwnGrade),
+            _ if is_mostly_negative(n) => Some(Topic::Exception),
             _ => Some(Topic::Unknown),
         };
         let columns = (0..table.header.cells.len()).filter_map(|n| Some((n, topic(n)?)));
-        Statements { table, columns: columns.collect() }
+        Statements { table, columns: columns.collect(), is_canvas: canvas::is_export(table) }
     }
 
     /// Returns what a row says that is not used. `submissions` is the number that its student has in this grading.
@@ -66,7 +91,11 @@ impl<'a> Statements<'a> {
         let fact = |(n, topic): &(usize, Topic)| {
             let cell = &row.cells[*n];
             let subject = format!("the column {}", self.table.headers(&[*n]));
-            Some(Fact::new(topic.kind_of(cell, submissions)?, &subject, &excerpt(cell)))
+            Some(Fact::new(
+                topic.kind_of(cell, submissions, self.is_canvas)?,
+                &subject,
+                &excerpt(cell),
+            ))
         };
         self.columns.iter().filter_map(fact).collect()
     }
@@ -74,29 +103,61 @@ impl<'a> Statements<'a> {
 
 impl Topic {
     /// Returns what a cell amounts to, or `None` if it only confirms what the grading has found.
-    fn kind_of(self, cell: &str, submissions: usize) -> Option<Kind> {
+    fn kind_of(self, cell: &str, submissions: usize, is_canvas: bool) -> Option<Kind> {
         let word = key(cell);
         let is_among = |starts: &[&str]| starts.iter().any(|start| word.starts_with(start));
         let has_work = submissions > 0;
         match self {
             _ if ["", "-"].contains(&cell) => None,
-            Topic::Unknown => Some(Kind::Cell),
-            Topic::Eligibility => (word != "yes").then_some(Kind::Cell),
-            Topic::AnyGrade => sheet::is_excuse(cell).then_some(Kind::Cell),
+            // It is not certain that the cell is about this assignment, so it only prevents a zero.
+            Topic::AnyGrade | Topic::OwnGrade if !has_work && !is_known_grade(cell) => {
+                Some(Kind::UnknownGrade)
+            }
+            Topic::Unknown | Topic::OwnGrade => Some(Kind::Cell),
+            Topic::Exception => (!is_negative(cell)).then_some(Kind::Cell),
+            Topic::Eligibility => (word != "yes" && word != "available").then_some(Kind::Cell),
+            Topic::AnyGrade | Topic::OtherScore => sheet::is_excuse(cell).then_some(Kind::Cell),
             _ if sheet::is_excuse(cell) => Some(Kind::Excused),
             Topic::Excuse if ["yes", "y", "true", "1", "x"].contains(&&*word) => {
                 Some(Kind::Excused)
             }
             // It may name another assignment.
             Topic::Excuse => (word.is_empty() || !says_nothing(cell)).then_some(Kind::Cell),
-            _ if is_among(&SUBMITTED) || sheet::awaits_grade(cell) => {
+            Topic::Grade if is_canvas && !has_work && sheet::is_unassigned(cell) => {
+                Some(Kind::Excused)
+            }
+            Topic::Grade | Topic::ReadOnlyGrade if !is_known_grade(cell) => {
+                Some(Kind::UnknownGrade)
+            }
+            _ if is_among(&SUBMITTED) || sheet::awaits_grade(without_score(&word)) => {
                 (!has_work).then_some(Kind::Unmatched)
             }
             _ if is_among(&UNSUBMITTED) => Some(if has_work { Kind::Draft } else { Kind::Cell }),
             // Staff may have added work that came by mail.
             _ if is_among(&ABSENT) => has_work.then_some(Kind::Cell),
             Topic::Grade => Some(Kind::Grade),
+            Topic::ReadOnlyGrade => None,
             Topic::Status => Some(Kind::Cell),
         }
     }
+}
+
+/// Returns `true` for a number, or for a known status without any further words.
+fn is_known_grade(cell: &str) -> bool {
+    let number = normalized(cell).replace([',', '%'], "");
+    let word = key(cell);
+    let status = without_score(&word);
+    number.trim().parse().is_ok_and(f64::is_finite)
+        || [&SUBMITTED[..], &UNSUBMITTED, &ABSENT].concat().contains(&status)
+        || sheet::awaits_grade(status)
+        || sheet::is_excuse(cell)
+}
+
+/// Removes the score of an earlier attempt from the key of a status such as `Needs Grading(30.00)`.
+fn without_score(key: &str) -> &str {
+    key.trim_end_matches(|c: char| c.is_ascii_digit())
+}
+
+fn is_negative(cell: &str) -> bool {
+    !key(cell).is_empty() && says_nothing(cell)
 }

@@ -29,6 +29,8 @@ pub(crate) enum Kind {
     Draft,
     /// A row of a table whose submission is missing, or could be one of several.
     Unmatched,
+    /// A grade cell that is neither empty, a number, nor a known status.
+    UnknownGrade,
     Excused,
     /// Something about the deadline that cannot be read.
     Deadline,
@@ -42,13 +44,15 @@ pub(crate) enum Kind {
 
 impl Kind {
     /// The kinds that leave a student without a score until staff decide.
-    pub(crate) const DOUBTS: [Kind; 3] = [Kind::LaterCode, Kind::Draft, Kind::Unmatched];
+    pub(crate) const DOUBTS: [Kind; 4] =
+        [Kind::LaterCode, Kind::Draft, Kind::Unmatched, Kind::UnknownGrade];
 
     pub(crate) const fn title(self) -> &'static str {
         match self {
             Kind::LaterCode => "later code was not graded",
             Kind::Draft => "a draft that was not submitted",
             Kind::Unmatched => "a row has no clear submission",
+            Kind::UnknownGrade => "a grade cell needs manual review",
             Kind::Excused => "excused",
             Kind::Deadline => "a deadline could not be read",
             Kind::Grade => "already has a grade on the platform",

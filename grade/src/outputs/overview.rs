@@ -23,7 +23,7 @@ const TIMED_OUT: &str = "timed out";
 const UNFINISHED: &str = "unfinished";
 
 /// The concerns that may cost a student a correct score, the most urgent first, and what to do about them.
-const URGENT: [(&str, &str); 14] = [
+const URGENT: [(&str, &str); 15] = [
     (UNREADABLE, "Repack the submission, and repeat the command."),
     (GRADER_FAILED, "Repeat the command. If it fails again, enter a score on your platform."),
     (UNFINISHED, "Repeat the command to finish the grading."),
@@ -35,6 +35,10 @@ const URGENT: [(&str, &str); 14] = [
     (Kind::LaterCode.title(), "Complete that upload with the other sources, or remove it."),
     (Kind::Draft.title(), "To accept it, empty that cell. For a zero, leave it out."),
     (Kind::Unmatched.title(), "Add the missing submission, or correct the row."),
+    (
+        Kind::UnknownGrade.title(),
+        "Empty that cell to grade the student, or write EX to excuse them.",
+    ),
     (NO_SCORE, "Their other notes say why. Without any, their shard is missing or not finished."),
     (FINDINGS, "Read the lines that the scan has found."),
     (Kind::Deadline.title(), "Correct that cell, and repeat the command."),

@@ -83,7 +83,12 @@ pub(super) fn keys(headers: &[String], named: Option<&str>) -> Vec<String> {
 pub(super) fn is_about_scores(headers: &[String], header: &str) -> bool {
     [LATENESS, TIME, MAXIMUM, " pts)"].iter().any(|end| header.ends_with(end))
         || header.starts_with("Total Lateness")
-        || headers.iter().any(|other| other.strip_suffix(MAXIMUM) == Some(header))
+        || is_assignment(headers, header)
+}
+
+/// Returns `true` if one of these headers is the title of an assignment.
+pub(super) fn is_assignment(headers: &[String], header: &str) -> bool {
+    headers.iter().any(|other| other.strip_suffix(MAXIMUM) == Some(header))
 }
 
 /// Fails for the scores of a course if it is unknown which of their assignments is graded.

@@ -11,7 +11,7 @@ use crate::class::columns::Column;
 use crate::class::deadlines::Mark;
 use crate::class::entry::Account;
 use crate::class::item::Item;
-use crate::class::sheet::{MOODLE, Sheet, Students, UNNAMED};
+use crate::class::sheet::{Assignment, MOODLE, Sheet, Students, UNNAMED};
 use crate::class::table::{self, Row, Table};
 
 /// Returns what comes before `_assignsubmission_file` or `_assignsubmission_onlinetext`.
@@ -92,14 +92,28 @@ pub(in crate::class) fn lateness(status: &str) -> Option<Mark> {
     Some(Mark::Late { least, most: smallest.map(|seconds| least + seconds) })
 }
 
+/// Reads a header of the gradebook, such as `Assignment: Lab 3 (Real)`.
+pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
+    let item = header.strip_suffix(" (Real)").or(header.strip_suffix(" (Percentage)"))?;
+    Some(Assignment { title: item.split_once(": ")?.1, points: None })
+}
+
 /// Returns the grading worksheet. With `Last modified (grade)`, Moodle protects grades that were entered since the export.
-pub(super) fn worksheet(roster: &Students) -> Sheet {
+pub(super) fn worksheet(roster: &Students) -> Option<Sheet> {
+    if roster.table.position("Scale").is_some() {
+        eprintln!(
+            "warning: {}: this assignment is graded on a scale, so {MOODLE} is not written; set its grade type to \
+             Point in Moodle, and download the worksheet again",
+            roster.table.name
+        );
+        return None;
+    }
     let copied = ["Identifier", "Full name", "Last modified (grade)"];
     let mut sheet = Sheet::copying(MOODLE, roster, &copied, "Grade");
     let table = roster.table;
     sheet.maximum =
         table.rows.first().and_then(|row| table::number(table.cell(row, "Maximum grade")));
-    sheet
+    Some(sheet)
 }
 
 /// Returns the file for the import into the gradebook, which finds students by their address.

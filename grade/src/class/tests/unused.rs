@@ -6,7 +6,10 @@ use super::*;
 /// Returns the kinds of what is unused, for each student who has any.
 fn noted(files: &[&str], roster: &str, times: &str) -> String {
     let options = if times.is_empty() { Tables::default() } else { in_utc() };
-    let class = class(files, roster, times, options).unwrap();
+    kinds(&class(files, roster, times, options).unwrap())
+}
+
+fn kinds(class: &Class) -> String {
     let facts =
         |student| class.unused.of(student).map(move |fact| format!("{student} {:?}", fact.kind));
     let mut lines: Vec<String> =
@@ -67,4 +70,52 @@ fn a_doubtful_row_does_not_stop_the_others() {
 
     let namesakes = "student,login\nAl,a1\nAl,a2\nBo,b";
     assert_eq!(noted(&["Al.zip", "Bo.zip"], namesakes, ""), "Al (a1) Unmatched; Al (a2) Unmatched");
+}
+
+#[test]
+fn a_grade_that_is_not_understood_needs_review() {
+    for (header, cells, expected) in [
+        ("Lab 3 (5)", ["N/A", "N/A"], "al UnknownGrade; bo Excused"),
+        ("Lab 3 (5)", ["B+", "?"], "al UnknownGrade; bo UnknownGrade"),
+        ("Lab 3 (5)", ["", "missing (hospital)"], "bo UnknownGrade"),
+        ("Lab 3 (5)", ["85 %", "12.500"], "al Grade; bo Grade"),
+        ("Lab 3 (5)", ["Needs Grading(30.00)", "Missing"], ""),
+        ("Assignment: Lab 3 (Real)", ["30", "pending"], "bo UnknownGrade"),
+        ("Assignment: Lab 2 (Real)", ["30", "pending"], ""),
+    ] {
+        let roster =
+            format!("Student,ID,SIS Login ID,{header}\nal,11,a,{}\nbo,12,b,{}", cells[0], cells[1]);
+        let options = Tables { assignment: Some("Lab 3".to_owned()), ..Tables::default() };
+        assert_eq!(kinds(&class(&["al.zip"], &roster, "", options).unwrap()), expected, "{roster}");
+    }
+    // Without --assignment, any column may be this assignment's, so it can prevent a zero.
+    let roster = "Student,ID,SIS Login ID,A (5),B (6)\nal,11,a,1,INC\nbo,12,b,1,INC";
+    assert_eq!(noted(&["al.zip"], roster, ""), "bo UnknownGrade");
+    assert_eq!(noted(&["al.zip"], "student,score\nal,\nbo,ask me", ""), "bo UnknownGrade");
+}
+
+#[test]
+fn routine_columns_name_nobody() {
+    for headers in [
+        "ID,Section,Override Score,Override Grade (Fall),Override Status,Late Labs Unposted Final Score",
+        "Institution,Department,Marker,Marking workflow state,Last downloaded from this course",
+        "Weighted Total [Total Pts: up to 35 Percentage] |9,Child Course ID",
+        "github_username,identifier,name,points_available",
+        "UID,UIN,Role,HW1,E2",
+    ] {
+        let cells = |name| vec![name; headers.split(',').count() + 1].join(",");
+        let roster = format!("Username,{headers}\n{}\n{}", cells("al"), cells("bo"));
+        assert_eq!(noted(&["al.zip", "bo.zip"], &roster, ""), "", "{roster}");
+    }
+    assert_eq!(noted(&["al.zip"], "student,ill\nal,no\nbo,yes\ncy,no", ""), "bo Cell");
+}
+
+#[test]
+fn points_are_not_exported_to_a_moodle_scale() {
+    let has_sheet = |column| {
+        let roster = format!("Identifier,Full name,Grade,{column}\nParticipant 72,Bo,,5");
+        let files = ["Bo_72_assignsubmission_file|a.zip"];
+        class(&files, &roster, "", Tables::default()).unwrap().sheet.is_some()
+    };
+    assert!(has_sheet("Maximum grade") && !has_sheet("Scale"));
 }

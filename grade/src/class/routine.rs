@@ -1,0 +1,54 @@
+//! The columns that platforms fill in for everybody, and that cannot affect an assignment's grade.
+
+use crate::files::text::key;
+
+/// Headers as [`key`] writes them.
+const KEYS: [&str; 7] = [
+    // Several platforms.
+    "section sections sectionname role name middlename preferredname sortablename pronouns groups",
+    // Blackboard and Brightspace.
+    "lastaccess childcourseid notesformat feedbackformat endoflineindicator",
+    // Canvas.
+    "integrationid rootaccount canvasgroupid groupid",
+    // GitHub Classroom.
+    "githubid assignmentname assignmenturl startercodeurl studentrepositoryname studentrepositoryurl
+     submissiontimestamp pointsawarded pointsavailable",
+    // Gradescope.
+    "viewcount submissioncount submissiontime totalscore maxpoints",
+    // Moodle.
+    "institution department citytown country phone mobilephone marker markingworkflowstate lastmodifiedgrade
+     lastmodifiedsubmission lastdownloadedfromthiscourse allowsubmissionsfrom",
+    // PrairieLearn.
+    "enrollment assessment assessmentinstance instance started remaining durationmin",
+];
+
+/// Returns `true` if `header`, one of `headers`, is that of a routine column.
+pub(super) fn is_routine(headers: &[String], header: &str) -> bool {
+    let own = key(header);
+    KEYS.iter().flat_map(|keys| keys.split_whitespace()).any(|known| known == own)
+        || is_total(headers, header)
+        || is_assessment_label(header) && has(headers, "UID") && has(headers, "UIN")
+}
+
+/// Returns `true` for the total of a course or a category, such as Canvas's `Labs Final Score` and `Override Grade`.
+pub(super) fn is_total(headers: &[String], header: &str) -> bool {
+    const ENDS: &str = "currentscore currentpoints currentgrade finalscore finalpoints finalgrade \
+        overridescore overridegrade overridestatus";
+    // A grading period may follow.
+    let title = key(header.rsplit_once(" (").map_or(header, |(title, _)| title));
+    // In a roster that staff have written, such a column may well be about this assignment.
+    let is_canvas =
+        || has(headers, "ID") && (has(headers, "Section") || has(headers, "SIS Login ID"));
+    ENDS.split(' ').any(|end| title.ends_with(end)) && is_canvas()
+        || header.contains("[Total Pts: up to")
+}
+
+fn has(headers: &[String], wanted: &str) -> bool {
+    headers.iter().any(|header| key(header) == key(wanted))
+}
+
+/// Returns `true` for a label such as `HW3`, under which PrairieLearn's gradebook has an assessment's scores.
+fn is_assessment_label(header: &str) -> bool {
+    let number = header.trim_start_matches(char::is_alphabetic);
+    number.starts_with(|c: char| c.is_ascii_digit()) && !header.contains(' ')
+}
