@@ -98,10 +98,12 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let term = Term::new(course, gradings, exceptions, Policy::find(file, &root)?.counts)?;
 
     print(&term.summary()?);
+    let warning = term.unreviewed()?;
     match &options.out {
-        Some(out) => term.write(out)?,
+        Some(out) => term.write(out, warning.is_empty())?,
         None => print("\n--out FOLDER writes the table, and the files for the platform\n"),
     }
+    eprint!("{warning}");
     let is_complete = term.accounts.iter().all(|account| account.total.is_some());
     Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -122,7 +124,7 @@ impl Term {
         Ok(Term { course, gradings, accounts })
     }
 
-    fn write(&self, out: &Path) -> Result<()> {
+    fn write(&self, out: &Path, is_reviewed: bool) -> Result<()> {
         let table = self.table()?;
         let for_excel = ("term-excel.csv".to_owned(), spreadsheet::with_mark(&table));
         let sheets = self.sheets()?;
@@ -148,7 +150,10 @@ impl Term {
         if !sheets.is_empty() {
             let names: Vec<&str> = sheets.iter().map(|(name, _)| &**name).collect();
             let names = names.join(", ");
-            print(&format!("import these from its folder, and no file of a grading: {names}\n"));
+            let when = if is_reviewed { "" } else { "after reviewing the scan's findings, " };
+            print(&format!(
+                "{when}import these from its folder, and no file of a grading: {names}\n"
+            ));
             for grading in self.gradings.iter().flatten().filter(|one| one.sheet.is_none()) {
                 let folder = grading.folder.display();
                 print(&format!("there is none for {folder}, whose roster is no platform's\n"));

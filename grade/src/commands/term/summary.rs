@@ -1,16 +1,23 @@
 //! The summary of a term. Its length does not depend on the size of the class.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
-use super::Term;
 use super::account::Account;
 use super::entry::{Entry, Note};
 use super::gradings::Graded;
+use super::{TABLE, Term};
 use crate::class::grade::rounded;
+use crate::files::text::counted;
 
 /// A list names at most this number of students. `term.csv` has all.
 const NAMED: usize = 3;
+
+const HOW_TO_REVIEW: &str =
+    "  Before you upload, read the scan's findings in the grading run's index.html. To accept them,
+  repeat `grade run` with --reviewed SUBMISSION. Otherwise set `score` in --exceptions.
+";
 
 impl Term {
     pub(super) fn summary(&self) -> Result<String, fmt::Error> {
@@ -18,6 +25,30 @@ impl Term {
         self.assignments(&mut text)?;
         self.totals(&mut text)?;
         self.attention(&mut text)?;
+        Ok(text)
+    }
+
+    /// Returns a warning about the scores whose scan findings nobody has reviewed, or nothing if there are none.
+    pub(super) fn unreviewed(&self) -> Result<String, fmt::Error> {
+        let mut text = String::new();
+        for (n, assignment) in self.course.assignments.iter().enumerate() {
+            let entries = self.accounts.iter().map(|account| &account.entries[n]);
+            let entries =
+                entries.filter(|it| it.score.is_some() && it.notes.contains(&Note::Findings));
+            let names: Vec<&str> = entries.filter_map(|it| it.submission.as_deref()).collect();
+            if names.is_empty() {
+                continue;
+            }
+            let place = match self.gradings[n].as_ref().and_then(|it| it.sheet.as_ref()) {
+                Some(sheet) => format!("{}-{}", assignment.name, sheet.file),
+                None => format!("{} in {TABLE}", assignment.name),
+            };
+            let scores = counted(names.len() as u64, "unreviewed score");
+            writeln!(text, "warning: {place} has {scores}: {}", first_names(&names))?;
+        }
+        if !text.is_empty() {
+            text.push_str(HOW_TO_REVIEW);
+        }
         Ok(text)
     }
 
@@ -75,9 +106,7 @@ impl Term {
             }
         }
         for (note, who) in lists {
-            let more = if who.len() > NAMED { "; ..." } else { "" };
-            let named = who[..who.len().min(NAMED)].join("; ");
-            writeln!(text, "{} ({}): {named}{more}", note.text(), who.len())?;
+            writeln!(text, "{} ({}): {}", note.text(), who.len(), first_names(&who))?;
             if let Some(remedy) = note.remedy() {
                 writeln!(text, "  {remedy}")?;
             }
@@ -96,6 +125,11 @@ fn other_maximum(grading: &Graded) -> Option<String> {
     let (sheet, most) = (grading.sheet.as_ref()?, rounded(grading.book.max_score()));
     let maximum = sheet.other_maximum(most)?;
     Some(format!("the platform has {maximum} points, not {most}; repeat the grading with --scale"))
+}
+
+fn first_names(names: &[impl Borrow<str>]) -> String {
+    let more = if names.len() > NAMED { "; ..." } else { "" };
+    names[..names.len().min(NAMED)].join("; ") + more
 }
 
 fn mean(values: &[f64]) -> String {
