@@ -138,6 +138,13 @@ pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> R
     Ok(tree)
 }
 
+/// Returns the files that students get from the workspace at `root`.
+pub(super) fn files(root: &Path) -> Result<Files> {
+    let staff = staff(root)?;
+    // Without the assignments, only the README differs, and nothing is printed.
+    handout::complete(&staff, Reader::Student, &labs(&staff)?, None)
+}
+
 fn complete(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
     let assignments = match reader {
         Reader::Student => course::assignments(&course::read(staff)?)?,

@@ -23,6 +23,7 @@ use crate::grading::builder::{Builder, LOCK};
 use crate::grading::examiner::Examiner;
 use crate::grading::grader::{Grader, Grading};
 use crate::grading::progress::Progress;
+use crate::grading::reviews::Reviews;
 use crate::labs::{Labs, test_names};
 use crate::outputs::results::Results;
 use crate::outputs::{Formats, classroom50};
@@ -31,6 +32,7 @@ use crate::policy::time::Time;
 use crate::policy::{Policy, Terms};
 use crate::print::{phase, print};
 use crate::sandbox;
+use crate::submission::Originals;
 use crate::testing::process::{stop_after, stop_at_signals};
 use crate::testing::shard::Shard;
 use crate::testing::{cargo, parallel};
@@ -83,6 +85,10 @@ pub struct Options {
     /// Grade again what is in this folder of an earlier grading, on the same seeds and with the same crates of the staff.
     #[arg(long, value_name = "FOLDER", conflicts_with_all = ["secret", "secret_file"])]
     regrade: Option<PathBuf>,
+    /// Accept the scan's findings in this submission, and grade it normally. Can be repeated. Later runs and regrades
+    /// remember the review as long as the sources are unchanged.
+    #[arg(long, value_name = "SUBMISSION")]
+    reviewed: Vec<String>,
     /// The folder to build in. It can be reused to make later gradings faster [default: OUT/build].
     #[arg(long)]
     build: Option<PathBuf>,
@@ -150,6 +156,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         sheet = class.sheet.take();
     }
     let out = resolved(out)?;
+    let earlier = options.regrade.iter().chain([&out]).cloned().collect();
+    let reviews = Reviews::new(&options.reviewed, &class.entries, earlier)?;
     let circumstances = options.circumstances(&class, &scope, &root, &out)?;
     if let Some(late) = &policy.late {
         class.require_times()?;
@@ -163,6 +171,9 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     scratch::create_folder(&out, 0o700)?;
 
     let mut pristine = workspace::read(&root)?;
+    // A platform's package cannot generate a handout, but has most of its files.
+    let originals =
+        Originals::new(&pristine, move || super::handout::files(&root).unwrap_or_default());
     // The policy is compared by itself, because some of it may change when a grading resumes.
     pristine.remove("grade.toml");
     let mut record = options.record(&out, &scope, &policy, &pristine)?;
@@ -185,6 +196,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         formats,
         grading: &grading,
         builder,
+        originals,
+        reviews,
         examiner: Examiner {
             secret: &grading.secret,
             limits: &policy.limits,

@@ -25,6 +25,7 @@ use super::binary::Binary;
 use super::builder::Builder;
 use super::examiner::Examiner;
 use super::progress::Progress;
+use super::reviews::Reviews;
 use crate::class::Entry;
 use crate::class::grade::{Grade, Problem, TestGrade};
 use crate::files::{Files, hash};
@@ -33,7 +34,7 @@ use crate::outputs::Formats;
 use crate::outputs::results::Results;
 use crate::policy::{Detail, Policy, Terms};
 use crate::sandbox::Confinement;
-use crate::submission::Submission;
+use crate::submission::{Originals, Submission};
 use crate::testing::loops::Loops;
 use crate::testing::parallel;
 
@@ -60,6 +61,8 @@ pub(crate) struct Grader<'a> {
     pub(crate) formats: Formats,
     pub(crate) grading: &'a Grading,
     pub(crate) builder: Builder,
+    pub(crate) originals: Originals,
+    pub(crate) reviews: Reviews,
     pub(crate) examiner: Examiner<'a>,
     pub(crate) terms: Vec<Terms>,
     pub(crate) confinement: Confinement,
@@ -137,7 +140,7 @@ impl Grader<'_> {
     /// Scans and builds a submission, and returns the tests that are left to run.
     fn prepare<'a>(&self, entry: &Entry) -> Result<Vec<Task<'a>>> {
         let began = Instant::now();
-        let submission = Submission::read_for(&entry.path, &self.builder.labs);
+        let submission = Submission::read_against(&entry.path, &self.builder.labs, &self.originals);
         let mut grade = self.resume(entry, submission.as_ref().ok())?;
         if let Ok(submission) = &submission {
             grade.ignore(self.ignored_in(submission));
@@ -179,23 +182,29 @@ impl Grader<'_> {
             }
         }
         let files = submission.map(|submission| hash::of_files(&submission.files));
-        let key = hash::of_parts([&*serde_json::to_vec(&(self.grading, &terms, files))?]);
+        let key = hash::of_parts([&*serde_json::to_vec(&(self.grading, &terms, &files))?]);
+        let reviewed = files.filter(|hash| self.reviews.cover(entry, hash));
         if let Some(mut kept) = self.results.stored(&entry.name, &self.formats)?
             && kept.key == key
+            && kept.reviewed_sources() == reviewed.as_deref()
         {
             kept.reopen();
             return Ok(kept);
         }
         // Replays of other work under the same name.
         self.results.clear_feedback(&entry.name)?;
-        Ok(Grade {
+        let mut grade = Grade {
             submission: entry.name.clone(),
             key,
             confinement: self.confinement,
             leaderboard: policy.leaderboard,
             tests: terms.into_iter().map(TestGrade::new).collect(),
             ..Grade::default()
-        })
+        };
+        if let Some(sources) = reviewed {
+            grade.mark_reviewed(&sources);
+        }
+        Ok(grade)
     }
 
     fn test(&self, built: &Built, n: usize) -> Result<()> {

@@ -7,3 +7,4 @@ pub(crate) mod examiner;
 pub(crate) mod grader;
 pub(crate) mod progress;
 mod real;
+pub(crate) mod reviews;

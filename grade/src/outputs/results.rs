@@ -21,7 +21,7 @@ use crate::files::ledger::Ledger;
 use crate::files::{Files, read_json, replace_text, workspace};
 use crate::print::print;
 
-const GRADE: &str = "grade.json";
+pub(crate) const GRADE: &str = "grade.json";
 
 /// After the files about the class are written, this many times as long passes before a checkpoint writes them again.
 /// They grow with the class, so writing them after each submission would take quadratic time.

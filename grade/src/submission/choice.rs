@@ -1,11 +1,17 @@
 //! Chooses the work among all that was handed in, and lists the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 use anyhow::{Context as _, Result, anyhow, bail};
-use labscan::work::{LEFT_OUT, Sources, UNUSED, Work};
+use labscan::work::{LEFT_OUT, NOT_A_SOURCE, Sources, UNUSED, Work};
 
+use super::originals::{Checksums, Comparison};
 use super::{Submission, Wanted};
+use crate::files::workspace::is_source_of;
+
+/// The reason for ignoring a file of the handout that the student has edited.
+const CHANGED: &str = "your change was not used; grading uses the original file";
 
 /// Number of ignored paths that are named.
 const MAX_IGNORED: usize = 50;
@@ -24,6 +30,11 @@ pub(super) struct Found {
     pub(super) archives: BTreeMap<String, Result<Submission>>,
     /// All other paths, each with the reason for ignoring it.
     pub(super) others: BTreeMap<String, &'static str>,
+    /// Those of `others` that tools make, such as `target/`.
+    pub(super) routine: BTreeSet<String>,
+    pub(super) checksums: Checksums,
+    /// The files in the student's pristine copy of the handout.
+    pub(super) pristine: Checksums,
     pub(super) has_rust: bool,
 }
 
@@ -36,7 +47,7 @@ struct Version {
 impl Found {
     pub(super) fn choose(mut self, wanted: &Wanted) -> Result<Submission> {
         let (mut first, mut rest) = (Vec::<Version>::new(), Vec::new());
-        for (path, sources) in self.workspaces {
+        for (path, sources) in mem::take(&mut self.workspaces) {
             let has_lib = |lab: &&str| sources.contains_key(&format!("{lab}/src/lib.rs"));
             if !wanted.crates.iter().any(has_lib) {
                 self.others.extend(sources.keys().map(|name| (format!("{path}{name}"), UNUSED)));
@@ -50,7 +61,8 @@ impl Found {
                 work: submission(Work::of(sources, &wanted.crates), wanted),
             });
         }
-        let archives = self.archives.into_iter().map(|(path, work)| Version { path, work });
+        let archives =
+            mem::take(&mut self.archives).into_iter().map(|(path, work)| Version { path, work });
         if first.is_empty() { &mut first } else { &mut rest }.extend(archives);
 
         let mut first = first.into_iter();
@@ -67,6 +79,7 @@ impl Found {
         let mut passed_over = Vec::new();
         for other in copies.into_iter().chain(rest) {
             if other.equals(&chosen) {
+                self.routine.insert(other.path.clone());
                 self.others.insert(other.path, "a copy of the graded sources");
             } else {
                 passed_over.push(other.path);
@@ -80,8 +93,38 @@ impl Found {
         passed_over.extend(replaced.map(|name| format!("the earlier {path}{name}")));
         work.passed_over.extend(passed_over);
         work.passed_over.truncate(MAX_VERSIONS);
+        self.omit_routine(&mut work, &path, wanted);
         list_ignored(&mut work, &path, &self.others);
         Ok(work)
+    }
+
+    /// Forgets the ignored files that are no reason to look at the work at `root`, and marks changed handout files.
+    fn omit_routine(&mut self, work: &mut Submission, root: &str, wanted: &Wanted) {
+        let Some(originals) = wanted.originals else { return };
+        let compare = |name: &str| match self.checksums.get(&format!("{root}{name}")) {
+            Some(checksum) => originals.compare(name, *checksum, &self.pristine),
+            None => Comparison::Added,
+        };
+        work.ignored
+            .retain(|name, why| why != UNUSED || !matches!(compare(name), Comparison::Unchanged));
+
+        self.others.retain(|path, _| !self.routine.contains(path));
+        self.others.retain(|path, why| {
+            let Some(name) = path.strip_prefix(root).filter(|_| *why == NOT_A_SOURCE) else {
+                return true;
+            };
+            if wanted.other_crates.iter().any(|other| is_source_of(other, name)) {
+                return false;
+            }
+            match compare(name) {
+                Comparison::Unchanged => false,
+                Comparison::Changed => {
+                    work.ignored.insert(name.to_owned(), CHANGED.to_owned());
+                    false
+                }
+                Comparison::Added => true,
+            }
+        });
     }
 }
 

@@ -14,6 +14,7 @@
 //! | a source twice in a zip or in concatenated tars, with different contents | needs staff |
 
 mod choice;
+mod originals;
 mod search;
 #[cfg(test)]
 mod tests;
@@ -26,8 +27,9 @@ pub use labscan::work::MAX_BYTES;
 use labscan::work::{self, Work};
 pub(crate) use labworkspace::scan;
 
+pub(crate) use self::originals::Originals;
 use crate::files::Files;
-use crate::labs::Labs;
+use crate::labs::{Labs, crates_of};
 
 #[derive(Debug, Clone, Default)]
 pub struct Submission {
@@ -53,11 +55,18 @@ struct Wanted<'a> {
     crates: Vec<&'a str>,
     /// A submission must have one of these.
     first: Vec<&'a str>,
+    /// The crates of the labs that are not being graded.
+    other_crates: Vec<&'a str>,
+    /// If set, routine files are not listed as ignored.
+    originals: Option<&'a Originals>,
 }
 
 impl Wanted<'_> {
     fn of(labs: &Labs) -> Wanted<'_> {
-        Wanted { crates: labs.crates(), first: labs.first_crates() }
+        let crates = labs.crates();
+        let other_crates =
+            crates_of(labs.all()).into_iter().filter(|name| !crates.contains(name)).collect();
+        Wanted { crates, first: labs.first_crates(), other_crates, originals: None }
     }
 
     fn missing(&self, has_rust: bool) -> NoWorkspace {
@@ -75,6 +84,16 @@ impl Submission {
     /// workspace counts before those inside it. Any other choice between different versions is an error.
     pub fn read_for(path: &Path, labs: &Labs) -> Result<Submission> {
         search::anywhere(path, &Wanted::of(labs))
+    }
+
+    /// Like [`read_for`](Self::read_for), but `ignored` omits what any student may have: unchanged files of the handout,
+    /// the sources of other labs, and what tools leave behind.
+    pub(crate) fn read_against(
+        path: &Path,
+        labs: &Labs,
+        originals: &Originals,
+    ) -> Result<Submission> {
+        search::anywhere(path, &Wanted { originals: Some(originals), ..Wanted::of(labs) })
     }
 
     /// Like [`read_for`](Self::read_for), for Labs 3 and 4.

@@ -10,6 +10,7 @@ use labscan::work::{NOT_A_SOURCE, Source, is_gradable};
 use walkdir::WalkDir;
 
 use super::choice::Found;
+use super::originals::{self, Checksum, MAX_COMPARED};
 use super::{MAX_BYTES, NoWorkspace, Submission, Wanted};
 use crate::files::archive::names;
 use crate::files::archive::stream::{self, Budget, Format, Member, NOT_REGULAR};
@@ -31,7 +32,11 @@ const MAX_SHOWN: usize = 512;
 #[derive(Default)]
 struct Spent {
     budget: Budget,
+    /// Only one pristine archive is unpacked, because it does not count against the budget.
+    has_read_pristine: Cell<bool>,
     kept: Cell<usize>,
+    /// The bytes that were read only to compare them with the handout.
+    compared: Cell<usize>,
 }
 
 struct Search<'a> {
@@ -67,7 +72,7 @@ impl Search<'_> {
             self.spent.budget.count_files(1)?;
             if kind.is_dir() {
                 if let Some(folder) = clutter(&format!("{path}/"), self.wanted) {
-                    self.ignore(folder, NOT_A_SOURCE);
+                    self.ignore_routine(folder);
                     entries.skip_current_dir();
                 }
             } else if kind.is_file() {
@@ -106,7 +111,7 @@ impl Search<'_> {
     /// Keeps a source, or notes that a file is ignored. If it is an archive, returns the bytes that were read of it.
     fn take(&mut self, path: &str, member: Member, replaces: bool) -> Result<Option<Vec<u8>>> {
         if let Some(folder) = clutter(path, self.wanted) {
-            self.ignore(folder, NOT_A_SOURCE);
+            self.ignore_routine(folder);
             return Ok(None);
         }
         self.found.has_rust |= has_extension(path, "rs");
@@ -114,6 +119,9 @@ impl Search<'_> {
             && is_gradable(name)
         {
             let source = self.source(path, member).with_context(|| shortened(path).to_owned())?;
+            if let Source::Text(text) = &source {
+                self.found.checksums.insert(path.to_owned(), Checksum::of(text));
+            }
             self.add_source(root, name, source, replaces);
             return Ok(None);
         }
@@ -128,10 +136,33 @@ impl Search<'_> {
                 if is_archive(path, &head) && !path.ends_with(PRISTINE) {
                     return Ok(Some(head));
                 }
+                if is_desktop_file(path) {
+                    self.ignore_routine(path);
+                    return Ok(None);
+                }
                 self.ignore(path, NOT_A_SOURCE);
+                self.add_checksum(shortened(path), &mut head.as_slice().chain(contents))?;
             }
         }
         Ok(None)
+    }
+
+    /// Records what is needed to compare an ignored file with the handout.
+    fn add_checksum(&mut self, path: &str, file: &mut dyn Read) -> Result<()> {
+        if self.wanted.originals.is_none() || self.spent.compared.get() > MAX_KEPT {
+            return Ok(());
+        }
+        let mut contents = Vec::new();
+        file.take(MAX_COMPARED).read_to_end(&mut contents).with_context(|| path.to_owned())?;
+        self.spent.compared.update(|bytes| bytes + contents.len());
+        self.found.checksums.insert(path.to_owned(), Checksum::of(&contents));
+
+        // If the archive is damaged, the staff's originals remain.
+        if path.ends_with(PRISTINE) && !self.spent.has_read_pristine.replace(true) {
+            self.found.pristine = originals::of_archive(&contents).unwrap_or_default();
+            self.found.routine.insert(path.to_owned());
+        }
+        Ok(())
     }
 
     fn source(&self, path: &str, member: Member) -> Result<Source> {
@@ -204,6 +235,11 @@ impl Search<'_> {
         archives.insert(name, within);
     }
 
+    fn ignore_routine(&mut self, path: &str) {
+        self.ignore(path, NOT_A_SOURCE);
+        self.found.routine.insert(shortened(path).to_owned());
+    }
+
     fn ignore(&mut self, path: &str, why: &'static str) {
         self.found.others.insert(shortened(path).to_owned(), why);
     }
@@ -212,6 +248,12 @@ impl Search<'_> {
 /// A file that is only named like an archive is a damaged one.
 fn is_archive(path: &str, head: &[u8]) -> bool {
     Format::of(head).is_some() || stream::without_ending(path).is_some()
+}
+
+/// Returns `true` for the files that macOS and Windows put into any folder, including `src`.
+fn is_desktop_file(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    name.starts_with("._") || [".DS_Store", "Thumbs.db", "desktop.ini"].contains(&name)
 }
 
 fn shortened(path: &str) -> &str {

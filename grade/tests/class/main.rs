@@ -24,6 +24,7 @@ mod feedback;
 mod formats;
 mod machines;
 mod packaging;
+mod reviews;
 mod shards;
 mod unused;
 

@@ -15,7 +15,7 @@ impl Course {
     }
 
     #[track_caller]
-    fn expect_in(&self, path: &str, expected: &str) {
+    pub(crate) fn expect_in(&self, path: &str, expected: &str) {
         let text = self.read(path);
         assert!(text.contains(expected), "{path} lacks `{expected}`:\n{text}");
     }
@@ -102,4 +102,31 @@ fn a_group_gets_an_extension_and_each_member_sees_the_deduction() {
     course.write("hand.toml", "students.Al.dropped = true");
     ended(command(&course.0, &term), 0);
     assert_eq!(workspace::read(&course.0.join("term/feedback")).unwrap().len(), 1);
+}
+
+#[test]
+fn only_changed_and_added_files_are_named() {
+    let course = Course::new("class-unchanged", "seeds = 1", 0);
+    let handout = workspace::read(&course.0.join("toy")).unwrap();
+    for name in ["al", "bo", "cy", "di"] {
+        workspace::write(&handout, &course.0.join(format!("class/{name}/lab"))).unwrap();
+        course.write(&format!("class/{name}/lab/.git/HEAD"), name);
+        course.write(&format!("class/{name}/lab/kvraft/src/lib.rs"), "// Another assignment.");
+    }
+    let manifest = course.read("toy/raft/Cargo.toml");
+    course.write("class/al/lab/raft/Cargo.toml", &manifest.replace('\n', "\r\n"));
+    course.write("class/bo/lab/raft/Cargo.toml", &format!("{manifest}\n[features]"));
+    course.write("class/cy/lab/notes.txt", "");
+    // Di has an earlier handout.
+    let mut earlier = workspace::Files::from([("README.md".to_owned(), b"Lab 3".to_vec())]);
+    earlier.insert(workspace::PRISTINE.to_owned(), grade::archive::pack(&earlier).unwrap());
+    earlier.extend(handout);
+    workspace::write(&earlier, &course.0.join("class/di/lab")).unwrap();
+
+    course.run("--out=out --labs=3", 0);
+    course.expect_in("out/summary.txt", "has files or folders that were ignored (2): bo, cy\n");
+    course.expect_in("out/bo/feedback/report.txt", "raft/Cargo.toml: your change was not used");
+    for name in ["al", "di"] {
+        assert!(!course.read(&format!("out/{name}/feedback/report.txt")).contains("Ignored"));
+    }
 }

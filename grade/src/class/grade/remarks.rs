@@ -1,11 +1,12 @@
 //! What happened to a single lab of a submission: it was not begun, not tested, or not tested on the staff's crates.
+//! Also whether staff have reviewed the submission.
 //!
 //! [`Grade`] can get no further field, so this is kept in the texts of `skipped` and `ignored`. Only this file writes
 //! and reads them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Grade, Problem};
+use super::{Finding, Grade, Problem};
 
 /// The start of `skipped`, for a test whose lab has a problem.
 const NOT_RUN: &str = "not run: ";
@@ -18,6 +19,11 @@ const SKELETON: &str = "nothing was added to the skeleton";
 
 /// The start of the reason in `ignored`, for failures that could not be replayed.
 const NO_REPLAY: &str = "a replay is missing, which does not affect the score";
+
+/// The key in `ignored` of a review, and the start of its text. The hash of the sources follows, and then a line for
+/// each accepted finding.
+const SCAN: &str = "scan findings";
+const REVIEWED: &str = "reviewed by staff\n\nAccepted in the sources with hash ";
 
 /// Something about a graded submission that staff should know.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,7 +70,10 @@ impl Grade {
     /// Sets the files that were ignored.
     pub(crate) fn ignore(&mut self, files: BTreeMap<String, String>) {
         self.ignored.retain(|_, why| is_remark(why));
-        self.ignored.extend(files);
+        for (path, why) in files {
+            // A file may be named like the key of a remark.
+            self.ignored.entry(path).or_insert(why);
+        }
     }
 
     /// Skips the tests at these positions, whose lab has a problem that other labs do not have. The first test that the
@@ -101,6 +110,27 @@ impl Grade {
         }
     }
 
+    /// Notes that staff have reviewed the sources with this hash.
+    pub(crate) fn mark_reviewed(&mut self, sources: &str) {
+        self.ignored.insert(SCAN.to_owned(), format!("{REVIEWED}{sources}"));
+    }
+
+    /// Returns the hash of the sources, if staff have reviewed them.
+    pub(crate) fn reviewed_sources(&self) -> Option<&str> {
+        self.ignored.get(SCAN)?.strip_prefix(REVIEWED)?.lines().next()
+    }
+
+    /// Adds findings to the note of a review.
+    pub(crate) fn note_accepted<'a>(&mut self, findings: impl Iterator<Item = &'a Finding>) {
+        let Some(note) = self.ignored.get_mut(SCAN) else { return };
+        let mut lines: BTreeSet<String> = note.lines().map(str::to_owned).collect();
+        for line in findings.map(|finding| format!("  {finding}")) {
+            if lines.insert(line.clone()) {
+                note.extend(["\n", &line]);
+            }
+        }
+    }
+
     /// Lists the parts of the tests at these positions.
     pub(crate) fn parts_of(&self, tests: &[usize]) -> String {
         let mut parts: Vec<&str> =
@@ -118,5 +148,6 @@ impl Problem {
 }
 
 fn is_remark(why: &str) -> bool {
-    why.starts_with(ON_THEIR_OWN) || why.starts_with(NO_REPLAY) || why == SKELETON
+    why == SKELETON
+        || [ON_THEIR_OWN, NO_REPLAY, REVIEWED].iter().any(|start| why.starts_with(start))
 }

@@ -12,7 +12,7 @@ use crate::grading::binary::Binary;
 use crate::labs::Recipe;
 use crate::policy::Action;
 use crate::submission::Submission;
-use crate::submission::scan::{self, Objection};
+use crate::submission::scan::{self, Kind, Objection};
 use crate::testing::cargo::CompileError;
 
 /// The builds of one submission.
@@ -125,7 +125,11 @@ impl<'a> Builds<'a> {
             return Err(Problem::Unreadable(why.to_owned()));
         }
         let files = workspace::sources(&self.submission.files, &recipe.students);
-        self.accept(scan::objections(&files, &builder.labs))?;
+        // Code that the scan cannot parse needs a review only if it compiles.
+        let is_unparsed = |it: &Objection| it.finding.kind == Kind::Unreadable && !it.is_sure();
+        let (unparsed, others) =
+            scan::objections(&files, &builder.labs).into_iter().partition(is_unparsed);
+        self.accept(others)?;
         if let Some((_, binary)) = self.done.iter().find(|(done, _)| done.serves(recipe)) {
             return Ok(Arc::clone(binary));
         }
@@ -143,6 +147,7 @@ impl<'a> Builds<'a> {
             Ok(CompileError(text)) => Problem::Uncompiled(text),
             Err(error) => Problem::Grader(format!("{error:#}")),
         })?;
+        self.accept(unparsed)?;
         let binary = Arc::new(binary);
         self.done.push((recipe.clone(), Arc::clone(&binary)));
         Ok(binary)
@@ -150,6 +155,10 @@ impl<'a> Builds<'a> {
 
     /// Adds findings to the grade, and fails if the policy rejects one of which the scan is sure.
     fn accept(&mut self, objections: Vec<Objection>) -> Result<(), Problem> {
+        if self.grade.reviewed_sources().is_some() {
+            self.grade.note_accepted(objections.iter().map(|objection| &objection.finding));
+            return Ok(());
+        }
         let mut rejected = Vec::new();
         for objection in objections {
             match self.grader.grading.policy.action(&objection.finding) {

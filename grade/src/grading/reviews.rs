@@ -1,0 +1,55 @@
+//! The submissions whose scan findings staff have reviewed and accepted.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, bail, ensure};
+
+use crate::class::Entry;
+use crate::class::grade::Grade;
+use crate::files::read_json;
+use crate::outputs::results::GRADE;
+
+pub(crate) struct Reviews {
+    /// The uploads that `--reviewed` names. The members of a group share one.
+    uploads: BTreeSet<PathBuf>,
+    /// The folders of earlier results, whose reviews still hold for unchanged sources.
+    earlier: Vec<PathBuf>,
+}
+
+impl Reviews {
+    /// Each name must be that of a submission, or of a student with only one.
+    pub(crate) fn new(
+        names: &[String],
+        entries: &[Entry],
+        earlier: Vec<PathBuf>,
+    ) -> Result<Reviews> {
+        let mut uploads = BTreeSet::new();
+        for name in names {
+            uploads.insert(upload_named(name, entries)?.to_owned());
+        }
+        Ok(Reviews { uploads, earlier })
+    }
+
+    /// Returns `true` if a submission is reviewed. `sources` is the hash of its files.
+    pub(super) fn cover(&self, entry: &Entry, sources: &str) -> bool {
+        self.uploads.contains(&entry.path)
+            || self.earlier.iter().any(|folder| {
+                let grade = read_json::<Grade>(&folder.join(&entry.name).join(GRADE));
+                grade.is_ok_and(|grade| grade.reviewed_sources() == Some(sources))
+            })
+    }
+}
+
+fn upload_named<'a>(name: &str, entries: &'a [Entry]) -> Result<&'a Path> {
+    if let Some(entry) = entries.iter().find(|entry| entry.name == name) {
+        return Ok(&entry.path);
+    }
+    let own: Vec<&Entry> = entries.iter().filter(|entry| entry.student == name).collect();
+    ensure!(!own.is_empty(), "--reviewed: no submission is named `{name}`; --list shows the names");
+    let [only] = own[..] else {
+        let names: Vec<&str> = own.iter().map(|entry| &*entry.name).collect();
+        bail!("--reviewed: `{name}` has several submissions; name one of {}", names.join(", "));
+    };
+    Ok(&only.path)
+}

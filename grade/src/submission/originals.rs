@@ -1,0 +1,103 @@
+//! Recognizes the handout's files in a submission, so that only changed and added files are reported.
+//!
+//! None of these files is graded, so a wrong answer affects only a note.
+
+use std::collections::BTreeMap;
+use std::io::{Cursor, Read as _};
+use std::sync::LazyLock;
+
+use anyhow::{Result, ensure};
+
+use crate::files::Files;
+use crate::files::archive::names;
+use crate::files::archive::stream::{self, Budget, Member};
+
+/// Files are compared up to this size, which is above that of any file in a handout.
+pub(super) const MAX_COMPARED: u64 = 8 << 20;
+
+/// A checksum that ignores the style of line endings, which git and editors change on Windows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Checksum(u32);
+
+/// By path.
+pub(super) type Checksums = BTreeMap<String, Checksum>;
+
+/// The files that staff know students to have been given.
+pub(crate) struct Originals {
+    workspace: Checksums,
+    /// Generating the handout takes seconds, and most classes submit nothing but sources.
+    handout: LazyLock<Checksums, Box<dyn FnOnce() -> Checksums + Send>>,
+}
+
+pub(super) enum Comparison {
+    Unchanged,
+    Changed,
+    Added,
+}
+
+impl Checksum {
+    pub(super) fn of(contents: &[u8]) -> Checksum {
+        let mut crc = flate2::Crc::new();
+        match str::from_utf8(contents) {
+            Ok(text) => text.split('\r').for_each(|piece| crc.update(piece.as_bytes())),
+            Err(_) => crc.update(contents),
+        }
+        Checksum(crc.sum())
+    }
+}
+
+impl Originals {
+    pub(crate) fn new(
+        workspace: &Files,
+        handout: impl FnOnce() -> Files + Send + 'static,
+    ) -> Originals {
+        Originals {
+            workspace: checksums(workspace),
+            handout: LazyLock::new(Box::new(move || checksums(&handout()))),
+        }
+    }
+
+    /// Compares a file with its originals. `pristine` is the student's own copy of the handout, which may be older.
+    pub(super) fn compare(
+        &self,
+        path: &str,
+        checksum: Checksum,
+        pristine: &Checksums,
+    ) -> Comparison {
+        let is_in = |files: &Checksums| files.get(path) == Some(&checksum);
+        if is_in(pristine) || is_in(&self.workspace) || is_in(&self.handout) {
+            return Comparison::Unchanged;
+        }
+        // Otherwise a student could learn the names of the staff's files.
+        let given = if self.handout.is_empty() { &self.workspace } else { &*self.handout };
+        if pristine.contains_key(path) || given.contains_key(path) && !path.contains("/hidden/") {
+            Comparison::Changed
+        } else {
+            Comparison::Added
+        }
+    }
+}
+
+/// Returns the checksums of the files in a handout's pristine archive.
+pub(super) fn of_archive(packed: &[u8]) -> Result<Checksums> {
+    let mut found = Checksums::new();
+    let mut bytes = 0;
+    stream::walk(Cursor::new(packed), &Budget::default(), &mut |place, member| {
+        // Longer paths would only take memory.
+        if let Member::File(file) = member
+            && place.path.len() <= 255
+        {
+            let mut contents = Vec::new();
+            file.take(MAX_COMPARED).read_to_end(&mut contents)?;
+            bytes += contents.len() as u64;
+            ensure!(bytes <= 4 * MAX_COMPARED, "it is larger than any handout");
+            found.insert(names::of_member(place.path), Checksum::of(&contents));
+        }
+        Ok(())
+    })?;
+    Ok(found)
+}
+
+fn checksums(files: &Files) -> Checksums {
+    files.iter().map(|(path, contents)| (path.clone(), Checksum::of(contents))).collect()
+}

@@ -1,0 +1,51 @@
+//! Scan findings, from the first grading run through `--reviewed` to the upload file.
+
+use crate::common::command;
+use crate::{Course, ended};
+
+const COUNTER: &str = r#"static CALLS: std::sync::Mutex::<u64> = std::sync::Mutex::new(0); "pass""#;
+const SWITCH: &str = r#"if std::env::var("VERBOSE").is_ok() { println!("{test}") } "pass""#;
+
+#[test]
+fn a_review_covers_one_submission_until_its_sources_change() {
+    let course = Course::new("class-reviewed", "seeds = 1", 0);
+    course.hand_in("al", COUNTER);
+    course.hand_in("bo", COUNTER);
+    course.run("--out=out", 1);
+    course.expect_in("out/summary.txt", "rejected (2): al, bo\n");
+    assert!(course.run("--out=out --reviewed=cy", 2).contains("no submission is named `cy`"));
+
+    course.run("--out=out --reviewed=al", 1);
+    course.expect_in("out/grades.csv", "al,35,");
+    course.expect_in("out/summary.txt", "rejected (1): bo\n");
+    course.expect_in("out/summary.txt", "reviewed by staff (1): al\n");
+    course.expect_in("out/al/feedback/report.txt", "static (shared by all");
+
+    assert!(!course.run("--out=out --reviewed=bo", 0).contains("al: building"));
+    let regrade = ["run", "class/al.tar.gz", "--root=toy", "--out=again", "--regrade=out"];
+    ended(command(&course.0, &regrade), 0);
+
+    course.hand_in("al", &COUNTER.replace("CALLS", "LOG"));
+    course.run("--out=out", 1);
+    course.expect_in("out/summary.txt", "rejected (1): al\n");
+}
+
+#[test]
+fn the_term_warns_of_unreviewed_scores() {
+    let course = Course::new("class-unreviewed", "seeds = 1\nassignments.lab.labs = [3, 4]", 0);
+    course.hand_in("al_11_901_lab", SWITCH);
+    // A syntax error needs no review.
+    course.hand_in("bo_12_902_lab", "let");
+    let term = || ended(command(&course.0, &["term", "out", "--root=toy", "--out=term"]), 0);
+
+    course.run("--out=out --assignment=lab", 1);
+    let printed = term();
+    assert!(
+        printed.contains("warning: lab-canvas.csv has 1 unreviewed score: al_11\n"),
+        "{printed}"
+    );
+    course.expect_in("term/lab-canvas.csv", "al_11,11,,35");
+
+    course.run("--out=out --assignment=lab --reviewed=al_11", 0);
+    assert!(!term().contains("review"));
+}
