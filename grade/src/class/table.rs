@@ -126,7 +126,12 @@ impl Table {
         let is_of_posting = |cell: &String| {
             cell.is_empty() || cell == "Muted" || cell.starts_with("Manual Posting")
         };
-        if row.cells.iter().any(|cell| cell.eq_ignore_ascii_case("Points Possible")) {
+        let is_points_label = |cell: &String| cell.eq_ignore_ascii_case("Points Possible");
+        if let Some(name) = row.cells.iter().position(is_points_label) {
+            // A nameless row between the header and this one has Canvas's posting policies, however they are worded.
+            if matches!(&self.rows[..], [above] if above.cells[name].is_empty()) {
+                self.rows.clear();
+            }
             self.points_possible = Some(row);
         } else if !row.cells.iter().all(is_of_posting) {
             self.rows.push(row);

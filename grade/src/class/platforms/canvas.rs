@@ -209,7 +209,8 @@ pub(in crate::class) fn is_export(table: &Table) -> bool {
 
 /// Reads a header such as `Lab 3 (551)`.
 pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
-    let (title, id) = header.strip_suffix(')')?.rsplit_once(" (")?;
+    let (title, id) = header.strip_suffix([')', '）'])?.rsplit_once(['(', '（'])?;
+    let title = title.strip_suffix(' ')?;
     is_number(id).then_some(Assignment { title, points: None })
 }
 

@@ -76,6 +76,7 @@ fn a_doubtful_row_does_not_stop_the_others() {
 fn a_grade_that_is_not_understood_needs_review() {
     for (header, cells, expected) in [
         ("Lab 3 (5)", ["N/A", "N/A"], "al UnknownGrade; bo Excused"),
+        ("Lab 3 （5）", ["", "n/a"], "bo Excused"),
         ("Lab 3 (5)", ["B+", "?"], "al UnknownGrade; bo UnknownGrade"),
         ("Lab 3 (5)", ["", "missing (hospital)"], "bo UnknownGrade"),
         ("Lab 3 (5)", ["85 %", "12.500"], "al Grade; bo Grade"),
@@ -108,6 +109,12 @@ fn routine_columns_name_nobody() {
         assert_eq!(noted(&["al.zip", "bo.zip"], &roster, ""), "", "{roster}");
     }
     assert_eq!(noted(&["al.zip"], "student,ill\nal,no\nbo,yes\ncy,no", ""), "bo Cell");
+}
+
+#[test]
+fn the_posting_row_of_canvas_is_no_student() {
+    let roster = "Student,ID,Lab (5)\n,,Posted by hand\nPoints Possible,,35\nal,11,";
+    assert_eq!(noted(&["al.zip"], roster, ""), "");
 }
 
 #[test]
