@@ -141,8 +141,7 @@ pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> R
 /// Returns the files that students get from the workspace at `root`.
 pub(super) fn files(root: &Path) -> Result<Files> {
     let staff = staff(root)?;
-    // Without the assignments, only the README differs, and nothing is printed.
-    handout::complete(&staff, Reader::Student, &labs(&staff)?, None)
+    complete(&staff, Reader::Student, &labs(&staff)?)
 }
 
 fn complete(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {

@@ -65,12 +65,21 @@ impl Originals {
         pristine: &Checksums,
     ) -> Comparison {
         let is_in = |files: &Checksums| files.get(path) == Some(&checksum);
-        if is_in(pristine) || is_in(&self.workspace) || is_in(&self.handout) {
+        if is_in(pristine) || is_in(&self.workspace) {
             return Comparison::Unchanged;
         }
-        // Otherwise a student could learn the names of the staff's files.
-        let given = if self.handout.is_empty() { &self.workspace } else { &*self.handout };
-        if pristine.contains_key(path) || given.contains_key(path) && !path.contains("/hidden/") {
+        let given = if !pristine.is_empty() {
+            pristine
+        } else if !self.handout.is_empty() {
+            &*self.handout
+        } else {
+            &self.workspace
+        };
+        // The answer must not reveal the names of hidden tests' files.
+        let was_given = given.contains_key(path) && !path.contains("/hidden/");
+        if is_in(given) {
+            Comparison::Unchanged
+        } else if was_given {
             Comparison::Changed
         } else {
             Comparison::Added
