@@ -1,11 +1,9 @@
-//! Reads `grade.toml` as people write it: a value or key that can mean only one thing is accepted.
+//! Finds and decodes `grade.toml`, which [`labscan::lenient`] parses.
 
 use std::path::Path;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use serde::de::DeserializeOwned;
-use toml::Spanned;
-use toml::de::{DeTable, DeValue, Deserializer};
 
 use super::text;
 
@@ -22,59 +20,5 @@ pub fn find<T: Default>(
 
 /// Parses the top-level keys that `is_wanted` accepts. Errors quote the line, as those of `toml` do.
 pub fn parse<T: DeserializeOwned>(text: &str, is_wanted: fn(&str) -> bool) -> Result<T> {
-    // Text from a web page or a word processor.
-    let text = text::normalized(text).replace(['“', '”'], "\"").replace(['‘', '’'], "'");
-    let mut root = DeTable::parse(&text).map_err(text::brief)?;
-    tidy_table(root.get_mut(), &[], &text)?;
-    let keys = std::mem::take(root.get_mut()).into_iter();
-    root.get_mut().extend(keys.filter(|(key, _)| is_wanted(key.get_ref())));
-    T::deserialize(Deserializer::from(root)).map_err(|mut error| {
-        error.set_input(Some(&text));
-        text::brief(error)
-    })
-}
-
-/// Tidies the table to which the keys in `path` lead. `text` is the whole file.
-fn tidy_table<'a>(table: &mut DeTable<'a>, path: &[&str], text: &'a str) -> Result<()> {
-    for (key, mut value) in std::mem::take(table) {
-        let written = key.get_ref().trim();
-        let usual = match path {
-            ["tests" | "assignments" | "students"] | ["students", _, _] => written.to_owned(),
-            ["parts"] if written.starts_with(|c: char| c.is_ascii_digit()) => {
-                written.to_uppercase()
-            }
-            _ => written.to_lowercase().replace(['-', ' '], "_"),
-        };
-        let inner_path = [path, &[&usual]].concat();
-        if let DeValue::Table(inner) = value.get_mut() {
-            tidy_table(inner, &inner_path, text)?;
-        } else if let Some(tidied) = tidy_value(&value, &inner_path, text) {
-            *value.get_mut() = tidied;
-        }
-        if table.insert(Spanned::new(key.span(), usual.clone().into()), value).is_some() {
-            bail!("`{}` is set twice, in two spellings", text::excerpt(&usual));
-        }
-    }
-    Ok(())
-}
-
-/// Returns the usual form of a value, if it has another.
-fn tidy_value<'a>(
-    value: &Spanned<DeValue<'a>>,
-    path: &[&str],
-    text: &'a str,
-) -> Option<DeValue<'a>> {
-    let written = text.get(value.span())?.trim_matches(['"', '\'', ' ']);
-    let is_percentage = matches!(path, [.., "percent_per_day" | "weight"]);
-    let is_text = matches!(path, [.., "due" | "title"] | ["students", _, "name", _]);
-    let bare = if is_percentage { written.trim_end_matches(['%', ' ']) } else { written };
-    // `1.000` could be a thousand.
-    let whole = bare.split_once('.').filter(|(_, decimals)| ["0", "00"].contains(decimals));
-    match (value.get_ref(), DeValue::parse(whole.map_or(bare, |(whole, _)| whole))) {
-        (DeValue::Datetime(_), _) => Some(DeValue::String(written.into())),
-        _ if is_text => None,
-        (DeValue::String(_) | DeValue::Float(_), Ok(unquoted)) => Some(unquoted.into_inner()),
-        (DeValue::String(word), Err(_)) => Some(DeValue::String(word.trim().to_lowercase().into())),
-        _ => None,
-    }
+    labscan::lenient::parse(&text::normalized(text), is_wanted).map_err(text::brief)
 }

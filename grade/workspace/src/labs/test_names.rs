@@ -1,33 +1,8 @@
-//! What the name of a test says about it.
+//! Sorts and selects tests by name.
 
 use anyhow::{Result, ensure};
 use labrecord::About;
-
-/// The part of the tests with real processes, and their module.
-pub const REAL: &str = "real";
-
-pub fn is_real(name: &str) -> bool {
-    name.starts_with("real::")
-}
-
-/// Returns true if a name is `CRATE_PART::..`, with a part such as `3A`.
-pub fn is_graded(name: &str) -> bool {
-    crate_and_part(name).is_some()
-}
-
-pub fn is_hidden(name: &str) -> bool {
-    name.split_once("::").is_some_and(|(module, _)| module.ends_with("_hidden"))
-}
-
-/// Returns the crate and the part of the lab that a test is about: `raft` and `3A` for
-/// `raft_3A::re_election` and `raft_3A_hidden::re_election`.
-pub fn crate_and_part(name: &str) -> Option<(&str, &str)> {
-    let (lab, rest) = name.split_once("::")?.0.split_once('_')?;
-    let part = rest.split_once('_').map_or(rest, |(part, _)| part);
-    let is_part = matches!(part.as_bytes(), [digit, letter]
-        if digit.is_ascii_digit() && letter.is_ascii_uppercase());
-    is_part.then_some((lab, part))
-}
+pub use labscan::test_names::{REAL, crate_and_part, is_graded, is_hidden, is_real};
 
 /// Sorts the tests of several binaries by part. Stress tests have none, and come last.
 pub fn sort(suite: &mut [About]) {

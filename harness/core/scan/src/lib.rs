@@ -14,11 +14,13 @@
 pub mod allowed;
 pub mod dependencies;
 mod forbidden;
+pub mod lenient;
 pub mod manifest;
 mod modules;
 mod outline;
 pub mod scanner;
 pub mod syntax;
+pub mod test_names;
 mod warning;
 pub mod work;
 
