@@ -12,6 +12,7 @@ DIR :=
 SECRET :=
 ASSIGNMENT :=
 SHARD :=
+GRADED :=
 
 list = grep -hE '^[0-9A-Za-z-]+: $(1) ' Makefile | awk -F ': $(1) ' '{ printf "%-19s%s\n", $$1, $$2 }'
 COMMON := \#\#
@@ -24,9 +25,9 @@ help-all: help
 	@printf '\nFor maintainers:\n'
 	@$(call list,$(MAINTAINERS))
 
-learn: ## create your own folder for the labs; later, add labs or update it: make learn DIR=../my-labs LABS=3
+learn: ## create your own folder for the labs; later, add labs or update it: make learn DIR=../my-labs LABS=3 (GRADED=mit: score only MIT's tests)
 	@test -x target/learn/debug/learn || echo "Building the program that makes your folder (up to a minute, once)"
-	@cargo learn $(if $(DIR),"$(DIR)") $(CONTENTS) $(addprefix --supplied=,$(SUPPLIED))
+	@cargo learn $(if $(DIR),"$(DIR)") $(CONTENTS) $(addprefix --supplied=,$(SUPPLIED)) $(addprefix --graded=,$(GRADED))
 
 3A: ## run the tests of part 3A; every part has such a command
 	cargo test $@

@@ -11,6 +11,7 @@ mod leak;
 mod manifests;
 mod pages;
 mod remnants;
+mod rubric;
 mod supplied;
 mod tree;
 mod unit_tests;
@@ -20,11 +21,13 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use anyhow::{Context as _, Result};
+use labscan::rubric::Rubric;
 use labworkspace::cargo;
 use labworkspace::files::scratch::Scratch;
 use labworkspace::files::{Files, has_extension, workspace};
 use labworkspace::labs::{Lab, Labs};
 
+pub use self::contents::Tree;
 pub use self::tree::{Reader, staff};
 
 pub const DEFAULT_FOLDER: &str = "target/handout";
@@ -47,10 +50,16 @@ pub fn titled(labs: &[&Lab]) -> String {
 
 /// Returns the tree of a reader with its lock file, but without its pristine copy. `course` is what its README
 /// says about the assignments, or `None` if no course hands it out.
-pub fn complete(staff: &Files, reader: Reader, labs: &Labs, course: Option<&str>) -> Result<Files> {
-    let mut tree = contents::of(staff, reader, labs, course)?;
-    tree.insert("Cargo.lock".to_owned(), lock_file(&tree)?);
-    manifests::prune_profile(&mut tree)?;
+pub fn complete(
+    staff: &Files,
+    reader: Reader,
+    labs: &Labs,
+    course: Option<&str>,
+    rubric: &Rubric,
+) -> Result<Tree> {
+    let mut tree = contents::of(staff, reader, labs, course, rubric)?;
+    tree.files.insert("Cargo.lock".to_owned(), lock_file(&tree.files)?);
+    manifests::prune_profile(&mut tree.files)?;
     Ok(tree)
 }
 

@@ -10,6 +10,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::shell::{self, MAKE};
+use labscan::rubric::{self, Graded, Rubric};
 use labworkspace::cargo;
 use labworkspace::files::workspace::{self, MANIFEST, PRISTINE};
 use labworkspace::labs::{Lab, Labs, Place};
@@ -31,6 +32,9 @@ pub struct Options {
     /// Crates to get in working order, such as raft, so that you can go on to the labs that use them.
     #[arg(long, value_delimiter = ',')]
     supplied: Vec<String>,
+    /// Which tests earn points. With `mit`, only MIT's do, and the others are optional [default for a new folder: all].
+    #[arg(long, value_parser = ["all", "mit"], ignore_case = true)]
+    graded: Option<String>,
     #[command(flatten)]
     deleted: Deleted,
 }
@@ -54,7 +58,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         bail!("none of your labs builds on {name}: to have it supplied, add one that does");
     }
     let labs = labs.and_needed_unless_supplied();
-    let tree = handout::complete(&staff, Reader::Student, &labs, None)?;
+    let rubric = rubric(&handout, options)?;
+    let tree = handout::complete(&staff, Reader::Student, &labs, None, &rubric)?.files;
 
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
     let git = Git(&folder);
@@ -70,6 +75,9 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
             if has_both { &format!("; `{MAKE} use-supplied` switches from yours") } else { "" };
         print(&format!("  supplied  {}{switch}\n", labs.supplied().join(", ")));
     }
+    if rubric.graded == Graded::Mit {
+        print("  graded    MIT's tests; the others are optional\n");
+    }
     if !is_new {
         print(&changes.to_string());
     }
@@ -83,6 +91,16 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         print(&first_steps(lab, &folder));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the folder's rubric, which an update keeps unless `--graded` changes it.
+fn rubric(handout: &Handout, options: &Options) -> Result<Rubric> {
+    let text = handout.latest().get(rubric::FILE).map(|text| String::from_utf8_lossy(text));
+    let mut rubric = Rubric::parse(&text.unwrap_or_default()).context(rubric::FILE)?;
+    if let Some(graded) = &options.graded {
+        rubric.graded = if graded.eq_ignore_ascii_case("mit") { Graded::Mit } else { Graded::All };
+    }
+    Ok(rubric)
 }
 
 /// Returns the clone of raftlab that contains `start`.

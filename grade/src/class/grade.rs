@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io;
 
+pub(crate) use labrecord::standing::rounded;
 use labrecord::{Record, Verdict};
 use serde::{Deserialize, Serialize};
 
@@ -306,10 +307,6 @@ impl TestGrade {
         }
         text
     }
-}
-
-pub(crate) fn rounded(points: f64) -> f64 {
-    (points * 100.0).round() / 100.0
 }
 
 #[cfg(test)]

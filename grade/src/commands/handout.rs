@@ -1,7 +1,7 @@
 //! `grade handout`: writes the tree that the students of a course get, and checks it.
 //!
-//! `lablearn` makes the tree. This adds the course's deadlines, and checks that the skeleton has no warnings and that every
-//! graded test names the missing part. The policy, the hidden tests and the seeds stay secret.
+//! `lablearn` makes the tree. This adds the course's deadlines and rubric, and checks that the skeleton has no warnings and that every
+//! graded test names the missing part. The rest of the policy, the hidden tests and the seeds stay secret.
 
 mod check;
 mod course;
@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use lablearn::handout::update::{Deleted, Handout};
-use lablearn::handout::{self, DEFAULT_FOLDER, MOVE_IT, folder, titled};
+use lablearn::handout::{self, DEFAULT_FOLDER, MOVE_IT, Tree, folder, titled};
 pub use lablearn::handout::{Reader, staff};
 use labworkspace::cargo;
 
@@ -47,7 +47,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let (is_new, with_work) = (handout.is_new(), handout.crates_with_work()?);
     let asked = course.clone().choose(&options.labs)?;
     let labs = and_begun(&asked, &handout.labs()?, &with_work)?;
-    let tree = complete(&staff, Reader::Student, &labs)?;
+    let tree = announced(&staff, Reader::Student, &labs)?;
     let changes = handout.update(tree, options.deleted)?;
 
     let tree = handout.latest();
@@ -129,7 +129,7 @@ pub fn write(staff: &Files, reader: Reader, folder: &Path) -> Result<Files> {
 /// updated, and keeps what others have added or edited.
 pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> Result<Files> {
     let mut handout = Handout::open(folder)?;
-    let mut tree = complete(staff, reader, labs)?;
+    let mut tree = announced(staff, reader, labs)?;
     let changes = handout.update(tree.clone(), Deleted::default())?;
     if !changes.is_routine() {
         print(&format!("{}:\n{changes}", folder.display()));
@@ -141,13 +141,23 @@ pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> R
 /// Returns the files that students get from the workspace at `root`.
 pub(super) fn files(root: &Path) -> Result<Files> {
     let staff = staff(root)?;
-    complete(&staff, Reader::Student, &labs(&staff)?)
+    Ok(complete(&staff, Reader::Student, &labs(&staff)?)?.files)
 }
 
-fn complete(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
-    let assignments = match reader {
-        Reader::Student => course::assignments(&course::read(staff)?)?,
-        Reader::Grader => String::new(),
+/// Returns the files of a tree, and reports the search for leaks.
+fn announced(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
+    let Tree { files, secret_lines } = complete(staff, reader, labs)?;
+    print(&format!("searched for {secret_lines} secret lines: none is in the tree\n"));
+    Ok(files)
+}
+
+fn complete(staff: &Files, reader: Reader, labs: &Labs) -> Result<Tree> {
+    let (assignments, rubric) = match reader {
+        Reader::Student => {
+            (course::assignments(&course::read(staff)?)?, course::rubric(staff, labs)?)
+        }
+        // A grader has the whole policy.
+        Reader::Grader => Default::default(),
     };
-    handout::complete(staff, reader, labs, Some(&assignments))
+    handout::complete(staff, reader, labs, Some(&assignments), &rubric)
 }

@@ -11,6 +11,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use labrecord::About;
+use labscan::rubric::{self, Rubric};
+pub use labscan::rubric::{Action, Graded};
 use serde::{Deserialize, Serialize};
 
 use self::late::{Clock, Counts, Late};
@@ -31,7 +33,7 @@ pub(crate) const UNGRADED_PARTS: [&str; 2] = ["torture", test_names::REAL];
 #[serde(default, deny_unknown_fields)]
 pub struct Policy {
     /// The default is not saved, so that gradings from before this setting resume.
-    #[serde(skip_serializing_if = "Graded::is_all")]
+    #[serde(skip_serializing_if = "is_all")]
     pub graded: Graded,
     pub seeds: u64,
     /// The least number of seeds for each test after the deadline.
@@ -52,15 +54,6 @@ pub struct Policy {
     pub scan: BTreeMap<Kind, Action>,
     /// On Gradescope, show a leaderboard of requests and bytes for submissions that pass everything.
     pub leaderboard: bool,
-}
-
-/// Which tests are graded.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Graded {
-    All,
-    /// MIT's tests, which share all points of their part, and those to which the policy gives points.
-    Mit,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -123,16 +116,6 @@ pub struct Limits {
     pub build_memory_mib: u64,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Action {
-    /// Do not build the labs that use its crate, and give them no points.
-    Reject,
-    /// List it for staff.
-    Flag,
-    Allow,
-}
-
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Terms {
     pub about: About,
@@ -153,11 +136,9 @@ fn one() -> f64 {
     1.0
 }
 
-impl Graded {
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-    fn is_all(&self) -> bool {
-        *self == Graded::All
-    }
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_all(graded: &Graded) -> bool {
+    *graded == Graded::All
 }
 
 impl Default for Policy {
@@ -183,10 +164,11 @@ impl Default for Policy {
 
 impl Default for Limits {
     fn default() -> Limits {
+        let rubric::Limits { wall_seconds, cpu_seconds, memory_mib } = rubric::Limits::default();
         Limits {
-            wall_seconds: 10,
-            cpu_seconds: 10,
-            memory_mib: 1024,
+            wall_seconds,
+            cpu_seconds,
+            memory_mib,
             processes: 64,
             print_mib: 16,
             build_cpu_seconds: 300,
@@ -334,40 +316,51 @@ impl Policy {
             let there = suite.iter().any(|about| about.test == *test);
             ensure!(there, "the policy names test {test}, which does not exist");
         }
-        let mut terms: Vec<Terms> = suite.iter().map(|about| self.terms_of(about)).collect();
-        let mut totals: BTreeMap<String, f64> = self
-            .parts
-            .iter()
-            .filter_map(|(part, policy)| Some((part.clone(), policy.points?)))
-            .collect();
+        let (rubric, labs) = (self.rubric(), labs.chosen());
         if self.graded == Graded::Mit {
-            self.keep_mits(&mut terms, &mut totals, labs)?;
+            for test in labs.iter().flat_map(|lab| lab.mits_tests()) {
+                ensure!(suite.iter().any(|it| it.test == test), "MIT's test {test} does not exist");
+            }
         }
+
+        let points = rubric.points(suite, &labs);
+        let terms = suite.iter().filter_map(|it| Some(self.terms_of(it, *points.get(&it.test)?)));
+        let terms: Vec<Terms> = terms.collect();
+        let totals = rubric.totals(suite, &labs);
         self.warn_of_open_totals(&terms, &totals);
-        for (part, points) in totals {
-            let of_part = terms.iter_mut().filter(|terms| terms.about.part == part);
-            let (own, sharing): (Vec<_>, Vec<_>) =
-                of_part.partition(|terms| self.gives_points(terms));
-            let rest = points - own.iter().map(|terms| terms.points).sum::<f64>();
+        for (part, total) in totals {
+            let of_part = terms.iter().filter(|terms| terms.about.part == part);
+            let sum: f64 = of_part.map(|terms| terms.points).sum();
             ensure!(
-                rest > -1e-9 && (!sharing.is_empty() || rest < 1e-9),
+                (sum - total).abs() < 1e-9 * total.max(1.0),
                 "the points of part {part} and of its tests in the policy do not add up"
             );
-            let written: f64 = sharing.iter().map(|terms| terms.points).sum();
-            let evenly = 1.0 / sharing.len() as f64;
-            for terms in sharing {
-                // Stress tests have no points in their source.
-                let share = if written > 0.0 { terms.points / written } else { evenly };
-                terms.points = rest.max(0.0) * share;
-            }
         }
         Ok(terms)
     }
 
+    /// Returns the settings that students' commands apply too.
+    pub(crate) fn rubric(&self) -> Rubric {
+        let entry = |(name, exceptions): (&String, &Exceptions)| {
+            let partial_credit = exceptions.curve.is_some_and(|curve| curve != Curve::All);
+            (name.clone(), rubric::Entry { points: exceptions.points, partial_credit })
+        };
+        let Limits { wall_seconds, cpu_seconds, memory_mib, .. } = self.limits;
+        Rubric {
+            graded: self.graded,
+            parts: self.parts.iter().map(entry).collect(),
+            tests: self.tests.iter().map(entry).collect(),
+            scan: self.scan.clone(),
+            limits: rubric::Limits { wall_seconds, cpu_seconds, memory_mib },
+            ungraded_labs: Vec::new(),
+            partial_credit: self.curve != Curve::All,
+        }
+    }
+
     /// A policy may have been written to give points to every test of a part, before the part got more tests.
-    fn warn_of_open_totals(&self, terms: &[Terms], totals: &BTreeMap<String, f64>) {
+    fn warn_of_open_totals(&self, terms: &[Terms], totals: &BTreeMap<&str, f64>) {
         for of_part in terms.chunk_by(|a, b| a.about.part == b.about.part) {
-            let part = &of_part[0].about.part;
+            let part = &*of_part[0].about.part;
             let (own, others): (Vec<_>, Vec<_>) =
                 of_part.iter().partition(|terms| self.gives_points(terms));
             let rest: f64 = others.iter().map(|terms| terms.points).sum();
@@ -383,43 +376,12 @@ impl Policy {
         self.tests.get(&terms.about.test).is_some_and(|test| test.points.is_some())
     }
 
-    /// Removes the tests that [`Graded::Mit`] does not grade, and adds the totals that their parts had.
-    fn keep_mits(
-        &self,
-        terms: &mut Vec<Terms>,
-        totals: &mut BTreeMap<String, f64>,
-        labs: &Labs,
-    ) -> Result<()> {
-        let mits: Vec<&str> = labs.chosen().into_iter().flat_map(|lab| lab.mits_tests()).collect();
-        // Such as the stress tests, if the policy gives them points.
-        let mut other_parts: Vec<String> = totals.keys().cloned().collect();
-        // MIT's course has no such lab.
-        for lab in labs.chosen().into_iter().filter(|lab| lab.mits_tests().is_empty()) {
-            other_parts.extend(lab.parts.clone());
-        }
-        for test in &mits {
-            let found = terms.iter().find(|terms| terms.about.test == *test);
-            let part =
-                &found.with_context(|| format!("MIT's test {test} does not exist"))?.about.part;
-            let of_part = terms.iter().filter(|terms| terms.about.part == *part);
-            totals.entry(part.clone()).or_insert_with(|| of_part.map(|terms| terms.points).sum());
-            other_parts.retain(|other| other != part);
-        }
-        terms.retain(|terms| {
-            mits.contains(&&*terms.about.test)
-                || self.gives_points(terms)
-                || other_parts.contains(&terms.about.part)
-        });
-        Ok(())
-    }
-
-    /// Returns the terms of a test, without the points that the policy gives to its part.
-    fn terms_of(&self, about: &About) -> Terms {
+    fn terms_of(&self, about: &About, points: f64) -> Terms {
         let part = self.parts.get(&about.part).cloned().unwrap_or_default();
         let test = self.tests.get(&about.test).cloned().unwrap_or_default();
         Terms {
             about: about.clone(),
-            points: test.points.unwrap_or(f64::from(about.points)),
+            points,
             seeds: test.seeds.or(part.seeds).unwrap_or(self.seeds),
             curve: test.curve.or(part.curve).unwrap_or(self.curve),
             hidden: test

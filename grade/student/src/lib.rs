@@ -2,6 +2,7 @@
 //!
 //! - [`commands`] has one module for each command.
 //! - [`testing`] builds test binaries, runs their tests in child processes, and adds up the records.
+//! - `scoring` runs the tests that count under the course's rubric.
 //! - [`ledger`] writes results without destroying edits, and [`hash`] makes seeds that cannot be guessed.
 //! - [`mod@print`] prints results and progress bars.
 //!
@@ -18,4 +19,5 @@ pub mod commands;
 pub mod hash;
 pub mod ledger;
 pub mod print;
+mod scoring;
 pub mod testing;

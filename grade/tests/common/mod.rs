@@ -84,6 +84,14 @@ pub(crate) fn graded_with_findings(folder: &Path, arguments: &[&str]) -> String 
     out
 }
 
+/// Runs `grade submit`, which must pack the work but exit with 1, and returns what it printed.
+pub(crate) fn submitted_with_errors(folder: &Path) -> String {
+    let Output { status, stdout, stderr } = command(folder, &["submit"]).output().unwrap();
+    assert_eq!(status.code(), Some(1), "{}{}", text(&stdout), text(&stderr));
+    assert!(folder.join("submission.tar.gz").exists());
+    text(&stdout)
+}
+
 /// Runs `grade ..` in a folder, and returns the error message. It must fail.
 pub(crate) fn refused(folder: &Path, arguments: &[&str]) -> String {
     let Output { status, stdout, stderr } = command(folder, arguments).output().unwrap();

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::common::{build_folder, clone, containing, graded, sources};
+use crate::common::{build_folder, clone, containing, graded, root, scratch, sources};
 use grade::handout::{self, Reader};
 use grade::outputs;
 use grade::submit::PRISTINE;
@@ -65,6 +65,28 @@ fn graders_get_hidden_tests_and_students_do_not() {
     // Only graders get the grader itself, and its libraries.
     let other = other.filter(|path| !path.starts_with("grade/") && !path.starts_with("Cargo."));
     assert_eq!(other.collect::<Vec<_>>(), own);
+}
+
+#[test]
+fn hidden_tests_leave_no_trace_in_the_published_rubric() {
+    let public = "graded = 'mit'\nparts.3B.points = 50\n\
+        tests.'raft_3B::costs::entries_in_flight_are_not_sent_again'.points = 3\n";
+    let mut staff = handout::staff(root()).unwrap();
+    staff.insert("grade.toml".to_owned(), public.into());
+    let plain = handout::write(&staff, Reader::Student, &scratch("rubric")).unwrap();
+    assert_eq!(containing(&plain, &["not_sent_again\".points = 3"]), ["grade/rubric.toml"]);
+
+    // A hidden part, and a hidden test in a public module that is named like a test in another module.
+    let secret = "parts.3E.points = 9\ntests.'raft_3E::known_to_nobody'.points = 9\n\
+        tests.'raft_3B::basic' = { points = 4, curve.threshold = 0.5 }\n";
+    staff.insert("grade.toml".to_owned(), [public, secret, POLICY].concat().into());
+    staff.insert("tests/hidden/raft_3E.rs".to_owned(), SOURCE.into());
+    for (file, code) in [("main", "mod raft_3E;"), ("raft_3B", "#[test]\nfn basic() {}")] {
+        let section = format!("// hidden: from here\n{code}\n// hidden: to here\n");
+        staff.get_mut(&format!("tests/lab/{file}.rs")).unwrap().extend(section.bytes());
+    }
+    let tree = handout::write(&staff, Reader::Student, &scratch("rubric")).unwrap();
+    assert_eq!(tree.keys().find(|path| tree.get(*path) != plain.get(*path)), None);
 }
 
 #[test]

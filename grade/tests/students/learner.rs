@@ -303,6 +303,17 @@ fn update_folder_of(release: &str) {
 }
 
 #[test]
+fn mit_mode_survives_updates_until_it_is_turned_off() {
+    let learner = Learner::new("mit");
+    assert!(learner.learn(&["--graded=MIT"]).contains("the others are optional"));
+    learner.learn(&["--labs=6"]);
+    assert!(learner.read("grade/rubric.toml").contains("graded = \"mit\""));
+    learner.learn(&["--graded=all"]);
+    assert!(!learner.folder.join("grade/rubric.toml").exists());
+    assert_eq!(learner.git(&["status", "--porcelain"]), "");
+}
+
+#[test]
 fn points_show_each_lab_that_compiles_and_the_next_step() {
     let learner = Learner::new("points");
     learner.learn(&[]);

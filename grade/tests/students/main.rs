@@ -10,5 +10,6 @@ mod labs;
 mod learner;
 mod mistakes;
 mod newcomer;
+mod scores;
 mod submit;
 mod supplied;

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::common::{graded, refused, text, toy};
+use crate::common::{graded, refused, submitted_with_errors, text, toy};
 use grade::submit::PRISTINE;
 use grade::{archive, workspace};
 
@@ -53,7 +53,7 @@ fn work_is_checked_and_packed() {
         [("mod missing;", "does not compile"), (&"//\n".repeat(400_000), "cannot be read")]
     {
         write("kvraft/src/lib.rs", unfinished);
-        let printed = graded(&tree, &["submit"]);
+        let printed = submitted_with_errors(&tree);
         assert!(printed.contains(&format!("Lab 4 cannot be tested: your work {why}")), "{printed}");
         assert!(printed.contains("  raft 3B     2 of  2 pass\n"), "{printed}");
     }

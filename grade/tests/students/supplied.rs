@@ -3,7 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::common::{command, containing, graded, read_grade, refused, root, scratch, text};
+use crate::common::{
+    command, containing, graded, read_grade, refused, root, scratch, submitted_with_errors, text,
+};
 use crate::labs::{FAILS, ILL_TYPED, WORKS, course, grade_all, scores};
 use grade::cargo::Build;
 use grade::handout::{self, Reader};
@@ -18,7 +20,7 @@ const ADDED: &str = "pub const WORKS: bool = true;\npub const ADDED: bool = true
 const USES_ADDED: &str = "pub const WORKS: bool = raft::ADDED;\n";
 
 /// Returns the hand-out of the toy course for a policy, and the warnings for the instructor.
-fn hand_out(name: &str, policy: &str) -> (PathBuf, String) {
+pub(crate) fn hand_out(name: &str, policy: &str) -> (PathBuf, String) {
     let course = course(name);
     fs::write(course.join("grade.toml"), policy).unwrap();
     let output = command(&course, &["handout", "--no-build", "--out=../ada"]).output().unwrap();
@@ -26,7 +28,7 @@ fn hand_out(name: &str, policy: &str) -> (PathBuf, String) {
     (course.with_file_name("ada"), text(&output.stderr))
 }
 
-fn write(tree: &Path, name: &str, source: &str) {
+pub(crate) fn write(tree: &Path, name: &str, source: &str) {
     fs::write(tree.join(name).join("src/lib.rs"), source).unwrap();
 }
 
@@ -84,7 +86,7 @@ fn submit_checks_the_interface_of_a_crate_that_grading_replaces() {
 
     write(&tree, "raft", ILL_TYPED);
     write(&tree, "shardkv", WORKS);
-    let said = graded(&tree, &["submit"]);
+    let said = submitted_with_errors(&tree);
     assert!(
         said.contains("warning: Lab 5 compiles with the interface of the staff's raft"),
         "{said}"

@@ -1,12 +1,19 @@
 //! What a reader's tree contains, once it has been searched for secrets.
 
 use anyhow::{Result, ensure};
+use labscan::rubric::{Graded, Rubric};
 use labscan::work;
 use labworkspace::files::{Files, workspace};
 use labworkspace::labs::{Lab, Labs, sections};
 
-use super::{Reader, leak, manifests, remnants, supplied, tree};
+use super::{Reader, leak, manifests, remnants, rubric, supplied, tree};
 use crate::print;
+
+pub struct Tree {
+    pub files: Files,
+    /// The number of lines that the search for leaks looked for.
+    pub secret_lines: usize,
+}
 
 /// Returns the files of a reader's tree, without its lock file and its pristine copy.
 pub(super) fn of(
@@ -14,7 +21,8 @@ pub(super) fn of(
     reader: Reader,
     labs: &Labs,
     course: Option<&str>,
-) -> Result<Files> {
+    rubric: &Rubric,
+) -> Result<Tree> {
     labs.check(staff)?;
     let reference = if reader == Reader::Grader { labs.secret_reference() } else { Vec::new() };
     // The reference of a crate solves every lab that is written in that crate, and needs the libraries of all. Staff
@@ -30,6 +38,7 @@ pub(super) fn of(
     let defaults = if reader == Reader::Student { &included } else { labs };
     manifests::set_defaults(&mut handed_out, defaults)?;
     manifests::record_staffs(&mut handed_out, &included)?;
+    rubric::add(&mut handed_out, staff, &included, rubric)?;
     let unused = work::unused(&handed_out, &included.crates());
     ensure!(
         unused.is_empty(),
@@ -39,9 +48,6 @@ pub(super) fn of(
     let secrets = leak::secrets(staff, labs, reader);
     let leaks = leak::leaks(&secrets, &handed_out);
     ensure!(leaks.is_empty(), "students would see:\n  {}", leaks.join("\n  "));
-    if course.is_some() {
-        print(&format!("searched for {} secret lines: none is in the tree\n", secrets.len()));
-    }
     let remnants = remnants::remnants(&handed_out);
     ensure!(
         remnants.is_empty() || reader == Reader::Grader,
@@ -52,6 +58,9 @@ pub(super) fn of(
     supplied::add(&mut handed_out, staff, reader, &included)?;
     if let Some(readme) = handed_out.get_mut("README.md") {
         let mut sections = course.unwrap_or_default().to_owned();
+        if rubric.graded == Graded::Mit {
+            sections += rubric::MIT_SECTION;
+        }
         supplied::describe(&mut sections, &included)?;
         let text = sections::of_reader(course.is_some(), "README.md", readme)?;
         *readme = String::from_utf8_lossy(&text).replace("{{course}}\n\n", &sections).into();
@@ -66,5 +75,5 @@ pub(super) fn of(
         handed_out = workspace::overlay(&handed_out, &workspace::sources(staff, &reference));
         print(&format!("the tree has the reference of {}\n", reference.join(", ")));
     }
-    Ok(handed_out)
+    Ok(Tree { files: handed_out, secret_lines: secrets.len() })
 }

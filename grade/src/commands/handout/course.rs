@@ -1,14 +1,15 @@
-//! What the README of a hand-out says about the course's deadlines, and what the instructor is told about supplied crates.
+//! What a handout says about the course's deadlines and scoring, and what the instructor is told about supplied crates.
 //! Nothing else of `grade.toml` reaches students.
 
 use std::fmt::Write as _;
 use std::time::SystemTime;
 
 use anyhow::{Context as _, Result};
+use labscan::rubric::Rubric;
 
 use crate::files::Files;
 use crate::files::text::{self, counted};
-use crate::labs::Labs;
+use crate::labs::{Choice, Labs};
 use crate::policy::Policy;
 use crate::policy::course::{Assignment, Course, Rules};
 use crate::policy::time::Time;
@@ -21,6 +22,21 @@ pub(super) fn read(staff: &Files) -> Result<Course> {
     // A `supplied` that is misspelt, or below a table, would otherwise go unnoticed until the first grading.
     Policy::parse(&policy).context("grade.toml")?;
     Course::parse(&policy, &super::labs(staff)?).context("grade.toml")
+}
+
+/// Returns the rubric for a handout of these labs. It still includes the entries of hidden tests.
+pub(super) fn rubric(staff: &Files, labs: &Labs) -> Result<Rubric> {
+    let Some(policy) = staff.get("grade.toml") else { return Ok(Rubric::default()) };
+    let policy = text::decode(policy).text;
+    let mut rubric = Policy::parse(&policy).context("grade.toml")?.rubric();
+    // Without `labs`, the policy does not say which labs the course grades.
+    if !Choice::parse(&policy)?.labs.is_empty() {
+        let course = super::labs(staff)?;
+        let mut ungraded = labs.used();
+        ungraded.retain(|lab| !labs.is_chosen(lab) && !course.is_chosen(lab));
+        rubric.ungraded_labs = ungraded.iter().map(|lab| lab.name.clone()).collect();
+    }
+    Ok(rubric)
 }
 
 /// Returns the README's section about the assignments, with an empty line at its end, or nothing if there are none.

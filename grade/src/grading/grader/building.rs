@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::Result;
+use labscan::dependencies::correct_advice;
 
 use super::{Binaries, Grader};
 use crate::class::grade::{Grade, Problem};
@@ -144,7 +145,7 @@ impl<'a> Builds<'a> {
             }
         };
         let binary = build().or_else(again).map_err(|error| match error.downcast() {
-            Ok(CompileError(text)) => Problem::Uncompiled(text),
+            Ok(CompileError(text)) => Problem::Uncompiled(correct_advice(&text)),
             Err(error) => Problem::Grader(format!("{error:#}")),
         })?;
         self.accept(unparsed)?;
@@ -159,12 +160,13 @@ impl<'a> Builds<'a> {
             self.grade.note_accepted(objections.iter().map(|objection| &objection.finding));
             return Ok(());
         }
+        let rubric = self.grader.grading.policy.rubric();
         let mut rejected = Vec::new();
         for objection in objections {
-            match self.grader.grading.policy.action(&objection.finding) {
+            match rubric.action(&objection) {
                 Action::Allow => continue,
-                Action::Reject if objection.is_sure() => rejected.push(objection.to_string()),
-                Action::Reject | Action::Flag => {}
+                Action::Reject => rejected.push(objection.to_string()),
+                Action::Flag => {}
             }
             self.grade.findings.push(objection.finding);
         }

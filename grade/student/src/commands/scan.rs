@@ -6,48 +6,48 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use labrecord::shell::MAKE;
-use labscan::dependencies;
+use labscan::assessment::Assessment;
+use labscan::course::Course;
 use labscan::work::Work;
 use labworkspace::files::workspace;
 use labworkspace::labs::{Labs, Recipe};
-use labworkspace::scan::{Objection, objections};
+use labworkspace::scan::Objection;
 
 use crate::print::print;
+use crate::scoring;
 
 pub fn run(root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let labs = Labs::of_course(&root)?.as_announced();
     let submission = Work::read(&root, &labs.crates())?;
-    let report = report(&root, &submission, &labs, usize::MAX);
+    let report = report(&scoring::course(&root, &labs)?, &submission, &labs, usize::MAX);
     print(&report);
     Ok(if report.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Scans each lab by itself, as graders do, and describes the first `most` findings. Without any, the text is empty.
-pub(crate) fn report(root: &Path, submission: &Work, labs: &Labs, most: usize) -> String {
-    let mut findings = BTreeSet::new();
-    let mut unread = BTreeSet::new();
+pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usize) -> String {
+    let mut rejected = BTreeSet::new();
+    let mut flagged = BTreeSet::new();
+    let mut problems = BTreeSet::new();
     let mut at_risk = Vec::new();
     for recipe in labs.recipes().iter().rev().filter(|recipe| is_handed_in(recipe, submission)) {
-        let found = objections(&workspace::sources(&submission.files, &recipe.students), labs);
-        let left_out = recipe.students.iter().filter_map(|name| submission.why_left_out(name));
-        let left_out: Vec<&str> = left_out.collect();
-        if found.iter().any(Objection::is_sure) || !left_out.is_empty() {
+        let found = Assessment::of(course, submission, &recipe.students);
+        if found.why_no_points().is_some() {
             at_risk.push(recipe.title());
         }
-        findings.extend(found);
-        unread.extend(left_out);
+        problems
+            .extend(found.unreadable.iter().map(|why| format!("{why}: graders cannot read it\n")));
+        problems.extend(found.added.iter().map(|added| format!("{added}\n")));
+        rejected.extend(found.rejected);
+        flagged.extend(found.flagged);
     }
     at_risk.dedup();
 
-    let mut lines: Vec<String> =
-        unread.iter().map(|why| format!("{why}: graders cannot read it\n")).collect();
-    let crates: Vec<&str> =
-        labs.written().into_iter().filter(|name| submission.has(name)).collect();
-    lines.extend(dependencies::added(root, &crates).iter().map(|added| format!("{added}\n")));
-    for objection in findings.iter().take(most) {
-        let Objection { finding, advice, .. } = objection;
-        let fate = if objection.is_sure() { "graders may reject it" } else { labscan::UNSURE };
+    let mut lines = Vec::from_iter(problems);
+    let mut findings: Vec<_> = rejected.iter().map(|it| (it, "graders may reject it")).collect();
+    findings.extend(flagged.iter().map(|it| (it, labscan::UNSURE)));
+    for (Objection { finding, advice, .. }, fate) in findings.iter().take(most) {
         lines.push(format!("{finding}: {fate}\n    {advice}\n"));
     }
     if findings.len() > most {

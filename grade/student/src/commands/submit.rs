@@ -4,7 +4,7 @@
 //! tree as it was handed out. It then runs every graded test once. Work that depends on a change elsewhere, or on an
 //! addition to a crate that graders replace, fails here, before it is graded.
 
-mod changes;
+pub(super) mod changes;
 mod rehearsal;
 
 use std::collections::BTreeMap;
@@ -14,7 +14,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use labrecord::{Record, Verdict};
+use labrecord::{Record, Verdict, words};
+use labscan::scorecard;
 use labscan::work::{UNUSED, Work};
 use labworkspace::files::workspace::{self, PRISTINE};
 use labworkspace::files::{has_extension, tarball};
@@ -24,6 +25,7 @@ use labworkspace::labs::test_names::crate_and_part;
 use self::rehearsal::{Outcome, Rehearsal};
 use super::scan;
 use crate::print::print;
+use crate::scoring::{self, Test};
 
 /// Number of findings of the scan that are shown.
 const MAX_FINDINGS: usize = 10;
@@ -37,12 +39,15 @@ pub struct Options {
 }
 
 /// Checks and packs the work. Failing tests are not an error, because parts are handed in one after the other.
+///
+/// If a lab is rejected or cannot be tested, the work is still packed for the sake of the others, but the exit code is 1.
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let pristine = fs::read(root.join(PRISTINE))
         .with_context(|| format!("{PRISTINE} is missing; every tree that was handed out has it"))?;
     let pristine = tarball::unpack(&pristine).context(PRISTINE)?;
     let labs = Labs::of(&pristine)?.as_announced();
+    let course = scoring::pristine_course(&root, &labs, &pristine)?;
     ensure_replaceable(&options.out)?;
     let mut submission = Work::read(&root, &labs.crates())?;
     let first = labs.first_crates();
@@ -69,18 +74,18 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let is_as_graded = ignored.is_empty() && submission.ignored.values().all(|why| why == UNUSED);
     ignored.extend(submission.ignored.clone());
     print(&changes::listed(&ignored));
-    print(&scan::report(&root, &submission, &labs, MAX_FINDINGS));
+    print(&scan::report(&course, &submission, &labs, MAX_FINDINGS));
     print(&replacements(&labs, &submission));
 
     let rehearsal = Rehearsal {
-        root: &root,
+        course: &course,
         labs: &labs,
         pristine: &pristine,
         submission: &submission,
         is_as_graded,
         untouched: &untouched,
     };
-    let Outcome { records, compiles, failed, warnings } = rehearsal.run()?;
+    let Outcome { tests, compiles, failed, warnings, to_fix } = rehearsal.run()?;
     if !compiles && let Some((_, why)) = failed.first() {
         bail!("nothing was packed: {why}");
     }
@@ -88,7 +93,9 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         let titles: Vec<&str> = labs.iter().map(|(title, _)| &**title).collect();
         print(&format!("{} cannot be tested: your work {}\n\n", titles.join(", "), labs[0].1));
     }
-    print(&table(&records)?);
+    print(&table(&tests)?);
+    print(&scoring::notes(&Vec::from_iter(&tests), &course));
+    print(&scorecard::scores(scoring::marks(&tests), &course).points());
     for warning in warnings {
         print(&format!("\nwarning: {warning}\n\n"));
     }
@@ -100,7 +107,14 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     for (path, contents) in &submission.files {
         print(&format!("  {:>8} {path}\n", contents.len()));
     }
-    Ok(ExitCode::SUCCESS)
+    if to_fix.is_empty() {
+        return Ok(ExitCode::SUCCESS);
+    }
+    let labs = words::list(to_fix);
+    print(&format!(
+        "error: rejected or not testable: {labs}. Your work was packed, but see above before you hand it in.\n"
+    ));
+    Ok(ExitCode::FAILURE)
 }
 
 /// Returns the crates of the labs that the student has begun, with those that they are built on. If no lab is begun,
@@ -154,13 +168,14 @@ fn replacements(labs: &Labs, submission: &Work) -> String {
     lines.collect::<Vec<_>>().concat()
 }
 
-fn table(records: &[Record]) -> Result<String, fmt::Error> {
-    let mut text = String::from("one seed of every test; `grade sweep` runs many:\n");
+fn table(tests: &[Test]) -> Result<String, fmt::Error> {
+    let records: Vec<&Record> = tests.iter().filter_map(|test| test.record.as_deref()).collect();
+    let mut text = String::from("one seed of every graded test; `grade sweep` runs many:\n");
     let part =
         |record: &Record| crate_and_part(&record.test).map(|(lab, part)| format!("{lab} {part}"));
     for group in records.chunk_by(|a, b| part(a) == part(b)) {
         let passed = group.iter().filter(|record| record.verdict == Verdict::Pass).count();
-        let name = part(&group[0]).unwrap_or_default();
+        let name = part(group[0]).unwrap_or_else(|| group[0].part.clone());
         writeln!(text, "  {name:<10} {passed:>2} of {:>2} pass", group.len())?;
         // A part that is not written fails all of its tests in the same way.
         let mut by_title: BTreeMap<&str, Vec<&str>> = BTreeMap::new();

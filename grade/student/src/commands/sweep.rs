@@ -18,6 +18,7 @@ pub(crate) use self::files::write;
 use self::files::{check_free, open_log, write_line};
 use crate::hash;
 use crate::print::{phase, print};
+use crate::scoring;
 use crate::testing::cargo::{Build, OPTIMIZED};
 use crate::testing::parallel;
 use crate::testing::process::{Limits, stop_after, stop_at_signals};
@@ -36,6 +37,9 @@ pub struct Options {
     /// Parts or tests, such as 3A or `raft_3A::re_election`, or `torture` for the stress tests [default: the
     /// graded tests of the labs in grade.toml].
     tests: Vec<String>,
+    /// Run only MIT's tests. `LAB_TESTS=mit` does the same.
+    #[arg(long, conflicts_with = "hunt")]
+    mit: bool,
     /// Number of seeds for each test [default: 100, or no limit with --time].
     #[arg(long, short = 'n')]
     runs: Option<u64>,
@@ -113,8 +117,14 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let plan = Plan { sources: hash::of_files(&workspace::read(&root)?), runs, fresh };
     let labs = Labs::of_course(&root)?.narrowed_to(&options.tests);
     super::switch::remind(&root, &labs);
+    let course = scoring::course(&root, &labs)?;
     let (suite, binaries) = build(&Build { root }, &labs)?;
-    let abouts = test_names::select(&suite, &options.tests)?;
+    let mut abouts = test_names::select(&suite, &options.tests)?;
+    if options.mit || std::env::var_os("LAB_TESTS").is_some_and(|tests| tests == "mit") {
+        let mit = course.mit_tests();
+        abouts.retain(|about| mit.contains(&*about.test));
+        ensure!(!abouts.is_empty(), "none of the selected tests is one of MIT's");
+    }
     let log = options.log.as_deref().map(open_log).transpose()?;
 
     let jobs = parallel::jobs(options.jobs);
@@ -168,6 +178,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     }
     if !options.tables {
         print(&summary::of(&sweep, began.elapsed()));
+        print(&summary::optional_failures(&sweep, &suite, &course));
     }
     if let Some(out) = &options.out {
         write(&sweep, out)?;

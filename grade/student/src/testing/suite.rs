@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use labrecord::About;
+use labscan::test_names::{crate_and_part, is_graded, is_real, is_stress};
 use labsupervisor::pinned::Pinned;
-use labworkspace::labs::test_names::{crate_and_part, is_graded, is_real};
 use labworkspace::labs::{Lab, Labs};
 
 use super::process;
@@ -62,7 +62,7 @@ impl TestBinary {
 
     /// Returns the graded tests, followed by the stress tests, such as `torture::raft`.
     pub fn graded_and_stress(&self) -> Result<Vec<String>> {
-        self.tests(|name| is_graded(name) || name.starts_with("torture"))
+        self.tests(|name| is_graded(name) || is_stress(name))
     }
 
     /// Returns all tests that a policy can give points: also those with real processes.

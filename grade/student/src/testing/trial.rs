@@ -3,11 +3,10 @@
 use std::process::Command;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use anyhow::{Result, bail};
 use labrecord::{About, Answer, Record, RunRecord, Seed, Verdict};
-use labsupervisor::clock::Stopwatch;
+use labsupervisor::clock::{LONGEST_SEED, Stopwatch};
 use labsupervisor::outcome::{Culprit, without_result};
 use labworkspace::files::text::counted;
 use parking_lot::Mutex;
@@ -16,9 +15,6 @@ use super::loops::{Loops, Watch};
 use super::process::{self, End, Limits};
 use super::suite::TestBinary;
 use super::{cargo, parallel};
-
-/// Wall time limit for one test in [`run_all`]. The tester itself reports deadlocks and endless loops, within seconds.
-const TEST_WALL_LIMIT: Duration = Duration::from_mins(2);
 
 #[derive(Debug, Clone, Copy)]
 pub struct Trial<'a> {
@@ -165,6 +161,7 @@ pub fn run_each(
     command: impl Fn() -> Command + Sync,
 ) -> Result<Vec<RunRecord>> {
     let records = Mutex::new(Vec::new());
+    let wall = LONGEST_SEED.mul_f64(seeds as f64);
     let loops = Loops::default();
     let stop = AtomicBool::new(false);
     let bar = crate::print::phase(
@@ -173,7 +170,7 @@ pub fn run_each(
     );
     parallel::each(parallel::jobs(None), tests, |_, about| {
         let seeds: Vec<Seed> = (0..seeds).map(|n| Seed::derived(&about.test, n)).collect();
-        let limits = Limits { wall: TEST_WALL_LIMIT, print: process::PRINT_KEPT, stop: &stop };
+        let limits = Limits { wall, print: process::PRINT_KEPT, stop: &stop };
         let trial = Trial { about, seeds: &seeds, check_determinism, limits };
         let Notes { disturbed, printed, .. } = trial.run_while(
             || Ok(command()),

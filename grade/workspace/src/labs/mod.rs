@@ -234,8 +234,7 @@ impl Labs {
 
     /// Returns what each lab allows a submission to use.
     pub fn allowances(&self) -> Vec<Allowance> {
-        let of = |lab: &Lab| Allowance { crates: lab.crates.clone(), allowed: lab.allowed.clone() };
-        self.all.iter().map(of).collect()
+        self.all.iter().map(Lab::allowance).collect()
     }
 
     pub fn of_part(&self, part: &str) -> Option<&Lab> {
@@ -245,10 +244,8 @@ impl Labs {
     /// Returns the lab of a test in the binary of `host`. Tests of other parts, such as stress tests and an instructor's
     /// own, belong to the lab of their crate.
     pub fn of_test(&self, about: &About, host: &Lab) -> Result<&Lab> {
-        let by_part = self.hosted_by(host).find(|lab| lab.parts.contains(&about.part));
-        let by_crate = self.hosted_by(host).find(|lab| lab.crates.contains(&about.lab));
         let uses_it = |lab: &&Lab| crates_of(self.used_by([*lab])).contains(&&*about.lab);
-        by_part.or(by_crate).filter(uses_it).with_context(|| {
+        host.lab_of(about, &self.all).filter(uses_it).with_context(|| {
             format!(
                 "{} tests the crate {}, which its {MANIFEST} does not list",
                 about.test, about.lab

@@ -33,13 +33,14 @@ impl Labs {
 
     /// Returns the recipe for a test of a lab.
     pub fn recipe_for<'a>(&'a self, lab: &'a Lab, test: &About) -> Recipe<'a> {
-        let subject = lab.crates.iter().find(|name| **name == test.lab);
-        self.recipe(lab, subject.unwrap_or(&lab.crates[0]))
+        self.recipe(lab, &test.lab)
     }
 
     fn recipe<'a>(&'a self, lab: &'a Lab, subject: &str) -> Recipe<'a> {
         let is_staffs = |name: &&str| {
-            self.is_staffs(name, lab) || (self.supplied.contains(*name) && *name != subject)
+            let is_supplied = self.supplied.contains(*name);
+            (is_supplied || self.reference.iter().any(|it| it == name))
+                && lab.replaces(name, subject, is_supplied)
         };
         let (staffs, students) = crates_of(self.used_by([lab])).into_iter().partition(is_staffs);
         Recipe { lab, students, staffs }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{io, slice};
 
 use labrecord::{Order, Seed, Verdict};
-use labsupervisor::clock::Stopwatch;
+use labsupervisor::clock::{LONGEST_SEED, Stopwatch};
 use labsupervisor::event::{Event, Failed, Job, Pending, Session};
 use labsupervisor::loops::{Loops, Watch};
 use labsupervisor::outcome::{Culprit, Outcome, Status};
@@ -17,9 +17,6 @@ use labsupervisor::{arguments, terminal};
 use crate::dispatch::PASSED_ON;
 use crate::functions::PASSED;
 use crate::{FAILED, io_error};
-
-/// The wall time of one seed. A worker finds a stuck task within seconds, so this is only the last resort.
-const LONGEST_SEED: Duration = Duration::from_mins(5);
 
 /// The bytes that are kept of the end of a test's output.
 const PRINT_KEPT: u64 = 1 << 20;

@@ -11,6 +11,7 @@ use labsupervisor::terminal::{err, fit};
 use syn::{Attribute, Item};
 
 use crate::Result;
+use crate::dispatch::{attribute_names, is_test_attribute};
 use crate::functions;
 
 /// Returns an error if the command line selects a dropped test.
@@ -51,14 +52,13 @@ fn is_in_a_part(test: &str, root: &Path) -> bool {
 
 /// Returns `true` for the path of an attribute that generates tests, other than the plain `test`.
 fn is_test_macro(path: &str) -> bool {
-    path != "test" && (path.contains("test") || path.contains("quickcheck"))
+    path != "test" && is_test_attribute(path)
 }
 
 fn mentions_test_macro(path: &Path) -> bool {
     if path.extension().is_some_and(|extension| extension == "rs") {
         let text = fs::read_to_string(path).unwrap_or_default();
-        let attributes = text.split('#').filter_map(|rest| rest.strip_prefix('['));
-        return attributes.filter_map(|rest| rest.split(['(', ']', ' ']).next()).any(is_test_macro);
+        return attribute_names(&text).any(is_test_macro);
     }
     fs::read_dir(path).into_iter().flatten().flatten().any(|it| mentions_test_macro(&it.path()))
 }

@@ -62,7 +62,7 @@ pub(crate) fn started(test: &str, arguments: &Arguments) {
     }
 }
 
-pub(crate) fn verdict(outcome: &Outcome, arguments: &Arguments) {
+pub(crate) fn verdict(outcome: &Outcome, is_optional: bool, arguments: &Arguments) {
     let Outcome { name, status, failed, took, .. } = outcome;
     let is_unwritten = failed.as_ref().is_some_and(|failed| failed.record.is_unwritten());
     match (arguments.format, status) {
@@ -84,13 +84,19 @@ pub(crate) fn verdict(outcome: &Outcome, arguments: &Arguments) {
         (Format::Lab | Format::Terse, _) if is_unwritten => {}
         (Format::Terse, Status::Passed) => out(&painted(".", status).to_string()),
         (Format::Terse, Status::Ignored(_)) => out(&painted("i", status).to_string()),
-        (Format::Terse, Status::Failed) => out(&format!("\n{}", line(outcome, arguments))),
-        (Format::Lab | Format::Pretty, _) => out(&line(outcome, arguments)),
+        (Format::Terse, Status::Failed) => {
+            out(&format!("\n{}", line(outcome, is_optional, arguments)));
+        }
+        (Format::Lab | Format::Pretty, _) => out(&line(outcome, is_optional, arguments)),
     }
 }
 
 /// Returns `test NAME ... ok`.
-fn line(Outcome { name, status, failed, took, .. }: &Outcome, arguments: &Arguments) -> String {
+fn line(
+    Outcome { name, status, failed, took, .. }: &Outcome,
+    is_optional: bool,
+    arguments: &Arguments,
+) -> String {
     let mut details = match (status, failed) {
         (Status::Ignored(reason), _) if !reason.is_empty() => format!(", {reason}"),
         (_, Some(failed)) if arguments.format != Format::Pretty => {
@@ -99,6 +105,9 @@ fn line(Outcome { name, status, failed, took, .. }: &Outcome, arguments: &Argume
         }
         _ => String::new(),
     };
+    if is_optional && arguments.format != Format::Pretty {
+        details.insert_str(0, " (optional)");
+    }
     if arguments.has("report-time") {
         let _ = write!(details, " <{:.3}s>", took.as_secs_f64());
     }

@@ -4,10 +4,11 @@ use std::ops::Range;
 use std::process::ExitCode;
 use std::thread;
 
+use labrun::variables::is_set;
 use labsupervisor::arguments::Arguments;
 use labsupervisor::worker;
 
-use crate::{FAILED, Result};
+use crate::{FAILED, Result, scoring};
 
 /// The exit code of a worker of `cargo test` whose test has passed. A solution that calls `exit(0)` has not.
 pub(crate) const PASSED: u8 = 50;
@@ -83,6 +84,11 @@ impl TestFn {
 pub(crate) fn selected(arguments: &Arguments) -> Vec<&'static TestFn> {
     let mut tests = all();
     tests.retain(|test| arguments.selects(test.name()));
+    if is_set("LAB_TESTS") && !is_set("LAB_SUPERVISOR") {
+        let course = scoring::read_labs();
+        let mit = course.mit_tests();
+        tests.retain(|test| mit.contains(test.name()));
+    }
     if arguments.has("ignored") {
         tests.retain(|test| test.ignored.is_some());
     }

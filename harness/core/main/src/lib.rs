@@ -15,7 +15,8 @@
 //! - `functions.rs` has the tests of the program, and calls one in a worker. `dropped.rs` reports those that are missing.
 //! - `dispatch` passes filters on to other programs: to those of further labs, and to unit tests.
 //! - `session.rs` runs the tests in the order of `history.rs`, and `attempt.rs` supervises the worker of each.
-//! - `formats.rs` prints verdicts as libtest does, and `summary` prints the report and the points.
+//! - `formats.rs` prints verdicts as libtest does, and `summary` prints the report.
+//! - `scoring.rs` computes the points, with the course's rubric and the scan.
 //! - Out of scope: processes (`labsupervisor`), and all that happens inside a test (`labrun`).
 
 #![expect(clippy::disallowed_methods, reason = "threads and wall time, outside the simulation")]
@@ -26,6 +27,7 @@ mod dropped;
 mod formats;
 mod functions;
 mod history;
+mod scoring;
 mod session;
 mod summary;
 

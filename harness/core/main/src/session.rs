@@ -18,6 +18,7 @@ use labsupervisor::{process, terminal};
 
 use crate::attempt::Supervisor;
 use crate::functions::TestFn;
+use crate::scoring::Scoring;
 use crate::{Result, dispatch, formats, history, summary};
 
 /// How often the line of progress changes.
@@ -54,6 +55,7 @@ pub(crate) fn run(
 ) -> Result<Conclusion> {
     let began = Instant::now();
     let is_in_process = binary.is_none();
+    let scoring = binary.map(|binary| Scoring::prepare(tests, binary.path())).transpose()?;
     let stop =
         if is_in_process { Arc::new(AtomicBool::new(false)) } else { process::stop_at_signals()? };
     if !is_in_process && env::var_os("CARGO").is_some() {
@@ -83,6 +85,7 @@ pub(crate) fn run(
     let slots = if is_in_process || labrun::runs_alone(settings) { 1 } else { arguments.threads };
     let mut schedule = Schedule {
         supervisor: &supervisor,
+        scoring: scoring.as_ref(),
         arguments,
         is_in_process,
         waiting: in_order(tests, arguments, slots),
@@ -99,10 +102,11 @@ pub(crate) fn run(
     left_out.retain(|name| outcomes.iter().all(|outcome| outcome.name != *name));
     formats::end(&outcomes, tests.len(), began.elapsed(), arguments)?;
     // In this process, each test has printed its own report.
-    if !is_in_process {
+    if let Some(scoring) = &scoring {
         summary::print(
             &mut outcomes,
             &supervisor,
+            scoring,
             &summary::left_out(&left_out, reason),
             arguments,
         );
@@ -133,6 +137,7 @@ fn in_order(
 
 struct Schedule<'a> {
     supervisor: &'a Supervisor<'a>,
+    scoring: Option<&'a Scoring>,
     arguments: &'a Arguments,
     is_in_process: bool,
     waiting: VecDeque<&'static TestFn>,
@@ -176,7 +181,8 @@ impl Schedule<'_> {
                 self.running.retain(|other| *other != name);
                 if let Some(outcome) = outcome? {
                     history::note(&outcome);
-                    formats::verdict(&outcome, arguments);
+                    let is_optional = self.scoring.is_some_and(|it| it.is_optional(&outcome));
+                    formats::verdict(&outcome, is_optional, arguments);
                     self.outcomes.push(outcome);
                 }
             }

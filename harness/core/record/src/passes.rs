@@ -27,6 +27,7 @@ impl Passes {
             return;
         };
         sums.virtual_seconds += record.virtual_seconds;
+        sums.wall_seconds += record.wall_seconds;
         sums.rpcs += record.rpcs;
         sums.bytes += record.bytes;
         sums.commands += record.commands;
@@ -54,6 +55,13 @@ impl Passes {
             return format!("{}\n  ... Passed -- {means}   {seeds}\n", wrap(&title, 2));
         }
         format!("{title:<62} ... Passed -- {means}   {seeds}\n")
+    }
+
+    /// Returns the mean wall time of a run, in seconds.
+    #[doc(hidden)]
+    #[expect(clippy::cast_precision_loss, reason = "a mean is shown rounded")]
+    pub fn seconds_per_seed(&self) -> f64 {
+        self.sums.as_ref().map_or(0.0, |sums| sums.wall_seconds / self.count as f64)
     }
 
     /// Returns a remark on the CPU time of the runs, if it is unusually high.

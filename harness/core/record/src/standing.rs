@@ -9,23 +9,40 @@ use crate::run_record::{Cause, RunRecord};
 
 /// For each part, how many of some tests have passed, or how many of their points are earned; and of how many.
 #[derive(Debug, Default)]
-struct Shares(BTreeMap<String, (u32, u32)>);
+struct Shares(BTreeMap<String, (f64, f64)>);
 
 impl Shares {
-    fn add(&mut self, part: &str, weight: u32, has_passed: bool) {
+    fn add(&mut self, part: &str, earned: f64, worth: f64) {
         let (reached, all) = self.0.entry(part.to_owned()).or_default();
-        *reached += if has_passed { weight } else { 0 };
-        *all += weight;
+        *reached += earned;
+        *all += worth;
     }
 
     /// Formats `Points: 15 of 15 in 3A, 30 of 35 in 3B`; without a part, nothing.
     fn line(&self, label: &str, ending: &str) -> String {
-        let parts =
-            self.0.iter().map(|(part, (reached, all))| format!("{reached} of {all} in {part}"));
+        let parts = self.0.iter().map(|(part, (reached, all))| {
+            format!("{} of {} in {part}", rounded(*reached), rounded(*all))
+        });
         let parts: Vec<String> = parts.collect();
         let line = format!("{label}: {}{ending}", parts.join(", "));
         if parts.is_empty() { String::new() } else { wrap(&line, 2) + "\n" }
     }
+}
+
+/// Rounds points to two decimals.
+pub fn rounded(points: f64) -> f64 {
+    (points * 100.0).round() / 100.0
+}
+
+/// The line in which a test is counted.
+#[derive(Debug, Clone, Copy)]
+pub enum Group {
+    /// A graded test that MIT's lab has too.
+    Mit,
+    /// Another graded test.
+    Further,
+    /// A test that the course does not grade.
+    Optional,
 }
 
 /// The results of graded tests.
@@ -33,33 +50,44 @@ impl Shares {
 pub struct Scores {
     mits: Shares,
     further: Shares,
+    optional: Shares,
     points: Shares,
 }
 
 impl Scores {
-    /// Adds a test.
-    pub fn add(&mut self, part: &str, points: u32, is_mits: bool, has_passed: bool) {
-        let tests = if is_mits { &mut self.mits } else { &mut self.further };
-        tests.add(part, 1, has_passed);
-        self.points.add(part, points, has_passed);
+    /// Counts a test.
+    pub fn count(&mut self, part: &str, group: Group, has_passed: bool) {
+        let tests = match group {
+            Group::Mit => &mut self.mits,
+            Group::Further => &mut self.further,
+            Group::Optional => &mut self.optional,
+        };
+        tests.add(part, has_passed.into(), 1.0);
     }
 
-    /// Returns a line about MIT's tests, of which a filter has left out `not_run`, and one about the further tests.
-    /// Without any of MIT's tests, as in Lab 6, there are no lines.
+    /// Adds the points of a test.
+    pub fn award(&mut self, part: &str, earned: f64, worth: f64) {
+        self.points.add(part, earned, worth);
+    }
+
+    /// Returns a line for each group of tests. A filter has left out `not_run` of MIT's.
+    /// If all are further tests, as in Lab 6, there are no lines.
     pub fn tests(&self, not_run: usize) -> String {
-        if self.mits.0.is_empty() {
+        if self.mits.0.is_empty() && self.optional.0.is_empty() {
             return String::new();
         }
         let ending = if not_run > 0 { format!(" ({not_run} more not run)") } else { String::new() };
         self.mits.line("MIT's tests passed", &ending)
             + &self.further.line("Further tests passed", "")
+            + &self.optional.line("Optional tests passed", "")
     }
 
     /// Returns the line about the points, with their total if there are several parts.
     pub fn points(&self) -> String {
         let shares = &self.points.0;
         let (earned, all) =
-            shares.values().fold((0, 0), |sum, part| (sum.0 + part.0, sum.1 + part.1));
+            shares.values().fold((0.0, 0.0), |sum, part| (sum.0 + part.0, sum.1 + part.1));
+        let (earned, all) = (rounded(earned), rounded(all));
         let total =
             if shares.len() > 1 { format!(", {earned} of {all} in total") } else { String::new() };
         self.points.line("Points", &total)

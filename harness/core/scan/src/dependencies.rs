@@ -41,6 +41,7 @@ pub struct Added {
 #[serde(default)]
 struct Manifest {
     package: Option<Value>,
+    lib: Option<Value>,
     dependencies: BTreeMap<String, Value>,
     target: BTreeMap<String, Manifest>,
 }
@@ -52,6 +53,12 @@ pub fn declared(manifest: &str) -> BTreeSet<String> {
 }
 
 impl Manifest {
+    fn read(root: &Path, name: &str) -> Manifest {
+        // Cargo reports a manifest that cannot be read.
+        let text = fs::read_to_string(root.join(name).join("Cargo.toml")).unwrap_or_default();
+        toml::from_str(&text).unwrap_or_default()
+    }
+
     fn declared(&self) -> BTreeSet<String> {
         let mut names: BTreeSet<String> =
             self.target.values().flat_map(Manifest::declared).collect();
@@ -69,9 +76,7 @@ impl Manifest {
 pub fn added(root: &Path, crates: &[&str]) -> Vec<Added> {
     let mut added = Vec::new();
     for owner in crates {
-        // Cargo reports a manifest that cannot be read.
-        let text = fs::read_to_string(root.join(owner).join("Cargo.toml")).unwrap_or_default();
-        let manifest: Manifest = toml::from_str(&text).unwrap_or_default();
+        let manifest = Manifest::read(root, owner);
         let recorded =
             manifest.package.as_ref().and_then(|package| package.get("metadata")?.get(GRADED));
         if recorded.is_none() {
@@ -88,6 +93,35 @@ pub fn added(root: &Path, crates: &[&str]) -> Vec<Added> {
     added
 }
 
+/// Returns `true` if cargo builds the supplied version of a crate in place of its `src`.
+pub(crate) fn builds_supplied(root: &Path, name: &str) -> bool {
+    let library = Manifest::read(root, name).lib;
+    library
+        .as_ref()
+        .and_then(|it| it.get("path")?.as_str())
+        .is_some_and(|it| it.starts_with("supplied/"))
+}
+
+/// Replaces the compiler's advice to run `cargo add`, which would not help at grading.
+pub fn correct_advice(errors: &str) -> String {
+    let correct = |line: &str| {
+        let (before, after) = line.split_once("`cargo add ")?;
+        let start = &before[..before.rfind("help: ")?];
+        let name = after.split('`').next()?;
+        let advice = replacement(name).unwrap_or("Use only the dependencies that were handed out.");
+        Some(format!("{start}help: grading does not have a crate `{name}`. {advice}"))
+    };
+    let lines = errors.lines().map(|line| correct(line).unwrap_or_else(|| line.to_owned()));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// Returns what to use instead of a familiar crate, or of one of its features.
+fn replacement(dependency: &str) -> Option<&'static str> {
+    let library = dependency.split('/').next()?.replace('-', "_");
+    let has_it = |names: &str| names.replace('-', "_").split(' ').any(|name| name == library);
+    REPLACEMENTS.into_iter().find(|(names, _)| has_it(names)).map(|(_, advice)| advice)
+}
+
 fn strings(array: Option<&Value>) -> impl Iterator<Item = &str> {
     array.and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
 }
@@ -95,13 +129,8 @@ fn strings(array: Option<&Value>) -> impl Iterator<Item = &str> {
 impl fmt::Display for Added {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Added { owner, name } = self;
-        let library = name.split('/').next();
-        let replacement = REPLACEMENTS
-            .iter()
-            .find(|(names, _)| names.split(' ').any(|name| Some(name) == library));
-        let advice = replacement.map_or(
+        let advice = replacement(name).unwrap_or(
             "Remove it. If only your unit tests need it, move it to `[dev-dependencies]`.",
-            |(_, advice)| advice,
         );
         write!(f, "{owner}/Cargo.toml: grading does not have `{name}`\n    {advice}")
     }

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use labrecord::About;
 use serde::Deserialize;
+
+use crate::allowed::Allowance;
 
 /// The largest manifest, in MiB.
 const MAX_MIB: usize = 1;
@@ -141,6 +144,27 @@ impl Lab {
 
     pub fn shares_binary_with(&self, other: &Lab) -> bool {
         self.tests == other.tests && self.binary == other.binary
+    }
+
+    /// Returns the lab of a test in this lab's binary: that of its part, or else that of its crate.
+    #[doc(hidden)]
+    pub fn lab_of<'a>(&self, test: &About, labs: &'a [Lab]) -> Option<&'a Lab> {
+        let hosted = || labs.iter().filter(|lab| lab.shares_binary_with(self));
+        let by_part = hosted().find(|lab| lab.parts.contains(&test.part));
+        by_part.or_else(|| hosted().find(|lab| lab.crates.contains(&test.lab)))
+    }
+
+    /// Returns `true` if its tests of the crate `subject` are graded on the staff's version of the crate `name`, which
+    /// the course either supplies or lists in `reference`.
+    #[doc(hidden)]
+    pub fn replaces(&self, name: &str, subject: &str, is_supplied: bool) -> bool {
+        let subject = self.crates.iter().find(|own| *own == subject).unwrap_or(&self.crates[0]);
+        if is_supplied { name != subject } else { self.crates.iter().all(|own| own != name) }
+    }
+
+    #[doc(hidden)]
+    pub fn allowance(&self) -> Allowance {
+        Allowance { crates: self.crates.clone(), allowed: self.allowed.clone() }
     }
 
     /// Returns the folder of its hidden tests, with a final `/`.

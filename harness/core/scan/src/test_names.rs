@@ -12,6 +12,15 @@ pub fn is_graded(name: &str) -> bool {
     crate_and_part(name).is_some()
 }
 
+pub fn is_stress(name: &str) -> bool {
+    name.starts_with("torture")
+}
+
+/// Returns `true` if a policy can give this test points.
+pub fn is_gradable(name: &str) -> bool {
+    is_graded(name) || is_stress(name) || is_real(name)
+}
+
 pub fn is_hidden(name: &str) -> bool {
     name.split_once("::").is_some_and(|(module, _)| module.ends_with("_hidden"))
 }

@@ -1,19 +1,24 @@
-//! The warning with which `cargo test` ends if a grader would reject the code that it has tested.
+//! What `cargo test` and `points` tell a student about code that grading treats differently.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::Path;
 
-use crate::allowed::Allowance;
+use labrecord::About;
+use labrecord::shell::MAKE;
+
+use crate::assessment::Assessment;
+use crate::course::Course;
 use crate::dependencies;
-use crate::manifest::{self, Lab};
+use crate::manifest::{Lab, Place};
 use crate::outline::Outlines;
-use crate::scanner::{Objection, scan_with};
 use crate::work::Work;
 
 /// The number of findings that are shown. The output of a part must fit on one screen.
 const SHOWN: usize = 3;
 
-/// What happens to code of which the scan is not sure.
+/// What happens to flagged code.
 pub const UNSURE: &str = "keeps its points, but staff are asked to read it";
 
 /// What the scan tells a student after the tests.
@@ -23,59 +28,118 @@ pub struct Warning {
     pub text: String,
     /// The first line of code that certainly breaks the rules, with the reason.
     pub forbidden: Option<String>,
+    /// The tests that earn nothing even if they pass, each with [the reason](Assessment::why_no_points).
+    pub forfeits: BTreeMap<String, String>,
+    /// A line for each crate of which grading uses another version.
+    pub caveats: BTreeSet<String>,
 }
 
-/// Scans the crates that these parts use, in the workspace at `root`. Returns nothing if they are clean, or if the
-/// workspace has no such lab. `lint` is the command that lists all findings.
-pub fn warning(root: &Path, parts: &[&str], lint: &str) -> Warning {
-    let labs = manifest::read_all(root).unwrap_or_default();
-    let crates = Vec::from_iter(crates_used(&labs, parts));
-    let mut outlines = Outlines::default();
-    // The compiler has just read these files. If that fails now, the tests' results still matter more.
-    let work = Work::read_with(root, &crates, &mut outlines).unwrap_or_default();
-    let allowance =
-        |lab: &Lab| Allowance { crates: lab.crates.clone(), allowed: lab.allowed.clone() };
-    let objections =
-        scan_with(&work.files, &labs.iter().map(allowance).collect::<Vec<_>>(), outlines);
-    let (sure, unsure): (Vec<_>, Vec<_>) = objections.into_iter().partition(Objection::is_sure);
+/// Checks the crates that these tests in the binary of `host` use.
+///
+/// A scan costs as much as several short tests, so a clean result is cached next to `program`, the running executable.
+pub fn warning(course: &Course, host: &Lab, tests: &[About], program: Option<&Path>) -> Warning {
+    let mut warning = Warning::default();
+    let mut used = BTreeSet::new();
+    // Grading scans the student's crates of each build separately.
+    let mut builds: BTreeMap<Vec<&str>, Vec<&About>> = BTreeMap::new();
+    for tests in tests.chunk_by(|a, b| a.lab == b.lab && a.part == b.part) {
+        let Some(lab) = host.lab_of(&tests[0], &course.labs) else { continue };
+        let mut students = Vec::new();
+        for name in course.crates_used(lab) {
+            let place = course.place_of(name);
+            if place == Some(Place::Src) {
+                continue;
+            }
+            let is_supplied = place == Some(Place::Beside);
+            let is_replaced = place.is_some() && lab.replaces(name, &tests[0].lab, is_supplied);
+            let runs_supplied = is_supplied && dependencies::builds_supplied(&course.root, name);
+            if is_replaced != runs_supplied {
+                warning.caveats.insert(caveat(lab, name, is_replaced));
+            }
+            used.insert(name);
+            if !is_replaced {
+                students.push(name);
+            }
+        }
+        builds.entry(students).or_default().extend(tests);
+    }
 
-    let unreadable = crates.iter().filter_map(|name| work.why_left_out(name));
-    let mut costly: Vec<String> = unreadable.map(str::to_owned).collect();
-    costly.extend(dependencies::added(root, &crates).iter().map(ToString::to_string));
-    costly.extend(sure.iter().map(ToString::to_string));
+    let used = Vec::from_iter(used);
+    let Some((work, all)) = assess(course, &used, program) else { return warning };
+    warning.text = text(&all);
+    let mut objections = all.rejected.iter().chain(&all.flagged);
+    warning.forbidden = objections.find(|it| it.is_sure()).map(ToString::to_string);
+    for (crates, tests) in builds {
+        let why = if crates == used {
+            all.why_no_points()
+        } else {
+            Assessment::of(course, &work, &crates).why_no_points()
+        };
+        if let Some(why) = why {
+            warning.forfeits.extend(tests.iter().map(|about| (about.test.clone(), why.clone())));
+        }
+    }
+    warning
+}
+
+fn caveat(lab: &Lab, name: &str, is_replaced: bool) -> String {
+    if is_replaced {
+        format!("Lab {} ran on your {name}, but is graded on the staff's.\n", lab.name)
+    } else {
+        format!("Lab {} ran on the supplied {name}, but is graded on yours.\n", lab.name)
+    }
+}
+
+/// Reads and assesses these crates together. Returns `None` if they are clean.
+fn assess(course: &Course, crates: &[&str], program: Option<&Path>) -> Option<(Work, Assessment)> {
+    // The compiler has just read these files. If that fails now, the tests' results still matter more.
+    let (sources, _) =
+        Work::read_sources(&course.root, crates).ok().filter(|_| !crates.is_empty())?;
+
+    let mut inputs = DefaultHasher::new();
+    sources.hash(&mut inputs);
+    format!("{course:?} {:?}", dependencies::added(&course.root, crates)).hash(&mut inputs);
+    // This stands for the version of the scan.
+    program.and_then(|file| file.metadata().ok()?.modified().ok()).hash(&mut inputs);
+    let key = inputs.finish().to_le_bytes();
+    let cache = program.map(|file| file.with_extension("scanned"));
+    if cache.as_ref().is_some_and(|file| fs::read(file).is_ok_and(|cached| cached == key)) {
+        return None;
+    }
+
+    let mut outlines = Outlines::default();
+    let work = Work::select(sources, crates, &mut outlines);
+    let assessment = Assessment::with_outlines(course, &work, crates, outlines);
+    if !text(&assessment).is_empty() {
+        return Some((work, assessment));
+    }
+    if let Some(file) = cache {
+        // If this fails, the next run scans again.
+        let _ = fs::write(file, key);
+    }
+    None
+}
+
+fn text(Assessment { unreadable, added, rejected, flagged, .. }: &Assessment) -> String {
+    let mut costly = unreadable.clone();
+    costly.extend(added.iter().map(ToString::to_string));
+    costly.extend(rejected.iter().map(ToString::to_string));
+    let flagged = flagged.iter().map(ToString::to_string).collect();
 
     let heading = "warning: fix this first. It can make tests fail, and cost all points of the labs that use it";
-    let unsure = unsure.iter().map(ToString::to_string).collect();
-    let text =
-        list(heading, costly, lint) + &list(&format!("note: this code {UNSURE}"), unsure, lint);
-    Warning { text, forbidden: sure.first().map(ToString::to_string) }
+    list(heading, costly) + &list(&format!("note: this code {UNSURE}"), flagged)
 }
 
 /// Returns the first few entries under a heading, or nothing if there are none.
-fn list(heading: &str, mut entries: Vec<String>, lint: &str) -> String {
+fn list(heading: &str, mut entries: Vec<String>) -> String {
     if entries.is_empty() {
         return String::new();
     }
     if entries.len() > SHOWN {
         let more = entries.split_off(SHOWN).len();
-        entries.push(format!("and {more} more, which `{lint}` lists"));
+        entries.push(format!("and {more} more, which `{MAKE} lint` lists"));
     }
     format!("{heading}:\n  {}\n", entries.join("\n  "))
-}
-
-/// Returns the crates of the labs with these parts, and of all labs that those need.
-fn crates_used<'a>(labs: &'a [Lab], parts: &[&str]) -> BTreeSet<&'a str> {
-    let has_a_part = |lab: &&Lab| lab.parts.iter().any(|part| parts.contains(&&**part));
-    let mut open: Vec<&Lab> = labs.iter().filter(has_a_part).collect();
-    let mut seen = BTreeSet::new();
-    let mut crates = BTreeSet::new();
-    while let Some(lab) = open.pop() {
-        if seen.insert(&lab.name) {
-            crates.extend(lab.crates.iter().map(String::as_str));
-            open.extend(labs.iter().filter(|other| lab.needs.contains(&other.name)));
-        }
-    }
-    crates
 }
 
 #[cfg(test)]
@@ -83,6 +147,17 @@ mod tests {
     use std::{env, fs, process};
 
     use super::*;
+    use crate::manifest;
+    use crate::rubric::Rubric;
+
+    /// Checks a test of this part, with the cache.
+    fn check(root: &Path, part: &str, policy: &str) -> Warning {
+        let labs = manifest::read_all(root).unwrap();
+        let course = Course { root: root.into(), labs, rubric: Rubric::parse(policy).unwrap() };
+        let (test, lab, title) = Default::default();
+        let about = About { test, lab, part: part.into(), title, points: 1 };
+        warning(&course, &course.labs[0], &[about], Some(&root.join("program")))
+    }
 
     #[test]
     fn the_crates_of_a_part_and_of_the_labs_below_it_are_scanned() {
@@ -103,12 +178,18 @@ mod tests {
             fs::create_dir_all(root.join(path).parent().unwrap()).unwrap();
             fs::write(root.join(path), text).unwrap();
         }
-        assert_eq!(warning(&root, &["1A"], "lint").text, "");
-        let said = warning(&root, &["2A"], "lint").text;
+        assert_eq!(check(&root, "1A", "").text, "");
+        let said = check(&root, "2A", "").text;
         assert!(said.contains("\n  b/src/lib.rs:2: static (shared by all"), "{said}");
 
+        // A cached clean scan outlives neither its policy nor its sources.
+        assert!(check(&root, "2A", "scan.static = 'flag'").forfeits.is_empty());
+        assert_eq!(check(&root, "2A", "scan.static = 'allow'").text, "");
+        assert_eq!(check(&root, "2A", "").forfeits.len(), 1);
+        assert_eq!(check(&root, "1A", "").text, "");
         fs::write(root.join("a/src/lib.rs"), "use std::fs;\n".repeat(5)).unwrap();
-        let said = warning(&root, &["2A"], "lint").text;
+        assert_eq!(check(&root, "1A", "").forfeits.len(), 1);
+        let said = check(&root, "2A", "").text;
         assert!(said.contains("a/src/lib.rs:3: std::fs") && said.contains("3 more"), "{said}");
         fs::remove_dir_all(root).unwrap();
     }
@@ -126,7 +207,7 @@ mod tests {
             let manifest =
                 format!("package.metadata.graded-dependencies = ['log', 'rand']\n{tables}");
             fs::write(root.join("a/Cargo.toml"), manifest).unwrap();
-            warning(&root, &["1A"], "lint").text
+            check(&root, "1A", "").text
         };
         assert_eq!(warning_for("dependencies.log = '0.4'\ndev-dependencies.tokio = '1'"), "");
         for (tables, name, advice) in [

@@ -21,7 +21,7 @@ pub const NOT_A_SOURCE: &str = "not a Rust source of the labs";
 pub const NOT_REGULAR: &str = "not a regular file";
 
 /// A Rust file in the `src` folder of a lab.
-#[derive(PartialEq)]
+#[derive(PartialEq, Hash)]
 pub enum Source {
     Text(Vec<u8>),
     /// It was not read, for this reason. That matters only if the compiler needs it.
@@ -46,7 +46,7 @@ impl Work {
         Work::select(sources, crates, &mut Outlines::default())
     }
 
-    fn select(mut sources: Sources, crates: &[&str], outlines: &mut Outlines) -> Work {
+    pub(crate) fn select(mut sources: Sources, crates: &[&str], outlines: &mut Outlines) -> Work {
         let mut work = Work::default();
         for name in crates {
             match take_crate(&mut sources, name, outlines) {
@@ -66,15 +66,17 @@ impl Work {
     ///
     /// If a file or folder cannot be read. The error names it.
     pub fn read(root: &Path, crates: &[&str]) -> io::Result<Work> {
-        Work::read_with(root, crates, &mut Outlines::default())
+        let (sources, others) = Work::read_sources(root, crates)?;
+        let mut work = Work::of(sources, crates);
+        work.ignored.extend(others);
+        Ok(work)
     }
 
-    /// Like [`read`](Self::read), but keeps what it parses for the scan.
-    pub(crate) fn read_with(
+    /// Returns the Rust files of these crates without parsing them, and why each other file is ignored.
+    pub(crate) fn read_sources(
         root: &Path,
         crates: &[&str],
-        outlines: &mut Outlines,
-    ) -> io::Result<Work> {
+    ) -> io::Result<(Sources, BTreeMap<String, String>)> {
         let mut sources = Sources::new();
         let mut others = BTreeMap::new();
         let mut open: Vec<String> = crates.iter().map(|name| (*name).to_owned()).collect();
@@ -98,9 +100,13 @@ impl Work {
                 sources.insert(path, Source::Unavailable(NOT_REGULAR.to_owned()));
             }
         }
-        let mut work = Work::select(sources, crates, outlines);
-        work.ignored.extend(others);
-        Ok(work)
+        Ok((sources, others))
+    }
+
+    pub(crate) fn files_of(&self, crates: &[&str]) -> Files {
+        let mut files = self.files.clone();
+        files.retain(|path, _| crates.iter().any(|name| is_source_of(name, path)));
+        files
     }
 
     pub fn why_left_out(&self, name: &str) -> Option<&str> {

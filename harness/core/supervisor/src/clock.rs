@@ -5,6 +5,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+/// The wall time of one seed, outside grading. A worker finds a stuck task within seconds, so this is only the last resort.
+pub const LONGEST_SEED: Duration = Duration::from_mins(5);
+
 /// A supervisor reads the clock many times per second, so a longer gap means that it was not running.
 const LONGEST_GAP: Duration = Duration::from_secs(1);
 

@@ -50,6 +50,8 @@ pub enum Event {
     Seed(Running),
     /// The story has passed on all seeds. This is its line of measurements.
     Passed(String),
+    /// The mean wall time of those seeds.
+    SecondsPerSeed(f64),
     /// It has failed. The event comes again once the failure is explained.
     Failed(Box<Failed>),
     /// The smallest run so far that fails alike, and the command that repeats it.

@@ -34,6 +34,8 @@ pub struct Outcome {
     /// The end of the output. If a story has failed, only that of its last run.
     pub printed: String,
     pub took: Duration,
+    /// The mean wall time of a seed, if the test has passed.
+    pub seconds_per_seed: f64,
 }
 
 impl Outcome {
@@ -65,6 +67,7 @@ impl Outcome {
                 }
             }
             Event::Progress(line) => terminal::progress(&line),
+            Event::SecondsPerSeed(seconds) => self.seconds_per_seed = seconds,
             Event::Ended => self.running = None,
             Event::Skipped(reason) => self.status = Status::Ignored(reason),
             Event::Habit(remark) => self.habit = Some(remark),

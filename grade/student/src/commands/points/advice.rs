@@ -5,6 +5,7 @@ use std::path::{MAIN_SEPARATOR, Path};
 use labrecord::shell::{self, MAKE};
 use labrecord::standing::failures_in_order;
 use labrecord::{RunRecord, words};
+use labscan::dependencies::correct_advice;
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
 use walkdir::WalkDir;
@@ -20,17 +21,20 @@ pub(super) fn next_step(standings: &[Standing], root: &Path) -> String {
     let mut compiled = Vec::new();
     for Standing { lab, tests } in standings {
         match tests {
-            Ok(tests) => compiled.push((*lab, tests)),
+            Ok(tests) => compiled.push((*lab, required(tests))),
             Err(errors) => {
                 let first = errors.0.split("\n\n").next().unwrap_or_default();
                 return format!(
                     "next: Lab {} does not compile; `cargo test {}` shows all errors\n{}",
                     lab.name,
                     lab.parts[0],
-                    excerpt(first)
+                    excerpt(&correct_advice(first))
                 );
             }
         }
+    }
+    if compiled.iter().flat_map(|(_, tests)| tests).any(|test| test.mark.forfeit.is_some()) {
+        return format!("next: fix what grading rejects; `{MAKE} lint` lists it\n");
     }
     let mut unfinished: Vec<&String> = Vec::new();
     let mut steps = String::new();
@@ -39,23 +43,32 @@ pub(super) fn next_step(standings: &[Standing], root: &Path) -> String {
         let mits = lab.mits_tests();
         if let Some(first) = failures_in_order(&records, &|test| mits.contains(&test)).first() {
             if !lab.needs.iter().any(|name| unfinished.contains(&name)) {
-                steps += &for_part(lab, first, tests, root);
+                steps += &for_part(lab, first, &tests, root);
             }
             unfinished.push(&lab.name);
         }
     }
     if steps.is_empty() {
+        let mut tests = standings.iter().flat_map(|standing| standing.tests.iter().flatten());
+        let which =
+            if tests.any(|test| test.mark.is_optional()) { "graded tests" } else { "tests" };
         return format!(
-            "next: all tests pass; `{MAKE} sweep` looks for rare failures on more seeds\n"
+            "next: all {which} pass; `{MAKE} sweep` looks for rare failures on more seeds\n"
         );
     }
     steps
 }
 
+/// Returns the tests of a lab that a student must get to pass. If none has points, later labs still need them all.
+fn required(tests: &[Test]) -> Vec<&Test> {
+    let is_graded = tests.iter().any(|test| test.mark.points > 0.0);
+    tests.iter().filter(|test| !is_graded || !test.mark.is_optional()).collect()
+}
+
 /// Returns the advice for the part of the failure to start with.
-fn for_part(lab: &Lab, first: &RunRecord, tests: &[Test], root: &Path) -> String {
+fn for_part(lab: &Lab, first: &RunRecord, tests: &[&Test], root: &Path) -> String {
     let (part, test) = (&first.part, &first.test);
-    let tests = tests.iter().filter(|test| test.about.part == *part);
+    let tests = tests.iter().filter(|test| test.mark.about.part == *part);
     let read = page(lab, part, root).map(|page| format!("  read       {page}\n"));
     let read = read.unwrap_or_default();
     let Some(report) = first.report.as_ref().filter(|_| !first.is_unwritten()) else {
@@ -65,7 +78,7 @@ fn for_part(lab: &Lab, first: &RunRecord, tests: &[Test], root: &Path) -> String
     };
     format!(
         "next: {} of {} tests of part {part} fail; start with {test}\n{}  rerun      {}\n{read}",
-        tests.clone().filter(|test| !test.has_passed()).count(),
+        tests.clone().filter(|test| !test.mark.has_passed).count(),
         tests.count(),
         excerpt(&report.title),
         shell::local(&report.rerun)
@@ -96,10 +109,11 @@ pub(super) fn references(standings: &[Standing], root: &Path) -> Option<String> 
 }
 
 fn reference(Standing { lab, tests }: &Standing, source: &Path) -> Option<String> {
-    let tests = tests.as_ref().ok()?;
+    let tests = required(tests.as_ref().ok()?);
     let (passed, open): (Vec<&String>, Vec<&String>) = lab.parts.iter().partition(|part| {
-        let mut of_part = tests.iter().filter(|test| test.about.part == **part).peekable();
-        of_part.peek().is_some() && of_part.all(Test::has_passed)
+        let mut of_part = tests.iter().filter(|test| test.mark.about.part == **part).peekable();
+        of_part.peek().is_some()
+            && of_part.all(|test| test.mark.has_passed && test.mark.forfeit.is_none())
     });
     let folders: Vec<_> = lab.crates.iter().map(|name| source.join(name).join("src")).collect();
     // The clone may have been moved or deleted since.

@@ -12,7 +12,7 @@ use crate::commands::switch;
 const MAX_NAMED: usize = 5;
 
 /// Returns the files outside the student's folders that differ from those handed out, each with what becomes of it.
-pub(super) fn elsewhere(
+pub(crate) fn elsewhere(
     pristine: &Files,
     present: &Files,
     labs: &Labs,

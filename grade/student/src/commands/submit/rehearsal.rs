@@ -1,22 +1,24 @@
 //! Builds and tests a student's work lab by lab, with the crates that a grader uses.
 
-use std::path::Path;
+use std::collections::BTreeSet;
 
 use anyhow::Result;
-use labrecord::{About, Record};
+use labscan::assessment::Assessment;
+use labscan::course::Course;
+use labscan::dependencies::correct_advice;
 use labscan::work::Work;
-use labscan::{dependencies, scanner};
 use labworkspace::files::{Files, workspace};
-use labworkspace::labs::{Labs, Place, Recipe, crates_of, test_names};
+use labworkspace::labs::{Labs, Place, Recipe, crates_of};
 
 use crate::commands::{scan, switch};
 use crate::print::print;
+use crate::scoring::{self, Test};
 use crate::testing::cargo::{Build, CompileError};
 use crate::testing::suite::PinnedBinary;
-use crate::testing::{process, trial, variant};
+use crate::testing::variant;
 
 pub(super) struct Rehearsal<'a> {
-    pub(super) root: &'a Path,
+    pub(super) course: &'a Course,
     /// The labs as graders have them.
     pub(super) labs: &'a Labs,
     pub(super) pristine: &'a Files,
@@ -29,53 +31,80 @@ pub(super) struct Rehearsal<'a> {
 
 #[derive(Default)]
 pub(super) struct Outcome {
-    pub(super) records: Vec<Record>,
+    pub(super) tests: Vec<Test>,
     /// `true` if a grader can build at least one lab.
     pub(super) compiles: bool,
     /// The labs that a grader cannot build, each with the reason.
     pub(super) failed: Vec<(String, String)>,
     /// What else the student must know.
     pub(super) warnings: Vec<String>,
+    /// The labs that are rejected, or could not be tested.
+    pub(super) to_fix: BTreeSet<String>,
 }
 
 /// A test binary, or why there is none.
 type Built = Result<PinnedBinary, String>;
 
+/// A binary that can run the tests of a recipe.
+struct Ready<'a> {
+    /// What a grader would build.
+    graded: Recipe<'a>,
+    /// What the binary was built from. The student's crates stand in for those that only graders have.
+    built: Recipe<'a>,
+    binary: PinnedBinary,
+}
+
 impl Rehearsal<'_> {
     pub(super) fn run(&self) -> Result<Outcome> {
         let mut outcome = Outcome::default();
-        let mut tests: Vec<About> = Vec::new();
         let mut left = self.labs.recipes();
         left.retain(|recipe| scan::is_handed_in(recipe, self.submission));
         while !left.is_empty() {
             let recipe = left.remove(0);
-            let Some((built, binary)) = self.binary_for(&recipe, &mut outcome)? else { continue };
-            // The next build may replace this binary.
-            let mut served: Vec<Recipe> =
-                left.extract_if(.., |other| built.serves(other)).collect();
-            served.push(recipe);
-            let mut own = Vec::new();
-            for about in process::describe(binary.command(), &binary.graded()?)? {
-                let lab = self.labs.of_test(&about, built.lab)?;
-                if served.contains(&self.labs.recipe_for(lab, &about)) {
-                    own.push(about);
-                }
+            let Some(Ready { graded, built, binary }) = self.binary_for(&recipe, &mut outcome)?
+            else {
+                outcome.to_fix.insert(recipe.title());
+                continue;
+            };
+            let mut served = vec![(self.assess(&graded).why_no_points(), recipe)];
+            for other in left.extract_if(.., |other| built.serves(other)) {
+                served.push((self.assess(&other).why_no_points(), other));
             }
-            outcome.records.extend(trial::run_all(&own, 1, false, || binary.command())?);
-            tests.extend(own);
+
+            let mut tests = Vec::new();
+            for mut test in scoring::list(&binary, built.lab, self.labs, self.course)? {
+                let about = &test.mark.about;
+                let recipe = self.labs.recipe_for(self.labs.of_test(about, built.lab)?, about);
+                let Some((forfeit, _)) = served.iter().find(|(_, it)| *it == recipe) else {
+                    continue;
+                };
+                if test.mark.is_optional() {
+                    continue;
+                }
+                if forfeit.is_some() {
+                    outcome.to_fix.insert(recipe.title());
+                }
+                test.mark.forfeit.clone_from(forfeit);
+                tests.push(test);
+            }
+            scoring::run(&mut tests, 1, &binary)?;
+            outcome.tests.extend(tests);
         }
-        test_names::sort(&mut tests);
-        outcome.records.sort_by_key(|record| tests.iter().position(|it| it.test == record.test));
+        outcome.tests.sort_by(|a, b| a.mark.about.part.cmp(&b.mark.about.part));
         outcome.failed.reverse();
         Ok(outcome)
     }
 
-    /// Builds a recipe as a grader does. Returns a binary that can run its tests, with what it was built from.
+    fn assess(&self, recipe: &Recipe) -> Assessment {
+        Assessment::of(self.course, self.submission, &recipe.students)
+    }
+
+    /// Builds a recipe as a grader does.
     fn binary_for<'a>(
         &self,
         recipe: &Recipe<'a>,
         outcome: &mut Outcome,
-    ) -> Result<Option<(Recipe<'a>, PinnedBinary)>> {
+    ) -> Result<Option<Ready<'a>>> {
         let title = recipe.title();
         let (built, binary) = match self.build(recipe)? {
             Ok(binary) => (recipe.clone(), binary),
@@ -97,7 +126,7 @@ impl Rehearsal<'_> {
         // The skeleton has stood in for the crates that only graders have. It can show that the work compiles, but no more.
         let runnable = built.with_own(&self.labs.placed(Place::Grader));
         if runnable.staffs == built.staffs {
-            return Ok(Some((built, binary)));
+            return Ok(Some(Ready { graded: built.clone(), built, binary }));
         }
         let crates = built.given_up_by(&runnable).join(" and ");
         let binary = self.build(&runnable)?.ok();
@@ -107,7 +136,7 @@ impl Rehearsal<'_> {
                  It cannot be tested here, because it does not compile with yours."
             ));
         }
-        Ok(binary.map(|binary| (runnable, binary)))
+        Ok(binary.map(|binary| Ready { graded: built, built: runnable, binary }))
     }
 
     /// Returns the first alternative of a recipe that compiles.
@@ -121,37 +150,28 @@ impl Rehearsal<'_> {
     }
 
     fn build(&self, recipe: &Recipe) -> Result<Built> {
-        if let Some(why) = recipe.students.iter().find_map(|it| self.submission.why_left_out(it)) {
-            return Ok(Err(format!("cannot be read: {why}")));
-        }
-        // The compiler would say so too, but only after it has built the whole harness.
-        for added in dependencies::added(self.root, &recipe.students) {
-            let sources = workspace::sources(&self.submission.files, &[&added.owner]);
-            if scanner::needs(&sources, &added.name) {
-                return Ok(Err(format!(
-                    "uses the crate `{}`, which grading does not have",
-                    added.name
-                )));
-            }
+        // The compiler would find a missing crate too, but only after it has built the whole harness.
+        if let Some(why) = self.assess(recipe).why_unbuildable() {
+            return Ok(Err(why));
         }
         let built = if self.is_in_place(recipe) {
-            Build { root: self.root.to_owned() }.tests_of(recipe.lab)
+            Build { root: self.course.root.clone() }.tests_of(recipe.lab)
         } else {
             let mut sources = workspace::sources(&self.submission.files, &recipe.students);
             sources.extend(self.labs.staffs_sources(self.pristine, &recipe.staffs)?);
             let files = workspace::overlay(self.pristine, &sources);
             print(&format!("building {} in the tree as it was handed out\n", recipe.title()));
-            variant::tests_of(recipe.lab, self.labs, &files, self.root)
+            variant::tests_of(recipe.lab, self.labs, &files, &self.course.root)
         };
         match built {
-            Err(error) if error.is::<CompileError>() => Ok(Err(error.to_string())),
+            Err(error) if error.is::<CompileError>() => Ok(Err(correct_advice(&error.to_string()))),
             built => built?.pin().map(Ok),
         }
     }
 
     /// Returns `true` if cargo builds exactly this recipe in the student's folder, which is quicker.
     fn is_in_place(&self, recipe: &Recipe) -> bool {
-        let switched = switch::in_use(self.root, self.labs);
+        let switched = switch::in_use(&self.course.root, self.labs);
         let hosted = self.labs.hosted_by(recipe.lab);
         let is_as_wanted = |name: &str| {
             if switched.contains(&name) || self.labs.place_of(name) == Some(Place::Src) {

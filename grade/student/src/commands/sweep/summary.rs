@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use labrecord::{About, words, wrap};
+use labscan::course::Course;
+
 use crate::testing::binomial::upper_bound;
 use crate::testing::tally::Sweep;
 
@@ -24,6 +27,20 @@ pub(super) fn of(sweep: &Sweep, wall: Duration) -> String {
         lines.push(what_may_remain(sweep));
     }
     format!("\n{}\n", lines.join("\n"))
+}
+
+/// Names the failed tests that the course does not grade, if there are any.
+pub(super) fn optional_failures(sweep: &Sweep, suite: &[About], course: &Course) -> String {
+    let points = course.labs.iter().flat_map(|host| course.points(host, suite));
+    let graded: Vec<String> =
+        points.filter(|(_, points)| *points > 0.0).map(|(test, _)| test).collect();
+    let failed = sweep.tests.values().filter(|tally| tally.failures > 0 && tally.about.points > 0);
+    let names =
+        words::list(failed.map(|tally| &tally.about.test).filter(|it| !graded.contains(it)));
+    if names.is_empty() {
+        return names;
+    }
+    wrap(&format!("These failing tests are optional, and cost no points: {names}"), 2) + "\n"
 }
 
 /// Says which bugs a sweep without a failure can have missed. The test with the fewest runs decides that.

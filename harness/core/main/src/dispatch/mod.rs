@@ -9,15 +9,17 @@ mod workspace;
 
 use std::env;
 
+use labrun::variables::is_set;
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
 
 use self::cargo::Program;
 pub(crate) use self::cargo::{PASSED_ON, stop_with_the_first_program};
+pub(crate) use self::sources::{attribute_names, is_test_attribute};
 use self::workspace::{Workspace, is_like_a_part, names};
 use crate::functions::{self, TestFn};
 use crate::session::Conclusion;
-use crate::{Result, summary};
+use crate::{Result, scoring};
 
 const NO_TESTS: &str =
     "this lab's program has no tests. Its main.rs needs `#[macro_use] extern crate labmain;`";
@@ -92,7 +94,8 @@ pub(crate) fn run(
 }
 
 fn filtered_out(filter: &str) -> String {
-    format!("all tests matching `{filter}` were filtered out")
+    let note = if is_set("LAB_TESTS") { "; LAB_TESTS=mit selects only MIT's tests" } else { "" };
+    format!("all tests matching `{filter}` were filtered out{note}")
 }
 
 impl Workspace {
@@ -115,12 +118,13 @@ impl Workspace {
     /// Runs a program. For one that uses libtest, this adds the scan and the filter check that `labmain` would have made.
     fn run_other(&self, program: &Program, is_alone: bool, arguments: &Arguments) -> Result<bool> {
         let has_passed = program.run(&self.root)?;
-        let parts: Vec<&str> =
-            self.labs_of(program).flat_map(|lab| &lab.parts).map(String::as_str).collect();
-        if !parts.is_empty() && program.uses_labmain(&self.root) || arguments.has("list") {
+        let labs: Vec<_> = self.labs_of(program).collect();
+        if !labs.is_empty() && program.uses_labmain(&self.root) || arguments.has("list") {
             return Ok(has_passed);
         }
-        err(&fit(&summary::scan(&parts).text));
+        for lab in labs {
+            err(&fit(&scoring::warning_for_libtest(lab)));
+        }
 
         if has_passed && let Some(filter) = arguments.filters.first() {
             let tests = program.list(&self.root, arguments)?;
@@ -142,6 +146,10 @@ impl Workspace {
         let (mut failed, mut left_out) = (Vec::new(), Vec::new());
         // Cargo runs the other programs of this package itself.
         for program in programs.iter().filter(|program| !self.is_here(&program.folder)) {
+            let has_no_mit_test = || self.labs_of(program).all(|lab| lab.mits_tests().is_empty());
+            if arguments.filters.is_empty() && is_set("LAB_TESTS") && has_no_mit_test() {
+                continue;
+            }
             // A lab that nobody has named or begun would only push the report of a failure off the screen.
             let may_wait = !failed.is_empty() && arguments.filters.is_empty();
             if may_wait && self.labs_of(program).all(|lab| sources::is_unwritten(&self.root, lab)) {

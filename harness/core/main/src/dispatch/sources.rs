@@ -75,8 +75,7 @@ fn tests_in(file: &Path, top: &Path) -> Vec<String> {
     }
     let text = fs::read_to_string(file).unwrap_or_default();
     // Parsing is slow, and most files have no tests.
-    let mut attributes = text.split("#[").skip(1).filter_map(|rest| rest.split(['(', ']']).next());
-    if !attributes.any(is_test_attribute) {
+    if !attribute_names(&text).any(is_test_attribute) {
         return Vec::new();
     }
     with_parser_stack(|| {
@@ -141,9 +140,15 @@ fn marks_test(attributes: &[Attribute]) -> bool {
     names.any(|name| is_test_attribute(&name.ident.to_string()))
 }
 
+/// Returns the paths of the attributes in a source text, without parsing it.
+pub(crate) fn attribute_names(text: &str) -> impl Iterator<Item = &str> {
+    let attributes = text.split('#').filter_map(|rest| rest.strip_prefix('['));
+    attributes.filter_map(|rest| rest.trim_start().split(['(', ']', ' ']).next())
+}
+
 /// Returns `true` for `test`, `rstest`, `test_case` and the like. The tests that these generate are in a module named
 /// after the function, so its name selects them.
-fn is_test_attribute(name: &str) -> bool {
+pub(crate) fn is_test_attribute(name: &str) -> bool {
     name.contains("test") || name.contains("quickcheck")
 }
 

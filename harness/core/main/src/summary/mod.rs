@@ -2,9 +2,8 @@
 
 mod list;
 mod rejected;
-mod scores;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use console::style;
 use labrecord::shell::MAKE;
@@ -17,9 +16,9 @@ use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::report::{self, Parts};
 use labsupervisor::terminal::{self, err, fit};
 
-pub(crate) use self::rejected::scan;
 use crate::attempt::Supervisor;
 use crate::formats::count;
+use crate::scoring::Scoring;
 
 /// The lines of the conclusion and the points. Cargo's last lines and a prompt fill up a screen of 24.
 const LAST_SCREEN: usize = 20;
@@ -28,6 +27,7 @@ const LAST_SCREEN: usize = 20;
 pub(crate) fn print(
     outcomes: &mut [Outcome],
     supervisor: &Supervisor,
+    scoring: &Scoring,
     left_out: &str,
     arguments: &Arguments,
 ) {
@@ -39,18 +39,16 @@ pub(crate) fn print(
         err(&outcomes.iter().map(Outcome::lines).collect::<String>());
     }
 
-    let mits = scores::mits_tests();
     let graded =
         outcomes.iter().flat_map(|outcome| &outcome.about).filter(|about| about.points > 0);
     let parts: Vec<&str> = graded.map(|about| &*about.part).collect();
-    let scanned = rejected::warning(&parts);
-    let warnings = fit(&(habits(outcomes) + &scanned.text));
+    let warnings = fit(&(habits(outcomes) + &rejected::text(&scoring.warning, &parts)));
     let warnings = style(warnings).for_stderr().yellow().to_string();
     let points = left_out.to_owned()
         + &harness_errors(outcomes)
-        + &scores::lines(outcomes, &mits, supervisor.session.is_alone);
+        + &scoring.lines(outcomes, supervisor.session.is_alone);
 
-    let failures = in_order(outcomes, &mits);
+    let failures = in_order(outcomes, scoring);
     let Some(&(outcome, failed)) = failures.first() else {
         let has_passed =
             left_out.is_empty() && outcomes.iter().all(|it| it.status != Status::Failed);
@@ -64,7 +62,7 @@ pub(crate) fn print(
     let mut failed = failed.clone();
     terminal::progress("shrinking and recording the failed run (Ctrl-C skips that)");
     supervisor.explain(&outcome.name, &mut failed);
-    rejected::blame(&scanned, &mut failed.record);
+    rejected::blame(&scoring.warning, &mut failed.record);
 
     let next = list::where_to_begin(&failed.record);
     let room = LAST_SCREEN.saturating_sub(points.lines().count() + next.lines().count());
@@ -111,15 +109,18 @@ pub(crate) fn left_out(tests: &[&str], reason: Option<&str>) -> String {
 }
 
 /// Returns the tests whose stories have failed, beginning with the one to look at first.
-fn in_order<'a>(
-    outcomes: &'a [Outcome],
-    mits: &BTreeSet<String>,
-) -> Vec<(&'a Outcome, &'a Failed)> {
+fn in_order<'a>(outcomes: &'a [Outcome], scoring: &Scoring) -> Vec<(&'a Outcome, &'a Failed)> {
     let record = |outcome: &'a Outcome| {
         outcome.failed.as_ref().map(|failed| &failed.record).or(outcome.about.as_ref())
     };
-    let records: Vec<&RunRecord> = outcomes.iter().filter_map(record).collect();
-    let order = failures_in_order(&records, &|test| mits.contains(test));
+    let mits = scoring.course.mit_tests();
+    let mut order = Vec::new();
+    // Failures that cost points come first.
+    for is_optional in [false, true] {
+        let group = outcomes.iter().filter(|outcome| scoring.is_optional(outcome) == is_optional);
+        let records: Vec<&RunRecord> = group.filter_map(record).collect();
+        order.extend(failures_in_order(&records, &|test| mits.contains(test)));
+    }
 
     let mut failures: Vec<_> =
         outcomes.iter().filter_map(|outcome| Some((outcome, outcome.failed.as_ref()?))).collect();

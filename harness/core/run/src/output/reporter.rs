@@ -93,7 +93,8 @@ fn print(outcome: &Outcome) {
         terminal::remark(&remark.line, Some("habit"));
     }
     if let Some(about) = outcome.about.as_ref().filter(|about| about.points > 0) {
-        scores.add(&about.part, about.points, false, !outcome.passes.is_empty());
+        let worth = f64::from(about.points);
+        scores.award(&about.part, if outcome.passes.is_empty() { 0.0 } else { worth }, worth);
         terminal::err(&format!("{} so far\n", scores.points().trim_end()));
     }
 

@@ -62,6 +62,7 @@ pub const VARIABLES: &[Variable] = &[
     word("LAB_SPEC", &["yes", "no"]),
     text("LAB_STOP", Stop::FORM),
     word("LAB_SUPERVISOR", &["stdin", "session"]),
+    word("LAB_TESTS", &["mit"]),
     word("LAB_TRACE", &["failures", "always", "never"]),
     repeated(word("LAB_VIEW", &["yes", "no-log", "no", "strict"])),
     text("LAB_WHEN", "`yes`, `no`, or a number of seconds"),

@@ -1,0 +1,85 @@
+//! How edits outside the student's `src` folders affect the score. Grading ignores them.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use labrecord::shell::MAKE;
+use labrecord::wrap;
+use labscan::dependencies;
+use labscan::work::Work;
+use labworkspace::files::workspace::{self, PRISTINE};
+use labworkspace::files::{Files, has_extension, tarball};
+use labworkspace::labs::{Lab, Labs, crates_of};
+
+use crate::commands::submit::changes;
+use crate::commands::switch;
+use crate::scoring::Test;
+use crate::testing::cargo::CompileError;
+use crate::testing::variant;
+
+pub(super) struct Edits<'a> {
+    root: &'a Path,
+    /// The labs as graders have them.
+    labs: Labs,
+    pristine: Files,
+}
+
+impl<'a> Edits<'a> {
+    /// Returns `None` outside a handout.
+    pub(super) fn read(root: &'a Path, labs: &Labs) -> Result<Option<Edits<'a>>> {
+        let Ok(packed) = fs::read(root.join(PRISTINE)) else { return Ok(None) };
+        let pristine = tarball::unpack(&packed).context(PRISTINE)?;
+        Ok(Some(Edits { root, labs: labs.as_announced(), pristine }))
+    }
+
+    /// Builds a lab without its added dependencies, if the scan could not tell whether the code needs them.
+    pub(super) fn check_dependencies(&self, lab: &Lab, tests: &mut [Test]) -> Result<()> {
+        for recipe in self.labs.recipes().iter().filter(|recipe| recipe.lab == lab) {
+            let mut marks: Vec<_> = tests.iter_mut().map(|test| &mut test.mark).collect();
+            marks.retain(|it| {
+                it.forfeit.is_none() && self.labs.recipe_for(lab, &it.about) == *recipe
+            });
+            let added = dependencies::added(self.root, &recipe.students);
+            if added.is_empty() || marks.is_empty() {
+                continue;
+            }
+            // Apart from the manifests, this must be the build that has just succeeded.
+            let supplied = switch::in_use(self.root, &self.labs);
+            let mut own = crates_of(self.labs.used_by([lab]));
+            own.retain(|name| !supplied.contains(name));
+            let mut sources = Work::read(self.root, &own)?.files;
+            sources.extend(self.labs.staffs_sources(&self.pristine, &supplied)?);
+            let files = workspace::overlay(&self.pristine, &sources);
+            let Err(error) = variant::tests_of(lab, &self.labs, &files, self.root) else {
+                continue;
+            };
+            error.downcast::<CompileError>()?;
+
+            let names = labrecord::words::list(added.iter().map(|it| format!("`{}`", it.name)));
+            for mark in marks {
+                mark.forfeit =
+                    Some(format!("does not compile without {names}, which grading does not have"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a note on edited code and settings, if there are any.
+    pub(super) fn note(&self) -> Option<String> {
+        let read = |path: &String| Some((path.clone(), fs::read(self.root.join(path)).ok()?));
+        let present = self.pristine.keys().filter_map(read).collect();
+        let changes = changes::elsewhere(&self.pristine, &present, &self.labs);
+        let mut paths =
+            changes.into_keys().filter(|it| has_extension(it, "rs") || has_extension(it, "toml"));
+        let first = paths.next()?;
+        let others = match paths.count() {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+        let note = format!(
+            "Grading ignores your edits to {first}{others}. `{MAKE} submit` tests without them."
+        );
+        Some(wrap(&note, 2) + "\n")
+    }
+}

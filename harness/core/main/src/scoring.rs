@@ -1,0 +1,187 @@
+//! Applies the course's rubric and the scan to the tests of this binary.
+
+use std::collections::BTreeMap;
+use std::env;
+use std::path::Path;
+use std::process::Command;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use labrecord::shell::MAKE;
+use labrecord::{About, Answer, words};
+use labrun::variables::{VARIABLES, is_set};
+use labscan::course::Course;
+use labscan::manifest::{self, Lab};
+use labscan::rubric::Rubric;
+use labscan::scorecard::{self, Mark};
+use labscan::{Warning, test_names};
+use labsupervisor::event::Job;
+use labsupervisor::outcome::{Outcome, Status};
+use labsupervisor::process::{End, Limits, Worker};
+use labsupervisor::terminal::{err, fit};
+
+use crate::functions::{self, TestFn};
+use crate::{Result, io_error};
+
+/// With one of these variables, a run's time says nothing about grading.
+const SLOW_MODES: [&str; 7] =
+    ["LAB_BACKEND", "LAB_CHECK", "LAB_CLOCK", "LAB_LOG", "LAB_LOG_FILE", "LAB_SPEC", "LAB_TRACE"];
+
+pub(crate) struct Scoring {
+    pub(crate) course: Course,
+    pub(crate) warning: Warning,
+    /// The points of each graded test, unless they are those in the source.
+    points: Option<BTreeMap<String, f64>>,
+}
+
+impl Scoring {
+    /// Prepares to score these tests. Call it before they run, since the user may edit the sources meanwhile.
+    pub(crate) fn prepare(tests: &[&TestFn], binary: &Path) -> Result<Scoring> {
+        let course = read_course();
+        let Some(host) = host(&course) else {
+            let course = Course { rubric: Rubric::default(), ..course };
+            return Ok(Scoring { course, warning: Warning::default(), points: None });
+        };
+
+        let mut selected: Vec<About> =
+            tests.iter().filter_map(|test| by_name(test.name())).collect();
+        let mut points = None;
+        if course.rubric.changes_points() {
+            // A test's share of its part also depends on the tests that are filtered out.
+            selected = describe(binary)?;
+            points = Some(course.points(host, &selected));
+            selected.retain(|about| tests.iter().any(|test| test.name() == about.test));
+        }
+        let warning =
+            labscan::warning(&course, host, &selected, env::current_exe().ok().as_deref());
+        Ok(Scoring { course, warning, points })
+    }
+
+    fn mark(&self, outcome: &Outcome) -> Option<Mark> {
+        let record = outcome.about.as_ref()?;
+        let about = About {
+            test: record.test.clone(),
+            lab: String::new(),
+            part: record.part.clone(),
+            title: String::new(),
+            points: record.points,
+        };
+        let points = match &self.points {
+            Some(points) => points.get(&about.test).copied().unwrap_or_default(),
+            None => about.points.into(),
+        };
+        Some(Mark {
+            points,
+            has_passed: outcome.status == Status::Passed,
+            forfeit: self.warning.forfeits.get(&about.test).cloned(),
+            seconds: outcome.seconds_per_seed,
+            about,
+        })
+    }
+
+    pub(crate) fn is_optional(&self, outcome: &Outcome) -> bool {
+        self.mark(outcome).is_some_and(|mark| mark.is_optional())
+    }
+
+    /// Returns the last lines of a run. For a single test, they omit the counts of passed tests.
+    pub(crate) fn lines(&self, outcomes: &[Outcome], is_alone: bool) -> String {
+        let mut marks: Vec<Mark> = outcomes.iter().filter_map(|it| self.mark(it)).collect();
+        if SLOW_MODES.into_iter().any(is_set) {
+            for mark in &mut marks {
+                mark.seconds = 0.0;
+            }
+        }
+        let scores = scorecard::scores(&marks, &self.course);
+
+        let was_left_out = |test: &&str| {
+            marks.iter().any(|mark| test.contains(&format!("_{}::", mark.about.part)))
+                && marks.iter().all(|mark| mark.about.test != *test)
+        };
+        let not_run = self.course.mit_tests().into_iter().filter(was_left_out).count();
+        let counts = if is_alone { String::new() } else { scores.tests(not_run) };
+        let caveats = fit(&self.warning.caveats.iter().cloned().collect::<String>());
+        counts + &caveats + &scorecard::notes(&marks, &self.course.rubric) + &scores.points()
+    }
+}
+
+/// Reads the labs of the workspace, with the default rubric.
+pub(crate) fn read_labs() -> Course {
+    let root = labrun::workspace();
+    Course { labs: manifest::read_all(&root).unwrap_or_default(), root, rubric: Rubric::default() }
+}
+
+fn read_course() -> Course {
+    let mut course = read_labs();
+    let Some(file) = Rubric::locate(&course.root) else { return course };
+    let read = || -> Result<Rubric> { Ok(Rubric::parse(&labrecord::read_text_within(&file, 1)?)?) };
+    // The verdicts are still useful without it.
+    match read() {
+        Ok(rubric) => course.rubric = rubric,
+        Err(error) => err(&format!(
+            "warning: using the default points, because {} is invalid: {}\n",
+            file.display(),
+            words::clip(&error.to_string(), 400)
+        )),
+    }
+    course
+}
+
+/// Returns the warnings for a lab that runs under libtest, whose own `Points:` lines ignore the scan and the rubric.
+pub(crate) fn warning_for_libtest(lab: &Lab) -> String {
+    let course = read_course();
+    let names = lab.crates.iter().map(|name| format!("{name}_{}::", lab.parts[0]));
+    let tests: Vec<About> = names.filter_map(|name| by_name(&name)).collect();
+    let Warning { text, forfeits, .. } = labscan::warning(&course, lab, &tests, None);
+    if forfeits.is_empty() && !course.rubric.changes_points() {
+        return text;
+    }
+    format!("{text}Grading may give other points than those above: see `{MAKE} points`.\n")
+}
+
+/// Returns a lab whose tests are in this binary.
+fn host(course: &Course) -> Option<&Lab> {
+    let test = functions::all().pop()?;
+    let labs = course.labs.iter().filter(|lab| lab.binary.replace('-', "_") == test.binary());
+    // Binaries in different packages may have the same name.
+    labs.max_by_key(|lab| Path::new(test.file).starts_with(&lab.tests))
+}
+
+/// Describes a graded test as far as its name allows, which is enough for the scan.
+fn by_name(test: &str) -> Option<About> {
+    let (lab, part) = test_names::crate_and_part(test)?;
+    let [test, lab, part, title] = [test, lab, part, ""].map(str::to_owned);
+    Some(About { test, lab, part, title, points: 0 })
+}
+
+/// Asks a worker for the tests that a policy can give points. Without seeds, it runs no scenario.
+fn describe(binary: &Path) -> Result<Vec<About>> {
+    let mut tests = functions::all();
+    tests.retain(|test| test.ignored.is_none() && test_names::is_gradable(test.name()));
+    let names: Vec<String> = tests.iter().map(|test| test.name().to_owned()).collect();
+
+    let mut command = Command::new(binary);
+    for variable in VARIABLES {
+        command.env_remove(variable.name);
+    }
+    command.env("LAB_SUPERVISOR", "stdin");
+    let limits =
+        Limits { wall: Duration::from_mins(1), print: 1 << 10, stop: &AtomicBool::new(false) };
+    let job = Job::new(Vec::new(), None)?;
+    let mut worker = Worker::start(command, &names, &job, &limits)
+        .map_err(|error| io_error("start", binary, &error))?;
+
+    let mut suite = Vec::new();
+    let end = loop {
+        match worker.receive() {
+            Ok(Answer::About(about)) => suite.push(about),
+            Ok(Answer::Record(_)) => {}
+            Err(end) => break end,
+        }
+    };
+    let printed = worker.finish();
+    // A plain test without a scenario runs here, and may fail.
+    if matches!(end, End::Ended(status) if status.code().is_some()) {
+        return Ok(suite);
+    }
+    Err(format!("cannot read the tests' points: {}\n{printed}", end.words(&limits)).into())
+}

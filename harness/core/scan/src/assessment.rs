@@ -1,0 +1,74 @@
+//! What grading will make of a student's crates before it runs any test.
+
+use crate::course::Course;
+use crate::dependencies::{self, Added};
+use crate::manifest::Lab;
+use crate::outline::Outlines;
+use crate::rubric::Action;
+use crate::scanner::{self, Kind, Objection};
+use crate::work::Work;
+
+/// The results of the scan and the dependency check, under a course's rubric.
+#[derive(Debug, Default)]
+pub struct Assessment {
+    /// Why a crate cannot be read, for each such crate.
+    pub unreadable: Vec<String>,
+    /// Dependencies that grading does not have.
+    pub added: Vec<Added>,
+    /// One of these without which the code cannot compile.
+    pub missing: Option<String>,
+    pub rejected: Vec<Objection>,
+    pub flagged: Vec<Objection>,
+}
+
+impl Assessment {
+    /// Assesses the crates of one build. `work` may include other crates.
+    pub fn of(course: &Course, work: &Work, crates: &[&str]) -> Assessment {
+        Assessment::with_outlines(course, work, crates, Outlines::default())
+    }
+
+    pub(crate) fn with_outlines(
+        course: &Course,
+        work: &Work,
+        crates: &[&str],
+        outlines: Outlines,
+    ) -> Assessment {
+        let Course { root, labs, rubric } = course;
+        let unreadable = crates.iter().filter_map(|name| work.why_left_out(name));
+        let added = dependencies::added(root, crates);
+        let is_needed =
+            |added: &&Added| scanner::needs(&work.files_of(&[&added.owner]), &added.name);
+        let mut assessment = Assessment {
+            unreadable: unreadable.map(str::to_owned).collect(),
+            missing: added.iter().find(is_needed).map(|added| added.name.clone()),
+            added,
+            ..Assessment::default()
+        };
+
+        let allowances: Vec<_> = labs.iter().map(Lab::allowance).collect();
+        for objection in scanner::scan_with(&work.files_of(crates), &allowances, outlines) {
+            // The grader compiles with `forbid(unsafe_code)`, whatever the rubric says.
+            let is_unsafe = objection.is_sure() && objection.finding.kind == Kind::Unsafe;
+            match if is_unsafe { Action::Reject } else { rubric.action(&objection) } {
+                Action::Reject => assessment.rejected.push(objection),
+                Action::Flag => assessment.flagged.push(objection),
+                Action::Allow => {}
+            }
+        }
+        assessment
+    }
+
+    /// Returns why the grader cannot build these crates. The text follows "your work".
+    pub fn why_unbuildable(&self) -> Option<String> {
+        if let Some(why) = self.unreadable.first() {
+            return Some(format!("cannot be read: {why}"));
+        }
+        Some(format!("uses the crate `{}`, which grading does not have", self.missing.as_ref()?))
+    }
+
+    /// Returns why these crates earn no points, whatever the tests say. The text follows "your work".
+    pub fn why_no_points(&self) -> Option<String> {
+        let rejection = self.rejected.first().map(|it| format!("is rejected for {}", it.finding));
+        self.why_unbuildable().or(rejection)
+    }
+}

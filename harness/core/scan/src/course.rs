@@ -1,0 +1,51 @@
+//! A workspace's labs and rubric, as `cargo test` and the students' commands see them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use labrecord::About;
+
+use crate::manifest::{Lab, Place};
+use crate::rubric::Rubric;
+
+#[derive(Debug)]
+pub struct Course {
+    pub root: PathBuf,
+    pub labs: Vec<Lab>,
+    pub rubric: Rubric,
+}
+
+impl Course {
+    /// Returns the points of the graded ones among these tests, which are whole parts of the binary of `host`.
+    pub fn points(&self, host: &Lab, suite: &[About]) -> BTreeMap<String, f64> {
+        let is_graded = |lab: &Lab| !self.rubric.ungraded_labs.contains(&lab.name);
+        let mut suite = suite.to_vec();
+        suite.retain(|about| host.lab_of(about, &self.labs).is_some_and(is_graded));
+        self.rubric.points(&suite, &Vec::from_iter(&self.labs))
+    }
+
+    /// Returns the names of MIT's tests in all labs.
+    pub fn mit_tests(&self) -> BTreeSet<&str> {
+        let listed = self.labs.iter().flat_map(|lab| &lab.mit).map(String::as_str);
+        listed.chain(labrecord::mit::OF_LABS_3_AND_4).collect()
+    }
+
+    /// Returns the crates of a lab, and of all labs that it needs.
+    pub(crate) fn crates_used<'a>(&'a self, lab: &'a Lab) -> BTreeSet<&'a str> {
+        let mut open = vec![lab];
+        let mut seen = BTreeSet::new();
+        let mut crates = BTreeSet::new();
+        while let Some(lab) = open.pop() {
+            if seen.insert(&lab.name) {
+                crates.extend(lab.crates.iter().map(String::as_str));
+                open.extend(self.labs.iter().filter(|other| lab.needs.contains(&other.name)));
+            }
+        }
+        crates
+    }
+
+    /// Returns where the staff's version of a crate is, if the handout announces one.
+    pub(crate) fn place_of(&self, name: &str) -> Option<Place> {
+        self.labs.iter().find_map(|lab| lab.staffs.get(name)).copied()
+    }
+}

@@ -1,0 +1,179 @@
+//! The part of a course's policy that decides a score: points, scan actions and limits.
+//!
+//! The grader derives it from `grade.toml`. A handout has it in [`FILE`], without the entries of hidden tests.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use labrecord::About;
+use serde::{Deserialize, Serialize};
+
+use crate::lenient;
+use crate::manifest::Lab;
+use crate::scanner::{Kind, Objection};
+
+/// The rubric of a handout. Without this file, the defaults apply.
+pub const FILE: &str = "grade/rubric.toml";
+
+/// Its keys are those of `grade.toml`, so it can be read from either file.
+#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
+#[serde(default)]
+pub struct Rubric {
+    pub graded: Graded,
+    pub parts: BTreeMap<String, Entry>,
+    pub tests: BTreeMap<String, Entry>,
+    pub scan: BTreeMap<Kind, Action>,
+    pub limits: Limits,
+    /// Only in a handout: labs that it includes because graded ones build on them.
+    pub ungraded_labs: Vec<String>,
+    /// Only in a handout: `true` if a test may earn points although some seeds fail.
+    pub partial_credit: bool,
+}
+
+/// Which tests are graded.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Graded {
+    #[default]
+    All,
+    /// MIT's tests, which share all points of their part, and those to which the policy gives points.
+    Mit,
+}
+
+/// The settings of one part or test.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Deserialize)]
+pub struct Entry {
+    pub points: Option<f64>,
+    #[serde(default)]
+    pub partial_credit: bool,
+}
+
+/// What grading does about a scan finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Action {
+    /// Do not build the labs that use its crate, and give them no points.
+    Reject,
+    /// List it for staff.
+    Flag,
+    Allow,
+}
+
+/// The grader's limits on a test. Times are per seed, on average.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct Limits {
+    pub wall_seconds: u64,
+    pub cpu_seconds: u64,
+    pub memory_mib: u64,
+}
+
+impl Default for Limits {
+    fn default() -> Limits {
+        Limits { wall_seconds: 10, cpu_seconds: 10, memory_mib: 1024 }
+    }
+}
+
+impl Rubric {
+    /// Returns the file with the rubric of a workspace, if it has one.
+    pub fn locate(root: &Path) -> Option<PathBuf> {
+        [FILE, "grade.toml"].into_iter().map(|file| root.join(file)).find(|file| file.exists())
+    }
+
+    /// # Errors
+    ///
+    /// If the text is not TOML, or a value has the wrong type.
+    pub fn parse(text: &str) -> Result<Rubric, toml::de::Error> {
+        lenient::parse(text, |_| true)
+    }
+
+    /// Returns what grading does about a finding. One that may be harmless is never rejected.
+    pub fn action(&self, objection: &Objection) -> Action {
+        match self.scan.get(&objection.finding.kind) {
+            None | Some(Action::Reject) if objection.is_sure() => Action::Reject,
+            Some(Action::Allow) => Action::Allow,
+            _ => Action::Flag,
+        }
+    }
+
+    /// Returns `true` if a test may be worth something other than the points in its source.
+    pub fn changes_points(&self) -> bool {
+        let mut entries = self.parts.values().chain(self.tests.values());
+        self.graded == Graded::Mit
+            || !self.ungraded_labs.is_empty()
+            || entries.any(|entry| entry.points.is_some())
+    }
+
+    /// Returns the points that the policy assigns to this particular test.
+    pub fn own_points(&self, test: &str) -> Option<f64> {
+        self.tests.get(test)?.points
+    }
+
+    /// Returns the parts whose total is fixed: by the policy, or because MIT's tests inherit it.
+    pub fn totals<'a>(&self, suite: &'a [About], labs: &[&Lab]) -> BTreeMap<&'a str, f64> {
+        let mit: Vec<&str> = labs.iter().flat_map(|lab| lab.mits_tests()).collect();
+        let mut totals = BTreeMap::new();
+        for About { test, part, .. } in suite {
+            if let Some(points) = self.part_points(part) {
+                totals.insert(&**part, points);
+            } else if self.graded == Graded::Mit && mit.contains(&&**test) {
+                let tests = suite.iter().filter(|about| about.part == *part);
+                totals.entry(part).or_insert_with(|| tests.map(|it| self.base_points(it)).sum());
+            }
+        }
+        totals
+    }
+
+    /// Returns the points of each graded test by name. `suite` must contain whole parts.
+    ///
+    /// Tests without points in the policy share the rest of a fixed total, in proportion to their points in the source.
+    pub fn points(&self, suite: &[About], labs: &[&Lab]) -> BTreeMap<String, f64> {
+        let graded = self.graded_tests(suite, labs);
+        let mut points: BTreeMap<String, f64> =
+            graded.iter().map(|about| (about.test.clone(), self.base_points(about))).collect();
+
+        for (part, total) in self.totals(suite, labs) {
+            let tests = graded.iter().filter(|about| about.part == part);
+            let (fixed, sharing): (Vec<&About>, Vec<&About>) =
+                tests.partition(|about| self.own_points(&about.test).is_some());
+            let sum = |tests: &[&About]| tests.iter().map(|it| self.base_points(it)).sum::<f64>();
+            let rest = (total - sum(&fixed)).max(0.0);
+            let written = sum(&sharing);
+            // Stress tests have no points in their source.
+            #[expect(clippy::cast_precision_loss, reason = "a part has few tests")]
+            let evenly = 1.0 / sharing.len() as f64;
+            for about in sharing {
+                let share = if written > 0.0 { f64::from(about.points) / written } else { evenly };
+                points.insert(about.test.clone(), rest * share);
+            }
+        }
+        points
+    }
+
+    fn graded_tests<'a>(&self, suite: &'a [About], labs: &[&Lab]) -> Vec<&'a About> {
+        if self.graded == Graded::All {
+            return suite.iter().collect();
+        }
+        let mit: Vec<&str> = labs.iter().flat_map(|lab| lab.mits_tests()).collect();
+        let is_mit = |about: &&About| mit.contains(&&*about.test);
+        let mit_parts: Vec<&String> = suite.iter().filter(is_mit).map(|it| &it.part).collect();
+        // A lab that MIT does not have is graded whole, and so is an extra part that the policy gives points.
+        let is_graded_whole = |part: &String| {
+            let is_own_lab = |lab: &&Lab| lab.parts.contains(part) && lab.mits_tests().is_empty();
+            !mit_parts.contains(&part)
+                && (self.part_points(part).is_some() || labs.iter().any(is_own_lab))
+        };
+        let is_graded = |about: &&About| {
+            is_mit(about) || self.own_points(&about.test).is_some() || is_graded_whole(&about.part)
+        };
+        suite.iter().filter(is_graded).collect()
+    }
+
+    fn part_points(&self, part: &str) -> Option<f64> {
+        self.parts.get(part)?.points
+    }
+
+    fn base_points(&self, about: &About) -> f64 {
+        self.own_points(&about.test).unwrap_or(f64::from(about.points))
+    }
+}

@@ -1,0 +1,144 @@
+//! Adds up a student's results as grading would, and explains where grading may differ.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use labrecord::standing::{Group, Scores};
+use labrecord::{About, words, wrap};
+
+use crate::course::Course;
+use crate::rubric::{Graded, Limits, Rubric};
+
+/// The result of one test on the student's machine.
+#[derive(Debug, Clone)]
+pub struct Mark {
+    pub about: About,
+    /// What the course makes it worth.
+    pub points: f64,
+    pub has_passed: bool,
+    /// Why it earns nothing even if it passes. The text follows "your work".
+    pub forfeit: Option<String>,
+    /// The mean wall time of a seed, or 0 if unknown.
+    pub seconds: f64,
+}
+
+impl Mark {
+    pub fn earned(&self) -> f64 {
+        if self.has_passed && self.forfeit.is_none() { self.points } else { 0.0 }
+    }
+
+    /// Returns `true` if it has points by default, but not in this course.
+    pub fn is_optional(&self) -> bool {
+        self.about.points > 0 && self.points <= 0.0
+    }
+}
+
+pub fn scores<'a>(marks: impl IntoIterator<Item = &'a Mark>, course: &Course) -> Scores {
+    let mit = course.mit_tests();
+    let mut scores = Scores::default();
+    for mark in marks.into_iter().filter(|mark| mark.points > 0.0 || mark.is_optional()) {
+        let group = if mark.is_optional() {
+            Group::Optional
+        } else if mit.contains(&*mark.about.test) {
+            Group::Mit
+        } else {
+            Group::Further
+        };
+        scores.count(&mark.about.part, group, mark.has_passed);
+        scores.award(&mark.about.part, mark.earned(), mark.points);
+    }
+    scores
+}
+
+/// Returns the lines to print next to a score. Usually there are none.
+pub fn notes<'a>(marks: impl IntoIterator<Item = &'a Mark>, rubric: &Rubric) -> String {
+    let (graded, ungraded): (Vec<&Mark>, Vec<&Mark>) =
+        marks.into_iter().partition(|mark| mark.points > 0.0);
+    let mut failed = graded.iter().filter(|mark| !mark.has_passed).peekable();
+    let mut notes = Vec::new();
+
+    if failed.peek().is_none() && ungraded.iter().any(|it| it.is_optional() && !it.has_passed) {
+        let advice = if rubric.graded == Graded::Mit { " LAB_TESTS=mit skips them." } else { "" };
+        notes.push(format!("Only optional tests fail, and they cost no points.{advice}"));
+    }
+    if failed.any(|mark| mark.forfeit.is_none() && has_partial_credit(&mark.about, rubric)) {
+        notes
+            .push("At grading, a test that fails on only some seeds may still earn points.".into());
+    }
+    notes.extend(limits(&graded, rubric.limits));
+
+    let mut forfeited: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for mark in &graded {
+        if let Some(why) = &mark.forfeit {
+            forfeited.entry(why).or_default().insert(&mark.about.part);
+        }
+    }
+    for (why, parts) in forfeited {
+        notes.push(format!("Grading gives no points for {}: your work {why}", words::list(parts)));
+    }
+    notes.iter().map(|note| wrap(note, 2) + "\n").collect()
+}
+
+fn has_partial_credit(about: &About, rubric: &Rubric) -> bool {
+    let entries = [rubric.parts.get(&about.part), rubric.tests.get(&about.test)];
+    rubric.partial_credit || entries.into_iter().flatten().any(|entry| entry.partial_credit)
+}
+
+/// Warns about the grader's limits. They are not enforced here, so that a slow or busy laptop changes no verdict.
+fn limits(marks: &[&Mark], limits: Limits) -> Vec<String> {
+    let passed = || marks.iter().filter(|mark| mark.earned() > 0.0);
+    let mut notes = Vec::new();
+
+    #[expect(clippy::cast_precision_loss, reason = "only compared with a measurement")]
+    let allowed = limits.wall_seconds.min(limits.cpu_seconds) as f64;
+    // The grading machine may well be half as fast.
+    let slow = || passed().filter(|mark| mark.seconds > allowed / 2.0);
+    if let Some(Mark { about, seconds, .. }) = slow().max_by(|a, b| a.seconds.total_cmp(&b.seconds))
+    {
+        let count = slow().count();
+        let others = if count > 1 {
+            format!(", the slowest of {count} tests at risk")
+        } else {
+            String::new()
+        };
+        notes.push(format!(
+            "Grading fails a test that averages over {allowed} s per seed. {} took {seconds:.1} s here{others}.",
+            about.test
+        ));
+    }
+    // The default is above the heap budget that every run checks.
+    if limits.memory_mib < Limits::default().memory_mib && passed().next().is_some() {
+        notes.push(format!(
+            "Grading limits a test to {} MiB of address space, which is not checked here.",
+            limits.memory_mib
+        ));
+    }
+    notes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn differences_from_grading_are_stated() {
+        for (policy, has_passed, seconds, expected) in [
+            ("", true, 4.0, ""),
+            ("", true, 6.0, "over 10 s per seed. a_1A::t took 6.0 s"),
+            ("", false, 60.0, ""),
+            ("limits.cpu_seconds = 2", true, 4.0, "over 2 s per seed"),
+            ("limits = { cpu_seconds = 60, wall_seconds = 60 }", true, 20.0, ""),
+            ("limits.memory_mib = 256", true, 0.0, "256 MiB"),
+            ("parts.1A.partial_credit = true", false, 0.0, "may still earn points"),
+            ("parts.1B.partial_credit = true", false, 0.0, ""),
+        ] {
+            let [test, lab, part, title] = ["a_1A::t", "a", "1A", ""].map(str::to_owned);
+            let about = About { test, lab, part, title, points: 1 };
+            let mark = Mark { about, points: 1.0, has_passed, forfeit: None, seconds };
+            let said = notes([&mark], &Rubric::parse(policy).unwrap());
+            assert!(
+                said.contains(expected) && said.is_empty() == expected.is_empty(),
+                "{policy}: {said}"
+            );
+        }
+    }
+}
