@@ -6,13 +6,13 @@ use super::course;
 use crate::folder::{Edit, Folder, Output, repository};
 
 /// Lab 7 in the staff's clone, which is removed on drop.
-struct Counter {
+pub(super) struct Counter {
     staff: Folder,
     _manifests: [Edit; 2],
 }
 
 impl Counter {
-    fn new(home: &Folder, release: Option<&str>) -> Counter {
+    pub(super) fn new(home: &Folder, release: Option<&str>) -> Counter {
         let staff = home.join("staff");
         let copy = release.map_or("cp -r staff/lab-template counter".to_owned(), |release| {
             let archive = repository(&format!("staff/stored/{release}/template.tar.gz"));
@@ -24,7 +24,7 @@ impl Counter {
         Counter { _manifests: [members, staff.append("Cargo.lock", "")], staff }
     }
 
-    fn forget_to_save(&self) {
+    pub(super) fn forget_to_save(&self) {
         self.staff.ok("sed -i 's/disk.save(.*/let _ = SnapshotWrite::Keep;/' counter/src/lib.rs");
     }
 }
@@ -56,7 +56,7 @@ fn labs_from_released_templates_still_work() {
         let lab = Counter::new(&home, Some(release));
         let staff = &lab.staff;
         let forbidden = staff.append("counter/src/lib.rs", "static mut _SHARED: u8 = 0;");
-        staff.ok("cargo test 7A").has("Points: 10 of 10 in 7A").has("fix this first");
+        staff.ok("cargo test 7A").has("2 passed").has("fix this first").has("Grading");
         staff.fails("cargo test 7A::no_such").has("no test has `7A::no_such`");
         staff.fails("cargo test 7A -- --exact").has("remove --exact");
         staff.fails("cargo test 7A -- --skip 7A").has("filtered out");
