@@ -1,7 +1,7 @@
 //! Runs another test program, built like this one.
 
 use std::fs::{self, File};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,6 +9,7 @@ use std::{env, io, thread};
 
 use labscan::manifest::Lab;
 use labsupervisor::arguments::{self, Arguments};
+use serde::Deserialize;
 
 use crate::io_error;
 
@@ -78,6 +79,32 @@ pub(super) fn package_has(filter: &str, package: &Path, arguments: &Arguments) -
     tests.is_ok_and(|tests| tests.iter().any(|test| arguments.matches(filter, test)))
 }
 
+/// Returns the folder of every package in the workspace.
+pub(super) fn members(root: &Path) -> io::Result<Vec<PathBuf>> {
+    #[derive(Deserialize)]
+    struct Metadata {
+        packages: Vec<Package>,
+    }
+    #[derive(Deserialize)]
+    struct Package {
+        manifest_path: PathBuf,
+    }
+
+    let arguments = ["metadata", "--no-deps", "--format-version=1"];
+    let output = cargo().current_dir(root).args(arguments).output()?;
+    let metadata: Metadata = serde_json::from_slice(&output.stdout)?;
+    Ok(metadata
+        .packages
+        .iter()
+        .filter_map(|it| it.manifest_path.parent())
+        .map(Path::to_owned)
+        .collect())
+}
+
+fn cargo() -> Command {
+    Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+}
+
 fn list(cargo: &mut Command, arguments: &Arguments) -> io::Result<Vec<String>> {
     cargo.env(PASSED_ON, LISTING).args(["--", "--list", "--format=terse"]);
     let output = cargo.args(arguments.has("ignored").then_some("--ignored")).output()?;
@@ -91,7 +118,7 @@ fn list(cargo: &mut Command, arguments: &Arguments) -> io::Result<Vec<String>> {
 
 /// Returns `cargo test` for the package in this folder, with the profile and the build folder of this program.
 fn cargo_test(package: &Path) -> io::Result<Command> {
-    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let mut cargo = cargo();
     cargo.current_dir(labrun::workspace()).env(PASSED_ON, "yes");
     cargo.args(["test", "--manifest-path"]).arg(package.join("Cargo.toml"));
     if let Some(profile) = labrun::profile_folder(&env::current_exe()?) {

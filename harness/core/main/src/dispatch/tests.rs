@@ -6,7 +6,7 @@ use super::*;
 
 /// Routes a command line in this workspace, as the program in a folder with these tests would.
 fn route(folder: &str, own: &[&str], line: &str) -> String {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).unwrap().to_owned();
     let workspace =
         Workspace { labs: manifest::read_all(&root).unwrap(), here: root.join(folder), root };
     let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
@@ -52,6 +52,16 @@ fn the_folder_of_a_crate_passes_graded_tests_on() {
     assert_eq!(route("kvsrv", &[], "a_doctest"), "");
     assert_eq!(route("kvsrv", &[], ""), "");
     assert!(route("kvsrv", &[], "2a").ends_with("did you mean `2A`?"));
+}
+
+#[test]
+fn a_skipped_filter_builds_no_lab() {
+    assert_eq!(at_the_top("2A 3A --skip 2A"), "");
+}
+
+#[test]
+fn a_crate_accepts_a_filter_for_another_package() {
+    assert_eq!(route("raft", &[], "bytes::tests::debug_is_short"), "");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use labscan::manifest::{self, Lab};
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
 
-use super::cargo::Program;
+use super::cargo::{self, Program};
 use super::sources;
 use crate::{Result, functions};
 
@@ -76,7 +76,12 @@ impl Workspace {
             }
         }
 
+        let has_active_filter = arguments.filters.iter().any(|filter| arguments.selects(filter));
         for filter in &arguments.filters {
+            // `2A 3A --skip 2A` means 3A.
+            if has_active_filter && !arguments.selects(filter) {
+                continue;
+            }
             let is_own = own.iter().any(|test| arguments.matches(filter, test));
             let mut found: Vec<Program> =
                 other_labs().filter(|lab| names(filter, lab)).map(Program::of_lab).collect();
@@ -108,6 +113,13 @@ impl Workspace {
                 }
             }
             if found.is_empty() && !is_own && (is_like_a_part(filter) || !package_has(filter)) {
+                // Cargo does not say whether it also tests that package, as in `cargo test -p raft -p labgob NAME`.
+                if is_in_a_crate && let Some(folder) = self.member_with(filter, arguments) {
+                    err(&fit(&format!(
+                        "note: `{filter}` matches tests in {folder}, but none in this crate\n"
+                    )));
+                    continue;
+                }
                 known.sort();
                 known.dedup();
                 return Err(self.no_match(filter, &known).into());
@@ -122,6 +134,19 @@ impl Workspace {
             }
         }
         Ok(distinct)
+    }
+
+    /// Returns the folder of a package in the workspace that has a matching test.
+    fn member_with(&self, filter: &str, arguments: &Arguments) -> Option<String> {
+        if is_like_a_part(filter) {
+            return None;
+        }
+        let members = cargo::members(&self.root).ok()?;
+        let folders = members.iter().filter_map(|it| it.strip_prefix(&self.root).ok()?.to_str());
+        folders
+            .flat_map(|folder| sources::of_package(&self.root, folder))
+            .find(|listing| listing.tests.iter().any(|test| arguments.matches(filter, test)))
+            .map(|listing| listing.program.folder)
     }
 
     /// Returns the ordinary tests of the students' crates, and of this package.
