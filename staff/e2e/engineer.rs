@@ -73,6 +73,13 @@ fn a_failing_run_is_printed_once() {
 
 #[test]
 #[ignore = "end to end"]
+fn a_failing_test_still_cleans_up() {
+    project().fails("cargo test cleans_up").has("shrunk");
+    project().ok("ls").lacks("scratch-");
+}
+
+#[test]
+#[ignore = "end to end"]
 fn a_test_whose_setup_cannot_run_twice_is_still_explained() {
     project().fails("rm -f once && cargo test sets_up_once").has("shrunk").has("timeline");
 }

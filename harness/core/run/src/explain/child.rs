@@ -17,7 +17,7 @@ use labsupervisor::{terminal, worker};
 use crate::output::artefacts;
 use crate::run::name;
 
-/// How long the child may take to reach its scenario. It may be waiting for something that this process holds.
+/// How long the child may take before and after its scenario. It may be waiting for something that this process holds.
 const SETUP: Duration = Duration::from_secs(10);
 
 /// Returns the explained record, or `None` if no child can reproduce the failure. The caller then explains it itself.
@@ -39,19 +39,23 @@ pub(super) fn explain(failed: &RunRecord) -> Option<RunRecord> {
     let test = thread::current().name()?.to_owned();
     let mut child = Worker::start(command, &[test], &job, &limits).ok()?;
 
-    let mut explained = None;
-    loop {
-        match child.receive().ok()? {
+    let (mut latest, mut explained) = (None, None);
+    // The child runs to its end, so that the test cleans up whatever it has set up.
+    while let Ok(event) = child.receive() {
+        match event {
             Event::Began(_) => child.allow(Duration::MAX),
             Event::Progress(line) => terminal::progress(&line),
             Event::Failed(again) => {
                 let is_same =
                     |it: &RunRecord| it.trace == failed.trace && it.signature == failed.signature;
-                explained = Some(again.record).filter(is_same);
+                latest = Some(again.record).filter(is_same);
             }
-            Event::Ended if explained.is_some() => return explained,
-            Event::Ended => child.allow(SETUP),
+            Event::Ended => {
+                explained = explained.or(latest.take());
+                child.allow(SETUP);
+            }
             _ => {}
         }
     }
+    explained
 }
