@@ -3,6 +3,7 @@
 //! Macros such as `#[test_case]` and `#[tokio::test]` expand to the built-in `#[test]` by its full path, which bypasses
 //! ours. Without libtest, the compiler silently discards such functions, so only the sources show them.
 
+use std::env::consts::FAMILY;
 use std::fs;
 use std::path::Path;
 
@@ -52,7 +53,8 @@ fn is_in_a_part(test: &str, root: &Path) -> bool {
 
 /// Returns `true` for the path of an attribute that generates tests, other than the plain `test`.
 fn is_test_macro(path: &str) -> bool {
-    path != "test" && is_test_attribute(path)
+    let name = path.rsplit("::").next().unwrap_or(path);
+    path != "test" && (is_test_attribute(name) || name == "case")
 }
 
 fn mentions_test_macro(path: &Path) -> bool {
@@ -80,7 +82,8 @@ fn generated_tests(items: &[Item], folder: &Path, module: &str) -> Vec<String> {
                         .segments
                         .iter()
                         .map(|it| it.ident.to_string())
-                        .collect::<String>()
+                        .collect::<Vec<_>>()
+                        .join("::")
                 });
                 if paths.any(|path| is_test_macro(&path)) {
                     tests.push(format!("{module}{}", function.sig.ident));
@@ -105,8 +108,25 @@ fn generated_tests(items: &[Item], folder: &Path, module: &str) -> Vec<String> {
     tests
 }
 
-/// Returns `true` if a `cfg` other than `cfg(test)` may have removed the item on purpose.
+/// Returns `true` if a `cfg` may have removed the item on purpose.
 fn is_conditional(attributes: &[Attribute]) -> bool {
     let mut conditions = attributes.iter().filter(|attribute| attribute.path().is_ident("cfg"));
-    conditions.any(|cfg| !cfg.parse_args::<syn::Ident>().is_ok_and(|name| name == "test"))
+    conditions.any(|cfg| {
+        !cfg.parse_args::<syn::Ident>().is_ok_and(|name| name == "test" || name == FAMILY)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_attributes_that_generate_tests_count() {
+        let code = format!(
+            "#[rstest::fixture] fn a() {{}} #[test] fn b() {{}} #[tokio::test] fn c() {{}} #[case(3)] fn d() {{}}
+             #[cfg({FAMILY})] #[test_case(3)] fn e() {{}} #[cfg(any())] #[test_case(3)] fn f() {{}}"
+        );
+        let items = syn::parse_file(&code).unwrap().items;
+        assert_eq!(generated_tests(&items, Path::new(""), ""), ["c", "d", "e"]);
+    }
 }
