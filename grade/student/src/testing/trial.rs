@@ -4,7 +4,7 @@ use std::process::Command;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use labrecord::{About, Answer, Record, RunRecord, Seed, Verdict};
 use labsupervisor::clock::{LONGEST_SEED, Stopwatch};
 use labsupervisor::outcome::{Culprit, without_result};
@@ -181,7 +181,13 @@ pub fn run_each(
             },
         )?;
         if let Some(how) = disturbed {
-            bail!("harness error in {}, so no verdict on your code: {how}\n{printed}", about.test);
+            // The other results still count, and `submit` must go on to pack the work.
+            let test = &about.test;
+            bar.suspend(|| {
+                eprintln!(
+                    "warning: harness error in {test}, so no verdict on your code: {how}\n{printed}"
+                );
+            });
         }
         bar.inc(1);
         Ok(())
