@@ -20,7 +20,8 @@ const ON_REQUEST_VOTE: &str = ") -> RequestVoteReply {";
 /// The start of the AppendEntries handler, with the output that a student adds while debugging.
 const CHATTY_HANDLER: &str = r#") -> AppendEntriesReply {
         println!("got AppendEntries in term {:>60}", args.term.0);
-        log::debug!(target: "raft::install_snapshot_handler", "a log line");"#;
+        log::debug!(target: "raft::install_snapshot_handler", "a log line");
+        log::debug!(target: "heartbeat_received", "a long topic");"#;
 
 /// Returns the learner's folder, with a correct Raft in it.
 fn my_labs() -> MutexGuard<'static, Folder> {

@@ -22,14 +22,19 @@ impl Columns {
     /// Formats a message of this node. If the node is not a server, the message begins with `==`.
     pub fn lay_out(self, at: Duration, topic: &str, node: &str, text: &str) -> String {
         let seconds = format!("{}.{:06}", at.as_secs(), at.subsec_micros());
-        let mut margin = format!("{seconds:>11} {:<8}", abbreviated(topic));
+        let label = abbreviated(topic);
+        let mut margin = format!("{seconds:>11} {label:<8}");
         let column = self.column(node);
         let columns = self.width.saturating_sub(Columns::MARGIN + Columns::TEXT);
         let step = (columns / self.servers.saturating_sub(1).max(1)).clamp(2, 24);
         let indent = format!("{:<step$}", "|").repeat(column.unwrap_or(0));
         let sign = if column.is_some() { "" } else { "== " };
         let is_named = column.is_none() && !node.starts_with('C') || text.starts_with(node);
-        let text = if is_named { text.to_owned() } else { format!("{node} {text}") };
+        let mut text = if is_named { text.to_owned() } else { format!("{node} {text}") };
+        // Users search for the topics that they have named.
+        if label != topic && !topic.contains("::") {
+            let _ = write!(text, " [{topic}]");
+        }
         let room = self.width.saturating_sub(margin.len() + indent.len() + sign.len());
         let mut lines = String::new();
         for piece in wrap(&text, room.max(Columns::TEXT / 2)) {

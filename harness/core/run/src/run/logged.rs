@@ -45,7 +45,9 @@ impl TestCase {
         {
             return Ok(logged);
         }
-        worker::say(&(wrap(CHANGED, 4) + "\n"), Some(CHANGED));
+        let failure = logged.failure.map(|it| format!(" The logged run failed: {}.", it.title));
+        let warning = CHANGED.to_owned() + &failure.unwrap_or_default();
+        worker::say(&(wrap(&warning, 4) + "\n"), Some(CHANGED));
         Ok(plain)
     }
 }
