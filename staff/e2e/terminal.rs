@@ -28,8 +28,9 @@ impl Terminal {
     /// Opens a shell whose prompt shows the last exit code: `[0]$`.
     pub(crate) fn open(folder: &Folder) -> Terminal {
         let pty = native_pty_system().openpty(PtySize::default()).unwrap();
-        let mut bash = CommandBuilder::new("bash");
-        bash.args(["--norc", "+o", "history"]);
+        // A CI runner may ignore Ctrl-Z, and the shell's jobs would inherit that.
+        let mut bash = CommandBuilder::new("env");
+        bash.args(["--default-signal", "bash", "--norc", "+o", "history"]);
         bash.cwd(&folder.0);
         bash.env_clear();
         environment().for_each(|(name, value)| bash.env(name, value));

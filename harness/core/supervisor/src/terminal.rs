@@ -86,7 +86,7 @@ pub(crate) fn write(mut stream: impl Write, bytes: &[u8]) {
     if IS_ORPHANED.load(Relaxed) {
         PASSED_PROMPT.call_once(|| {
             thread::sleep(PROMPT_DELAY);
-            let _ = Term::stdout().write_line("");
+            let _ = screen().write_line("");
         });
     } else if std::mem::take(&mut *shows_progress) {
         let _ = Term::stdout().clear_line();
@@ -98,9 +98,14 @@ pub(crate) fn write(mut stream: impl Write, bytes: &[u8]) {
     }
 }
 
+/// Returns the stream that the user is most likely to see. With `| tee`, Ctrl-C also kills the reader of stdout.
+fn screen() -> Term {
+    if columns().is_some() { Term::stdout() } else { Term::stderr() }
+}
+
 /// Makes the output after Ctrl-C start below the shell's prompt. `cargo test` exits without waiting for its tests.
 pub fn expect_prompt_at_interrupt() -> io::Result<()> {
-    if columns().is_some() {
+    if screen().is_term() {
         signal_hook::flag::register(signal_hook::consts::SIGINT, Arc::clone(&IS_ORPHANED))?;
     }
     Ok(())
@@ -109,7 +114,7 @@ pub fn expect_prompt_at_interrupt() -> io::Result<()> {
 /// Ends the output. Returns an error if any of it was lost, for example to a full disk.
 pub fn finish() -> Result<(), String> {
     if IS_ORPHANED.load(Relaxed) {
-        out("Interrupted. Press Enter for a new prompt.\n");
+        write(screen(), b"Interrupted. Press Enter for a new prompt.\n");
     }
     ERROR.get().map_or(Ok(()), |error| Err(format!("cannot write the test output: {error}")))
 }

@@ -32,6 +32,9 @@ pub(crate) fn connect(
 
 /// Returns the worker's ends, which are no standard streams from then on.
 pub(crate) fn accept() -> io::Result<(File, File)> {
+    // A worker's group is in the background, so `stty tostop` would stop it when it prints.
+    // SAFETY: no handler is installed.
+    unsafe { libc::signal(libc::SIGTTOU, libc::SIG_IGN) };
     let socket = copy(&io::stdin())?;
     redirect(&io::stdin(), &File::open(NOWHERE)?)?;
     Ok((socket.try_clone()?, socket))
