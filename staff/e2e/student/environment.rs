@@ -60,6 +60,12 @@ fn ctrl_c_keeps_the_prompt_out_of_the_summary() {
     terminal.worker();
     terminal.press(CTRL_C);
     terminal.wait_for("Press Enter for a new prompt").has("[130]$ test result: FAILED");
+
+    let mut terminal = Terminal::open(&labs);
+    terminal.start(&format!("{LONG_TEST} | tee /dev/null"));
+    terminal.worker();
+    terminal.press(CTRL_C);
+    terminal.wait_for("Press Enter for a new prompt");
 }
 
 #[test]
@@ -92,6 +98,8 @@ fn log_lines_are_selected_by_module_or_level() {
         let test = format!("LAB_RUNS=1 LAB_LOG={topic} cargo test 3A::initial_election");
         terminal.run(&test, 0).has(" install | ").has("a log line");
     }
+    labs.ok("LAB_LOG=heartbeat_received cargo test 3A::initial_election")
+        .has("a long topic [heartbeat_received]");
     labs.ok("LAB_LOG=raft=info cargo test 3A::initial_election").lacks("a log line");
     labs.ok("LAB_RUNS=3 LAB_LOG=all cargo test 3B::backup 2>&1 | tail").lacks("CPU");
 }
@@ -137,6 +145,34 @@ fn one_test_runs_its_seeds_in_parallel() {
     let serial =
         labs.ok(&format!("{LONG_TEST} -- --test-threads 1 2>&1 | grep -o Passed.* | xargs"));
     parallel.has(serial.0.trim());
+}
+
+#[test]
+#[ignore = "end to end"]
+fn parallel_seeds_do_not_hide_a_flaky_failure() {
+    let labs = my_labs();
+    let test = "cargo test 3A::initial_election -- --test-threads 4";
+    let fails_once =
+        "static CALLS: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
+        assert_ne!(CALLS.fetch_add(1, std::sync::atomic::Ordering::Relaxed), 5);";
+    let bug = on_request_vote(&labs, fails_once);
+    labs.fails(test).has("a server panicked");
+    drop(bug);
+
+    // The scan does not read tests, so these seeds run in parallel.
+    let flaky = format!(
+        r#"#[test] fn flaky() {{ labsystem::lab("mine", "flaky").run(|_| {{ {fails_once} }}); }}"#
+    );
+    let _test = labs.append("tests/lab/main.rs", &flaky);
+    labs.ok("cargo test flaky -- --test-threads 4").has("failed while other seeds were running");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn a_terminal_that_stops_background_writers_still_gets_the_log() {
+    let labs = my_labs();
+    let test = "stty tostop; LAB_RUNS=1 LAB_LOG=test cargo test 3A::re_election -- --nocapture";
+    Terminal::open(&labs).run(test, 0).has("1 passed");
 }
 
 #[test]

@@ -36,8 +36,9 @@ fn a_graded_test_is_found_from_the_crates_folder() {
 #[ignore = "end to end"]
 fn an_optional_test_runs_only_on_request() {
     let labs = my_labs();
-    let bare = labs.ok("cargo test -- --skip raft_3 --skip torture --skip hunt");
-    bare.has("one_server_commits ... ignored, optional");
+    let bare = "cargo test -- --skip raft_3 --skip torture --skip hunt --skip search";
+    labs.ok(bare).has("one_server_commits ... ignored, optional");
+    labs.ok(&format!("{bare} --include-ignored")).has("one_server_commits ... ok");
     labs.ok("cargo test alone").has("one_server_commits ... ok");
 }
 

@@ -63,7 +63,14 @@ impl Supervisor<'_> {
         let Some(second) = self.attempt(test, None, &mut watch, Audience::Report)? else {
             return Ok(None);
         };
-        if second.failed.is_none() && !self.session.is_captured {
+        let lost = first.failed.filter(|failed| failed.record.verdict == Verdict::Missing);
+        if second.failed.is_none()
+            && let Some(report) = lost.and_then(|lost| lost.record.base.report)
+        {
+            let warning =
+                format!("warning: {test} passed only when rerun. At first, {}\n", report.observed);
+            terminal::err(&terminal::fit(&warning));
+        } else if second.failed.is_none() && !self.session.is_captured {
             let note = format!("note: {test} stalled and was rerun, so its output is incomplete\n");
             terminal::err(&terminal::fit(&note));
         }

@@ -65,8 +65,11 @@ pub(crate) fn run(
     let cores_per_test = arguments.threads.div_ceil(tests.len().max(1));
     // A test whose parallel seeds kill the worker runs again, which would duplicate its records.
     let may_share = arguments.hides_output() && settings.records.is_none();
+    // Parallel seeds would share any static that the scan has found.
+    let is_clean = scoring.as_ref().is_some_and(|scoring| scoring.warning.text.is_empty());
     let session = Session {
-        spare_cores: if may_share { cores_per_test - 1 } else { 0 },
+        includes_ignored: arguments.has("include-ignored"),
+        spare_cores: if may_share && is_clean { cores_per_test - 1 } else { 0 },
         filters: arguments.filters.clone(),
         is_alone: tests.len() == 1,
         is_captured: arguments.captures() && !is_in_process,

@@ -28,10 +28,13 @@ impl Job {
 
 /// What a worker needs to know about the `cargo test` that has started it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct Session {
     /// The filters that the user has typed.
     pub filters: Vec<String>,
-    /// `true` if they select only this test.
+    /// `true` if the user has passed `--include-ignored`.
+    pub includes_ignored: bool,
+    /// `true` if the filters select only this test.
     pub is_alone: bool,
     /// `false` if the worker prints directly to the user.
     pub is_captured: bool,

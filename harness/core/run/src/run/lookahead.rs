@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::sync::mpsc::{self, Receiver};
 use std::thread::{self, JoinHandle};
 
-use labrecord::{Cause, Seed};
+use labrecord::{Cause, Seed, wrap};
 use labrt::sim::Engine;
 use labsupervisor::arguments::{self, Arguments};
 use labsupervisor::worker;
@@ -19,6 +19,9 @@ use crate::settings::{Settings, Timelines, variables};
 
 /// How many results a thread may have waiting, which evens out runs of different lengths.
 const BUFFERED: usize = 4;
+
+/// How often a seed must pass alone to outweigh a failure among other seeds.
+const CONFIRMATIONS: usize = 50;
 
 /// Threads that take turns with the seeds. The one in front has the next seed.
 #[derive(Default)]
@@ -54,7 +57,7 @@ impl Lookahead {
     }
 
     /// Returns the result of the next seed. `run_here` runs that seed on this thread.
-    pub(super) fn next(&mut self, run_here: impl FnOnce() -> (Seed, Run)) -> (Seed, Run) {
+    pub(super) fn next(&mut self, run_here: impl Fn() -> (Seed, Run)) -> (Seed, Run) {
         let Some(results) = self.results.pop_front() else { return run_here() };
         let received = results.recv();
         self.results.push_back(results);
@@ -67,10 +70,29 @@ impl Lookahead {
             _ => {
                 self.results.clear();
                 self.threads.drain(..).for_each(|thread| drop(thread.join()));
-                run_here()
+                match received {
+                    Ok((seed, Run { failure: Some(failure), .. })) => {
+                        confirm(seed, &failure.title, run_here)
+                    }
+                    _ => run_here(),
+                }
             }
         }
     }
+}
+
+/// Reruns a failed seed alone until it fails again. Nondeterministic code may need many attempts.
+fn confirm(seed: Seed, title: &str, run_here: impl Fn() -> (Seed, Run)) -> (Seed, Run) {
+    let mut attempts = (1..CONFIRMATIONS).map(|_| run_here());
+    let result = attempts.find(|(_, run)| run.failure.is_some()).unwrap_or_else(&run_here);
+    if result.1.failure.is_none() {
+        let warning = format!(
+            "warning: seed {seed} failed while other seeds were running ({title}), but passes alone. The code \
+             is nondeterministic, or its runs share state. Check with LAB_CHECK=determinism."
+        );
+        worker::say(&(wrap(&warning, 4) + "\n"), Some(&warning));
+    }
+    result
 }
 
 /// Returns how many seeds of a test may run at once.
