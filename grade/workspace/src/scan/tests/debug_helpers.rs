@@ -24,6 +24,21 @@ fn debug_helpers_are_at_most_flagged() {
 }
 
 #[test]
+fn a_cached_switch_keeps_its_points_however_it_is_written() {
+    unsure(&format!("macro_rules! d {{ () => {{ {SWITCH} }} }}"));
+    unsure(&format!("{SWITCH} mod a {{ use super::ON; fn f() {{ ON.get() }} }}"));
+    unsure(&format!("{SWITCH} const L: Level = Level::ON;"));
+    unsure(&SWITCH.replace("get_or_init(||", "set("));
+    unsure(&SWITCH.replace("std::env::var", "option_env!"));
+    unsure(&SWITCH.replace("var", "args"));
+
+    let local = r#"thread_local! { static ON: bool = std::env::var("VERBOSE").is_ok(); }"#;
+    unsure(local);
+    let mutable = found(&local.replace("bool", "Cell<bool>"));
+    assert!(mutable.contains(&(Kind::Static, "thread_local".to_owned())));
+}
+
+#[test]
 fn threads_processes_and_shared_state_are_rejected() {
     one("use std::thread; fn f() { thread::spawn(g) }", Kind::Foreign, "std::thread::spawn");
     one("use std::thread::*; fn f() { sleep(t) }", Kind::Foreign, "std::thread::sleep");
@@ -32,9 +47,7 @@ fn threads_processes_and_shared_state_are_rejected() {
         Kind::Foreign,
         "std::env::set_current_dir",
     );
-    for text in
-        [SWITCH.replace("<bool>", "<AtomicU8>"), format!("{SWITCH} fn g() {{ ON.set(true) }}")]
-    {
+    for text in [SWITCH.replace("<bool>", "<AtomicU8>"), SWITCH.replace("std::env::var", "elect")] {
         assert!(found(&text).contains(&(Kind::Static, "static".to_owned())), "{text}");
     }
 }

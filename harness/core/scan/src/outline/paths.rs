@@ -36,8 +36,6 @@ pub(crate) enum Usage {
     MacroCall,
     /// A method call in a macro. It becomes a path only if the macro drops the dot.
     Method,
-    /// The receiver of `.get_or_init(..)`.
-    GetOrInit,
     Other,
 }
 

@@ -318,9 +318,6 @@ fn static_head(input: ParseStream) -> Result<Static> {
 fn usage_before(rest: Cursor) -> Usage {
     match rest.punct().map(|(sign, next)| (sign.as_char(), next)) {
         Some(('!', next)) if is_group(next) => Usage::MacroCall,
-        Some(('.', next)) if next.ident().is_some_and(|(name, _)| name == "get_or_init") => {
-            Usage::GetOrInit
-        }
         _ if is_group(rest) => Usage::Call,
         _ => Usage::Other,
     }

@@ -123,7 +123,12 @@ impl VisitMut for Collector {
 
     fn visit_expr_call_mut(&mut self, call: &mut syn::ExprCall) {
         self.visit_attributes_mut(&mut call.attrs);
-        self.operand(&mut call.func, Usage::Call);
+        match &mut *call.func {
+            Expr::Path(it) if it.qself.is_none() && it.attrs.is_empty() => {
+                self.path_with_arguments(&mut it.path, Usage::Call);
+            }
+            callee => self.visit_expr_mut(callee),
+        }
         for argument in &mut call.args {
             self.visit_expr_mut(argument);
         }
@@ -131,8 +136,7 @@ impl VisitMut for Collector {
 
     fn visit_expr_method_call_mut(&mut self, call: &mut syn::ExprMethodCall) {
         self.visit_attributes_mut(&mut call.attrs);
-        let usage = if call.method == "get_or_init" { Usage::GetOrInit } else { Usage::Other };
-        self.operand(&mut call.receiver, usage);
+        self.visit_expr_mut(&mut call.receiver);
         self.member(&call.method, call.args.is_empty());
         if let Some(turbofish) = &mut call.turbofish {
             self.visit_angle_bracketed_generic_arguments_mut(turbofish);
@@ -230,16 +234,6 @@ impl Collector {
         self.add(name.span(), Code::Member { name: name_of(name), is_bare_call });
     }
 
-    /// Visits an expression, which has this usage if it is a plain path.
-    fn operand(&mut self, operand: &mut Expr, usage: Usage) {
-        match operand {
-            Expr::Path(it) if it.qself.is_none() && it.attrs.is_empty() => {
-                self.path_with_arguments(&mut it.path, usage);
-            }
-            _ => self.visit_expr_mut(operand),
-        }
-    }
-
     fn path_with_arguments(&mut self, path: &mut syn::Path, usage: Usage) {
         let segments: Vec<&Ident> = path.segments.iter().map(|segment| &segment.ident).collect();
         self.path(&segments, End::Nothing, usage);
@@ -249,11 +243,21 @@ impl Collector {
 
 /// Returns `true` if a macro that is otherwise forbidden does no harm with these arguments.
 fn is_harmless_call(name: &str, call: &syn::Macro) -> bool {
-    let is_for_tests = |item: &_| matches!(item, syn::Item::Static(it) if is_test_only(&it.attrs));
     name == "thread_local"
         && !call.tokens.is_empty()
-        && call.parse_body::<syn::File>().is_ok_and(|body| body.items.iter().all(is_for_tests))
+        && call
+            .parse_body::<syn::File>()
+            .is_ok_and(|body| body.items.iter().all(is_harmless_thread_local))
         || name == "env" && names_package_variable(call.tokens.clone())
+}
+
+/// Returns `true` if it is test-only, or an immutable switch or level. The latter is still flagged as a `static`.
+fn is_harmless_thread_local(item: &syn::Item) -> bool {
+    const SCALARS: [&str; 8] = ["bool", "i32", "i64", "u8", "u16", "u32", "u64", "usize"];
+    let syn::Item::Static(item) = item else { return false };
+    let TypeNames { names, has_opaque } = TypeNames::of_type(&item.ty);
+    let is_scalar = !has_opaque && names.iter().all(|name| SCALARS.contains(&name.as_str()));
+    is_scalar || is_test_only(&item.attrs)
 }
 
 /// Returns `true` for the argument of `env!("CARGO_PKG_NAME")`, which is the same in every build.

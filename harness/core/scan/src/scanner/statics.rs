@@ -31,8 +31,8 @@ pub(super) struct Statics<'a> {
     macros: &'a Macros,
     /// The submission's types and aliases by name, with the contents of each definition.
     types: BTreeMap<&'a str, BTreeSet<TypeNames>>,
-    /// The names that are used for nothing but `NAME.get_or_init(..)`, in files that read environment variables.
-    cached_settings: BTreeSet<&'a str>,
+    /// The names that are used in files that read environment variables or arguments.
+    possible_settings: BTreeSet<&'a str>,
 }
 
 impl<'a> Statics<'a> {
@@ -48,7 +48,7 @@ impl<'a> Statics<'a> {
                 types.entry(alias).or_default().insert(TypeNames { names, has_opaque: false });
             }
         }
-        Statics { macros, types, cached_settings: cached_settings(sources) }
+        Statics { macros, types, possible_settings: possible_settings(sources) }
     }
 
     pub(super) fn judge(&self, declaration: &Static, scope: &Scope) -> Contents {
@@ -57,7 +57,7 @@ impl<'a> Statics<'a> {
         }
         let mut types = declaration.types.clone();
         // The usual way to read a debug switch once. It is flagged, like the same code with a `LazyLock`.
-        if self.cached_settings.contains(&*declaration.name) && types.names.remove("OnceLock") {
+        if self.possible_settings.contains(&*declaration.name) && types.names.remove("OnceLock") {
             types.has_opaque = true;
         }
         // A macro can use the word for another declaration, or give a type the name of a plain one.
@@ -99,24 +99,20 @@ fn of_library(name: &str) -> Option<Contents> {
     }
 }
 
-fn cached_settings<'a>(sources: &'a [Source]) -> BTreeSet<&'a str> {
+fn possible_settings<'a>(sources: &'a [Source]) -> BTreeSet<&'a str> {
     let paths = |source: &'a Source| {
         source.facts.iter().filter_map(|fact| match &fact.code {
             Code::Path(path, usage) => Some((path.last(), *usage)),
             _ => None,
         })
     };
-    let mut settings = BTreeSet::new();
-    for source in sources {
-        if paths(source).any(|path| matches!(path, ("var" | "var_os", Usage::Call))) {
-            let initialized = paths(source).filter(|(_, usage)| *usage == Usage::GetOrInit);
-            settings.extend(initialized.map(|(name, _)| name));
-        }
-    }
-    for (name, usage) in sources.iter().flat_map(paths) {
-        if usage != Usage::GetOrInit {
-            settings.remove(name);
-        }
-    }
-    settings
+    let reads_setting = |path| {
+        matches!(
+            path,
+            ("args" | "args_os" | "var" | "var_os" | "vars" | "vars_os", Usage::Call)
+                | ("option_env", Usage::MacroCall)
+        )
+    };
+    let readers = sources.iter().filter(|source| paths(source).any(reads_setting));
+    readers.flat_map(paths).map(|(name, _)| name).collect()
 }
