@@ -60,3 +60,9 @@ fn a_lab_can_allow_a_whole_module() {
     let work = files([("mr/src/lib.rs", "use std::{env::var, thread::spawn};")]);
     assert_eq!(scan_for(&work, &labs), []);
 }
+
+#[test]
+fn the_fields_of_a_span_can_have_any_name() {
+    nothing("#[tracing::instrument(skip(link), fields(from = args.from, path = %p))] fn f() {}");
+    one("#[instrument(fields(a = ?std::fs::read(p)))] fn f() {}", Kind::Foreign, "std::fs");
+}

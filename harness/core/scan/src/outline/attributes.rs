@@ -27,8 +27,9 @@ impl Collector {
             return;
         }
         let Some(CfgAttr { condition, attributes }) = CfgAttr::of(meta) else {
-            // The arguments of thiserror's attribute are those of `format!`, with any names.
-            let in_attribute = !meta.path().is_ident("error");
+            // In thiserror's and tracing's attributes, the user chooses the names of the arguments.
+            let name = meta.path().segments.last().map(|last| name_of(&last.ident));
+            let in_attribute = !matches!(name.as_deref(), Some("error" | "instrument"));
             let context = Context { in_attribute, ..Context::default() };
             return self.tokens(meta.to_token_stream(), context);
         };
