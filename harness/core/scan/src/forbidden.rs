@@ -14,6 +14,10 @@ pub(crate) const SETTINGS: &str = "Your variables are not set at grading. For de
 const PANICS: &str =
     "Return a `Result` for an error that you handle. The tests report each panic with its line.";
 
+/// The methods of `Path` that read the real disk, except `metadata`, which tracing's types have too.
+pub(crate) const DISK_METHODS: &str =
+    "canonicalize exists is_dir is_file is_symlink read_dir read_link symlink_metadata try_exists";
+
 /// The modules whose items are listed one by one, but which a lab can allow as a whole.
 pub(crate) const MIXED_MODULES: [&str; 3] = ["std::env", "std::process", "std::thread"];
 

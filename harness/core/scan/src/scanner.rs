@@ -36,6 +36,7 @@ struct Source<'a> {
     file: &'a str,
     compiled: Compiled,
     facts: Vec<Fact>,
+    names_std_path: bool,
 }
 
 fn read(files: &Files, mut outlines: Outlines) -> (Vec<Source<'_>>, Macros) {
@@ -43,7 +44,11 @@ fn read(files: &Files, mut outlines: Outlines) -> (Vec<Source<'_>>, Macros) {
     for (file, compiled) in test_files::compiled(files, &mut outlines) {
         let mut facts = outlines.take(file, &files[file]);
         facts.retain(|fact| fact.scope.gate != Gate::Test);
-        sources.push(Source { file, compiled, facts });
+        let std_path = ["std", "path"].map(str::to_owned);
+        let names_std_path = facts.iter().any(
+            |fact| matches!(&fact.code, Code::Path(path, _) if path.names.starts_with(&std_path)),
+        );
+        sources.push(Source { file, compiled, facts, names_std_path });
     }
     let macros = Macros::of(&sources);
     for source in &mut sources {

@@ -66,3 +66,13 @@ fn the_fields_of_a_span_can_have_any_name() {
     nothing("#[tracing::instrument(skip(link), fields(from = args.from, path = %p))] fn f() {}");
     one("#[instrument(fields(a = ?std::fs::read(p)))] fn f() {}", Kind::Foreign, "std::fs");
 }
+
+#[test]
+fn a_path_may_not_read_the_disk() {
+    for call in ["Path::new(p).exists()", "Path::exists(p)", "dbg!(p.exists())"] {
+        let findings = found(&format!("use std::path::Path; fn f() {{ {call} }}"));
+        assert!(findings.contains(&(Kind::Foreign, "the method exists".to_owned())), "{call}");
+    }
+    nothing("fn f() { entry.exists() }");
+    unsure("use std::path::Path; impl Entry { fn exists(&self) {} } fn f() { entry.exists() }");
+}

@@ -7,7 +7,7 @@ use super::rules::{Rule, Rules};
 use super::statics::{Contents, Statics};
 use super::test_files::Compiled;
 use super::{Kind, Objection, Source};
-use crate::forbidden::{FILES, HARNESS, SETTINGS, has_forbidden_item};
+use crate::forbidden::{DISK_METHODS, FILES, HARNESS, SETTINGS, has_forbidden_item};
 use crate::outline::{Ability, Code, End, Fact, Gate, Item, MAX_SEGMENTS, Path, Usage};
 
 const IN_FULL: &str = "Write the whole path in one place, and import each item by its name.";
@@ -152,9 +152,13 @@ impl Checks<'_> {
         }
     }
 
-    /// Checks for a method that a manifest lists as `-.name`.
+    /// Checks for a method that a manifest lists as `-.name`, or that reads the disk in a lab that does not allow `Path`.
     fn forbidden_method(&mut self, name: &str) {
-        if self.rules.words.contains(&format!(".{name}")) && self.is_foreign(name) == Sure {
+        let reads_disk = self.source.names_std_path
+            && DISK_METHODS.split(' ').any(|method| method == name)
+            && matches!(self.rules.find("std::path").0, Rule::Flagged { .. });
+        let is_listed = self.rules.words.contains(&format!(".{name}"));
+        if (reads_disk || is_listed) && self.is_foreign(name) == Sure {
             self.foreign(&format!("the method {name}"), Sure, FILES);
         }
     }
