@@ -5,7 +5,7 @@ use super::*;
 const CLOCK: &str = "std::time::Instant";
 
 /// `MARK` stands for an attribute, and `CLOCK` for a forbidden type in the code that it marks.
-const PLACES: [&str; 21] = [
+const PLACES: [&str; 24] = [
     "MARK use CLOCK;",
     "mod a { mod b { #[allow(unused)] MARK pub(crate) mod tests { use CLOCK; } } }",
     "impl S { MARK fn f() { CLOCK::now(); } }",
@@ -24,6 +24,9 @@ const PLACES: [&str; 21] = [
     "fn f() { S { MARK at: CLOCK::now() } }",
     "fn f() { g(MARK CLOCK::now(), 1) }",
     "fn f() { vec![MARK CLOCK::now(), a] }",
+    "fn f() { vec![S { MARK at: CLOCK::now().elapsed(), b: 1 }] }",
+    "fn f() { select! { recv(a) -> m => match m { MARK A(_) => CLOCK::now(), _ => {} } } }",
+    "macro_rules! m { () => { struct S { MARK at: Map<u8, CLOCK>, b: u8 } } }",
     "fn f() { select! { recv(a) -> _ => { MARK CLOCK::now(); } } }",
     "macro_rules! m { ($($t:tt)*) => { MARK eprintln!($($t)*, CLOCK::now()); } }",
     "macro_rules! m { ($($name:ident)*) => { $(MARK fn $name() { CLOCK::now(); })* } }",
@@ -35,6 +38,7 @@ fn code_is_exempt_exactly_if_grading_never_compiles_it() {
         let marked = |mark| place.replace("MARK", mark).replace("CLOCK", CLOCK);
         for mark in [
             "#[cfg(test)]",
+            "#[cfg(any(test, doc))]",
             "#[cfg(all(unix, test, feature = \"slow\"),)]",
             "#[cfg(not(any(not(test), windows)))]",
             "#[cfg_attr(not(test), cfg(false))]",
@@ -65,6 +69,8 @@ fn the_exemption_ends_with_the_marked_code() {
         "fn f() { |#[cfg(test)] a| CLOCK::now() }",
         "fn f() { #[cfg(test)] {} (CLOCK::now()); }",
         "fn f() { vec![#[cfg(test)] a, CLOCK::now()] }",
+        "fn f() { vec![S { #[cfg(test)] a: b < c, at: CLOCK::now() > d }] }",
+        "fn f() { dbg!(match a { #[cfg(test)] A => {} _ => CLOCK::now() }) }",
         "macro_rules! m { () => { #[cfg(test)] g(); CLOCK::now() } }",
         "macro_rules! m { ($($a:meta)*) => { $(#[cfg(test)] #[$a])* use CLOCK; } }",
     ] {

@@ -1,4 +1,4 @@
-//! Evaluates `cfg` predicates for a grading build, in which `test` is off and all other options are unknown.
+//! Evaluates `cfg` predicates for a grading build, in which `test` and `doc` are off and all other options are unknown.
 
 use syn::ext::IdentExt as _;
 use syn::parse::{Parse, ParseStream};
@@ -22,7 +22,7 @@ impl Parse for Truth {
         }
         if !input.peek(token::Paren) {
             return Ok(match &*name {
-                "test" | "r#test" | "doctest" | "false" => Truth::False,
+                "test" | "r#test" | "doc" | "doctest" | "false" => Truth::False,
                 "true" => Truth::True,
                 _ => Truth::Unknown,
             });

@@ -286,10 +286,15 @@ struct MarkedCode<'a> {
 
 fn marked_code<'a>(input: &syn::parse::ParseBuffer<'a>) -> Option<MarkedCode<'a>> {
     let mut cursor = input.cursor();
-    let statement = try_parse(input).or_else(|| {
-        let element = try_parse::<Expr>(input)?;
-        (input.is_empty() || input.peek(Token![,])).then_some(Stmt::Expr(element, None))
-    })?;
+    let statement = try_parse::<Stmt>(input);
+    let is_parsed = statement.is_some()
+        || skip_element(input, Expr::parse)
+        || skip_element(input, syn::Field::parse_named)
+        || skip_element(input, syn::FieldValue::parse)
+        || try_parse::<syn::Arm>(input).is_some();
+    if !is_parsed {
+        return None;
+    }
     let end = input.cursor();
 
     let mut has_metavariable = false;
@@ -297,9 +302,21 @@ fn marked_code<'a>(input: &syn::parse::ParseBuffer<'a>) -> Option<MarkedCode<'a>
         has_metavariable |= matches!(token, TokenTree::Ident(name) if name == METAVARIABLE);
         cursor = rest;
     }
-    let ends_with_body =
-        matches!(statement, Stmt::Item(syn::Item::Fn(_) | syn::Item::Mod(_) | syn::Item::Impl(_)));
+    let ends_with_body = matches!(
+        statement,
+        Some(Stmt::Item(syn::Item::Fn(_) | syn::Item::Mod(_) | syn::Item::Impl(_)))
+    );
     Some(MarkedCode { end, is_certain: ends_with_body || !has_metavariable })
+}
+
+/// Consumes an element of a comma-separated list, if `parse` accepts all of it.
+fn skip_element<T>(input: ParseStream, parse: fn(ParseStream) -> Result<T>) -> bool {
+    let ahead = input.fork();
+    let is_whole = parse(&ahead).is_ok() && (ahead.is_empty() || ahead.peek(Token![,]));
+    if is_whole {
+        input.advance_to(&ahead);
+    }
+    is_whole
 }
 
 /// Parses `static NAME: Type`, or the `static ref NAME: Type` of `lazy_static!`.
