@@ -305,6 +305,7 @@ fn update_folder_of(release: &str) {
 #[test]
 fn mit_mode_survives_updates_until_it_is_turned_off() {
     let learner = Learner::new("mit");
+    assert!(learner.learn(&[]).contains("to score only MIT's"));
     assert!(learner.learn(&["--graded=MIT"]).contains("the others are optional"));
     learner.learn(&["--labs=6"]);
     assert!(learner.read("grade/rubric.toml").contains("graded = \"mit\""));
