@@ -34,7 +34,9 @@ pub(crate) fn pack(package: &Package, image: &str, out: &Path) -> Result<()> {
         Some(assignment) => assignment.title.clone(),
         None => format!("Raft lab: {}", parts.join(", ")),
     };
-    let public = package.handout()?;
+    let mut public = package.handout()?;
+    // The policy belongs to the question, so that changing it needs no new image.
+    public.files.remove(labscan::rubric::FILE);
     let graded = package.workspace(Reader::Grader, &selection)?;
     let mut private = graded.files.clone();
     private.retain(|path, contents| public.files.get(path) != Some(contents));
