@@ -91,7 +91,7 @@ fn an_unknown_name_is_named() {
         "LAB_MACHINES=7 is not understood: the tests read LAB_BACKEND, LAB_CHECK, LAB_CLOCK, \
          LAB_CORPUS, LAB_DEVIATIONS, LAB_GUIDE, LAB_HUNT, LAB_LOG, LAB_LOG_FILE, LAB_RECORDS, \
          LAB_REPLAY, LAB_RUNS, LAB_SCHEDULE, LAB_SEARCH, \
-         LAB_SEED, LAB_SHRINK, LAB_SPEC, LAB_STOP, LAB_SUPERVISOR, LAB_TRACE, LAB_VIEW, LAB_WHEN; if it is not meant for them, \
+         LAB_SEED, LAB_SHRINK, LAB_SPEC, LAB_STOP, LAB_SUPERVISOR, LAB_TESTS, LAB_TRACE, LAB_VIEW, LAB_WHEN; if it is not meant for them, \
          unset it"
     );
     // Variables with another prefix are ignored, and so are empty ones.
