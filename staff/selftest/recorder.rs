@@ -17,7 +17,8 @@ fn recorded(test: &str, variables: &[(&str, &str)]) -> (Output, Record, Option<R
     #[expect(clippy::disallowed_types, reason = "this is outside the simulation")]
     static ONE_AT_A_TIME: std::sync::Mutex<()> = std::sync::Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock();
-    let records = std::env::temp_dir().join(format!("recorder-{}.jsonl", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let records = scratch.path().join("records.jsonl");
     let mut command = if test.starts_with("recorder::") {
         child::command(std::env::current_exe().unwrap())
     } else {
@@ -27,7 +28,6 @@ fn recorded(test: &str, variables: &[(&str, &str)]) -> (Output, Record, Option<R
     command.env("LAB_RUNS", "1").env("LAB_RECORDS", &records).envs(variables.iter().copied());
     let output = command.output().unwrap();
     let lines = std::fs::read_to_string(&records).unwrap();
-    let _ = std::fs::remove_file(&records);
     let record: Record = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
     // The path is relative to the workspace.
     let page = record.artefacts.get("timeline").map(|path| Path::new(WORKSPACE).join(path));

@@ -57,7 +57,8 @@ mod tests {
 
     #[test]
     fn broken_links_are_found() {
-        let book = std::env::temp_dir().join(format!("labbook-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let book = scratch.path();
         for (page, html) in [
             ("en/x.html", r##"<a id="top"> <a href="#top"> <a href="#end"> <a href="z.html">"##),
             (
@@ -70,7 +71,7 @@ mod tests {
             fs::create_dir_all(page.parent().unwrap()).unwrap();
             fs::write(page, html).unwrap();
         }
-        let problems = check(&book);
+        let problems = check(book);
         let found: Vec<&str> = problems.iter().map(|p| p.rsplit('/').next().unwrap()).collect();
         let expected = [
             "x.html: #end: the page has no such place",
@@ -78,6 +79,5 @@ mod tests {
             "x.html#8: the page has no such place",
         ];
         assert_eq!(found, expected);
-        fs::remove_dir_all(book).unwrap();
     }
 }

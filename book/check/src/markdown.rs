@@ -111,14 +111,14 @@ mod tests {
 
     #[test]
     fn what_needs_the_built_book_is_found() {
-        let root = std::env::temp_dir().join(format!("labbook-markdown-{}", std::process::id()));
-        fs::create_dir_all(&root).unwrap();
+        let scratch = tempfile::tempdir().unwrap();
+        let root = scratch.path();
         let page = "[a](b.md#图-8) [b](b.md#whats-in-view-1) [c](https://raft.github.io) `[d](code.md)`\n\
                     [e](b.md#gone)\n![f](f.svg)\n\n{{#include f.svg}}\n";
         fs::write(root.join("a.md"), page).unwrap();
         fs::write(root.join("b.md"), "# 图 8\n## What's in `view`?\n## What's in `view`\n")
             .unwrap();
-        let problems = check(&root);
+        let problems = check(root);
         let found: Vec<&str> = problems.iter().filter_map(|it| it.split("a.md:").nth(1)).collect();
         let expected = [
             "5: only mdBook can include a file",
@@ -126,6 +126,5 @@ mod tests {
             "3: f.svg: there is no such file",
         ];
         assert_eq!(found, expected);
-        fs::remove_dir_all(root).unwrap();
     }
 }

@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{env, fs, process};
+use std::{env, fs};
 
 use crate::common::{clone, command, graded, refused, root, text, toy};
 use grade::{archive, workspace};
@@ -16,6 +16,7 @@ const PAGE: &str = "book/en/src/raft/index.md";
 struct Learner {
     raftlab: PathBuf,
     folder: PathBuf,
+    _parent: tempfile::TempDir,
 }
 
 impl Learner {
@@ -48,7 +49,8 @@ impl Learner {
         files.extend(added.map(|(path, text)| (path.to_owned(), text.into())));
         workspace::write(&files, &raftlab).unwrap();
         // The usual folder of tests is among cargo's results.
-        Learner { raftlab, folder: env::temp_dir().join(format!("my {name} {}", process::id())) }
+        let parent = tempfile::tempdir().unwrap();
+        Learner { raftlab, folder: parent.path().join(format!("my {name}")), _parent: parent }
     }
 
     /// Runs `grade learn` on a machine where git has no identity, and ignores archives.
@@ -76,12 +78,6 @@ impl Learner {
 
     fn read(&self, path: &str) -> String {
         fs::read_to_string(self.folder.join(path)).unwrap()
-    }
-}
-
-impl Drop for Learner {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.folder);
     }
 }
 

@@ -1,5 +1,5 @@
 use std::path::PathBuf;
-use std::{env, fs, process, thread};
+use std::{fs, thread};
 
 use super::*;
 
@@ -20,19 +20,18 @@ fn compute(time: Duration) {
 
 #[test]
 fn a_thread_that_gets_no_core_is_not_blocked() {
-    let folder = env::temp_dir().join(format!("labrt-watchdog-{}", process::id()));
-    fs::create_dir_all(&folder).unwrap();
+    let scratch = tempfile::tempdir().unwrap();
+    let folder = scratch.path();
     fs::write(folder.join("schedstat"), "5 5 1").unwrap();
     let is_stuck = |state: char| {
         fs::write(folder.join("stat"), format!("7 (run 1) {state} 1")).unwrap();
-        let mut watchdog = watchdog(Some(folder.clone()));
+        let mut watchdog = watchdog(Some(folder.into()));
         (0..5).any(|_| {
             thread::sleep(PATIENCE);
             watchdog.check().is_some()
         })
     };
     assert_eq!(['R', 'D', 'S'].map(is_stuck), [false, false, true]);
-    fs::remove_dir_all(folder).unwrap();
 }
 
 #[test]

@@ -1,8 +1,7 @@
 //! Measures what a learner waits for: builds and runs in a hand-out, with the designs of the corpus as solutions.
 
-use std::path::PathBuf;
+use std::fs;
 use std::time::Duration;
-use std::{env, fs, process};
 
 use anyhow::{Context as _, Result, ensure};
 use grade::cargo::Build;
@@ -46,16 +45,16 @@ const EDITED: &str = "pub fn kill(&self) {";
 
 /// A default hand-out in a temporary folder.
 pub(crate) struct Folder {
-    root: PathBuf,
+    root: tempfile::TempDir,
     handout: Files,
     edits: u32,
 }
 
 impl Folder {
     pub(crate) fn new() -> Result<Folder> {
-        let root = env::temp_dir().join(format!("labbench-{}-build", process::id()));
+        let root = tempfile::TempDir::with_prefix("labbench-")?;
         let staff = handout::staff(&graded::how().root)?;
-        let handout = handout::write(&staff, Reader::Student, &root)?;
+        let handout = handout::write(&staff, Reader::Student, root.path())?;
         Ok(Folder { root, handout, edits: 0 })
     }
 
@@ -66,7 +65,7 @@ impl Folder {
             let folder = graded::how().root.join(lab).join("mutants/designs").join(name);
             files = workspace::overlay(&files, &workspace::read(&folder)?);
         }
-        workspace::write(&files, &self.root)?;
+        workspace::write(&files, self.root.path())?;
         self.cargo_test("--no-run")
     }
 
@@ -74,7 +73,7 @@ impl Folder {
     pub(crate) fn edit(&mut self, name: &str) -> Result<()> {
         self.edits += 1;
         let mut has_changed = false;
-        for entry in fs::read_dir(self.root.join(name).join("src"))? {
+        for entry in fs::read_dir(self.root.path().join(name).join("src"))? {
             let path = entry?.path();
             let text = fs::read_to_string(&path)?;
             if text.contains(EDITED) {
@@ -89,8 +88,8 @@ impl Folder {
 
     /// Returns the CPU time of `cargo test` with this argument, including the build.
     pub(crate) fn cargo_test(&self, argument: &str) -> Result<Duration> {
-        let mut cargo = Build { root: self.root.clone() }.command_with(&["test", argument]);
-        cargo.envs(grade::cargo::FOLDERS.map(|name| (name, self.root.join("target"))));
+        let mut cargo = Build { root: self.root.path().into() }.command_with(&["test", argument]);
+        cargo.envs(grade::cargo::FOLDERS.map(|name| (name, self.root.path().join("target"))));
         let before = children_cpu()?;
         let output = cargo.output().context("cargo cannot be run")?;
         let printed = [output.stderr, output.stdout].concat();
@@ -100,12 +99,6 @@ impl Folder {
             String::from_utf8_lossy(&printed)
         );
         Ok(children_cpu()?.saturating_sub(before))
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.root);
     }
 }
 

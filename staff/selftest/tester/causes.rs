@@ -1,7 +1,7 @@
 //! Tests of several failures in one process, and of the files that they leave.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::{env, fs, process};
+use std::{env, fs};
 
 use labrt::node::Node;
 use labrun::Test;
@@ -43,7 +43,8 @@ failing! {
 #[test]
 fn one_failure_is_explained_and_the_others_are_folded() {
     for (threads, has_records) in [("1", true), ("4", false)] {
-        let file = env::temp_dir().join(format!("causes-{}-{threads}", process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let file = scratch.path().join("records.jsonl");
         let mut tests = command(env::current_exe().unwrap());
         tests.args(["causes::many_", "--ignored", "--test-threads", threads]);
         tests.envs(has_records.then_some(("LAB_RECORDS", &file)));
@@ -63,7 +64,6 @@ fn one_failure_is_explained_and_the_others_are_folded() {
             continue;
         }
         let text = fs::read_to_string(&file).unwrap();
-        fs::remove_file(file).unwrap();
         let records: Vec<Record> =
             text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         let count = |has: fn(&Record) -> bool| records.iter().filter(|record| has(record)).count();

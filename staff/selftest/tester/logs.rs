@@ -81,7 +81,8 @@ fn logs_on_purpose() {
 /// `LAB_LOG` selects lines by topic and by server, even those in the old style; `LAB_LOG_FILE` receives them.
 #[test]
 fn the_log_is_filtered_and_goes_to_a_file() {
-    let file = std::env::temp_dir().join(format!("labtester-{}.log", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let file = scratch.path().join("run.log");
     let log = |topics: &str| {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args(["tester::logs::logs_on_purpose", "--exact", "--ignored"]);
@@ -96,5 +97,4 @@ fn the_log_is_filtered_and_goes_to_a_file() {
         log("vote"),
         ["vote | S1 asks for votes in 4", "vote | | S2 grants one", "vote == counts them"]
     );
-    std::fs::remove_file(&file).unwrap();
 }

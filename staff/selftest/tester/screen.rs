@@ -2,7 +2,7 @@
 
 use std::io::{self, BufReader, Read as _};
 use std::process::{Child, Command};
-use std::{env, fs, process};
+use std::{env, fs};
 
 use labrun::{Record, RunRecord, Test};
 use labtester::Failure;
@@ -132,12 +132,12 @@ fn an_option_brings_back_all_lines_of_libtest() {
 
 #[test]
 fn records_keep_every_report_whole() {
-    let file = env::temp_dir().join(format!("screen-{}", process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let file = scratch.path().join("records.jsonl");
     let mut tests = many("verbose", &[]);
     tests.env("LAB_RECORDS", &file).env("LAB_TRACE", "never");
     ending(&screen(tests));
     let text = fs::read_to_string(&file).unwrap();
-    fs::remove_file(file).unwrap();
     assert_eq!(text.lines().count(), TESTS);
     for line in text.lines() {
         let record: RunRecord = serde_json::from_str(line).unwrap();

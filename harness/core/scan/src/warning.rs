@@ -147,7 +147,7 @@ fn list(heading: &str, mut entries: Vec<String>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::{env, fs, process};
+    use std::fs;
 
     use super::*;
     use crate::manifest;
@@ -164,7 +164,8 @@ mod tests {
 
     #[test]
     fn the_crates_of_a_part_and_of_the_labs_below_it_are_scanned() {
-        let root = env::temp_dir().join(format!("labscan-{}", process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let root = scratch.path();
         for (path, text) in [
             (
                 "a/lab.toml",
@@ -181,26 +182,26 @@ mod tests {
             fs::create_dir_all(root.join(path).parent().unwrap()).unwrap();
             fs::write(root.join(path), text).unwrap();
         }
-        assert_eq!(check(&root, "1A", "").text, "");
-        let said = check(&root, "2A", "").text;
+        assert_eq!(check(root, "1A", "").text, "");
+        let said = check(root, "2A", "").text;
         assert!(said.contains("\n  b/src/lib.rs:2: static (shared by all"), "{said}");
-        assert_eq!(check(&root, "2A", "").forbidden, None, "a static is no hint");
+        assert_eq!(check(root, "2A", "").forbidden, None, "a static is no hint");
 
         // A cached clean scan outlives neither its policy nor its sources.
-        assert!(check(&root, "2A", "scan.static = 'flag'").forfeits.is_empty());
-        assert_eq!(check(&root, "2A", "scan.static = 'allow'").text, "");
-        assert_eq!(check(&root, "2A", "").forfeits.len(), 1);
-        assert_eq!(check(&root, "1A", "").text, "");
+        assert!(check(root, "2A", "scan.static = 'flag'").forfeits.is_empty());
+        assert_eq!(check(root, "2A", "scan.static = 'allow'").text, "");
+        assert_eq!(check(root, "2A", "").forfeits.len(), 1);
+        assert_eq!(check(root, "1A", "").text, "");
         fs::write(root.join("a/src/lib.rs"), "use std::fs;\n".repeat(5)).unwrap();
-        assert_eq!(check(&root, "1A", "").forfeits.len(), 1);
-        let said = check(&root, "2A", "").text;
+        assert_eq!(check(root, "1A", "").forfeits.len(), 1);
+        let said = check(root, "2A", "").text;
         assert!(said.contains("a/src/lib.rs:3: std::fs") && said.contains("3 more"), "{said}");
-        fs::remove_dir_all(root).unwrap();
     }
 
     #[test]
     fn added_dependencies_are_named_with_their_replacements() {
-        let root = env::temp_dir().join(format!("labscan-dependencies-{}", process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let root = scratch.path();
         fs::create_dir_all(root.join("a")).unwrap();
         fs::write(
             root.join("a/lab.toml"),
@@ -211,7 +212,7 @@ mod tests {
             let manifest =
                 format!("package.metadata.graded-dependencies = ['log', 'rand']\n{tables}");
             fs::write(root.join("a/Cargo.toml"), manifest).unwrap();
-            check(&root, "1A", "").text
+            check(root, "1A", "").text
         };
         assert_eq!(warning_for("dependencies.log = '0.4'\ndev-dependencies.tokio = '1'"), "");
         for (tables, name, advice) in [
@@ -227,6 +228,5 @@ mod tests {
                 "{said}"
             );
         }
-        fs::remove_dir_all(root).unwrap();
     }
 }

@@ -49,16 +49,15 @@ mod tests {
 
     #[test]
     fn settings_of_others_are_not_overwritten() {
-        let folder = std::env::temp_dir().join(format!("labreal-folder-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
+        let scratch = tempfile::tempdir().unwrap();
+        let folder = scratch.path();
         fs::write(folder.join("S1.toml"), "mine").unwrap();
-        assert!(ensure_usable(&folder, 1).is_ok() && ensure_usable(&folder, 2).is_err());
+        assert!(ensure_usable(folder, 1).is_ok() && ensure_usable(folder, 2).is_err());
 
         fs::write(folder.join("name"), "local-1").unwrap();
-        write_settings(&folder, 1, "ours").unwrap();
-        assert!(ensure_usable(&folder, 2).is_ok() && ensure_unedited(&folder, 2).is_ok());
+        write_settings(folder, 1, "ours").unwrap();
+        assert!(ensure_usable(folder, 2).is_ok() && ensure_unedited(folder, 2).is_ok());
         fs::write(folder.join("S1.toml"), "edited").unwrap();
-        assert!(ensure_unedited(&folder, 2).is_err());
-        fs::remove_dir_all(folder).unwrap();
+        assert!(ensure_unedited(folder, 2).is_err());
     }
 }

@@ -45,14 +45,13 @@ mod tests {
 
     #[test]
     fn a_tester_that_stalls_has_no_verdict() {
-        let folder = std::env::temp_dir().join(format!("labreal-{}", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
+        let scratch = tempfile::tempdir().unwrap();
+        let folder = scratch.path();
         let stall = || {
             thread::sleep(TICK);
             Ok(false)
         };
-        let verdict = wait(&folder, TICK / 5, stall);
-        std::fs::remove_dir_all(folder).unwrap();
+        let verdict = wait(folder, TICK / 5, stall);
         assert!(verdict.unwrap_err().to_string().contains("too busy"));
     }
 }

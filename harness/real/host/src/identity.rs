@@ -154,9 +154,9 @@ mod tests {
 
     #[test]
     fn data_keeps_its_mode_and_the_first_id_of_each_server() {
-        let folder = std::env::temp_dir().join(format!("labhost-identity-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
-        let open = |start, can_extend| Identity::open(&folder, 0, false, start, can_extend);
+        let scratch = tempfile::tempdir().unwrap();
+        let folder = scratch.path();
+        let open = |start, can_extend| Identity::open(folder, 0, false, start, can_extend);
         assert!(!open(Start::AsBefore, true).unwrap().is_extended, "old data stays plain");
         assert!(open(Start::Join, true).is_err());
         assert!(open(Start::Extended, true).unwrap().is_extended);
@@ -167,7 +167,6 @@ mod tests {
         let identity = open(Start::AsBefore, true).unwrap();
         assert_eq!((identity.id, identity.of(1), identity.of(2)), (7, Some(9), Some(5)));
         assert!(!identity.meet(2, 6).unwrap());
-        fs::remove_dir_all(&folder).unwrap();
     }
 
     #[test]

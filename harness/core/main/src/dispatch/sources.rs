@@ -175,13 +175,12 @@ fn without_bodies(code: TokenStream) -> TokenStream {
 
 #[cfg(test)]
 mod tests {
-    use std::{env, process};
-
     use super::*;
 
     #[test]
     fn tests_are_found_under_any_test_attribute() {
-        let file = env::temp_dir().join(format!("labmain-sources-{}.rs", process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let file = scratch.path().join("source.rs");
         for (code, expected) in [
             ("#[test] #[ignore] pub fn a() {} fn helper() {} #[cfg(test)] fn b() {}", "a"),
             ("#[test_case(1 => 2; \"one\")] #[test_case(2)] fn a(n: u8) -> u8 { n }", "a"),
@@ -196,6 +195,5 @@ mod tests {
             fs::write(&file, code).unwrap();
             assert_eq!(tests_in(&file, &file).join(" "), expected, "{code}");
         }
-        fs::remove_file(file).unwrap();
     }
 }

@@ -254,7 +254,8 @@ fn a_change_does_not_repeat_the_log() {
 
 #[test]
 fn a_folder_has_one_owner_and_one_user_and_stays_small() {
-    let folder = std::env::temp_dir().join(format!("labhost-disk-{}", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let folder = scratch.path().join("data");
     let error = |owner| open(&folder, owner).unwrap_err().root_cause().to_string();
     let disk = open(&folder, "S0").unwrap();
     disk.save(Vec::new(), SnapshotWrite::Replace("snapshot".into()));
@@ -269,7 +270,6 @@ fn a_folder_has_one_owner_and_one_user_and_stays_small() {
     drop(disk);
     std::fs::remove_file(folder.join("state")).unwrap();
     assert!(error("S0").starts_with("the file is missing"));
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[test]
@@ -294,11 +294,11 @@ fn a_start_does_not_copy_the_file() {
 
 #[test]
 fn the_log_of_a_raft_that_appends_may_grow_with_the_snapshot() {
-    let folder = std::env::temp_dir().join(format!("labhost-allowance-{}", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let folder = scratch.path().join("data");
     let disk = open(&folder, "S0").unwrap();
     disk.save_shared(vec![0; 2000], &Bytes::from(vec![0; 6400]));
     assert_eq!(disk.raft_state_size(), 2000 - 100);
     disk.save_appended(0, &[], &[0]);
     assert_eq!(disk.raft_state_size(), 2001 - 800);
-    std::fs::remove_dir_all(&folder).unwrap();
 }

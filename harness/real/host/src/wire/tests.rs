@@ -57,7 +57,8 @@ fn only_members_of_the_cluster_are_served() {
 
 #[test]
 fn with_tls_both_sides_prove_who_they_are() {
-    let folder = std::env::temp_dir().join(format!("labhost-tls-{}", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let folder = scratch.path();
     for authority in ["ours", "theirs"] {
         tls::make_certs(&folder.join(authority), &vec!["127.0.0.1".to_owned(); 3]).unwrap();
     }
@@ -76,7 +77,6 @@ fn with_tls_both_sides_prove_who_they_are() {
     assert_ne!(join(with(1, "theirs", "S1"), 0, address), "ab");
     assert_ne!(join(member(1), 0, address), "ab");
     assert_ne!(join(with(1, "ours", "S1"), 0, listen(with(0, "ours", "S2"))), "ab");
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[test]
@@ -102,11 +102,12 @@ fn pair() -> (TcpStream, TcpStream) {
 
 #[test]
 fn a_handshake_that_trickles_in_is_cut_off() {
-    let folder = std::env::temp_dir().join(format!("labhost-slow-{}", std::process::id()));
-    tls::make_certs(&folder, &[]).unwrap();
+    let scratch = tempfile::tempdir().unwrap();
+    let folder = scratch.path();
+    tls::make_certs(folder, &[]).unwrap();
     let record = [&[22, 3, 1, 4, 0][..], &[0; 1024]].concat(); // the handshake of TLS, with 1,024 bytes
     let hello = frame::encode(PLAIN, &[&[0; MAX_HELLO]]).unwrap();
-    for (tls, bytes) in [(None, hello), (Some(Tls::load(&folder, "client").unwrap()), record)] {
+    for (tls, bytes) in [(None, hello), (Some(Tls::load(folder, "client").unwrap()), record)] {
         let (mut caller, server) = pair();
         thread::spawn(move || {
             bytes.chunks(1).try_for_each(|byte| {
@@ -119,7 +120,6 @@ fn a_handshake_that_trickles_in_is_cut_off() {
             connection.and_then(|mut to| member(0).answer(&mut to, &service())).unwrap_err();
         assert!(matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::WouldBlock), "{error}");
     }
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[test]

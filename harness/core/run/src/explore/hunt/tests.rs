@@ -1,6 +1,6 @@
 //! Hunts on toy runs, whose bugs are known.
 
-use std::{env, fs, process};
+use std::fs;
 
 use labworld::ServerId;
 use labworld::forced::{Choice, Point, Trigger};
@@ -46,7 +46,8 @@ fn coverage_finds_what_chance_does_not() {
 
 #[test]
 fn a_hunt_continues_from_its_corpus() {
-    let file = env::temp_dir().join(format!("raftlab-{}.corpus", process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let file = scratch.path().join("hunt.corpus");
     let begin =
         |seed| Hunter::new(Seed(seed), Guide::Both, &[Mix::Harsh], Corpus::read(&file).unwrap());
     let mut first = begin(1);
@@ -59,7 +60,6 @@ fn a_hunt_continues_from_its_corpus() {
 
     fs::write(&file, "0x1, 2 crash\n0x1, 2 explode\n").unwrap();
     assert!(Corpus::read(&file).is_err_and(|error| error.contains("line 2 is not understood")));
-    fs::remove_file(file).unwrap();
 }
 
 #[test]
