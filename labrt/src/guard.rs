@@ -8,6 +8,7 @@
 //!
 //! A function of the solution with `#[track_caller]` gives its calls the line of its caller. So the line at which the
 //! harness enters a solution counts as the solution's, and an adapter must enter and call it **on the same line**.
+//! A test in `staff/selftest` fails if such a call is wrapped.
 //!
 //! "Functions of the harness" in `grade/README.md` lists where the guard cannot work.
 

@@ -1,6 +1,7 @@
 //! Tests that a solution cannot use the harness, and that tests still can.
 
 use std::env;
+use std::path::Path;
 use std::sync::Arc;
 
 use labrpc::Service;
@@ -15,7 +16,7 @@ use raftapi::{Persister, SnapshotWrite};
 
 use super::S0;
 use crate::cheats::{self, Ask, CALLS, HIDDEN_CALLS, Hider};
-use crate::child::{again, report, unwrapped};
+use crate::child::{WORKSPACE, again, report, unwrapped};
 
 const TEST: Test =
     Test::new("self", "the guard").solution(&["staff/selftest/solution"]).guarded().default_runs(2);
@@ -140,4 +141,50 @@ fn no_destructor_of_a_crashed_server_reaches_its_disk() {
         }
         assert_eq!(group.persister(S0).saves(), 0);
     });
+}
+
+/// Returns the numbers of the lines that enter a solution in a statement that has been wrapped.
+fn wrapped_entries(source: &str) -> Vec<usize> {
+    let lines: Vec<&str> = source.lines().map(str::trim).collect();
+    let mut wrapped = Vec::new();
+    for (index, line) in lines.iter().enumerate().filter(|(_, line)| !line.starts_with("//")) {
+        let takes_closure = line.contains("as_solution(") || line.contains("Guarded::new(");
+        let is_unclosed = line.matches('(').count() > line.matches(')').count();
+
+        let borrows = line.contains(".enter()") || line.contains(".enter_mut()");
+        let is_argument = line.ends_with(',');
+        let chain_continues = lines.get(index + 1).is_some_and(|next| next.starts_with('.'));
+
+        if (takes_closure && is_unclosed) || (borrows && (is_argument || chain_continues)) {
+            wrapped.push(index + 1);
+        }
+    }
+    wrapped
+}
+
+#[test]
+fn each_way_of_wrapping_an_entry_is_detected() {
+    assert_eq!(wrapped_entries("as_solution(|| {\nraft.kill()\n})"), [1]);
+    assert_eq!(wrapped_entries("self.raft\n.enter()\n.kill()"), [2]);
+    assert_eq!(wrapped_entries("Raft::kill(\n&raft.enter(),\n)"), [2]);
+    assert!(wrapped_entries("let raft =\nGuarded::new(|| Raft::new(peers));").is_empty());
+}
+
+/// The guard recognizes a `#[track_caller]` function by the adapter's line, so rustfmt could silently disable it.
+#[test]
+fn adapters_enter_and_call_a_solution_on_one_line() {
+    let mut adapters = 0;
+    for (path, source) in grade::workspace::read(WORKSPACE.as_ref()).unwrap() {
+        let source = String::from_utf8_lossy(&source);
+        let uses_guard = source.contains("Guarded") || source.contains("as_solution");
+        if uses_guard && path != file!() && Path::new(&path).extension() == Some("rs".as_ref()) {
+            adapters += 1;
+            let lines = wrapped_entries(&source);
+            assert!(
+                lines.is_empty(),
+                "{path}, lines {lines:?}: shorten the call to fit on one line"
+            );
+        }
+    }
+    assert!(adapters > 0);
 }
