@@ -159,6 +159,8 @@ pub(crate) fn end(
         .map_err(|error| crate::io_error("write", file.as_ref(), &error))
 }
 
+/// Formats results as libtest does for `--format junit`. The grader has a separate writer because it follows nextest,
+/// whose elements and attributes differ, and scripts depend on both.
 fn junit(outcomes: &[Outcome], failed: usize, ignored: usize, arguments: &Arguments) -> String {
     let mut xml = r#"<?xml version="1.0" encoding="UTF-8"?><testsuites>"#.to_owned();
     let counts =
