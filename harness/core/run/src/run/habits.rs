@@ -95,7 +95,7 @@ impl Habits {
                 None => ("spawned", Some(*spawned_at).filter(is_own)?, 50),
             };
             let line = format!(
-                "{start} the tasks {verb} at {} ran about {},000 times. If they poll, add a pause; if they wait for messages, \
+                "{start} the tasks {verb} at {} ran about {} thousand times. If they poll, add a pause; if they wait for messages, \
                  check what sends so many.\n",
                 file_line(place),
                 turns / 1000
