@@ -51,6 +51,8 @@ struct Life {
 /// A call of `submit`, in a task on its server.
 pub(crate) struct Submit {
     op: Increment,
+    /// Whether its server was the leader at the time, if that could be observed. Only reports use this.
+    was_leader: Option<bool>,
     /// Disconnected once the call has returned, or its server has crashed.
     ended: Receiver<()>,
 }
@@ -130,13 +132,15 @@ impl Counters {
         let ledger = Arc::clone(&self.ledger);
         let op = ledger.lock().add(server);
         self.world().measures().commands.fetch_add(1, Ordering::Relaxed);
+        let is_leader = || life.rsm.enter().raft().get_state().1;
+        let was_leader = sim::observe(is_leader);
         let (running, ended) = channel::bounded(0);
         life.node.clone().spawn(move || {
             let result = life.rsm.enter().submit(Op { increment: op, ballast });
             ledger.lock().returned(op, result);
             drop(running);
         });
-        Submit { op, ended }
+        Submit { op, was_leader, ended }
     }
 
     /// Submits `count` operations to a server at the same time.
@@ -279,6 +283,10 @@ impl Counters {
         let Record { server, submitted, executed_here, .. } = self.record(submit);
         let (fate, hint) = match executed_here {
             Some(executed) => (format!("executed it {}", at(executed)), MISSED_OUTPUT),
+            None if submit.was_leader == Some(false) => (
+                "was not the leader when it was submitted, and has not executed it".to_owned(),
+                "what submit does when Raft's `start` returns `NotLeader`: there is no entry to wait for",
+            ),
             None => ("has not executed it".to_owned(), hint),
         };
         self.ledger.lock().mark(submit.op, None);
