@@ -54,7 +54,8 @@ pub(super) struct Hints {
 }
 
 /// The end of an error about names that may not be those of a platform.
-pub(super) const OTHERWISE: &str = "or --platform none if each name is that of a student";
+pub(super) const OTHERWISE: &str =
+    "or use --platform none if each submission is named after its student";
 
 impl Upload {
     pub(super) fn plain(item: Item) -> Upload {

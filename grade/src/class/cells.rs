@@ -69,7 +69,7 @@ fn row(rest: &mut &str, separator: char, number: usize) -> Result<Row> {
                 }
             }
             _ => {
-                ensure!(!is_quoted, "row {number}: a quote is not closed");
+                ensure!(!is_quoted, "row {number}: missing closing quote");
                 if cells.len() < MAX_COLUMNS {
                     cells.push(unescaped(cell.trim_end()).to_owned());
                 } else {

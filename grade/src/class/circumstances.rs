@@ -35,7 +35,11 @@ impl Circumstances {
         }
         let file = folder.join(GRADEBOOK);
         let Header { version } = read_json(&file)?;
-        ensure!(version <= VERSION, "{} is from a later release", folder.display());
+        ensure!(
+            version <= VERSION,
+            "{} was written by a later release of the grader",
+            folder.display()
+        );
         read_json(&file)
     }
 }

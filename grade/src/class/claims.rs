@@ -73,8 +73,9 @@ impl<'a> Claims<'a> {
             let (header, cell) = (&table.header.cells[*n], &row.cells[*n]);
             if !says_nothing(cell) {
                 bail!(
-                    "{}: the unknown column `{header}` has `{}`; name it `due`, `late` or `lateness`, put the days \
-                     into the roster's `extra_days`, or remove it",
+                    "{}: unknown column `{header}` contains `{}`, which may affect the deadline; \
+                     rename the column to `due`, `late` or `lateness`, move the days to the \
+                     roster's `extra_days` column, or remove it",
                     table.place(row),
                     excerpt(cell)
                 );
@@ -90,7 +91,11 @@ impl<'a> Claims<'a> {
             for cell in table.values(row, column) {
                 let place = table.place_in(row, column);
                 marks.push(Some(mark(column, cell).with_context(|| {
-                    format!("{place}: `{}` is not {}", excerpt(cell), expected(column))
+                    format!(
+                        "{place}: invalid value `{}`: expected {}",
+                        excerpt(cell),
+                        expected(column)
+                    )
                 })?));
             }
         }

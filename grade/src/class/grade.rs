@@ -1,4 +1,7 @@
-//! The grade of a submission, from which all output files are made.
+//! A submission's grade, from which all its output files are generated.
+//!
+//! The wording of the text rendered here must stay stable. When a grading run has no stamps,
+//! `outputs::results` detects edited files by rendering them again and comparing the contents.
 
 pub(crate) mod at_home;
 mod remarks;

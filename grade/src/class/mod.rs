@@ -1,4 +1,4 @@
-//! A class: who handed in what and when, and what each student gets for it.
+//! Matches submissions to students, applies deadlines, and computes each student's score.
 //!
 //! ```text
 //!   paths ──platforms──▶ uploads ──names──▶ entries ──grader──▶ gradebook ──┬───────▶ grades.csv, summary
@@ -6,10 +6,12 @@
 //!   roster, times ──cells──table──people──matching, claims
 //! ```
 //!
-//! Whatever these steps pass over, be it an upload or one of a table's `statements`, is recorded in `unused`.
+//! Input that these steps do not use, such as an extra upload or a note in the roster (see
+//! `statements`), is recorded in `unused` so that staff can review it.
 //!
-//! No two files use each other, as `tests/layers.rs` checks. `platforms` is the divide: the files that it uses, such as
-//! `entry`, `table` and `sheet`, call no platform's code. To add a platform, implement `adapter::Adapter`.
+//! No two modules depend on each other, which `tests/layers.rs` enforces. In particular, the
+//! modules that `platforms` builds on, such as `entry`, `table` and `sheet`, never call
+//! platform-specific code. To add a platform, implement `adapter::Adapter`.
 
 mod adapter;
 mod cells;
@@ -111,7 +113,7 @@ impl Class {
             platform = Platform::GithubClassroom;
         }
         let mut entries = names::entries(platform, uploads, layout, labs)?;
-        ensure!(!entries.is_empty(), "none of the paths is a submission");
+        ensure!(!entries.is_empty(), "no submissions found in the given paths");
 
         let mut unused = Unused::default();
         let roster = roster.map(|table| Roster::new(table, platform, &entries)).transpose()?;
@@ -134,7 +136,8 @@ impl Class {
                 || roster.as_ref().is_some_and(has_dates)
                 || (tables.time_zone.is_none() && tables.date_order.is_none())
                 || entries.iter().any(|entry| entry.missing_time().is_some()),
-            "--time-zone and --date-order need --times, since these names have no times"
+            "--time-zone and --date-order require --times, because the submissions' file names \
+             contain no timestamps"
         );
         times::from_names(tables, &mut entries)?;
         if let Some(roster) = &roster {
@@ -244,15 +247,15 @@ impl Class {
     pub(crate) fn require_times(&self) -> Result<()> {
         if let Some(entry) = self.entries.iter().find(|entry| entry.missing_time().is_some()) {
             bail!(
-                "{}: the time in this name has no zone; pass the one that the platform shows you, such as --time-zone \
-                 America/New_York",
+                "{}: the timestamp in this file name has no time zone; pass the zone that the \
+                 platform displays times in, such as --time-zone America/New_York",
                 entry.path.display()
             );
         }
         if let [Entry { student, doubt: Some(doubt), .. }, others @ ..] = &self.entries[..]
             && others.iter().all(|entry| entry.doubt.is_some())
         {
-            bail!("the deadline of `{student}` is unclear: {doubt}");
+            bail!("cannot determine the deadline for `{student}`: {doubt}");
         }
         Ok(())
     }
@@ -279,7 +282,8 @@ impl Class {
         names.dedup();
         if self.platform == Platform::Canvas && !names.is_empty() {
             eprintln!(
-                "warning: late by the policy, but not marked so on Canvas; add any extension to the roster: {}",
+                "warning: these students missed the policy's deadline, but Canvas does not mark \
+                 them late; if they have extensions, add those to the roster: {}",
                 names.join("; ")
             );
         }
@@ -319,8 +323,8 @@ fn sheet(
         platforms::sheet(platform, students.as_ref(), entries, options.assignment.as_deref())?;
     ensure!(
         !options.scale || sheet.as_ref().is_some_and(|sheet| sheet.maximum.is_some()),
-        "--scale needs the assignment's points: a gradebook as the roster with --assignment, or Moodle's grading \
-             worksheet"
+        "--scale requires the assignment's maximum points; pass a gradebook as --roster together \
+         with --assignment, or use Moodle's grading worksheet as the roster"
     );
     Ok(sheet.map(|sheet| Sheet { scale: sheet.scale || options.scale, ..sheet }))
 }

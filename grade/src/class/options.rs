@@ -10,28 +10,33 @@ use crate::policy::time::{ORDERS, Order, Time, Written, Zone};
 /// The tables that describe a class.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub(crate) struct Tables {
-    /// Where the submissions were downloaded from [default: as their names show].
+    /// The platform that the submissions were downloaded from [default: detected from file names].
     #[arg(long)]
     pub(super) platform: Option<Platform>,
-    /// A table with the column `student`, and optionally `alias`, `group`, `extra_days` and `due`; or a platform's gradebook.
+    /// The class roster: a gradebook exported from the platform, or a CSV file with a `student`
+    /// column and optional `alias`, `group`, `extra_days` and `due` columns.
     #[arg(long)]
     pub(super) roster: Option<PathBuf>,
-    /// A table with the columns `submission` and `time`: when each was handed in; or a platform's export that has the times.
+    /// Submission times: a platform export that includes them, or a CSV file with `submission` and
+    /// `time` columns.
     #[arg(long)]
     pub(super) times: Option<PathBuf>,
-    /// The zone of times that have none, in the tables or in the names of a download: `America/New_York`, UTC or -05:00.
+    /// The time zone to assume for timestamps in tables and file names that do not specify one,
+    /// such as `America/New_York`, UTC or -05:00.
     #[arg(long, allow_hyphen_values = true)]
     pub(super) time_zone: Option<Zone>,
-    /// How to read a date such as 01/02/03 [default: as the other dates show].
+    /// The field order of ambiguous dates such as 01/02/03 [default: inferred from other dates].
     #[arg(long)]
     pub(super) date_order: Option<Order>,
-    /// The assignment of the policy to grade. If the policy has none, the title in the file that goes back to the platform.
+    /// The assignment to grade, as named in the policy. If the policy defines no assignments, this
+    /// is the assignment's title in the score file exported for the platform.
     #[arg(long)]
     pub(crate) assignment: Option<String>,
-    /// Follow the policy's deadline where the platform's late marks contradict it. Extensions with a date still apply.
+    /// Use the policy's deadline even when the platform disagrees about whether a submission is
+    /// late. Extensions to a specific date still apply.
     #[arg(long)]
     pub(crate) trust_policy: bool,
-    /// Convert the scores in the file that goes back to the points that the assignment has in the roster.
+    /// Scale the exported scores to the assignment's maximum points, as given in the roster.
     #[arg(long, requires = "roster")]
     pub(super) scale: bool,
 }
@@ -60,11 +65,12 @@ impl Tables {
             let place = format!("{place}: `{text}`");
             ensure!(
                 !one.is_ambiguous(&orders),
-                "{place} can be two dates; pass --date-order day-first, month-first or year-first"
+                "{place} is an ambiguous date; pass --date-order day-first, month-first or \
+                 year-first"
             );
             ensure!(
                 zone.is_some() || !one.lacks_zone(),
-                "{place} has no zone; pass one, such as --time-zone America/New_York"
+                "{place} has no time zone; pass one, such as --time-zone America/New_York"
             );
             times.push(one.time(&orders, zone).context(place)?);
         }

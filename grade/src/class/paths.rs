@@ -17,7 +17,7 @@ pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
         let absolute = path.metadata().and_then(|_| resolved(path));
         let absolute = absolute.with_context(|| path.display().to_string())?;
         if NOBODYS.contains(&&*file_name(&absolute)) {
-            eprintln!("{}: skipped, since it is no student's", absolute.display());
+            eprintln!("{}: skipped, because it is not a submission", absolute.display());
         } else {
             items.push(Item::of(absolute));
         }
@@ -35,7 +35,8 @@ pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
         // The folders may be those of students, or of two downloads.
         ensure!(
             is_of_one_student || !is_shared || Platform::marked_in(&item.name).is_none(),
-            "{}: several folders have this file of a download; pass it once, or pass the students' folders",
+            "{}: this downloaded file appears in several folders; pass it once, or pass the \
+             folders if each belongs to one student",
             item.show()
         );
         if is_of_one_student || is_shared {
@@ -59,8 +60,9 @@ pub(super) fn check_plain(items: &[&Item]) -> Result<()> {
             let namesake = by_name.get(&*item.name).filter(|one| one.folder() == item.folder());
             ensure!(
                 item.is_in_folder && namesake.is_none_or(|one| stem(&one.path) == stem(&item.path)),
-                "`{}` is named after its folder, which may not be right for `{}`; if each folder is a student's, pass \
-                 the folders, and otherwise give the files different names",
+                "the student for `{}` is taken from its folder name, which may be wrong for `{}`; \
+                 if each folder belongs to one student, pass the folders; otherwise give the files \
+                 unique names",
                 namesake.unwrap_or(other).show(),
                 item.show()
             );
@@ -68,7 +70,8 @@ pub(super) fn check_plain(items: &[&Item]) -> Result<()> {
         let first = by_name.entry(&item.name).or_insert(item);
         ensure!(
             spelling(first.named()) == spelling(item.named()),
-            "`{}` and `{}` would both be `{}`; rename one, or put them into a folder of that student",
+            "`{}` and `{}` both map to student `{}`; rename one, or move both into a folder named \
+             after that student",
             first.show(),
             item.show(),
             item.name

@@ -81,11 +81,11 @@ impl Person {
         let alias = table.id(row, Column::Alias);
         let name = full_names.first().or(handles.first()).or(alias.as_ref()).cloned();
         let Some(name) = name.or_else(|| table.id(row, Column::SubmissionId)) else {
-            bail!("{}: there is no name", table.place_in(row, Column::Student));
+            bail!("{}: missing student name", table.place_in(row, Column::Student));
         };
         ensure!(
             !name.contains('\n'),
-            "{}: the name has a line break; is a quote not closed?",
+            "{}: the name contains a line break; check for a missing closing quote",
             table.place_in(row, Column::Student)
         );
         // With blind marking, this is the name in a download of Moodle.

@@ -38,7 +38,7 @@ pub(crate) enum Platform {
     Canvas,
     Gradescope,
     GithubClassroom,
-    /// Each file or folder is named after its student.
+    /// No platform: each file or folder is named after its student.
     #[value(name = "none")]
     Plain,
 }
@@ -58,7 +58,7 @@ pub(super) fn read(
     }
     let mut uploads = platform.adapter().uploads(own, &hints)?;
     for item in others {
-        eprintln!("{}: this is no name of {platform}, and is taken for a student's", item.show());
+        eprintln!("{}: not a {platform} file name; treating it as a student's name", item.show());
         uploads.push(Upload::plain(item));
     }
     Ok((platform, uploads))
@@ -102,8 +102,8 @@ fn check_mixture(platform: Platform, own: &[Item], others: &[Item]) -> Result<()
     for other in own.iter().filter(is_foreign).chain(others) {
         if let Some(second) = Platform::marked_in(&other.name) {
             bail!(
-                "`{}` is named as on {platform}, but `{}` as on {second}; grade each download by itself, or pass \
-                 --platform {platform}",
+                "`{}` looks like a {platform} file name, but `{}` looks like a {second} one; grade \
+                 each download separately, or pass --platform {platform}",
                 first.show(),
                 other.show()
             );
@@ -113,7 +113,8 @@ fn check_mixture(platform: Platform, own: &[Item], others: &[Item]) -> Result<()
     let is_harmless = matches!(platform, Platform::Moodle | Platform::Gradescope);
     if !is_harmless && others.len() > own.len() {
         bail!(
-            "`{}` is named as on {platform}, but most others are not; pass --platform {platform}, {OTHERWISE}",
+            "`{}` looks like a {platform} file name, but most of the others do not; pass \
+             --platform {platform}, {OTHERWISE}",
             first.show()
         );
     }

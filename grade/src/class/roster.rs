@@ -91,8 +91,8 @@ impl Roster {
             ensure!(
                 !matches.is_empty() || self.people.is_empty(),
                 WrongTable(format!(
-                    "{}: no row matches a submission, such as `{}`; a column `alias` can have these names or numbers, \
-                     and a column `group` those of groups",
+                    "{}: no row matches a submission; put each submission's name or ID (such as \
+                     `{}`) in an `alias` column, or group names in a `group` column",
                     self.table.name, first.student
                 ))
             );
@@ -104,7 +104,8 @@ impl Roster {
                 ensure!(
                     !self.extra_days.contains_key(&entry.student)
                         || unused.is_in_doubt(&entry.student),
-                    "{}: `{}` has this name, but another id, alias or submission; rename the file, or correct the row in {}",
+                    "{}: the name matches student `{}`, who has a different ID, alias or \
+                     submission; rename the file, or correct the row in {}",
                     entry.path.display(),
                     entry.student,
                     self.table.name
@@ -154,7 +155,8 @@ impl Roster {
                 && !author.is_named_after(person)
             {
                 eprintln!(
-                    "{}: `{}` is not named after `{}`, and may be a group's; a column `group` can name its members",
+                    "{}: `{}` is not named after `{}`, so it may be a group submission; add a \
+                     `group` column to identify the members",
                     person.place, author.student, person.given
                 );
                 groups.insert(author.student);

@@ -84,7 +84,7 @@ impl Table {
             );
         }
         if table.rows.last().is_some_and(is_total) {
-            eprintln!("{}: the last row is a total, and is ignored", table.name);
+            eprintln!("{}: ignoring the last row, which contains totals", table.name);
             table.rows.pop();
         }
         if table.rows.is_empty() {
@@ -111,7 +111,8 @@ impl Table {
         }
         if let Some(surplus) = row.cells.iter().skip(width).find(|cell| !cell.is_empty()) {
             bail!(
-                "{}: `{}` is in no column of the header; put quotes around a cell that has the separator",
+                "{}: `{}` is beyond the last column of the header; put quotes around cells that \
+                 contain the separator",
                 self.place(&row),
                 excerpt(surplus)
             );
@@ -152,7 +153,7 @@ impl Table {
                 let [first, second] = [first, second].map(|n| &self.header.cells[*n]);
                 ensure!(
                     !is_ambiguous,
-                    "{}: the columns `{first}` and `{second}` mean the same; remove one",
+                    "{}: columns `{first}` and `{second}` have the same meaning; remove one",
                     self.place(&self.header)
                 );
             }
@@ -175,17 +176,18 @@ impl Table {
             let is_extension = known.contains(&Column::ExtraDays) && suggests_extension(header);
             if is_extension && misspelt.is_none() && self.has(Column::ExtraDays) {
                 eprintln!(
-                    "warning: {}: only `extra_days` extends deadlines, and the column `{header}` does not",
+                    "warning: {}: column `{header}` does not extend deadlines; use `extra_days` \
+                     for extensions",
                     self.name
                 );
             } else if let Some(usual) = misspelt.or(is_extension.then_some("extra_days")) {
                 let advice = if self.position(usual).is_some() {
-                    "put its values into that column, and remove it"
+                    "move its values to that column, then remove it"
                 } else {
-                    "use that name, or remove the column"
+                    "rename or remove it"
                 };
                 bail!(
-                    "{}: the column `{header}` is unknown, but resembles `{usual}`; {advice}",
+                    "{}: unknown column `{header}` (did you mean `{usual}`?); {advice}",
                     self.place(&self.header)
                 );
             }
@@ -230,7 +232,7 @@ impl Table {
                 );
                 ensure!(
                     !is_rounded(cell),
-                    "{}: `{cell}` has lost digits in a spreadsheet; use the original file",
+                    "{}: `{cell}` was rounded by a spreadsheet program; use the original export",
                     place()
                 );
             }
@@ -318,9 +320,10 @@ fn find_header(text: &str, known: &[Column]) -> Result<(char, Row)> {
     }
     // Too many columns are the better explanation.
     cells::rows(top, ',').next().transpose()?;
-    let first = text.trim_start().lines().next().context("it is empty")?;
+    let first = text.trim_start().lines().next().context("the file is empty")?;
     bail!(WrongTable(format!(
-        "no row is a header with the column `student` or `submission`; the first is `{}`",
+        "no header row found: expected a `student` or `submission` column, but the first row is \
+         `{}`",
         excerpt(first)
     )))
 }

@@ -214,7 +214,7 @@ fn a_time_is_not_lost_when_a_second_submission_renames_the_first() {
     let files = crate::fixtures::files([("ada/1.tgz", ""), ("ada/2.tgz", ""), ("times", times)]);
     workspace::write(&files, &folder.0).unwrap();
     let found = find(&[folder.0.join("ada")], None, Some(&folder.0.join("times")));
-    assert!(found.unwrap_err().to_string().contains("now has several submissions"));
+    assert!(found.unwrap_err().to_string().contains("matches several submissions"));
 }
 
 #[test]

@@ -102,8 +102,8 @@ impl Adapter for Blackboard {
 
     fn exports(&self) -> Option<&'static str> {
         Some(
-            "from Blackboard, download the gradebook under Work Offline, and pass it as --roster; the times are in \
-             the names, and need only --time-zone",
+            "from Blackboard, download the gradebook under Work Offline and pass it as --roster; \
+             submission times come from the file names, so pass --time-zone instead of --times",
         )
     }
 }
@@ -126,7 +126,8 @@ fn title<'a>(
     hints: &Hints,
 ) -> Result<&'a str> {
     let (Some(first), Some(last)) = (owners.first(), owners.last()) else { return Ok("") };
-    let two = || format!("`{first}` and `{last}` are of two assignments; grade each by itself");
+    let two =
+        || format!("`{first}` and `{last}` belong to different assignments; grade each separately");
     let titles = first.match_indices('_').map(|(end, _)| &first[..=end]);
     let agreeing = |title: &str| {
         receipts.iter().filter(|(owner, one)| owner[title.len()..] == one.username).count()

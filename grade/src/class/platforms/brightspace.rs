@@ -47,7 +47,8 @@ impl Adapter for Brightspace {
         for [(first, one), (second, other)] in names.array_windows() {
             ensure!(
                 hints.is_certain || one.assignment == other.assignment,
-                "`{}` and `{}` are of two assignments; grade each by itself, or pass --platform brightspace",
+                "`{}` and `{}` belong to different assignments; grade each separately, or pass \
+                 --platform brightspace to grade them together",
                 first.show(),
                 second.show()
             );
@@ -63,8 +64,9 @@ impl Adapter for Brightspace {
 
     fn exports(&self) -> Option<&'static str> {
         Some(
-            "from Brightspace, export the grades in English, with first and last names, and pass them as --roster; \
-             the times are in the names, and need only --time-zone",
+            "from Brightspace, export the grades in English, with first and last names, and pass \
+             them as --roster; submission times come from the file names, so pass --time-zone \
+             instead of --times",
         )
     }
 }

@@ -95,7 +95,7 @@ impl Adapter for Canvas {
         if !hints.is_certain
             && let Some(doubt) = doubt(&items, &readings, hints)
         {
-            bail!("{doubt}; pass --platform canvas if this is a download of Canvas, {OTHERWISE}");
+            bail!("{doubt}; pass --platform canvas if this is a Canvas download, {OTHERWISE}");
         }
         let upload = |(item, Reading { user, user_id, file_id, .. })| Upload {
             item,
@@ -116,8 +116,8 @@ impl Adapter for Canvas {
 
     fn exports(&self) -> Option<&'static str> {
         Some(
-            "from Canvas, export the gradebook for --roster; it has no times, so add them to the output of --list, \
-             and pass that as --times",
+            "from Canvas, export the gradebook and pass it as --roster; the gradebook has no \
+             submission times, so add them to the output of --list and pass that file as --times",
         )
     }
 }
@@ -157,7 +157,8 @@ fn choose(items: &[Item], hints: &Hints) -> Result<Vec<Reading>> {
             both => {
                 let ids: Vec<&str> = both.iter().map(|reading| &*reading.user_id).collect();
                 bail!(
-                    "{}: on Canvas, the id of the user can be {}; pass the gradebook as --roster, {OTHERWISE}",
+                    "{}: the Canvas user ID could be {}; pass the gradebook as --roster, \
+                     {OTHERWISE}",
                     item.show(),
                     ids.join(" or ")
                 )
@@ -174,13 +175,17 @@ fn doubt(items: &[Item], readings: &[Reading], hints: &Hints) -> Option<String> 
         let (name, first) = *users.entry(user_id).or_insert((user, item));
         if name != user {
             return Some(format!(
-                "`{}` and `{}` have one id, but two names",
+                "`{}` and `{}` have the same user ID but different names",
                 first.show(),
                 item.show()
             ));
         }
         if let Some(first) = file_id.as_ref().and_then(|id| files.insert((user_id, id), item)) {
-            return Some(format!("`{}` and `{}` have the same ids", first.show(), item.show()));
+            return Some(format!(
+                "`{}` and `{}` have the same user ID and file ID",
+                first.show(),
+                item.show()
+            ));
         }
     }
     // In `lab_3_20260101_ada.zip`, the student comes after the numbers.
@@ -191,7 +196,8 @@ fn doubt(items: &[Item], readings: &[Reading], hints: &Hints) -> Option<String> 
     (works >= 2 * users.len() && !is_confirmed).then(|| {
         let (students, first) = (users.len(), first.show());
         format!(
-            "{works} submissions such as `{first}` would belong to only {students} of the students"
+            "read as Canvas file names, {works} submissions such as `{first}` would belong to only \
+             {students} of the students"
         )
     })
 }

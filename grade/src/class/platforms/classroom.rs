@@ -51,11 +51,13 @@ impl Adapter for Classroom {
         let prefix = match counts.into_keys().collect::<Vec<_>>()[..] {
             [prefix] => prefix.to_owned(),
             [] => bail!(
-                "no repository ends with a username of the roster; pass the classroom's roster as --roster"
+                "no repository name ends with a username from the roster; pass the GitHub \
+                 Classroom roster as --roster"
             ),
             [first, second, ..] => bail!(
-                "the repositories can begin with `{first}` or with `{second}`; pass those of one assignment, or pass \
-                 --platform none and put their names into a column `alias`"
+                "the assignment prefix in the repository names could be `{first}` or `{second}`; \
+                 pass the repositories for a single assignment, or use --platform none and list \
+                 their names in an `alias` column"
             ),
         };
         let upload = |item: Item| Upload {

@@ -12,8 +12,8 @@ use crate::class::item::Item;
 use crate::class::table::{Row, Table};
 use crate::files::text::key;
 
-pub(super) const EXPORT: &str = "from Gradescope, download the grades of this assignment as CSV, under \
-    Review Grades, and pass them as --roster and --times";
+pub(super) const EXPORT: &str = "from Gradescope, download this assignment's grades as CSV (under \
+    Review Grades) and pass the file as both --roster and --times";
 
 /// What follows a title in the scores of a course.
 const LATENESS: &str = " - Lateness (H:M:S)";
@@ -96,7 +96,8 @@ pub(in crate::class) fn check_assignment_is_known(table: &Table) -> Result<()> {
     let titles = titles(&table.header.cells);
     ensure!(
         titles.is_empty() || table.has(Column::Lateness),
-        "{} has the lateness in `{}`; name this assignment with --assignment or its `title` in grade.toml, or {EXPORT}",
+        "{} has lateness columns for `{}`; select the assignment with --assignment or its `title` \
+         in grade.toml, or {EXPORT}",
         table.name,
         titles.join("`, `")
     );

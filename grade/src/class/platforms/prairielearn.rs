@@ -63,10 +63,11 @@ impl Adapter for PrairieLearn {
         let names: Vec<(&str, Vec<&str>)> =
             items.iter().filter_map(|item| split(&item.name)).collect();
         let Some(first) = items.first() else { return Ok(Vec::new()) };
-        let advice = "pass only the files of one question on PrairieLearn";
+        let advice = "pass the files for a single PrairieLearn question";
         let id = position_of_id(&names).with_context(|| {
             format!(
-                "the names such as `{}` have no id in the same place; {advice}, {OTHERWISE}",
+                "cannot find a submission ID at a consistent position in file names such as `{}`; \
+                 {advice}, {OTHERWISE}",
                 first.show()
             )
         })?;
@@ -76,7 +77,7 @@ impl Adapter for PrairieLearn {
         let questions: BTreeSet<String> =
             names.iter().map(|(_, parts)| parts[1..end].join("_")).collect();
         if let [one, other, ..] = &Vec::from_iter(&questions)[..] {
-            bail!("there are files of the questions `{one}` and `{other}`; {advice}, {OTHERWISE}");
+            bail!("found files for both questions `{one}` and `{other}`; {advice}, {OTHERWISE}");
         }
         let upload = |(item, (owner, parts)): (&Item, &(&str, Vec<&str>))| Upload {
             item: item.clone(),

@@ -49,7 +49,7 @@ fn moodles_overrides_and_extensions_are_used() {
     assert_eq!(read("", "20 November 2026, 11:59 PM", ""), DISPUTED);
     assert_eq!(read(" - 21 hours 1 min late", "", ""), DISPUTED);
     let said = read("", "30 novembre 2026, 23:59", "");
-    assert!(said.contains("`Al` is unclear") && said.contains("roster: row 2"), "{said}");
+    assert!(said.contains("deadline for `Al`") && said.contains("roster: row 2"), "{said}");
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn gradescopes_lateness_shows_the_students_own_deadline() {
     assert_eq!(read("12:01:00"), "Al 90 extended on the platform");
     assert_eq!(read("00:00:00"), EXTENDED);
     assert_eq!(read("99:00:00"), DISPUTED);
-    assert!(read("2.5").contains("`2.5` is not hours, minutes and seconds"));
+    assert!(read("2.5").contains("`2.5`: expected hours, minutes and seconds"));
     assert_eq!(scores(&["submission_500"], &table("39:01:00"), "", Tables::default()), "Al 80");
 }
 
@@ -111,7 +111,7 @@ fn gradescopes_scores_of_a_course_need_the_assignment() {
     );
     assert!(class(&["A1.zip"], &table, "", Tables::default()).is_ok(), "without a deadline");
     let said = scores(&["A1.zip"], &table, "", Tables::default());
-    assert!(said.contains("`Al` is unclear") && said.contains("--assignment"), "{said}");
+    assert!(said.contains("deadline for `Al`") && said.contains("--assignment"), "{said}");
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn the_grades_of_github_classroom_say_whose_a_repository_is() {
 fn a_refusal_says_what_to_export() {
     let index = "---\nsubmission_500:\n  :submitters:\n  - :name: Al\n";
     for (file, roster, times, export) in [
-        ("submission_500", index, "", "the grades of this assignment"),
+        ("submission_500", index, "", "this assignment's grades"),
         ("Al_71_assignsubmission_file_a.zip", "", "First name,Last name\nAl,Wu", "worksheet"),
         ("al_11_901_lab.zip", "Nom;Note\nAl;1", "", "export the gradebook"),
     ] {

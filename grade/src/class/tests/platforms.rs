@@ -63,7 +63,7 @@ fn a_group_on_moodle_is_not_the_participant_with_its_number() {
     expect_refusal(
         &MOODLE_GROUPS,
         &without_groups,
-        "has the number of `Pavel Oduya`, but not that name",
+        "has the participant number of `Pavel Oduya`, but a different name",
     );
 }
 
@@ -99,7 +99,7 @@ fn a_number_in_a_name_on_canvas_is_not_the_id() {
         students(&CANVAS_GROUPS[..1], GRADEBOOK),
         "Varga, Ines=team_1_4101; others in team_1_4101=team_1_4101~2"
     );
-    expect_refusal(&CANVAS_GROUPS[..1], "", "can be 1 or 4101; pass the gradebook");
+    expect_refusal(&CANVAS_GROUPS[..1], "", "could be 1 or 4101; pass the gradebook");
     assert_eq!(students(&["team_1_LATE_4101_90001_lab.zip"], ""), "team_1_4101=team_1_4101");
     assert_eq!(students(&["ada_4101_90001_6_5840.zip"], ""), "ada_4101=ada_4101");
     let forged = ["ada_4101_90001_lab.zip", "eve_4102_90002_90001_lab.zip"];
@@ -135,7 +135,7 @@ fn unknown_members_of_a_group_on_canvas_get_no_zero() {
 fn a_group_that_names_no_submission_is_only_a_section() {
     let roster = "student,group\nada,A\nbob,A\ncarl,Team B\ndora,team b";
     assert_eq!(students(&["ada.zip", "team-b.zip"], roster), "ada=ada; carl=team-b; dora=team-b~2");
-    expect_doubt(&["1.zip", "2.zip"], "student,group\n1,1\n2,1", "if that is only a section");
+    expect_doubt(&["1.zip", "2.zip"], "student,group\n1,1\n2,1", "lists course sections");
 }
 
 const BLACKBOARD: [&str; 6] = [
@@ -173,7 +173,7 @@ fn a_receipt_or_the_roster_shows_where_blackboards_title_ends() {
     assert_eq!(students(&[file, receipt], ""), "p_oduya=p_oduya");
     assert_eq!(students(&[file], "name,username\nPavel,p_oduya"), "Pavel=p_oduya");
     let other = "Lab_4_ivarga_attempt_2026-11-25-21-10-00_a.zip";
-    expect_refusal(&[file, receipt, other], "", "are of two assignments");
+    expect_refusal(&[file, receipt, other], "", "belong to different assignments");
 }
 
 const BRIGHTSPACE: [&str; 4] = [
@@ -197,7 +197,7 @@ fn brightspace_has_all_attempts_with_their_times() {
         #502,#iv,80,#\n#501,#po,80,#\n";
     assert_eq!(back(&BRIGHTSPACE, gradebook), expected);
     let namesake = format!("{gradebook}#503,#iv2,Varga,Ines,,#");
-    expect_doubt(&BRIGHTSPACE, &namesake, "are both about `Ines Varga_501`; a column `alias`");
+    expect_doubt(&BRIGHTSPACE, &namesake, "both match `Ines Varga_501`; add an `alias` column");
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn github_classroom_is_matched_by_usernames_and_not_by_the_names_that_students_c
             "Ines=lab-3-ivarga 2026-11-25T20:00:00Z; Pavel=lab-3-Pav-O 2026-11-28T20:00:00Z"
         );
     }
-    expect_refusal(&repositories[1..], roster, "can begin with `lab-3-` or with `lab-3-Pav-`");
+    expect_refusal(&repositories[1..], roster, "could be `lab-3-` or `lab-3-Pav-`");
 
     let groups =
         "identifier,github_username,group_name\nInes,ivarga,Log Cabin\nPavel,pav-o,Log Cabin";
@@ -251,7 +251,7 @@ fn prairielearn_has_all_attempts_and_a_table_with_their_times() {
     assert_eq!(back(&manual, ""), format!("{header}pavel@example.edu,labs/raft,902,80\n"));
     let two =
         ["pavel@example.edu_1_raft_1_1_902_lab.zip", "pavel@example.edu_1_kv_1_1_903_lab.zip"];
-    expect_refusal(&two, "", "the questions `kv` and `raft`");
+    expect_refusal(&two, "", "questions `kv` and `raft`");
 }
 
 #[test]
@@ -284,23 +284,23 @@ fn names_that_may_make_two_students_one_are_refused() {
             &["lab_3_1001_ada.zip", "lab_3_1002_bob.zip"][..],
             "would belong to only 1 of the students",
         ),
-        (&["ada_2026_11_25.zip", "bob_2026_11_24.zip"], "have one id, but two names"),
-        (&["ada.zip", "bob.zip", "carl_3_1_lab.zip"], "but most others are not"),
+        (&["ada_2026_11_25.zip", "bob_2026_11_24.zip"], "the same user ID but different names"),
+        (&["ada.zip", "bob.zip", "carl_3_1_lab.zip"], "but most of the others do not"),
         (
             &["ada_18_900_a.zip", "Bo Li_18_assignsubmission_file|a.zip"],
-            "grade each download by itself",
+            "grade each download separately",
         ),
         (
             &["ada_18_900_a.zip", "Lab_3_1001_attempt_2026-11-25-20-00-00_a.zip"],
-            "grade each download by itself",
+            "grade each download separately",
         ),
-        (&["a/wli.zip", "a/ada.zip", "b/wli.zip"], "is named after its folder"),
-        (&["ada/lab.zip", "bob/lab.zip", "eve/carl.zip"], "is named after its folder"),
+        (&["a/wli.zip", "a/ada.zip", "b/wli.zip"], "taken from its folder name"),
+        (&["ada/lab.zip", "bob/lab.zip", "eve/carl.zip"], "taken from its folder name"),
         (
             &["mon/ada.zip", "mon/bob.zip", "fri/ada.zip", "fri/bob.zip"],
-            "is named after its folder",
+            "taken from its folder name",
         ),
-        (&["a/wli.zip", "b/wli|lab.zip"], "would both be `wli`"),
+        (&["a/wli.zip", "b/wli|lab.zip"], "both map to student `wli`"),
     ] {
         expect_refusal(files, "", why);
     }
@@ -336,7 +336,7 @@ fn ids_of_another_kind_do_not_outweigh_names() {
     expect_refusal(
         &files,
         "id,name\n17,Ines Varga\n2,Pavel Oduya",
-        "has the id of `oduyapavel_17`, but the name of",
+        "matches `oduyapavel_17` by ID, but",
     );
     expect_refusal(&CANVAS_GROUPS, "id,name\n1,Ines Varga\n2,Pavel Oduya", "no row matches");
     expect_doubt(
@@ -347,6 +347,6 @@ fn ids_of_another_kind_do_not_outweigh_names() {
     expect_refusal(
         &["ada.zip", "bob.zip"],
         "student,alias\nada,bob",
-        "`ada` has this name, but another",
+        "student `ada`, who has a different",
     );
 }

@@ -105,22 +105,26 @@ fn a_roster_that_could_be_misread_is_refused() {
         (
             "extra_days",
             "extra_dyas",
-            "row 1: the column `extra_dyas` is unknown, but resembles `extra_days`",
+            "row 1: unknown column `extra_dyas` (did you mean `extra_days`?)",
         ),
-        ("extra_days", "Slip days", "row 1: the column `Slip days` is unknown"),
-        ("extra_days", "Extension", "row 1: the column `Extension` is unknown"),
-        ("omar,12", "omar,2.02601E+07", "row 3, column `alias`: `2.02601E+07` has lost digits"),
-        ("alias", "alais", "row 1: the column `alais` is unknown, but resembles `alias`"),
-        ("alias", "Extra Days", "row 1: the columns `Extra Days` and `extra_days` mean the same"),
+        ("extra_days", "Slip days", "row 1: unknown column `Slip days`"),
+        ("extra_days", "Extension", "row 1: unknown column `Extension`"),
+        ("omar,12", "omar,2.02601E+07", "row 3, column `alias`: `2.02601E+07` was rounded"),
+        ("alias", "alais", "row 1: unknown column `alais` (did you mean `alias`?)"),
+        (
+            "alias",
+            "Extra Days",
+            "row 1: columns `Extra Days` and `extra_days` have the same meaning",
+        ),
         ("12,2", "12,1.5", "row 3, column `extra_days`: `1.5` is not a whole number"),
         ("12,2", "12,-2", "row 3, column `extra_days`: `-2` is not a whole number"),
-        ("omar", "Ruiz, Omar", "row 3: `2` is in no column"),
+        ("omar", "Ruiz, Omar", "row 3: `2` is beyond the last column"),
         ("omar", "Zoë", "row 2, column `student`: `zoë` is in the roster twice, here and in row 3"),
-        ("omar,12", ",", "row 3, column `student`: there is no name"),
-        ("omar,12", "omar,11", "row 2 and roster: row 3 are both about `brandtzoë_11`"),
-        ("zoë", "\"zoë", "row 2: a quote is not closed"),
+        ("omar,12", ",", "row 3, column `student`: missing student name"),
+        ("omar,12", "omar,11", "row 2 and roster: row 3 both match `brandtzoë_11`"),
+        ("zoë", "\"zoë", "row 2: missing closing quote"),
         (",1", ",5", "no row matches a submission"),
-        ("student,alias,extra_days\n", "", "no row is a header"),
+        ("student,alias,extra_days\n", "", "no header row found"),
     ] {
         let error = read(&CANVAS, ROSTER.replace(usual, other), "");
         assert!(error.starts_with(&format!("roster: {said}")), "{error}");
@@ -152,12 +156,12 @@ fn times_that_could_be_misread_are_refused() {
         (
             "2026-12-01T",
             "01/12/2026 ",
-            "row 3, column `time`: `01/12/2026 09:00:00Z` can be two dates",
+            "row 3, column `time`: `01/12/2026 09:00:00Z` is an ambiguous date",
         ),
-        ("09:00:00Z", "09:00:00", "row 3, column `time`: `2026-12-01T09:00:00` has no zone"),
+        ("09:00:00Z", "09:00:00", "row 3, column `time`: `2026-12-01T09:00:00` has no time zone"),
         ("T09:00:00Z", "", "row 3, column `time`: `2026-12-01` is not a date with a time of day"),
-        (",time", ",tiem", "row 1: the column `tiem` is unknown, but resembles `time`"),
-        (",time", ",when", "row 1: there is no column `time`"),
+        (",time", ",tiem", "row 1: unknown column `tiem` (did you mean `time`?)"),
+        (",time", ",when", "row 1: missing `time` column"),
     ] {
         let error =
             class(&CANVAS, ROSTER, &TIMES.replace(usual, other), Tables::default()).unwrap_err();
@@ -248,9 +252,9 @@ fn a_huge_table_is_refused_in_a_few_words() {
     let wide = format!("student{}\n", ",x".repeat(1_999));
     for (roster, said) in [
         ("a".repeat(crate::files::text::MAX_BYTES + 1), "is larger than 16 MiB"),
-        ("a".repeat(100_000), "no row is a header"),
+        ("a".repeat(100_000), "no header row found"),
         (format!("student\n{}", "a".repeat(100_000)), "is longer than 500 bytes"),
-        (format!("student\nada,{}", "a".repeat(100_000)), "is in no column"),
+        (format!("student\nada,{}", "a".repeat(100_000)), "is beyond the last column"),
         (format!("student{}", ",x".repeat(2_000)), "at most 2000 columns"),
         (wide + &"ada\n".repeat(1_001), "at most 2000000 cells"),
         (format!("student{}", "\n-".repeat(100_000)), "at most 100000 rows"),
