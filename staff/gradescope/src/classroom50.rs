@@ -33,10 +33,13 @@ pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
     let selection = package.select(Reader::Student)?;
     for (part, points) in &selection.parts {
         let is_whole = (points - points.round()).abs() < 1e-6;
-        ensure!(is_whole, "Classroom 50 needs whole numbers, but part {part} has {points} points");
+        ensure!(
+            is_whole,
+            "Classroom 50 requires whole-number scores, but part {part} is worth {points} points"
+        );
     }
     let workspace = archive::pack(&package.workspace(Reader::Student, &selection)?.files)?;
-    ensure!(workspace.len() <= LARGEST_WORKSPACE, "the hand-out is too large for Classroom 50");
+    ensure!(workspace.len() <= LARGEST_WORKSPACE, "the handout is too large for Classroom 50");
 
     let options =
         json!({ "tests": package.tests, "seconds": seconds.grading, "secret": package.secret });

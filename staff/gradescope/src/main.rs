@@ -1,6 +1,23 @@
-//! Packs the autograder for Gradescope, PrairieLearn or Classroom 50. `grade/PLATFORMS.md` has the recipes.
+//! Builds an autograder package for Gradescope, PrairieLearn or Classroom 50.
 //!
-//! No package contains a solution, unless the policy's `reference` or `supplied` asks for it.
+//! A package contains the grader, the tests and the course's grading policy, in the layout that
+//! the platform expects. It includes solution code only if the policy's `reference` or `supplied`
+//! setting requires it. See `grade/PLATFORMS.md` for how to set up each platform.
+//!
+//! ```text
+//! cargo run -p gradescope -- --tests 3A,3B        # writes target/gradescope.zip
+//! cargo run -p gradescope -- --for classroom50    # writes target/classroom50/
+//! ```
+//!
+//! The modules, in reading order:
+//!
+//! - `package` assembles what all platforms need: the workspace, the scripts and the settings.
+//! - `selection` chooses the tests to grade and generates the package's `grade.toml`.
+//! - `vendor` copies the dependencies' sources, so that the grader can be built offline.
+//! - `gradescope`, `prairielearn` and `classroom50` each lay out the package for one platform.
+//! - `output` replaces an earlier package without overwriting edited or unrelated files.
+//!
+//! The grading itself is done by the `grade` crate.
 
 mod classroom50;
 mod gradescope;
@@ -21,32 +38,32 @@ use grade::{hash, workspace};
 use crate::package::Package;
 
 #[derive(Debug, Parser)]
-#[command(about = "Packs the autograder for Gradescope, PrairieLearn or Classroom 50.")]
+#[command(about = "Build an autograder package for Gradescope, PrairieLearn or Classroom 50.")]
 struct Options {
-    /// The platform.
+    /// The platform to build the package for.
     #[arg(long = "for", value_enum, default_value_t = Platform::Gradescope)]
     platform: Platform,
-    /// The workspace, or a folder in it.
+    /// Path to the workspace, or to any directory inside it.
     #[arg(long, default_value = ".")]
     root: PathBuf,
-    /// What to write [default: target/gradescope.zip, or the folder target/PLATFORM; with --assignment, `-NAME` follows
-    /// the platform].
+    /// Output path [default: target/gradescope.zip, or the directory target/PLATFORM; with
+    /// --assignment, `-NAME` is appended to the platform name].
     #[arg(long)]
     out: Option<PathBuf>,
-    /// The secret of an earlier package, to keep its seeds [default: a new one].
+    /// Reuse an earlier package's secret, to grade with the same seeds [default: a new secret].
     #[arg(long)]
     secret: Option<String>,
-    /// The assignment of grade.toml to grade.
+    /// The assignment to grade, as named in grade.toml.
     #[arg(long, conflicts_with = "tests")]
     assignment: Option<String>,
-    /// The labs, parts or tests to grade, such as `raft_3` or 3A,3B [default: the labs of grade.toml].
+    /// The labs, parts or tests to grade, such as `raft_3` or 3A,3B [default: the labs in grade.toml].
     #[arg(long, value_delimiter = ',')]
     tests: Vec<String>,
-    /// The platform's time limit. A grading stops before it, and keeps the points so far [default: 10m; 15m for
-    /// Classroom 50].
+    /// The platform's time limit per submission. Grading stops before the limit and reports the
+    /// points earned so far [default: 10m; 15m for Classroom 50].
     #[arg(long, value_parser = humantime::parse_duration)]
     time_limit: Option<Duration>,
-    /// For PrairieLearn: the name under which you will publish the image.
+    /// The name under which you will publish the Docker image (required for PrairieLearn).
     #[arg(long, required_if_eq("platform", "prairielearn"))]
     image: Option<String>,
 }
@@ -73,14 +90,14 @@ fn main() -> Result<()> {
     match platform {
         Platform::Gradescope => gradescope::pack(&package, &out("gradescope", ".zip"))?,
         Platform::Prairielearn => {
-            let image = image.context("--image is missing")?;
+            let image = image.context("--image is required for PrairieLearn")?;
             prairielearn::pack(&package, &image, &out("prairielearn", ""))?;
         }
         Platform::Classroom50 => classroom50::pack(&package, &out("classroom50", ""))?,
     }
     let secret = &package.secret;
     print(&format!(
-        "--secret {secret} makes another package with the same seeds; do not show it to students\n"
+        "--secret {secret} rebuilds the package with the same seeds; keep it from students\n"
     ));
     Ok(())
 }

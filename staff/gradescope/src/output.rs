@@ -21,7 +21,8 @@ pub(crate) fn write_folder(files: &Files, folder: &Path) -> Result<()> {
     let is_used = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
     ensure!(
         !is_used || !earlier.is_empty(),
-        "{name} is in use, and has no record of a package: move it away, or use another --out"
+        "{name} is not empty, and is not recognized as an earlier package; move it, or choose a \
+         different --out"
     );
 
     let new: BTreeSet<PathBuf> = files.keys().map(PathBuf::from).collect();
@@ -34,7 +35,8 @@ pub(crate) fn write_folder(files: &Files, folder: &Path) -> Result<()> {
     }
     ensure!(
         in_the_way.is_empty(),
-        "these files were edited, or are not of a package: move them away, or use another --out\n  {}",
+        "refusing to replace files that were edited or are not part of a package; move them, or \
+         choose a different --out:\n  {}",
         in_the_way.join("\n  ")
     );
 

@@ -64,7 +64,7 @@ impl Package {
         mut tests: Vec<String>,
         time_limit: Option<Duration>,
     ) -> Result<Package> {
-        ensure!(!secret.trim().is_empty(), "the secret is empty");
+        ensure!(!secret.trim().is_empty(), "--secret must not be empty");
         let staff = handout::staff(&root)?;
         let of_file = Labs::of_course(&root)?;
         let term = Course::find(None, &root, &of_file)?;
@@ -77,7 +77,8 @@ impl Package {
         } else if tests.is_empty() && !term.assignments.is_empty() {
             let names: Vec<&str> = term.assignments.iter().map(|one| &*one.name).collect();
             print(&format!(
-                "all labs are packed; --assignment packs one of {}\n",
+                "packaging all labs; to package one assignment, pass --assignment with one of: \
+                 {}\n",
                 names.join(", ")
             ));
         }
@@ -92,13 +93,13 @@ impl Package {
         let limit = self.time_limit.unwrap_or(usual);
         ensure!(
             limit > margin && limit <= longest,
-            "on this platform, --time-limit must be above {} and at most {}",
+            "--time-limit must be more than {} and at most {} on this platform",
             format_duration(margin),
             format_duration(longest)
         );
         let grading = limit.saturating_sub(margin);
         print(&format!(
-            "a grading stops after {}, for a time limit of {} (--time-limit)\n",
+            "grading will stop after {} to stay within the time limit of {} (--time-limit)\n",
             format_duration(grading),
             format_duration(limit)
         ));
@@ -135,7 +136,7 @@ impl Package {
         let others = later.map(|tree| tree.folder.as_path());
         let crates = vendor(&workspace.folder, others, &self.scratch.join("vendor"))?;
         let labs = handout::labs(&workspace.files)?;
-        let first = labs.chosen().first().context("no lab is chosen")?.parts[0].clone();
+        let first = labs.chosen().first().context("no lab is selected")?.parts[0].clone();
         let mut source = self.templates("scripts");
         source.insert("first-part".to_owned(), first.into());
         source.extend(below("workspace", workspace.files).chain(below("vendor", crates)));

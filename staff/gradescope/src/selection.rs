@@ -33,7 +33,8 @@ impl Selection {
     ) -> Result<Selection> {
         ensure!(
             reader == Reader::Grader || labs.secret_reference().is_empty(),
-            "the policy's `reference` needs the solution in the package, and students can read this one"
+            "cannot use the policy's `reference` setting: it would put the reference solution in a \
+             package that students can read"
         );
         let mut tests = Vec::new();
         for lab in labs.binaries() {
@@ -45,8 +46,8 @@ impl Selection {
         let mut terms = run::selected_for(&policy, &tests, filters, labs)?;
         ensure!(
             terms.iter().all(|terms| terms.about.part != REAL),
-            "the tests of part `{REAL}` need root, namespaces and programs that a package does not set up: choose \
-             the other parts with --tests, and grade these with `grade run`"
+            "the tests in part `{REAL}` require root, namespaces and programs that a package does \
+             not set up; select the other parts with --tests, and grade this part with `grade run`"
         );
 
         let is_secret = |test: &str| reader == Reader::Student && suite::is_hidden(test);
@@ -55,10 +56,10 @@ impl Selection {
         policy.parts.retain(|part, _| tests.iter().any(|about| about.part == *part));
         policy.tests.retain(|test, _| tests.iter().any(|about| about.test == *test));
         if has_secrets {
-            print("hidden tests are left out, because students can read this package\n");
+            print("hidden tests are excluded, because students can read this package\n");
             terms = run::selected_for(&policy, &tests, filters, labs)?;
         }
-        ensure!(!terms.is_empty(), "the policy leaves no test to grade");
+        ensure!(!terms.is_empty(), "the policy excludes all selected tests");
 
         let mut choice = Choice::find(None, root)?;
         choice.labs = labs.chosen().iter().map(|lab| lab.name.clone()).collect();
@@ -75,10 +76,10 @@ impl Selection {
         let tables = [json!(choice), json!(self.policy)];
         let text: String = tables.iter().flat_map(settings).map(|line| line + "\n").collect();
         let check = || {
-            ensure!(Policy::parse(&text)? == self.policy, "it differs from the staff's");
+            ensure!(Policy::parse(&text)? == self.policy, "its policy differs from the course's");
             labs.with(&Choice::parse(&text)?)
         };
-        check().context("the package's grade.toml")?;
+        check().context("failed to verify the grade.toml generated for the package")?;
         workspace.insert("grade.toml".to_owned(), text.into());
         Ok(())
     }

@@ -14,7 +14,7 @@ const PLATFORM: &str = "x86_64-unknown-linux-gnu";
 /// Returns the sources of every crate that the tree needs, or the `other` one. Crates for other platforms, some of them
 /// huge, are left empty, because cargo only needs them to exist.
 pub(crate) fn vendor(tree: &Path, other: Option<&Path>, folder: &Path) -> Result<Files> {
-    let name = folder.to_str().context("the folder's name is not UTF-8")?;
+    let name = folder.to_str().context("the vendor directory's path is not valid UTF-8")?;
     let sync = other.map(|other| format!("--sync={}", other.join("Cargo.toml").display()));
     let mut arguments = vec!["vendor", "--locked", "--quiet", "--versioned-dirs", name];
     arguments.extend(sync.as_deref());
@@ -45,7 +45,7 @@ fn built_in(tree: &Path) -> Result<BTreeSet<String>> {
     let metadata = cargo::run(tree, &arguments, &[])?;
     let metadata: Value = serde_json::from_slice(&metadata)?;
     let built =
-        metadata["resolve"]["nodes"].as_array().context("cargo metadata has no packages")?;
+        metadata["resolve"]["nodes"].as_array().context("`cargo metadata` listed no packages")?;
     // An id ends in the name and the version: `#libc@0.2.180`.
     let built = built.iter().filter_map(|node| node["id"].as_str()?.rsplit_once('#'));
     Ok(built.map(|(_, package)| package.replace('@', "-")).collect())

@@ -243,7 +243,7 @@ fn prairielearn() {
 #[test]
 fn classroom50() {
     let course = Course::new("classroom50");
-    assert!(course.pack("--for=classroom50 --out=toy", 1).contains("is in use"));
+    assert!(course.pack("--for=classroom50 --out=toy", 1).contains("is not empty"));
     course.set_policy(&format!("supplied = ['raft']\n# {HIDDEN}\n{LATE}"));
     course.pack("--for=classroom50 --tests=3A,3B --out=bundle", 0);
     let bundled = fs::read(course.0.join("bundle/workspace.tar.gz")).unwrap();
