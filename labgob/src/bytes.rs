@@ -7,8 +7,8 @@ use serde::{
 
 /// An immutable byte string that is cheap to clone and fast to encode.
 ///
-/// A `Vec<u8>` has the same encoding, but serde reads and writes it element by element, which is several
-/// times slower in unoptimized builds. So use `Bytes` for commands, values and snapshots.
+/// Use `Bytes` for commands, values and snapshots. A `Vec<u8>` has the same encoding, but serde processes it one
+/// element at a time, which is several times slower in unoptimized builds.
 ///
 /// ```
 /// use labgob::Bytes;
@@ -51,7 +51,7 @@ impl Borrow<[u8]> for Bytes {
     }
 }
 
-/// Takes the bytes over without copying them.
+/// Takes ownership of the bytes without copying them.
 impl From<Vec<u8>> for Bytes {
     fn from(bytes: Vec<u8>) -> Bytes {
         Bytes(Arc::new(bytes))

@@ -4,12 +4,12 @@ use crate::{DecodeError, source::Source};
 
 /// Decodes a value that [`to_bytes`](crate::to_bytes) encoded.
 ///
-/// It is safe to decode bytes from any source: their length bounds the time and memory that decoding takes.
+/// Decoding untrusted input is safe: the time and memory it takes are bounded by the length of the input.
 ///
 /// # Errors
 ///
-/// Returns a [`DecodeError`] if the bytes are not the encoding of exactly one `T`. Bytes of another type are
-/// often detected, but not always: `[1]` is a valid `u8` and a valid `bool`.
+/// Returns a [`DecodeError`] if the input is not the encoding of exactly one `T`. Decoding as the wrong type often
+/// fails, but not always: for example, `[1]` is both a valid `u8` and a valid `bool`.
 pub fn from_bytes<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     let mut source = Source::new(bytes);
     let value = T::deserialize(&mut source)?;
@@ -53,7 +53,8 @@ impl<'a> Decoder<'a> {
     ///
     /// # Errors
     ///
-    /// Returns [`DecodeError::TrailingBytes`] if some were not, or the error of an earlier call.
+    /// Returns [`DecodeError::TrailingBytes`] if any input remains. If an earlier call to `decode` failed, returns
+    /// that error instead.
     pub fn finish(self) -> Result<(), DecodeError> {
         self.source?.end()
     }

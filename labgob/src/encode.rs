@@ -7,12 +7,12 @@ use crate::wire;
 /// Initial capacity, in bytes. Most messages of the labs fit, so they need only one allocation.
 const FIRST_ALLOCATION: usize = 64;
 
-/// Encodes a value as bytes, which [`from_bytes`](crate::from_bytes) decodes.
+/// Encodes a value as bytes. Use [`from_bytes`](crate::from_bytes) to decode it.
 ///
 /// # Panics
 ///
 /// Panics if the value contains a sequence of unknown length, or if a `Serialize` implementation fails. Both
-/// are mistakes in the type, not in the value.
+/// indicate a problem with the type's definition rather than with this particular value.
 #[track_caller]
 pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     let mut encoder = Encoder::new();
@@ -41,7 +41,7 @@ impl Encoder {
         Encoder { output: Vec::with_capacity(FIRST_ALLOCATION) }
     }
 
-    /// Encodes a value, and appends it to the previous ones.
+    /// Encodes a value and appends it to the output.
     ///
     /// # Panics
     ///

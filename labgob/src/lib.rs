@@ -1,4 +1,4 @@
-//! A compact binary encoding for messages and saved state.
+//! A compact binary encoding for RPC messages and persistent state.
 //!
 //! ```text
 //!  value ──to_bytes──▶ 05 68 65 6c 6c 6f ──from_bytes──▶ Ok(equal value)
@@ -22,7 +22,7 @@
 //! assert_eq!(labgob::from_bytes::<Vote>(&bytes)?, vote);
 //! assert_eq!(labgob::from_bytes::<Vote>(&bytes[..1]), Err(DecodeError::UnexpectedEnd { missing: 1 }));
 //!
-//! // Several values, one after the other, as a server saves its state.
+//! // Encode several values in sequence, as a server does when it persists its state.
 //! let mut encoder = Encoder::new();
 //! encoder.encode(&7_u64).encode(&Some("S2"));
 //! let saved = encoder.finish();
@@ -35,34 +35,35 @@
 //! # Ok::<(), DecodeError>(())
 //! ```
 //!
-//! Any type that implements serde's `Serialize` and `DeserializeOwned` can be encoded. The bytes contain
-//! only values, without field names or types, so decode them as the same types, in the same order.
-//! [Some attributes of serde](#attributes-of-serde) do not work.
+//! You can encode any type that implements serde's `Serialize` and `DeserializeOwned`. The encoding stores only
+//! values, with no field names or type information, so you must decode the same types in the same order.
+//! [Some serde attributes](#unsupported-serde-attributes) are not supported.
 //!
 //! - [`to_bytes`] and [`from_bytes`] encode and decode a single value.
 //! - [`Encoder`] and [`Decoder`] encode and decode a sequence of values.
 //! - [`Bytes`] is a byte string that is cheap to clone and fast to encode.
-//! - [`DecodeError`] is the reason why bytes were rejected.
-//! - Out of scope: compatibility between versions of this crate.
+//! - [`DecodeError`] explains why decoding failed.
 //!
-//! # Attributes of serde
+//! The encoding is not guaranteed to be compatible between versions of this crate.
 //!
-//! | attribute | what happens | what to write |
+//! # Unsupported serde attributes
+//!
+//! | attribute | problem | what to do instead |
 //! | --- | --- | --- |
-//! | `flatten`, `untagged`, `tag` | encoding or decoding fails, because they need the names of fields | a plain struct or enum |
-//! | `skip_serializing_if` | the decoder still expects the field, so it fails or reads the next one | nothing: `None` and an empty `Vec` take one byte |
-//! | `skip` on a variant | each later variant is **decoded as the one after it**, often without an error | put skipped variants last |
+//! | `flatten`, `untagged`, `tag` | encoding or decoding fails, because these attributes need field names | use a plain struct or enum |
+//! | `skip_serializing_if` | the decoder still expects the field, so it fails or reads the next field in its place | remove the attribute: `None` and an empty `Vec` take only one byte |
+//! | `skip` on a variant | every later variant is **decoded as the variant that follows it**, often without an error | put skipped variants last |
 //!
-//! `skip` on a field works: the field is decoded as its default.
+//! Using `skip` on a field is fine: the field gets its default value when decoded.
 //!
 //! # Format
 //!
 //! The format is bincode 2 in its "standard" configuration: little-endian, with variable-length integers. A
 //! `u8`, or an unsigned integer below 251, takes one byte; larger ones take a marker byte and 2, 4, 8 or 16
 //! bytes. A sequence is its length followed by its elements. An option is one byte followed by the value, if
-//! there is one. An enum is the number of its variant followed by the variant's fields.
+//! there is one. An enum is its variant index followed by the variant's fields.
 //!
-//! Most numbers in the messages of these labs are small, so this is shorter than fixed-width integers.
+//! Most numbers in lab messages are small, so variable-length integers take less space than fixed-width ones.
 
 mod bytes;
 mod decode;

@@ -24,14 +24,14 @@ impl DelayRange {
     }
 }
 
-/// The delays and faults of a link, or of all links.
+/// The delays and fault probabilities for one link, or for the whole network.
 ///
-/// They are set with [`Network::set_conditions`] and [`Network::set_link_conditions`]. Probabilities are
-/// from 0 (never) to 1 (always). Each message draws a number for every kind of fault, so adding one kind
-/// does not change the others. Fields about requests apply to the link from the caller to the server, and
-/// fields about replies to the link back.
+/// Apply them with [`Network::set_conditions`] or [`Network::set_link_conditions`]. Probabilities range from 0
+/// (never) to 1 (always). Request settings apply to the link from the caller to the server, and reply settings to
+/// the return link. Each message draws a random number for every kind of fault, so enabling one kind does not
+/// change the others.
 ///
-/// Start from a preset and change what a test is about:
+/// Start from a preset and override the fields that your test needs:
 ///
 /// ```
 /// use labrpc::{Conditions, DelayRange};
@@ -46,21 +46,21 @@ impl DelayRange {
 /// [`Network::set_link_conditions`]: crate::Network::set_link_conditions
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Conditions {
-    /// Delay of every message, request or reply. In the presets it is never zero. It is also random, so
-    /// messages can overtake each other.
+    /// Base latency of every request and reply, which is never zero in the presets. Each message draws its own
+    /// delay, so messages can be reordered.
     pub delay: DelayRange,
-    /// Additional delay of requests.
+    /// Additional delay for requests.
     pub extra_request_delay: DelayRange,
-    /// Additional delay of a message for each full 1,000 bytes. Messages do not wait for each other.
+    /// Additional delay per full 1,000 bytes of a message. Messages do not queue behind each other.
     pub per_kilobyte: Duration,
     /// Probability that a request is lost. The caller gets `NoReply` at the time when the request would have arrived.
     pub request_loss: f64,
     /// Probability that a request is delivered twice. The reply to the second copy is dropped.
     pub duplicate: f64,
-    /// Additional delay of the second copy.
+    /// Additional delay for the second copy of a duplicated request.
     pub duplicate_delay: DelayRange,
-    /// Probability that a request arrives very late. The caller gets `NoReply`, as if the request had been
-    /// lost, but it still arrives.
+    /// Probability that a request arrives very late. The caller gets `NoReply` as if the request had been lost, but
+    /// the server still receives the request.
     pub late_request: f64,
     /// How much later than usual a late request arrives.
     pub late_request_delay: DelayRange,
@@ -69,11 +69,11 @@ pub struct Conditions {
     /// Probability that a reply is delayed. A delayed reply always arrives, even if its server dies or its
     /// link goes down.
     pub late_reply: f64,
-    /// Delay of a late reply. Short delays are more likely: the delay is uniform between `min` and a bound,
-    /// which is itself uniform between `min` and `max`.
+    /// How long a late reply is delayed. The distribution favours short delays: an upper bound is drawn uniformly
+    /// between `min` and `max`, then the delay is drawn uniformly between `min` and that bound.
     pub late_reply_delay: DelayRange,
-    /// Delay before a caller gets `NoReply` if a message has no path: its link is down, or no live server is
-    /// registered under the name.
+    /// How long a caller waits for `NoReply` when a message cannot be delivered, because its link is down or no
+    /// live server is registered under the destination name.
     pub no_path_delay: DelayRange,
 }
 
@@ -83,8 +83,8 @@ impl Conditions {
         self.per_kilobyte.saturating_mul(u32::try_from(bytes / 1000).unwrap_or(u32::MAX))
     }
 
-    /// Returns conditions without faults. Every message takes 0.1 to 0.5 ms, and a dead link is noticed
-    /// within 99 ms.
+    /// Returns the preset for a network without faults. Every message takes 0.1 to 0.5 ms, and a call over a link
+    /// that is down fails within 99 ms.
     pub const fn reliable() -> Conditions {
         Conditions {
             delay: DelayRange::micros(100, 500),
@@ -102,8 +102,8 @@ impl Conditions {
         }
     }
 
-    /// Returns conditions under which one request in ten and one reply in ten are lost, so that 81 % of
-    /// calls succeed. Requests take up to 26 ms longer.
+    /// Returns the preset for a lossy network. It drops 10 % of requests and 10 % of replies, so 81 % of calls
+    /// succeed. Requests also take up to 26 ms longer.
     pub const fn unreliable() -> Conditions {
         Conditions {
             extra_request_delay: DelayRange::millis(0, 26),
@@ -113,33 +113,33 @@ impl Conditions {
         }
     }
 
-    /// Returns these conditions, but with an additional delay for each 1,000 bytes of a message.
+    /// Sets an additional delay for each 1,000 bytes of a message.
     #[must_use]
     pub const fn with_slow_links(self, per_kilobyte: Duration) -> Conditions {
         Conditions { per_kilobyte, ..self }
     }
 
-    /// Returns these conditions, but with up to 7 s before a caller notices a dead link. This exposes
-    /// servers that call their peers sequentially.
+    /// Makes calls over a link that is down take up to 7 s to fail. This exposes servers that call their peers
+    /// sequentially.
     #[must_use]
     pub const fn with_long_delays(self) -> Conditions {
         Conditions { no_path_delay: DelayRange::millis(0, 6999), ..self }
     }
 
-    /// Returns these conditions, but with two out of three replies delayed by 200 to 2199 ms (0.7 s on average).
+    /// Delays two out of three replies by 200 to 2199 ms (0.7 s on average).
     #[must_use]
     pub const fn with_long_reordering(self) -> Conditions {
         Conditions { late_reply: 2.0 / 3.0, ..self }
     }
 
-    /// Returns these conditions, but with the given share of requests delivered a second time, up to 5 s later.
+    /// Duplicates requests with the given probability. The second copy arrives up to 5 s later.
     #[must_use]
     pub const fn with_duplicates(self, probability: f64) -> Conditions {
         Conditions { duplicate: probability, ..self }
     }
 
-    /// Returns these conditions, but with the given share of requests delayed by 0.2 to 5 s. Their callers
-    /// no longer wait for the reply.
+    /// Delays requests by 0.2 to 5 s with the given probability. The caller of a delayed request gets `NoReply`
+    /// instead of waiting for the reply.
     #[must_use]
     pub const fn with_late_requests(self, probability: f64) -> Conditions {
         Conditions { late_request: probability, ..self }

@@ -4,9 +4,9 @@ use labrt::node::Node;
 
 use crate::{ClientEnd, delivery::Shared, end::Link, state::State};
 
-/// A handle with which a client calls servers by name, when it learns their names only while it runs.
+/// Creates [`ClientEnd`]s by server name, for clients that discover servers at run time.
 ///
-/// It is cheap to clone. Like a [`ClientEnd`], it belongs to one incarnation of the calling node.
+/// A dialer is cheap to clone. Like a client end, it belongs to one incarnation of the calling node.
 ///
 /// ```
 /// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {

@@ -13,9 +13,11 @@ use crate::{
     state::Route,
 };
 
-/// A request type, with the type of its reply.
+/// An RPC request type, which specifies the method name and the reply type.
+///
+/// Implement this trait for the arguments of each RPC. See [`Service`](crate::Service) for an example.
 pub trait Rpc: Serialize + DeserializeOwned + Send + 'static {
-    /// The name of the method, such as `Raft.RequestVote`, by which a server finds the handler.
+    /// The method name, such as `Raft.RequestVote`. The server uses it to look up the handler.
     const METHOD: &'static str;
     /// The type that the handler returns.
     type Reply: Serialize + DeserializeOwned + Send + 'static;
@@ -23,16 +25,17 @@ pub trait Rpc: Serialize + DeserializeOwned + Send + 'static {
 
 /// The error returned by a call that will never get a reply.
 ///
-/// A lost request and a lost reply look the same, as in a real network. The server may have executed the
-/// request, may still do so, or may never do so.
+/// As in a real network, the caller cannot tell a lost request from a lost reply. The server may have executed the
+/// request already, may execute it later, or may never see it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("no reply; the request may or may not have been executed")]
 pub struct NoReply;
 
-/// A handle with which one server calls another.
+/// A handle for sending RPCs to one server.
 ///
-/// It is cheap to clone, and any number of calls may be in progress. It belongs to one incarnation of the
-/// calling node: once that is dead, every call returns [`NoReply`].
+/// A client end is cheap to clone, and supports any number of concurrent calls. It belongs to one incarnation of
+/// the calling node: once that incarnation is killed, every call returns [`NoReply`], even if the node restarts.
+/// See the [crate documentation](crate) for an example, and for the ways in which a call can fail.
 #[derive(Clone)]
 pub struct ClientEnd(pub(crate) Link);
 
@@ -51,11 +54,11 @@ pub struct Link {
 }
 
 impl ClientEnd {
-    /// Sends a request, and blocks until the reply arrives or the network reports that there is none.
+    /// Sends a request, and blocks until the reply arrives or the network reports that the call failed.
     ///
-    /// A call takes about a millisecond without faults, and may take seconds with them. So do not hold a
-    /// lock across a call, and call several servers from separate tasks. A call has no timeout: if the
-    /// handler never returns, the caller waits until the server is gone or unreachable.
+    /// A call takes about a millisecond on a reliable network, but can take seconds when there are faults. Do not
+    /// hold a lock across a call, and use a separate task for each server you call. There is no timeout: if the
+    /// handler never returns, the caller blocks until the server goes down or becomes unreachable.
     ///
     /// # Errors
     ///
@@ -64,8 +67,8 @@ impl ClientEnd {
     ///
     /// # Panics
     ///
-    /// Panics if the server has no handler for [`Rpc::METHOD`], or if the two sides disagree on its types.
-    /// These are programming errors, so retrying cannot help.
+    /// Panics if the server has no handler for [`Rpc::METHOD`], or if the caller and the server disagree on the
+    /// request or reply type. These are programming errors, so retrying would not help.
     #[track_caller]
     pub fn call<R: Rpc>(&self, request: &R) -> Result<R::Reply, NoReply> {
         // A caller that is killed unwinds from here: each further frame would cost thousands of instructions.
@@ -76,14 +79,14 @@ impl ClientEnd {
         self.finish::<R>(answer)
     }
 
-    /// Sends a one-way message, and returns immediately. Nothing tells the sender whether it arrives.
+    /// Sends a one-way message and returns immediately. The sender is not told whether the message arrives.
     ///
-    /// Call it as `end.send(&message)`. If a trait of yours gives `ClientEnd` a method `send`, that one is called
-    /// instead, and this one is `ClientEnd::send(&end, &message)`.
+    /// Call this as `end.send(&message)`. If one of your own traits adds a `send` method to `ClientEnd`, your
+    /// method takes precedence; write `ClientEnd::send(&end, &message)` to call this function instead.
     ///
     /// # Panics
     ///
-    /// As [`call`](Self::call) does, but only when the message arrives.
+    /// Panics under the same conditions as [`call`](Self::call), but not until the message arrives.
     #[track_caller]
     pub fn send<R: Rpc<Reply = ()>>(this: &ClientEnd, message: &R) {
         this.0.send(message);

@@ -1,4 +1,7 @@
-//! A simulated network that can delay, lose, duplicate and reorder calls.
+//! Remote procedure calls (RPCs) over a simulated network that can delay, drop, duplicate and reorder messages.
+//!
+//! In a lab, you define request types that implement [`Rpc`], send them with [`ClientEnd::call`], and handle them
+//! in a [`Service`]. The tests create the [`Network`] and inject the faults.
 //!
 //! ```text
 //!  ClientEnd ──request──▶ ┌─────────┐ ──request──▶ Service ──▶ your handler
@@ -37,32 +40,38 @@
 //! outcome.result.expect("no panic, no deadlock");
 //! ```
 //!
-//! - [`Rpc`] associates a request type with its reply type. A server calls another one with a [`ClientEnd`].
-//! - [`Dialer`] creates client ends by name, for clients that learn of servers while they run.
-//! - [`Service`] contains the handlers of a server, one for each method.
+//! - [`Rpc`] associates a request type with its reply type.
+//! - [`ClientEnd`] is the handle for calling one server.
+//! - [`Dialer`] creates client ends by name, for clients that discover servers at run time.
+//! - [`Service`] holds a server's handlers, one per method.
 //! - [`Network`] connects the servers by name, and decides what happens to every message.
-//! - [`Conditions`] are the delays and faults of links, with presets for the labs.
-//! - [`Stats`] and [`NetEvent`] show what happened. A [`MessageId`] identifies the same message in every run
-//!   with the same seed.
-//! - [`Network::intercept`] overrides the random faults of individual messages.
-//! - Out of scope: threads and time (`labrt`), encoding (`labgob`), and anything specific to Raft. Messages
-//!   cross the network as bytes, so caller and server cannot share references.
+//! - [`Conditions`] configures link delays and fault probabilities, and has presets for the labs.
+//! - [`Stats`] and [`NetEvent`] report what happened. A [`MessageId`] identifies a message across runs with the
+//!   same seed.
+//! - [`Network::intercept`] overrides the random faults for individual messages.
+//!
+//! Messages cross the network as bytes, so a caller and a server cannot share references. Encoding is left to
+//! `labgob`, and threads and time to `labrt`. Nothing in this crate is specific to Raft.
 //!
 //! # What can happen to a call
 //!
-//! A request arrives only if its link is up and its server is registered, both when it is sent and when it
-//! arrives. A reply is sent only if its link is up. Otherwise, the caller gets [`NoReply`] after
-//! [`Conditions::no_path_delay`]. After the request has arrived, the caller gets [`NoReply`] within 100 ms if
-//! the server is unregistered, replaced or killed, or if the link of the reply goes down. A reply that is already
-//! in flight is then lost too, unless it was delayed ([`Conditions::late_reply`]). If a handler never returns, its
-//! caller waits until the server or the link is lost in one of these ways.
+//! Each pair of nodes is connected by two one-way *links*: a request travels over one, and its reply over the
+//! other. Besides the random faults in [`Conditions`], a call can go wrong in these ways:
 //!
-//! Every message has its own random numbers, which depend only on the seed, the link, and the number of the message
-//! on it. So an additional message on one link does not change what happens on another.
+//! - **No path.** A request is delivered only if its link is up and the server is registered, both when the request
+//!   is sent and when it arrives. A reply is sent only if the return link is up. Otherwise, the caller gets
+//!   [`NoReply`] after [`Conditions::no_path_delay`].
+//! - **Cut off.** If the server is unregistered, replaced or killed after the request arrives, or the return link
+//!   goes down, the caller gets [`NoReply`] within 100 ms. A reply that is already in flight is lost too, unless it
+//!   was delayed by [`Conditions::late_reply`].
+//! - **The handler never returns.** Calls have no timeout, so the caller blocks until the call is cut off.
 //!
-//! All of this applies to both engines of labrt: the simulation, and the real engine, which uses OS threads and the
-//! wall clock. On the real engine, a busy machine can exceed the upper bounds, and a reply that arrives just as its
-//! server is killed may still be delivered.
+//! The random choices for a message depend only on the seed, the link, and the message's sequence number on that
+//! link. Sending an extra message on one link therefore does not change the faults on another.
+//!
+//! These rules hold both in a simulation and on labrt's real engine, which uses OS threads and the wall clock. On
+//! the real engine, a busy machine can exceed the time bounds, and a reply that arrives just as its server is
+//! killed may still be delivered.
 
 mod calls;
 mod conditions;

@@ -1,9 +1,9 @@
 use std::{fmt, time::Duration};
 
-/// The identity of a message: the n-th request or reply on its link.
+/// Identifies a message as the n-th request or reply on a link.
 ///
-/// The faults of a message depend only on its id and the seed. So an id refers to the same message in every
-/// run with the same seed, provided that the link carries that many messages.
+/// The faults that affect a message depend only on its id and the seed. An id therefore refers to the same message
+/// in every run with that seed, provided that the link carries that many messages.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageId {
     /// The sender.
@@ -12,7 +12,7 @@ pub struct MessageId {
     pub to: String,
     /// Request or reply. The two are numbered separately.
     pub kind: MessageKind,
-    /// Position among all messages of its kind on this link, from 0.
+    /// The zero-based sequence number among messages of this kind on this link.
     pub number: u64,
 }
 
@@ -56,10 +56,10 @@ pub struct Outgoing<'a> {
     pub bytes: &'a [u8],
 }
 
-/// The decision of an interceptor about a message.
+/// What an [interceptor](crate::Network::intercept) decides to do with a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
-    /// The random fate of the message applies.
+    /// The message is subject to the usual random faults.
     Default,
     /// The message is lost.
     Lost,

@@ -10,9 +10,11 @@ use crate::{
 
 /// A simulated network: named servers, links between them, and messages in flight.
 ///
-/// This is a handle: clones refer to the same network, which lives until the last clone is dropped. Client
-/// ends do not keep it alive. Names may be used before servers are registered under them. Every pair of
-/// names has a link in each direction, initially up.
+/// Every pair of names is connected by one link in each direction, and all links start out up. You can use a name
+/// before a server is registered under it.
+///
+/// A `Network` is a handle: clones refer to the same network, which lives until the last clone is dropped. Client
+/// ends do not keep it alive.
 ///
 /// ```
 /// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
@@ -30,16 +32,16 @@ pub struct Network {
 }
 
 impl Network {
-    /// Creates a network without servers. It is [reliable](Conditions::reliable), with all links up.
+    /// Creates a [reliable](Conditions::reliable) network with no servers and all links up.
     #[track_caller]
     pub fn new() -> Network {
         labrt::harness_only!("Network::new");
         Network::default()
     }
 
-    /// Creates a client end with which the node `from` calls the server `to`, which need not be registered yet.
+    /// Creates a client end for calls from the node `from` to the server `to`, which need not be registered yet.
     ///
-    /// Client ends between the same names share their links.
+    /// All client ends between the same pair of names use the same links.
     ///
     /// # Panics
     ///
@@ -48,23 +50,23 @@ impl Network {
         self.dialer(from).end(to)
     }
 
-    /// Creates a handle with which the node `from` calls any server by name.
+    /// Creates a [`Dialer`] that lets the node `from` call any server by name.
     pub fn dialer(&self, from: &Node) -> Dialer {
         Dialer { network: Arc::downgrade(&self.shared), owner: from.clone() }
     }
 
-    /// Registers `service` under the name of `node`. Its handlers run in tasks of `node`.
+    /// Registers `service` under the name of `node`. The handlers run as tasks on that node.
     ///
-    /// An earlier service under the same name is replaced. Callers whose requests it has received get
-    /// [`NoReply`](crate::NoReply) within 100 ms.
+    /// This replaces any service already registered under the name. Pending calls that have reached the old service
+    /// fail with [`NoReply`](crate::NoReply) within 100 ms.
     pub fn serve(&self, node: &Node, service: Service) {
         self.replace(&node.name(), Some(Server { node: node.clone(), service }));
     }
 
     /// Unregisters the server called `name`.
     ///
-    /// Callers whose requests it has received get [`NoReply`](crate::NoReply) within 100 ms. Its handlers keep
-    /// running until its node is killed.
+    /// Pending calls that have reached the server fail with [`NoReply`](crate::NoReply) within 100 ms. Handlers
+    /// that are already running continue until the node is killed.
     pub fn remove(&self, name: &str) {
         self.replace(name, None);
     }
@@ -81,10 +83,10 @@ impl Network {
 
     /// Sets whether the link from `from` to `to` is up. The other direction is a separate link.
     ///
-    /// The link of a request must be up when the request is sent and when it arrives. A reply is lost if its
-    /// link goes down at any time between the arrival of the request and that of the reply, even if the link
-    /// comes back up. The caller then gets [`NoReply`](crate::NoReply) within 100 ms. Delayed replies
-    /// ([`Conditions::late_reply`]) always arrive.
+    /// A request is delivered only if its link is up both when it is sent and when it arrives. A reply is lost if
+    /// the return link goes down at any point after the request arrives and before the reply does, even if the link
+    /// comes back up. The caller then gets [`NoReply`](crate::NoReply) within 100 ms. The exception is a delayed
+    /// reply ([`Conditions::late_reply`]), which always arrives.
     ///
     /// # Panics
     ///
@@ -101,13 +103,14 @@ impl Network {
         report_aborted(&self.shared, aborted);
     }
 
-    /// Sets the conditions of all links that have none of their own, for messages sent from now on.
+    /// Sets the network-wide conditions for messages sent from now on. Links configured with
+    /// [`set_link_conditions`](Self::set_link_conditions) are not affected.
     pub fn set_conditions(&self, conditions: Conditions) {
         self.shared.state.lock().conditions = conditions;
     }
 
-    /// Sets the conditions of the link from `from` to `to`, for messages sent from now on. `None` restores
-    /// those of the network.
+    /// Overrides the conditions on the link from `from` to `to`, for messages sent from now on. Pass `None` to
+    /// return to the network-wide conditions.
     ///
     /// # Panics
     ///
@@ -116,28 +119,28 @@ impl Network {
         self.shared.state.lock().link_between(from, to).1.conditions = conditions;
     }
 
-    /// Sets whether requests and one-way messages arrive in the order in which they were sent on their link, from now on.
+    /// Enables or disables in-order delivery of subsequent requests and one-way messages on each link.
     ///
-    /// They can still be lost, but not duplicated, and a late one holds up those after it. The handler of a
-    /// [one-way message](ClientEnd::send) returns before the next handler begins. Handlers of calls run side by side, and
-    /// replies keep no order.
+    /// With ordering enabled, these messages can still be lost, but are never duplicated, and a late message delays
+    /// the ones behind it. The handler for a [one-way message](ClientEnd::send) returns before the next handler
+    /// starts. Handlers for calls still run concurrently, and replies can arrive in any order.
     pub fn keep_order(&self, keeps_order: bool) {
         self.shared.state.lock().keeps_order = keeps_order;
     }
 
     /// Restricts random faults to the given messages.
     ///
-    /// Other messages are not lost, duplicated or delayed, unless the conditions make a loss certain. Normal
-    /// delays, and the faults of the given messages, stay the same. So a run can be replayed with some of
-    /// its faults removed.
+    /// Use this to replay a run with some of its faults removed. The given messages suffer the same faults as
+    /// before, and normal latency is unchanged. No other message is lost, duplicated or delivered late, unless the
+    /// conditions make its loss certain.
     pub fn keep_faults(&self, messages: impl IntoIterator<Item = MessageId>) {
         self.shared.state.lock().faulty = Some(messages.into_iter().collect());
     }
 
-    /// Calls `interceptor` for each message that is about to be sent. Its decision overrides the random one.
+    /// Calls `interceptor` before each message is sent. The [`Decision`] it returns overrides the random faults.
     ///
-    /// It is called even if the message has no path. Like an [observer](Self::observe), it must not block.
-    /// It runs in the sending task: the caller's, or the handler's.
+    /// The interceptor is called even if the destination is unreachable. It runs in the sending task: the caller's
+    /// for a request, and the handler's for a reply. Like an [observer](Self::observe), it must not block.
     ///
     /// # Panics
     ///
@@ -150,8 +153,8 @@ impl Network {
         assert!(is_set.is_ok(), "the network already has an interceptor");
     }
 
-    /// Returns the number of requests that handlers registered under `name` have received, over all
-    /// incarnations, duplicates included.
+    /// Returns the number of requests that the server `name` has received across all of its incarnations, including
+    /// duplicates.
     pub fn requests_served(&self, name: &str) -> u64 {
         self.shared.state.lock().served(name)
     }
@@ -161,12 +164,13 @@ impl Network {
         self.shared.state.lock().stats
     }
 
-    /// Calls `observer` for every event of every message from now on, in addition to earlier observers.
+    /// Adds an observer that is called for every subsequent [`NetEvent`]. Existing observers stay registered.
     ///
-    /// It runs wherever the event happens, inside or outside a task, so it must not block. It should not own
-    /// a handle to this network, which would then never be dropped. On the real engine, several threads may
-    /// call it at the same time, and events of different calls may be out of order. Events of one call are
-    /// in order, unless the call is cut off.
+    /// The observer runs wherever the event occurs, possibly outside any task, so it must not block. It should not
+    /// own a handle to this network, because the reference cycle would keep the network from being dropped.
+    ///
+    /// On the real engine, several threads may call the observer concurrently, and events from different calls may
+    /// be reported out of order. The events of a single call are in order, unless the call is cut off.
     pub fn observe(&self, observer: impl Fn(&NetEvent<'_>) + Send + Sync + 'static) {
         self.shared.watch.observe(Box::new(observer));
     }
@@ -184,12 +188,12 @@ impl fmt::Debug for Network {
     }
 }
 
-/// Statistics of a [`Network`](crate::Network) since it was created.
+/// Traffic counters for a [`Network`](crate::Network), accumulated since it was created.
 ///
-/// Second copies are counted only in `duplicates`. Every request is counted in at most one of
-/// `requests_lost`, `late_requests`, `replies`, `replies_lost`, `no_path` and `cut_off`. A request that is
-/// counted in none of them is one-way, is in flight, waits for its handler, or arrived late when the server was gone.
-/// `replies` includes `late_replies`.
+/// Each request counts towards at most one of `requests_lost`, `late_requests`, `replies`, `replies_lost`,
+/// `no_path` and `cut_off`. It counts towards none of them if it is a one-way message, is still in flight or being
+/// handled, or arrived late after the server was gone. The second copy of a duplicated request counts only towards
+/// `duplicates`. `replies` includes `late_replies`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Stats {
     /// Requests sent.
@@ -206,9 +210,10 @@ pub struct Stats {
     pub late_replies: u64,
     /// Requests delivered a second time.
     pub duplicates: u64,
-    /// Requests delivered when their callers no longer waited.
+    /// Requests delivered after the caller had stopped waiting.
     pub late_requests: u64,
-    /// Requests and replies without a path: the link was down, or no live server was registered under the name.
+    /// Requests and replies that could not be delivered, because the link was down or no live server was registered
+    /// under the destination name.
     pub no_path: u64,
     /// Calls whose server disappeared, or whose reply link went down, during the call.
     pub cut_off: u64,

@@ -4,7 +4,7 @@ use labrt::guard::Guarded;
 
 use crate::{Rpc, content, delivery::Body};
 
-/// The handlers of a server, one for each method.
+/// A server's RPC handlers, one per method.
 ///
 /// A handler takes a request and returns the reply. Each request is handled in a separate task on the
 /// server's node, so handlers may block, and several may run at the same time.
@@ -51,8 +51,8 @@ impl Service {
 
     /// Adds a handler for requests of type `R`.
     ///
-    /// In reports, its tasks have the name of the method, and the line of this call as the place where they
-    /// were spawned.
+    /// In reports, the tasks that run the handler are named after the method, and their spawn location is the line
+    /// that called `on`.
     ///
     /// # Panics
     ///
@@ -77,7 +77,8 @@ impl Service {
         self.and(Service { methods: vec![Method { name, at, handle: Arc::new(handle) }] })
     }
 
-    /// Adds the handlers of `other`, so that a key/value server and its Raft can share a name.
+    /// Merges in the handlers of `other`. For example, this lets a key/value server and its Raft peer share one
+    /// name on the network.
     ///
     /// # Panics
     ///

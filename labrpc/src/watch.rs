@@ -9,15 +9,16 @@ use std::{
     time::Duration,
 };
 
-/// An event of a message, such as its delivery.
+/// Something that happened to a message, such as being sent, delivered or lost.
 #[derive(Debug, Clone, Copy)]
 pub struct NetEvent<'a> {
     /// Time since the run began.
     pub at: Duration,
-    /// The number of the call in the whole network, from 0. A request, its second copy and its reply share it.
+    /// The call's zero-based sequence number across the whole network. A request, its duplicate and its reply all
+    /// have the same number.
     pub call: u64,
-    /// The number of the message on its link, from 0. Events of a reply that was sent have the number of the
-    /// reply, and all others that of the request.
+    /// The message's zero-based sequence number on its link. This is the reply's number if the event concerns a
+    /// reply that was sent, and the request's number otherwise.
     pub message: u64,
     /// What happened.
     pub kind: NetEventKind,
@@ -46,7 +47,7 @@ pub enum NetEventKind {
     RequestLost,
     /// The request was duplicated; the second copy arrives later.
     RequestDuplicated,
-    /// The request will arrive late, as a rule after its caller has got `NoReply`.
+    /// The request will arrive late, usually after the caller has received `NoReply`.
     RequestLate,
     /// The handler has returned, and its reply is sent.
     ReplySent,
@@ -56,11 +57,12 @@ pub enum NetEventKind {
     ReplyLost,
     /// The reply is delayed.
     ReplyLate,
-    /// The reply is dropped, because its request was a second copy or late, or its call was cut off.
+    /// The reply was discarded, because the request was a duplicate or arrived late, or the call was cut off.
     ReplyDiscarded,
-    /// The request or the reply has no path: its link is down, or no live server is registered under the name.
+    /// The request or reply could not be delivered, because its link is down or no live server is registered under
+    /// the destination name.
     NoPath,
-    /// The server was removed or killed, or the link of the reply went down, during the call.
+    /// During the call, the server was removed or killed, or the return link went down.
     CutOff,
 }
 

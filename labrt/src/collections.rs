@@ -1,10 +1,11 @@
 //! std's hash maps and sets with a deterministic iteration order.
 //!
-//! std's hashers have random keys, so the iteration order differs between runs. Here, the hash of a value is
-//! always the same. The order is still arbitrary: use a `BTreeMap` where it matters.
+//! The standard hasher is randomly keyed, so iteration order changes from run to run, which would make failures
+//! impossible to reproduce. The types in this module use a fixed hasher instead. Their order is still arbitrary, so
+//! use a `BTreeMap` if order matters.
 //!
-//! std provides `new` and `with_capacity` only for its own hasher. Here they come from the trait [`HashExt`];
-//! `default()` and `collect()` work without it.
+//! std defines `new` and `with_capacity` only for its own hasher. To use them with these types, import [`HashExt`].
+//! `default()` and `collect()` work without that import.
 //!
 //! ```
 //! use labrt::collections::{HashExt, HashMap, HashSet};
@@ -24,7 +25,7 @@ pub type HashMap<K, V> = std::collections::HashMap<K, V, BuildHasherDefault<Fixe
 /// [`std::collections::HashSet`] with a fixed hasher. Create one with `HashSet::default()`.
 pub type HashSet<T> = std::collections::HashSet<T, BuildHasherDefault<FixedHasher>>;
 
-/// The usual constructors, for [`HashMap`] and [`HashSet`].
+/// An extension trait that adds `new` and `with_capacity` to [`HashMap`] and [`HashSet`].
 pub trait HashExt: Default {
     /// Creates an empty collection.
     fn new() -> Self {
@@ -49,8 +50,9 @@ impl<T> HashExt for HashSet<T> {
     }
 }
 
-/// The hasher of [`HashMap`] and [`HashSet`]: fast, the same on every machine, and without protection
-/// against keys chosen to collide.
+/// The hasher used by [`HashMap`] and [`HashSet`].
+///
+/// It is fast and gives the same results on every machine, but does not resist deliberate collisions.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct FixedHasher(u64);
 

@@ -2,16 +2,27 @@ use std::time::Duration;
 
 use crate::backend;
 
-/// The settings of a run. Start from [`Config::with_seed`] and change what you need.
+/// The settings for a run.
+///
+/// Start from [`Config::with_seed`] and override the fields you need:
+///
+/// ```
+/// use labrt::sim::{self, Config};
+/// use labrt::time::{Duration, sleep};
+///
+/// let config = Config { time_limit: Some(Duration::from_secs(2)), ..Config::with_seed(7) };
+/// let outcome = sim::run(config, || sleep(Duration::from_secs(60)));
+/// assert_eq!(outcome.result.unwrap_err().kind, sim::FailureKind::TimeLimit);
+/// ```
 #[derive(Debug, Clone, PartialEq)]
 pub struct Config {
     /// The seed from which all random choices of the run are derived.
     pub seed: u64,
-    /// The point from which the run makes other choices than those of its seed, if any.
+    /// An optional point where the run diverges from the choices that its seed would normally produce.
     pub fork: Option<Fork>,
     /// Virtual time after which the run fails; `None` for no limit.
     pub time_limit: Option<Duration>,
-    /// The name of the run, such as the name of the test. It is printed if a stack overflow ends the process.
+    /// A name for the run, such as the test name. It is printed if a stack overflow aborts the process.
     pub name: String,
     /// Maximum number of live tasks. Default: 10,000.
     pub max_tasks: usize,
@@ -24,15 +35,18 @@ pub struct Config {
     pub schedule: Schedule,
     /// How tasks are implemented. This does not affect the run.
     pub backend: Backend,
-    /// Simulation, or OS threads and the wall clock.
+    /// Whether to simulate the run, or to use OS threads and the wall clock.
     pub engine: Engine,
-    /// How much CPU time a task may use between context switches, or how long it may block outside labrt, before
-    /// the run fails as stuck. Tasks of the main node, which run the test itself, may compute four times as long,
-    /// except in [`Node::run`](crate::node::Node::run). Where the system does not measure a thread (blocking needs
-    /// `/proc` on Linux), the limit is twenty times as long, on the wall clock.
-    /// Default: 3 s.
+    /// The watchdog timeout. Default: 3 s.
+    ///
+    /// The run fails as stuck if a task uses this much CPU time without a context switch, or blocks outside labrt
+    /// for this long. Tasks on the main node, which run the test itself, get four times as much CPU time, except
+    /// inside [`Node::run`](crate::node::Node::run). If the OS does not provide per-thread measurements (on Linux,
+    /// detecting a blocked thread requires `/proc`), the watchdog falls back to a wall-clock limit that is twenty
+    /// times as long.
     pub patience: Duration,
-    /// Set to print nothing when a task panics. The message is still in the [`Failure`](crate::sim::Failure).
+    /// Suppresses the output when a task panics. The message is still available in the
+    /// [`Failure`](crate::sim::Failure).
     pub quiet: bool,
 }
 
@@ -62,19 +76,22 @@ impl Default for Config {
     }
 }
 
-/// An alternative continuation of a run: the same up to an instant, and with other random numbers from then on.
+/// A branch point in a run.
+///
+/// A forked run is identical to the original up to the time `at`, and uses different random numbers from then on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fork {
     /// The virtual time of the fork.
     pub at: Duration,
-    /// The number of the continuation. Each gives different random numbers.
+    /// Which branch to take. Each value produces different random numbers.
     pub branch: u64,
 }
 
 /// How often a task is preempted at a lock or channel operation.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Preempt {
-    /// The seed picks a probability of 0, 1, 10 or 50 %: some bugs need many switches, others few.
+    /// The seed selects a probability of 0, 1, 10 or 50 %, because some bugs need many context switches and others
+    /// need few.
     BySeed,
     /// Tasks are preempted with this probability (0 to 1) at each operation.
     Probability(f64),
@@ -82,11 +99,15 @@ pub enum Preempt {
 
 /// How the scheduler picks the next runnable task.
 ///
-/// The table shows how many of 1,000 seeds find each of three planted bugs, and the first seed that does.
-/// (`labrt/examples/exploration.rs` prints it.) The bugs are an update that is lost if a context switch comes
-/// between two particular operations out of about sixty, two locks that are acquired in opposite order in one
-/// of thirty rounds, and a notification sent before the wait. No probability of preemption is best for all, so
-/// by default the seed picks one.
+/// The table compares the strategies on three deliberately introduced bugs:
+///
+/// - a lost update, which needs a context switch between two particular operations out of about sixty;
+/// - a lock-order inversion, which occurs in one of thirty rounds;
+/// - a lost wake-up, where the notification is sent before the wait begins.
+///
+/// Each cell shows how many of 1,000 seeds detect the bug, and the first seed that does. No single preemption
+/// probability is best for all three bugs, so by default the seed selects one. The table is generated by
+/// `labrt/examples/exploration.rs`.
 ///
 /// | schedule, preemption | lost update | lock-order inversion | lost wake-up |
 /// | --- | --- | --- | --- |
@@ -100,32 +121,36 @@ pub enum Preempt {
 /// | POS | 23 of 1000, first 8 | 32 of 1000, first 19 | 137 of 1000, first 13 |
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Schedule {
-    /// A random runnable task.
+    /// Picks a runnable task at random.
     Random,
-    /// Priorities with change points (PCT; Burckhardt et al., ASPLOS 2010). Every task has a random
-    /// priority, and runs until it waits or a task of higher priority can run. At `changes` operations,
-    /// chosen at random among the first `length` of the run, the running task gets the lowest priority. This
-    /// finds bugs that need few but well-placed switches. [`Config::preempt`] has no effect.
+    /// Probabilistic concurrency testing (PCT; Burckhardt et al., ASPLOS 2010).
+    ///
+    /// Each task gets a random priority, and runs until it blocks or a higher-priority task becomes runnable. The
+    /// scheduler randomly picks `changes` of the run's first `length` operations as change points, where the
+    /// running task drops to the lowest priority. This finds bugs that need a few precisely placed context
+    /// switches. [`Config::preempt`] has no effect.
     Pct {
         /// Number of change points: one less than the depth of the bugs to find.
         changes: u32,
-        /// Approximate number of lock and channel operations of a run.
+        /// Approximate number of lock and channel operations in a run.
         length: u64,
     },
-    /// Partial order sampling, in its basic form (POS; Yuan et al., CAV 2018). Every operation has a random priority,
-    /// and the pending operation with the highest runs. So an operation with a low priority waits for many others.
-    /// [`Config::preempt`] has no effect.
+    /// Basic partial order sampling (POS; Yuan et al., CAV 2018).
+    ///
+    /// Each operation gets a random priority, and the highest-priority pending operation runs next. A low-priority
+    /// operation is therefore delayed past many others. [`Config::preempt`] has no effect.
     Pos,
 }
 
-/// The engine of a run.
+/// Whether a run is simulated, or executes on real threads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Engine {
-    /// Virtual time, one task at a time, with every choice derived from the seed.
+    /// Runs one task at a time in virtual time, and derives every choice from the seed.
     Simulated,
-    /// OS threads and the wall clock. The seed affects only [`rand`](crate::rand). Of the other settings,
-    /// only `time_limit` and `stack_size` are used, and a task that never returns to labrt is not detected
-    /// before the time limit.
+    /// Runs tasks on OS threads with the wall clock.
+    ///
+    /// The seed affects only [`rand`](crate::rand), and the only other settings that apply are `time_limit` and
+    /// `stack_size`. A task that is stuck outside labrt goes undetected until the time limit.
     Real,
 }
 

@@ -1,6 +1,6 @@
-//! Events: closures that run at a given time, without a task of their own.
+//! Events: closures that the scheduler runs at a given time, outside any task.
 //!
-//! A network delivers its messages this way, so a message in flight needs no stack.
+//! The simulated network delivers messages with events, which avoids allocating a stack for each message in flight.
 
 use std::time::Duration;
 

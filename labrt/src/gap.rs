@@ -8,12 +8,15 @@ use crate::kernel::{self, Kernel};
 use crate::place;
 use crate::task;
 
-/// The moment after a task has released its last lock, and before its next operation. It has not waited in between.
+/// The window between two critical sections, in which state that a task has just read can become stale.
+///
+/// A gap begins when a task releases the last lock it holds, and ends at the task's next lock or channel operation,
+/// provided that the task has not blocked in between.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Gap {
-    /// Where the task acquired the lock that it has released.
+    /// Where the task acquired the lock that it just released.
     pub after: &'static Location<'static>,
-    /// Where it is about to use a lock or a channel.
+    /// Where the task is about to use a lock or a channel.
     pub before: &'static Location<'static>,
 }
 
@@ -44,8 +47,9 @@ pub(crate) struct Hook {
     call: Arc<dyn Fn(PausePoint) + Send + Sync>,
 }
 
-/// Calls `hook` at every [`Gap`] that begins from now on, in source files whose path contains `folder`. The hook runs in
-/// the task, and may sleep. Does nothing outside a simulation.
+/// Calls `hook` at every subsequent [`Gap`] in source files whose path contains `folder`.
+///
+/// The hook runs in the task that reached the gap, and may sleep. Does nothing outside a simulation.
 #[track_caller]
 pub fn at_gaps(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static) {
     crate::harness_only!("sim::at_gaps");
@@ -53,8 +57,10 @@ pub fn at_gaps(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static)
     install(Some(Hook { folder, after_waits: false, call }));
 }
 
-/// Like [`at_gaps`], but also calls `hook` before a task's first operation after its start or a wait: what made it run may
-/// be out of date by then. Both places of such a gap are the same. Tasks that only visit a node are left alone there.
+/// Like [`at_gaps`], but also calls `hook` before a task's first operation after it starts or wakes up.
+///
+/// By that point, the condition that woke the task may no longer hold. For these calls, [`Gap::after`] and
+/// [`Gap::before`] are the same location. Wake-ups inside [`Node::run`](crate::node::Node::run) are skipped.
 #[track_caller]
 pub fn at_gaps_and_wakeups(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static) {
     crate::harness_only!("sim::at_gaps_and_wakeups");

@@ -1,5 +1,10 @@
 //! Threads, time, locks and channels that run as one deterministic simulation.
 //!
+//! Lab code (the code that students write) uses this crate in place of `std::thread`, `std::time` and std's locks
+//! and channels. A simulated thread is called a *task*, and a simulated machine a *node*. Only one task runs at a
+//! time, and a *seed* determines every scheduling decision and random number, so rerunning with the same seed
+//! reproduces a failure exactly. Time is virtual: when all tasks are blocked, the clock jumps to the next timer.
+//!
 //! ```text
 //!   student's code:   spawn   sleep   lock   wait   send   recv   call
 //!                        │      │       │      │      │      │      │
@@ -29,47 +34,51 @@
 //! assert_eq!(outcome.result.unwrap(), "good morning");
 //! assert!(outcome.report.virtual_time >= a_day);
 //!
-//! // A deadlock ends the run. The failure lists the tasks (simulated threads) and the lines at which they wait.
+//! // A deadlock fails the run. The failure lists each task and the line where it is blocked.
 //! let outcome = sim::run(Config::with_seed(7), || channel::never::<()>().recv());
 //! assert!(outcome.result.unwrap_err().message.contains("no task can ever run again"));
 //! ```
 //!
-//! Locks and hash maps work anywhere. Most other functions panic if they are called outside [`sim::run`],
-//! which the lab's tests call for you. In a unit test, call [`simulate`].
+//! Locks and hash maps work anywhere. Most other functions panic unless they are called during a *run*, that is,
+//! inside [`sim::run`]. The lab tests start a run for you. In your own unit tests, use [`simulate`].
 //!
-//! For lab code, which is what students write, with the most useful parts of familiar interfaces:
+//! # Modules
 //!
-//! - [`thread`] and [`time`]: as in `std`, and a [`time::Timer`] as in Go.
-//! - [`sync`]: as in `parking_lot`.
-//! - [`channel`]: as in `crossbeam_channel`, with [`channel::select!`].
-//! - [`rand`]: a random number generator for each node, and named streams.
-//! - [`collections`]: std's hash maps and sets, with a deterministic order. Create them with `HashMap::default()`.
-//! - [`println!`](crate::println): prints to the log of the run.
+//! Lab code uses these modules, which provide the most useful parts of familiar APIs:
 //!
-//! For the harness:
+//! - [`thread`] and [`time`] follow `std`, and add a Go-style [`time::Timer`].
+//! - [`sync`] provides locks and condition variables, and follows `parking_lot`.
+//! - [`channel`] follows `crossbeam_channel`, including [`channel::select!`].
+//! - [`rand`] provides a seeded random number generator for each node, and named random streams.
+//! - [`collections`] provides std's hash maps and sets with a deterministic iteration order. Create them with
+//!   `HashMap::default()`.
+//! - [`println!`](crate::println) prints to the run's log.
 //!
-//! - [`sim`]: runs a closure as a simulation, and returns its outcome.
-//! - [`node`]: servers that can be killed and paused, and that have their own clocks.
-//! - [`event`] and [`oneshot`]: the building blocks of a network.
+//! The test harness also uses these:
 //!
-//! Out of scope: networks and Raft. A simulation does not depend on real time; only the watchdog uses it, to
-//! abort a run that is stuck.
+//! - [`sim`] runs a closure as a simulation and returns the outcome. It can also use OS threads and the wall clock
+//!   instead, which is called the [real engine](sim::Engine::Real).
+//! - [`node`] kills and pauses servers, and gives each server its own clock.
+//! - [`event`] and [`oneshot`] are the building blocks for a simulated network.
 //!
-//! # The contract of a node
+//! This crate knows nothing about networking (see `labrpc`) or Raft. A simulation does not depend on wall-clock
+//! time, except that a watchdog aborts runs that are stuck.
 //!
-//! - A task belongs to the node on which it was spawned, as do the tasks that it spawns in turn.
-//! - [`Node::kill`](node::Node::kill) ends all tasks of the node before it returns, or right after the event
-//!   that calls it. The node cannot ignore or delay this, and none of its code runs afterwards.
-//! - Each task unwinds at the labrt call in which it waits or was preempted: its destructors run, and its
-//!   locks are released without poisoning. Code that catches the unwinding is unwound again at its next
-//!   labrt call.
-//! - A destructor that runs because of a kill may use labrt, but does not wait. If a `send` or `recv` would
-//!   block, it returns immediately, as if the channel were disconnected; a `select!` without `default` that
-//!   would block panics. A wait on a condition variable returns immediately, as if it had timed out. A task
-//!   whose destructor needs a lock that a live node holds is abandoned, with a warning.
-//! - Restarting a node creates a new incarnation with the same name. It shares nothing with the old one,
-//!   except what the harness passes on, such as a disk.
-//! - A panic in a task fails the whole run. A kill is not a panic, and prints no message.
+//! # Node lifecycle
+//!
+//! - A task belongs to the node it was spawned on, and so do any tasks it spawns.
+//! - [`Node::kill`](node::Node::kill) simulates a crash. It terminates all of the node's tasks before it returns
+//!   or, if called from an [`event`], right after that event. The node cannot ignore or delay the kill, and none of
+//!   its code runs afterwards.
+//! - A killed task unwinds from the labrt call where it was blocked or preempted. Its destructors run, and its
+//!   locks are released without poisoning. If the task catches the unwind, it unwinds again at its next labrt call.
+//! - Destructors that run during a kill may call labrt, but cannot block. A `send` or `recv` that would block
+//!   returns immediately, as if the channel were disconnected. A `select!` that would block panics, unless it has a
+//!   `default` arm. Waiting on a condition variable returns immediately, as if the wait had timed out. If a
+//!   destructor needs a lock held by a live node, its task is abandoned with a warning.
+//! - Restarting a node creates a new *incarnation* with the same name. The new incarnation shares nothing with the
+//!   old one, except what the harness hands to it, such as a disk.
+//! - A panic in any task fails the whole run. A kill does not count as a panic, and prints no message.
 
 #![expect(clippy::inline_always, reason = "only in every step or operation, where it was measured")]
 

@@ -1,7 +1,7 @@
-//! Nodes: servers that the harness can kill and pause, and that have their own clocks.
+//! Nodes: simulated machines that the harness can kill and pause, each with its own clock.
 //!
-//! The [contract of a node](crate#the-contract-of-a-node) describes what a kill does to tasks, destructors
-//! and locks.
+//! See [Node lifecycle](crate#node-lifecycle) for what happens to tasks, destructors and locks when a node is
+//! killed.
 
 use std::fmt;
 use std::panic::Location;
@@ -15,7 +15,11 @@ use crate::sim::TaskInfo;
 use crate::task;
 use crate::thread::{JoinHandle, spawn_on};
 
-/// A handle to one incarnation of a node. Clones refer to the same incarnation.
+/// A handle to one incarnation of a node.
+///
+/// A node is a simulated server or client: a group of tasks that share a clock and a random stream. An incarnation
+/// lasts from [`Node::new`] until [`Node::kill`], and a killed incarnation never runs again. To restart a node,
+/// create a new incarnation with the same name. Clones of a handle refer to the same incarnation.
 ///
 /// ```
 /// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
@@ -39,25 +43,25 @@ pub struct Node {
     incarnation: u32,
 }
 
-/// A live task of a node.
+/// A snapshot of a task that has not finished.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LiveTask {
     /// The identity of the task.
     pub info: TaskInfo,
-    /// What the task waits for; `None` if it is runnable.
+    /// What the task is waiting for, or `None` if it is runnable.
     pub waits_for: Option<&'static str>,
-    /// The source line at which it waits.
+    /// The source line where the task is blocked.
     pub at: Option<&'static Location<'static>>,
-    /// `true` if the task will run again by itself: it is runnable, or waits with a timeout.
+    /// `true` if the task will run again without being notified, because it is runnable or its wait has a timeout.
     pub will_run: bool,
-    /// The source lines at which it acquired the locks that it holds.
+    /// The source lines where the task acquired the locks it currently holds.
     pub holds: Vec<&'static Location<'static>>,
 }
 
 impl LiveTask {
-    /// The value of [`waits_for`](Self::waits_for) during a call.
+    /// The value of [`waits_for`](Self::waits_for) while the task waits for an RPC reply.
     pub const REPLY: &str = "a reply";
-    /// The value of [`waits_for`](Self::waits_for) until a condition variable is notified.
+    /// The value of [`waits_for`](Self::waits_for) while the task waits on a condition variable.
     pub const CONDVAR: &str = "a condition variable";
 }
 
@@ -76,14 +80,14 @@ impl std::error::Error for Killed {}
 impl Node {
     /// Creates a new incarnation of the node called `name`. Incarnations are numbered from 0.
     ///
-    /// This does not affect earlier incarnations: kill a server before you restart it.
+    /// Earlier incarnations keep running, so kill a server before you restart it.
     #[track_caller]
     pub fn new(name: &str) -> Self {
         crate::harness_only!("Node::new");
         Node::of(act(|| real::add_node(name), |kernel| kernel.add_node(name)))
     }
 
-    /// Returns the node of the running task: `main` for the test's own tasks and for events.
+    /// Returns the calling task's node. For the test's own tasks and for events, this is the node `main`.
     #[track_caller]
     pub fn current() -> Self {
         crate::harness_only!("Node::current");
@@ -132,7 +136,7 @@ impl Node {
 
     /// Spawns a detached task on the node. Does nothing if the node is dead.
     ///
-    /// Reports show `name` and `at`, which is a source line of lab code.
+    /// Reports identify the task by `name`, and show `at`, a line in lab code, as its spawn location.
     pub fn spawn_detached(
         &self,
         name: Arc<str>,
@@ -153,11 +157,13 @@ impl Node {
         task::run_on(self.id, f)
     }
 
-    /// Kills the node: ends all its tasks, and every [`run`](Self::run) on it. Does nothing if the node is dead.
+    /// Kills the node, terminating all of its tasks and any [`run`](Self::run) calls in progress. Does nothing if
+    /// the node is already dead.
     ///
-    /// None of the node's code runs afterwards. Each task unwinds at the labrt call in which it waits: its
-    /// destructors run, and its locks are released. If the running task belongs to the node, it unwinds as well.
-    /// If this is called in an event, or while a task unwinds, the kill takes effect afterwards.
+    /// Each task unwinds from the labrt call where it is blocked, which runs its destructors and releases its
+    /// locks. None of the node's code runs after that. If the calling task belongs to the node, it unwinds too.
+    /// When called from an event or from an unwinding task, the kill is deferred until the event or the unwinding
+    /// ends.
     pub fn kill(&self) {
         if mode() == Mode::Real {
             return real::kill(self.id);
@@ -168,8 +174,8 @@ impl Node {
         }
     }
 
-    /// Pauses the node, like a long garbage collection. Until [`resume`](Self::resume), none of its tasks
-    /// run, but timers still expire and messages accumulate.
+    /// Pauses the node, simulating a long garbage collection pause. None of its tasks run until
+    /// [`resume`](Self::resume) is called, but timers still expire and messages queue up.
     pub fn pause(&self) {
         act(|| real::node(self.id).set_paused(true), |kernel| kernel.pause_node(self.id));
     }
@@ -179,7 +185,8 @@ impl Node {
         act(|| real::node(self.id).set_paused(false), |kernel| kernel.resume_node(self.id));
     }
 
-    /// Returns the virtual time at which its last pause ended; `None` if none has, and outside a simulation.
+    /// Returns the virtual time when the node was last resumed. Returns `None` if it has never been resumed, or if
+    /// called outside a simulation.
     pub fn resumed_at(&self) -> Option<Duration> {
         ask(|| None, |kernel| kernel.resumed_at(self.id)).map(Duration::from_nanos)
     }
@@ -206,11 +213,11 @@ impl Node {
     }
 }
 
-/// Ends the node of the calling task with all its tasks, as [`std::process::exit`] ends a process.
+/// Terminates the calling node and all of its tasks. This is the simulated equivalent of [`std::process::exit`].
 ///
 /// # Panics
 ///
-/// Panics on the main node, and in a destructor that runs because of a kill.
+/// Panics if called on the main node, or from a destructor that runs during a kill.
 #[track_caller]
 pub fn exit() -> ! {
     crate::harness_only!("node::exit");

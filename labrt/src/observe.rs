@@ -21,13 +21,14 @@ pub enum ObserveError {
 
 /// Calls `look` to read the state of lab code, without side effects on the run.
 ///
-/// No time passes, no context switch happens and no random number is consumed. `look` may acquire free locks.
+/// While `look` runs, virtual time does not advance, no other task runs, and no random numbers are drawn. `look`
+/// may acquire locks that are not currently held.
 ///
 /// Returns `None` if `look` needs a lock that is held, uses a part of labrt that could affect the run (such
 /// as channels, spawning or randomness), or panics.
 ///
-/// This may be called from a task, whatever locks it holds, and from an event. It returns `None` outside a
-/// simulation, and in a task that is unwinding.
+/// You can call this from an event, or from a task even while it holds locks. It always returns `None` outside a
+/// simulation or in a task that is unwinding.
 ///
 /// ```
 /// use labrt::sim::{self, Config};

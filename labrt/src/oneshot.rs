@@ -73,11 +73,11 @@ impl<T> Receiver<T> {
         self.slot.lock().is_closed
     }
 
-    /// Blocks until the value is sent, and returns it. Returns `None` if the sender is dropped first, or if
-    /// this task is being unwound.
+    /// Blocks until the value is sent, and returns it. Returns `None` if the sender is dropped first, or if the
+    /// calling task is unwinding.
     ///
-    /// Locks that the task holds meanwhile are listed in [`Summary::locked_calls`](crate::sim::Summary::locked_calls): the
-    /// sender may be waiting for them.
+    /// Any locks that the task holds while it waits are reported in
+    /// [`Summary::locked_calls`](crate::sim::Summary::locked_calls), because the sender might need them.
     #[inline(always)]
     #[track_caller]
     pub fn wait(self) -> Option<T> {

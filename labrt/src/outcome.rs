@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::node::LiveTask;
 use crate::place::file_line;
 
-/// The payload of the panic with which the real engine ends a task if the system refuses to start another thread.
+/// The panic payload that the real engine uses when the OS refuses to start another thread.
 #[derive(Debug)]
 pub struct OutOfThreads(pub std::io::Error);
 
@@ -15,28 +15,30 @@ pub struct OutOfThreads(pub std::io::Error);
 pub struct Outcome<T> {
     /// What the main closure returned, or the failure that ended the run.
     pub result: Result<T, Failure>,
-    /// Measurements of the run, whether it failed or not.
+    /// Statistics for the run, whether or not it failed.
     pub report: Summary,
     /// CPU time used by the run, which varies even for the same seed. `None` if the system does not measure
     /// it, or if the tasks were not coroutines on one thread.
     pub cpu: Option<Duration>,
 }
 
-/// Measurements of one run.
+/// Statistics and warnings from one run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Summary {
     /// Duration of the run in virtual time.
     pub virtual_time: Duration,
-    /// Number of steps: how often a task or an event ran.
+    /// Number of scheduler steps. Each step runs one task or one event.
     pub switches: u64,
     /// A hash of all steps and their times. Two runs with equal hashes almost certainly took the same steps.
     pub trace_hash: u64,
     /// Problems that did not fail the run but are worth checking, in alphabetical order, without duplicates.
     pub warnings: Vec<String>,
-    /// A warning for each lock that was held across a call, in alphabetical order.
+    /// A warning for each lock that was held across an RPC, in alphabetical order.
     pub locked_calls: Vec<String>,
-    /// The last lock for which a task had to wait long because its holder waited as well: when that ended, and a
-    /// description. Waits for anything but a reply count only if they last until the run fails.
+    /// The most recent case of a task blocking while it held a lock, and so stalling another task for a long time.
+    ///
+    /// Contains the time when the stall ended, and a description. Unless the lock holder was waiting for an RPC
+    /// reply, a stall is recorded only if it lasted until the run failed.
     pub blocking_lock: Option<(Duration, String)>,
 }
 
@@ -49,10 +51,12 @@ pub struct Failure {
     pub at: Duration,
     /// The task that was running, if any.
     pub task: Option<TaskInfo>,
-    /// A description of the failure. For a deadlock, livelock or stuck task, the subject is missing if `task` is
-    /// set: it is that task, as in "waits at ... for a lock that it already holds".
+    /// A description of the failure.
+    ///
+    /// For a deadlock, a livelock or a stuck task, if `task` is set, the message is written to follow the task's
+    /// name, as in "waits at ... for a lock that it already holds".
     pub message: String,
-    /// The source line of a panic, or the last one that a stuck task is known to have passed, as `file:line`.
+    /// The location of the panic, or the last known location of a stuck task, as `file:line`.
     pub place: Option<String>,
     /// The payload, if a task panicked.
     pub payload: Option<Box<dyn Any + Send>>,
@@ -65,31 +69,31 @@ pub struct Failure {
 pub enum FailureKind {
     /// A task panicked.
     Panic,
-    /// All tasks are waiting, and no timer is set; or a task waits for a lock that will never be free.
+    /// All tasks are blocked with no timer pending, or a task is waiting for a lock that will never be released.
     Deadlock,
-    /// A task polls without ever waiting, so that virtual time stands still.
+    /// A task is polling without ever blocking, so virtual time cannot advance.
     Livelock,
     /// A task computed for too long without a context switch, or was blocked outside labrt.
     Stuck,
-    /// A thread that the simulation cannot see, started with `std::thread::spawn`, made a labrt call.
+    /// A thread started with `std::thread::spawn`, which the simulation does not control, called labrt.
     ForeignThread,
     /// [`Config::time_limit`](crate::sim::Config::time_limit) elapsed.
     TimeLimit,
-    /// More than [`Config::max_tasks`](crate::sim::Config::max_tasks) tasks were live, or the system had no
-    /// stack for another one.
+    /// The number of live tasks exceeded [`Config::max_tasks`](crate::sim::Config::max_tasks), or the OS could not
+    /// allocate a stack for a new task.
     TooManyTasks,
 }
 
 /// The identity of a task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskInfo {
-    /// The number of the task in its run; 0 is the main task.
+    /// The task's sequence number within the run. The main task is 0.
     pub serial: u64,
     /// The name given to [`Builder::name`](crate::thread::Builder::name), if any.
     pub name: Option<String>,
-    /// The node that the task was working for.
+    /// The node that the task was running on.
     pub node: String,
-    /// The source line that spawned it.
+    /// The source line where the task was spawned.
     pub spawned_at: &'static Location<'static>,
 }
 

@@ -2,11 +2,13 @@
 
 use std::fmt;
 
-/// Prints a line to the log of the run, with the time and the server. The arguments are those of std's `println!`.
+/// Prints a line to the run's log, tagged with the time and the server.
 ///
-/// The line is formatted only while a log is written (`LAB_LOG`) or a timeline is recorded. Lines in the format
-/// of older guides to these labs, `<time> <TOPIC> S<n> message`, are recognized: they can be filtered by topic,
-/// and appear in the column of their server.
+/// This takes the same arguments as std's `println!`. They are formatted only if logging is enabled (`LAB_LOG`) or
+/// a timeline is being recorded.
+///
+/// The log recognizes the format `<time> <TOPIC> S<n> message`, which older guides to these labs use. Such lines
+/// can be filtered by topic, and appear in that server's column.
 ///
 /// ```
 /// use labrt::println;

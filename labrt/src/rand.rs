@@ -1,10 +1,9 @@
-//! Random numbers derived from the seed, in a separate stream for each use, so that uses do not affect each other.
+//! Reproducible random numbers, derived from the run's seed.
 //!
-//! Lab code calls [`rng`]. Each incarnation of a node has its own stream. The harness uses named streams:
-//! [`stream`]`("link/S1->S3").at(n)` decides the fate of the n-th message on that link, whatever happens
-//! elsewhere. So one fault can be removed from a failing run without changing the others.
+//! Lab code calls [`rng`], which draws from a separate stream for each incarnation of a node. The harness draws
+//! from named streams (see [`Stream`]). Drawing from one stream never affects another.
 //!
-//! Once this module is imported, the usual calls of the crate `rand` work:
+//! Import this module in place of the `rand` crate, and the usual calls work:
 //!
 //! ```
 //! use labrt::rand::{self, RngExt};
@@ -33,11 +32,11 @@ use crate::mode::{Mode, ask, mode};
 use crate::observe;
 use crate::real;
 
-/// A random number generator with a fixed algorithm, which returns the same numbers in every release. It is
-/// not cryptographically secure.
+/// A random number generator whose output is stable across releases. It is not cryptographically secure.
 ///
-/// Implements the traits of `rand`. Import [`rand::RngExt`] for `random_range` and other methods. After a
-/// [`Fork`](crate::sim::Fork), every generator of this type returns other numbers, even one that was seeded before.
+/// This type implements the `rand` crate's traits. Import [`rand::RngExt`] to use methods such as `random_range`.
+/// Once a run reaches a [`Fork`](crate::sim::Fork), the output of every `Rng` changes, including generators that
+/// were seeded before the fork.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rng(Xoshiro256PlusPlus);
 
@@ -83,7 +82,11 @@ impl TryRng for Rng {
     }
 }
 
-/// A named stream of random numbers.
+/// A named stream of random numbers, independent of all other streams.
+///
+/// The harness uses a separate stream for each purpose. For example, [`stream`]`("link/S1->S3").at(n)` decides what
+/// happens to the n-th message on that link, regardless of what happens elsewhere. This makes it possible to remove
+/// one fault from a failing run without changing the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stream {
     key: u64,
@@ -104,38 +107,38 @@ impl Stream {
         Rng::seed_from_u64(self.key)
     }
 
-    /// Like [`rng`](Self::rng), for choices that describe the whole run: a fork does not change them.
+    /// Like [`rng`](Self::rng), but unaffected by a [`Fork`](crate::sim::Fork). Use this for choices that apply to
+    /// the whole run.
     pub fn fixed_rng(&self) -> Xoshiro256PlusPlus {
         self.rng().0
     }
 
-    /// Returns the generator for the `n`-th choice, which is independent of all others. This takes a few
-    /// nanoseconds.
+    /// Returns an independent generator for the stream's `n`-th choice. This takes only a few nanoseconds.
     #[inline]
     pub fn at(&self, n: u64) -> Rng {
         Rng::seed_from_u64(mix(self.key.wrapping_add(mix(n.wrapping_add(1)))))
     }
 }
 
-/// Returns the stream called `name` for the seed of this run.
+/// Returns the stream called `name`, derived from the current run's seed.
 pub fn stream(name: &str) -> Stream {
     Stream::new(seed(), name)
 }
 
-/// Returns the seed of the run.
+/// Returns the current run's seed.
 pub fn seed() -> u64 {
     ask(real::seed, |kernel| kernel.config.seed)
 }
 
 /// Returns the random number generator for lab code.
 ///
-/// It is a handle to the stream of the running task's node. A restarted node has a new stream. Creating the
-/// handle consumes no randomness.
+/// The generator is a handle to the calling node's random stream. A node gets a new stream each time it restarts.
+/// Creating the handle does not advance the stream.
 pub fn rng() -> NodeRng {
     NodeRng { _private: () }
 }
 
-/// The name of [`rng`] in older versions of `rand`.
+/// An alias for [`rng`], under the name that older versions of `rand` used.
 #[deprecated = "write `rng()`; its methods `gen` and `gen_range` are now `random` and `random_range`"]
 pub fn thread_rng() -> NodeRng {
     rng()
@@ -159,7 +162,7 @@ pub fn random_range<T: SampleUniform, R: SampleRange<T>>(range: R) -> T {
     rng().random_range(range)
 }
 
-/// The generator that [`rng`] returns. Implements the traits of `rand`.
+/// The generator returned by [`rng`]. It implements the `rand` crate's traits.
 #[derive(Debug, Clone)]
 pub struct NodeRng {
     _private: (),

@@ -37,13 +37,13 @@ use crate::watchdog::{Progress, Watchdog, cpu_time};
 #[doc(hidden)]
 pub const IS_OPTIMIZED: bool = cfg!(optimized);
 
-/// Runs `main` as the first task of a new run, on an OS thread of its own.
+/// Starts a new run on a separate OS thread, with `main` as the first task.
 ///
-/// The run ends when `main` returns, or at the first failure. All other tasks are then unwound where they
-/// wait, oldest first, and pending timers and events are dropped.
+/// The run ends when `main` returns, or at the first failure. The remaining tasks are then unwound, oldest first,
+/// and pending timers and events are dropped.
 ///
-/// This blocks the calling thread until the run ends. Several threads may call it at the same time; each
-/// gets a simulation of its own.
+/// This function blocks until the run ends. Several threads may call it concurrently, and each gets an independent
+/// simulation.
 ///
 /// # Panics
 ///
@@ -57,8 +57,10 @@ pub fn run<T: Send + 'static>(
     run_traced(config, None, main).0
 }
 
-/// Like [`run`], but for a task of another run, which stands still meanwhile. That task does not count as stuck, however
-/// long it waits: the new run has a watchdog of its own.
+/// Like [`run`], but starts a nested run from a task of another run.
+///
+/// The outer run is suspended until the nested run ends. The calling task is not reported as stuck, however long
+/// this takes, because a separate watchdog monitors the nested run.
 ///
 /// # Panics
 ///
@@ -174,8 +176,8 @@ pub fn active() -> bool {
 
 /// Returns the number of live channels and condition variables, or `None` outside a simulation.
 ///
-/// A number that keeps growing indicates that a server does not drop the channels and condition variables on
-/// which its requests waited. A condition variable is counted from the first wait on it.
+/// This is used to detect leaks. If the count keeps growing, a server is not dropping the channels or condition
+/// variables that its requests waited on. A condition variable is counted once a task has waited on it.
 #[track_caller]
 pub fn waitables() -> Option<usize> {
     crate::harness_only!("sim::waitables");
@@ -190,8 +192,8 @@ pub fn elapsed() -> Duration {
     Duration::from_nanos(ask(real::now, |kernel| kernel.now))
 }
 
-/// Adds a number to the trace hash of the run, so that runs with different numbers have different hashes.
-/// Does nothing outside a simulation.
+/// Mixes `n` into the run's [trace hash](Summary::trace_hash), so that runs that pass different values get
+/// different hashes. Does nothing outside a simulation.
 #[track_caller]
 pub fn mix_trace(n: u64) {
     crate::harness_only!("sim::mix_trace");

@@ -1,9 +1,8 @@
-//! Tasks, with the interface of [`std::thread`].
+//! Tasks (simulated threads), with an API modelled on [`std::thread`].
 //!
-//! Each task has a stack of [`Config::stack_size`](crate::sim::Config::stack_size), 256 KiB by default.
-//! That is an eighth of the stack of a `std` thread, so keep large arrays on the heap, and recursion shallow. In
-//! a simulation, a stack overflow ends the whole process, with a message that names the task, the run and its
-//! seed.
+//! A task's stack is 256 KiB by default (see [`Config::stack_size`](crate::sim::Config::stack_size)), an eighth of
+//! what a `std` thread gets. Keep large arrays on the heap, and avoid deep recursion. In a simulation, a stack
+//! overflow aborts the whole process with a message that identifies the task, the run and the seed.
 
 use std::any::Any;
 use std::fmt;
@@ -24,9 +23,9 @@ pub use crate::time::sleep;
 /// The result of [`JoinHandle::join`]: the task's return value, or the reason why it ended early.
 pub type Result<T> = std::result::Result<T, Box<dyn Any + Send>>;
 
-/// Spawns a task on the node of the running task.
+/// Spawns a new task on the caller's node.
 ///
-/// A panic in the task fails the whole run, even if it is never joined.
+/// If the task panics, the whole run fails, even if the task is never joined.
 ///
 /// ```
 /// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
@@ -45,14 +44,14 @@ where
     spawn_on(here(), None, Location::caller(), f)
 }
 
-/// A builder for tasks with a name, which is shown in reports.
+/// A builder for spawning a named task. The name appears in failure reports.
 #[derive(Debug, Default)]
 pub struct Builder {
     name: Option<Arc<str>>,
 }
 
 impl Builder {
-    /// Creates a builder without a name.
+    /// Creates a builder with no task name set.
     pub fn new() -> Self {
         Builder::default()
     }
@@ -67,7 +66,7 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// Never returns an error; the return type is that of [`std::thread::Builder::spawn`].
+    /// Never fails. It returns a `Result` only to match [`std::thread::Builder::spawn`].
     #[track_caller]
     pub fn spawn<T, F>(self, f: F) -> io::Result<JoinHandle<T>>
     where
@@ -135,19 +134,19 @@ pub struct JoinHandle<T> {
 }
 
 impl<T> JoinHandle<T> {
-    /// Waits for the task to end, and returns its result.
+    /// Waits for the task to finish, and returns its result.
     ///
     /// # Errors
     ///
-    /// Returns an error with the payload [`Killed`] if the node of the task was killed first, or if the
-    /// calling task is being unwound.
+    /// Returns an error containing [`Killed`] if the task's node was killed before the task finished, or if the
+    /// calling task is unwinding.
     #[track_caller]
     pub fn join(self) -> Result<T> {
         let end = self.end.wait_for("a task to end");
         end.ok_or_else(|| Box::new(Killed) as _)
     }
 
-    /// Returns `true` if the task has ended.
+    /// Returns `true` if the task has finished.
     pub fn is_finished(&self) -> bool {
         self.end.is_closed()
     }

@@ -1,4 +1,7 @@
-//! Time on the clock of the running task's node.
+//! Sleeping, timers and time measurement, modelled on [`std::time`].
+//!
+//! Each node has its own clock, and everything in this module uses the clock of the calling task's node. In a
+//! simulation the clocks run on virtual time, so even a long sleep takes no real time.
 
 use std::fmt;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
@@ -15,8 +18,8 @@ use crate::task::{end_this_task, park, yield_now};
 
 /// Puts the task to sleep for at least `duration` on its node's clock. A duration of zero yields to the scheduler.
 ///
-/// If the rate of the clock changes meanwhile ([`Node::set_clock_rate`](crate::node::Node::set_clock_rate)),
-/// the sleep ends when it would have without the change.
+/// Changing the clock rate with [`Node::set_clock_rate`](crate::node::Node::set_clock_rate) does not affect a sleep
+/// that is already in progress.
 #[track_caller]
 pub fn sleep(duration: Duration) {
     sleep_until(Instant::now() + duration);
@@ -54,7 +57,7 @@ pub struct Instant {
 }
 
 impl Instant {
-    /// Returns the current time on the clock of the running task's node.
+    /// Returns the current time, according to the calling node's clock.
     #[track_caller]
     pub fn now() -> Self {
         let (counts, location) = (mode() == Mode::Simulated, Location::caller());

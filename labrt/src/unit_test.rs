@@ -4,7 +4,10 @@ use std::env;
 
 use crate::sim::{self, Config};
 
-/// Runs the body of a unit test in a simulation, and returns its result. The seed is `LAB_SEED`, or else 1.
+/// Runs the body of a unit test in a simulation, and returns its result.
+///
+/// Use this to test code that spawns tasks, sleeps or reads the clock. The seed comes from `LAB_SEED`, and defaults
+/// to 1.
 ///
 /// ```
 /// use labrt::time::{self, Duration, Instant};

@@ -1,4 +1,4 @@
-//! Multi-producer, multi-consumer channels with the interface of `crossbeam_channel`, including [`select!`].
+//! Multi-producer, multi-consumer channels, with an API modelled on `crossbeam_channel`, including [`select!`].
 //!
 //! ```
 //! # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
@@ -71,7 +71,7 @@ pub fn bounded<T: Send + 'static>(capacity: usize) -> (Sender<T>, Receiver<T>) {
     ends(Some(capacity))
 }
 
-/// Creates a receiver that delivers a single message after `delay`: the time at which it was due.
+/// Creates a receiver that delivers a single message after `delay`. The message is the time when it was due.
 ///
 /// For a timer that can be reset and stopped, see [`Timer`](crate::time::Timer).
 ///
@@ -93,10 +93,10 @@ pub fn after(delay: Duration) -> Receiver<Instant> {
     Receiver { source: Source::Timer(Arc::new(Ticks::fixed(delay, None)), identity) }
 }
 
-/// Creates a receiver that delivers a message every `period`: the time at which it was due.
+/// Creates a receiver that delivers a tick every `period`. Each tick's value is the time when it was due.
 ///
-/// If a message is received late, those that were due in the meantime are skipped, and the next one is due a
-/// `period` after the late one was received.
+/// Missed ticks do not queue up. If a tick is received late, the next one is due a full `period` after that
+/// receive.
 ///
 /// ```
 /// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {

@@ -31,12 +31,12 @@ pub(super) enum Source<T> {
 }
 
 impl<T> Receiver<T> {
-    /// Receives a message, blocking until there is one.
+    /// Receives a message, blocking until one is available.
     ///
     /// # Errors
     ///
-    /// Returns [`RecvError`] if the channel is empty and disconnected, or if this task is being unwound and
-    /// would have to wait.
+    /// Returns [`RecvError`] if the channel is empty and disconnected, or if the call would block while the task is
+    /// [unwinding](crate#node-lifecycle).
     #[track_caller]
     pub fn recv(&self) -> Result<T, RecvError> {
         self.recv_until(None).map_err(|_| RecvError)

@@ -23,7 +23,8 @@ use crate::real;
 use crate::task::{self, Woken, park};
 use crate::time::Instant;
 
-/// A list of channel operations, built at run time, from which one is selected. See also [`select!`](super::select!).
+/// Selects from a list of channel operations that is built at run time. For a fixed list, use
+/// [`select!`](super::select!).
 #[derive(Default)]
 pub struct Select<'a> {
     arms: Vec<&'a dyn Arm>,
@@ -147,7 +148,7 @@ impl<'a> Select<'a> {
     ///
     /// # Panics
     ///
-    /// Panics if there is no operation to wait for, or if this task is being unwound and would have to wait.
+    /// Panics if no operations have been added, or if the call would block while the task is unwinding.
     #[track_caller]
     pub fn select(&mut self) -> SelectedOperation<'_> {
         assert!(!self.arms.is_empty(), "no operations have been added to `Select`");
@@ -394,7 +395,7 @@ impl fmt::Debug for Begun<'_> {
 }
 
 impl SelectedOperation<'_> {
-    /// Returns the index of the operation, as returned when it was added.
+    /// Returns the index that [`Select::recv`] or [`Select::send`] assigned to this operation.
     pub fn index(&self) -> usize {
         self.index
     }
@@ -428,7 +429,7 @@ impl SelectedOperation<'_> {
     ///
     /// # Errors
     ///
-    /// Returns [`SendError`], with the message, if the channel is disconnected.
+    /// Returns a [`SendError`] containing the message if the channel is disconnected.
     #[track_caller]
     pub fn send<T>(self, sender: &Sender<T>, message: T) -> Result<(), SendError<T>> {
         if let (Some(chosen), Target::Real(send)) = (self.real, &sender.target) {

@@ -1,6 +1,6 @@
 //! [`select!`](crate::select!), a wrapper around [`Select`](super::Select).
 
-/// Blocks until one of several channel operations is ready, performs it, and runs its code.
+/// Blocks until one of several channel operations is ready, performs that operation, and runs the matching arm.
 ///
 /// ```
 /// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {

@@ -28,8 +28,8 @@ impl<T> Sender<T> {
     ///
     /// # Errors
     ///
-    /// Returns [`SendError`], with the message, if the channel is disconnected, or if this task is being
-    /// unwound and would have to wait.
+    /// Returns a [`SendError`] containing the message if the channel is disconnected, or if the call would block
+    /// while the task is [unwinding](crate#node-lifecycle).
     #[track_caller]
     pub fn send(&self, message: T) -> Result<(), SendError<T>> {
         self.send_until(message, None).map_err(|e| SendError(e.into_inner()))
@@ -39,7 +39,7 @@ impl<T> Sender<T> {
     ///
     /// # Errors
     ///
-    /// Returns [`TrySendError`], with the message, if the channel is full or disconnected.
+    /// Returns a [`TrySendError`] containing the message if the channel is full or disconnected.
     #[track_caller]
     pub fn try_send(&self, message: T) -> Result<(), TrySendError<T>> {
         task::preemption_point();
@@ -58,7 +58,7 @@ impl<T> Sender<T> {
     ///
     /// # Errors
     ///
-    /// Returns [`SendTimeoutError`], with the message, if there is no room in time, or if the channel is
+    /// Returns a [`SendTimeoutError`] containing the message if the channel is still full after `timeout`, or is
     /// disconnected.
     #[track_caller]
     pub fn send_timeout(&self, message: T, timeout: Duration) -> Result<(), SendTimeoutError<T>> {

@@ -33,7 +33,8 @@ pub(super) fn of<T: 'static>() -> Option<Tap<T>> {
     kernel::try_with(|kernel| kernel.taps.iter().rev().find_map(clone)).flatten()
 }
 
-/// Like [`tap`], for the real engine: `hear` is called when a message is received. It replaces any earlier callback.
+/// Like [`tap`], but for the real engine. Calls `hear` when a message is received, and replaces any earlier
+/// callback.
 ///
 /// # Panics
 ///

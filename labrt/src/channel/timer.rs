@@ -15,13 +15,14 @@ use crate::time::Instant;
 
 /// A timer that can be reset and stopped, like `time.Timer` and `time.Ticker` in Go.
 ///
-/// It dereferences to a [`Receiver`] of ticks, so a task waits for it with `timer.recv()`, or with `recv(timer)` in a
-/// [`select!`](crate::select!). A tick is the time at which it was due. Clones are handles to the same timer: one task
-/// can wait for it while another resets it.
+/// A `Timer` dereferences to a [`Receiver`], so you can wait for it with `timer.recv()`, or with `recv(timer)` in a
+/// [`select!`](crate::select!). Each time the timer fires, it delivers a *tick*, whose value is the time when it
+/// was due. Clones refer to the same timer, so one task can wait on it while another resets it.
 ///
-/// [`reset`](Self::reset) and [`stop`](Self::stop) discard a tick that has not been received, so there is nothing to
-/// drain. They cannot take back one that has been: a task that receives a tick and then waits for a lock must check,
-/// under the lock, whether there is still something to do.
+/// [`reset`](Self::reset) and [`stop`](Self::stop) discard any pending tick, so you never need to drain the
+/// channel. However, they cannot cancel a tick that was already received. If a task receives a tick and then
+/// acquires a lock, the timer may have been reset in between, so check under the lock that the timeout still
+/// applies.
 ///
 /// ```
 /// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
@@ -62,7 +63,7 @@ impl Timer {
         Timer::with(None, None)
     }
 
-    /// Creates a timer that fires every `period`. Late ticks are skipped, as with [`tick`](super::tick).
+    /// Creates a timer that fires every `period`. Missed ticks are skipped, as with [`tick`](super::tick).
     ///
     /// # Panics
     ///
@@ -80,10 +81,10 @@ impl Timer {
         Timer { ticks, receiver }
     }
 
-    /// Makes the timer fire after `delay`, whether it was running, had fired or was stopped. For a
-    /// [`repeating`](Self::repeating) timer, `delay` is also the new period. Never blocks.
+    /// Restarts the timer so that it fires after `delay`, even if it has already fired or been stopped. For a
+    /// [`repeating`](Self::repeating) timer, `delay` also becomes the new period. Never blocks.
     ///
-    /// Returns `true` if this replaces a tick that had not been received, whether or not it was due.
+    /// Returns `true` if a tick was pending: either scheduled, or due but not yet received.
     ///
     /// # Panics
     ///
@@ -110,9 +111,9 @@ impl Timer {
         replaced.is_some()
     }
 
-    /// Stops the timer until it is reset. Tasks that wait for it keep waiting. Never blocks.
+    /// Stops the timer until it is reset. Tasks waiting on the timer remain blocked. This call never blocks.
     ///
-    /// Returns `true` if this discards a tick that had not been received, whether or not it was due.
+    /// Returns `true` if a tick was pending: either scheduled, or due but not yet received.
     #[track_caller]
     pub fn stop(&self) -> bool {
         task::preemption_point();

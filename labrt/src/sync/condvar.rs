@@ -16,10 +16,10 @@ use crate::time::Instant;
 
 /// A condition variable, like `parking_lot::Condvar`.
 ///
-/// There are no spurious wake-ups, but another task may change the protected data before the waiting task
-/// has reacquired the lock. So wait in a loop.
+/// Always wait in a loop that rechecks the condition. There are no spurious wake-ups, but another task may change
+/// the protected data before the woken task reacquires the lock.
 ///
-/// All tasks that wait at the same time must use the same mutex. Otherwise waiting panics, as in `parking_lot`.
+/// As in `parking_lot`, all concurrent waiters must use the same mutex. Waiting with a different mutex panics.
 ///
 /// ```
 /// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
@@ -128,7 +128,7 @@ impl Condvar {
         WaitTimeoutResult { timed_out: false }
     }
 
-    /// Wakes one waiting task, chosen by the scheduler. Returns `true` if there was one.
+    /// Wakes one waiting task, chosen by the scheduler. Returns `true` if a task was woken.
     pub fn notify_one(&self) -> bool {
         if mode() != Mode::Real {
             return self.notify(Kernel::wake_one);
@@ -142,7 +142,7 @@ impl Condvar {
         }
     }
 
-    /// Wakes all waiting tasks, and returns their number.
+    /// Wakes all waiting tasks, and returns how many were woken.
     pub fn notify_all(&self) -> usize {
         if mode() != Mode::Real {
             return self.notify(Kernel::wake_all);

@@ -1,9 +1,10 @@
-//! Locks and condition variables with the interface of `parking_lot`: there is no poisoning, and `lock()`
-//! returns a guard.
+//! Locks and condition variables, with an API modelled on `parking_lot`.
 //!
-//! Each lock contains a real `parking_lot` lock, which protects the data whatever the scheduler does. In a
-//! simulation, a task that finds it held is parked until it is released. Outside a run, the locks behave exactly
-//! like those of `parking_lot`.
+//! Unlike std's locks, these are never poisoned, so `lock()` returns a guard rather than a `Result`.
+//!
+//! Each lock wraps a real `parking_lot` lock, so the data is protected regardless of what the scheduler does. In a
+//! simulation, a task that needs a held lock is suspended until the lock is released. Outside a run, the locks
+//! behave exactly like `parking_lot`'s.
 
 mod condvar;
 mod held;

@@ -40,8 +40,8 @@ impl<T: ?Sized> Mutex<T> {
     ///
     /// # Panics
     ///
-    /// In a simulation, unwinds and fails the run if the wait would never end: the task already holds the mutex,
-    /// or it would complete a cycle of tasks that wait for each other's locks.
+    /// In a simulation, a deadlock unwinds the task and fails the run. This happens if the task already holds the
+    /// mutex, or if blocking would complete a cycle of tasks waiting for each other's locks.
     #[track_caller]
     #[inline]
     pub fn lock(&self) -> MutexGuard<'_, T> {

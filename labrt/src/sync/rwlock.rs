@@ -6,8 +6,8 @@ use crate::kernel::{Key, Kind};
 
 /// A reader-writer lock, like `parking_lot::RwLock`.
 ///
-/// In a simulation, the run fails if a task would wait for the lock forever, for example to write while it
-/// already holds the lock for reading.
+/// A simulation detects deadlocks and fails the run, for example if a task requests the write lock while it holds a
+/// read lock.
 ///
 /// ```
 /// use labrt::sync::RwLock;
@@ -39,7 +39,7 @@ impl<T: ?Sized> RwLock<T> {
     ///
     /// # Panics
     ///
-    /// In a simulation, fails the run if the wait would never end, like [`Mutex::lock`](super::Mutex::lock).
+    /// In a simulation, fails the run if blocking would deadlock, like [`Mutex::lock`](super::Mutex::lock).
     #[track_caller]
     pub fn read(&self) -> RwLockReadGuard<'_, T> {
         let inner = held::acquire(
@@ -55,7 +55,7 @@ impl<T: ?Sized> RwLock<T> {
     ///
     /// # Panics
     ///
-    /// In a simulation, fails the run if the wait would never end, like [`Mutex::lock`](super::Mutex::lock).
+    /// In a simulation, fails the run if blocking would deadlock, like [`Mutex::lock`](super::Mutex::lock).
     #[track_caller]
     pub fn write(&self) -> RwLockWriteGuard<'_, T> {
         let inner = held::acquire(
