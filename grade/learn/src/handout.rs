@@ -33,7 +33,8 @@ pub use self::tree::{Reader, staff};
 pub const DEFAULT_FOLDER: &str = "target/handout";
 
 /// The advice for a hand-out with work in it that is among cargo's build results.
-pub const MOVE_IT: &str = "`cargo clean` would delete it: move that folder elsewhere, and run `make learn DIR=ITS-NEW-PLACE`.";
+pub const MOVE_IT: &str =
+    "`cargo clean` would delete it. Move the folder elsewhere, then run `make learn DIR=NEW-PATH`.";
 
 /// Returns the absolute path of a folder that a user has named. `make` and some shells leave `~` as it is.
 pub fn folder(named: &Path) -> Result<PathBuf> {

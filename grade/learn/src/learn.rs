@@ -20,16 +20,16 @@ use super::handout::update::{Changes, Deleted, Handout};
 use super::handout::{self, Reader};
 use crate::print;
 
-/// Create a git repository in which to do the labs on your own. Repeat it to add labs, or to update the harness.
+/// Create a git repository for working through the labs on your own. Run it again to add labs or update the harness.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Your folder: a new one, or one with a hand-out. Your work in it is kept.
+    /// Path to your lab folder, either new or an existing handout. Existing work is preserved.
     #[arg(default_value = "../my-labs")]
     folder: PathBuf,
-    /// The labs to add, such as 3,4, with those that they need [default for a new folder: 3,4].
+    /// Labs to add, such as 3,4. Their prerequisites are added too [default for a new folder: 3,4].
     #[arg(long, value_delimiter = ',')]
     labs: Vec<String>,
-    /// Crates to get in working order, such as raft, so that you can go on to the labs that use them.
+    /// Use the reference implementation of these crates, such as raft, so you can skip to the labs that depend on them.
     #[arg(long, value_delimiter = ',')]
     supplied: Vec<String>,
     /// Which tests earn points. With `mit`, only MIT's do, and the others are optional [default for a new folder: all].
@@ -51,11 +51,12 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut handout = Handout::open(&folder)?;
     let (is_new, earlier) = (handout.is_new(), handout.labs()?);
     let labs = Labs::of(&staff)?.choose(&earlier);
-    let labs = labs.context("the folder has a lab that this copy of raftlab lacks")?;
+    let labs =
+        labs.context("your lab folder contains a lab that is missing from this copy of raftlab")?;
     let labs = labs.choose(&[&earlier[..], &options.labs].concat())?;
     let labs = labs.supply(&Labs::of(handout.latest())?.supplied())?.supply(&options.supplied)?;
     if let Some(name) = labs.needlessly_supplied().first() {
-        bail!("none of your labs builds on {name}: to have it supplied, add one that does");
+        bail!("cannot supply {name}: none of your labs depends on it; add a lab that does");
     }
     let labs = labs.and_needed_unless_supplied();
     let rubric = rubric(&handout, options)?;
@@ -72,7 +73,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     if !labs.supplied().is_empty() {
         let has_both = !labs.placed(Place::Beside).is_empty();
         let switch =
-            if has_both { &format!("; `{MAKE} use-supplied` switches from yours") } else { "" };
+            if has_both { &format!("; `{MAKE} use-supplied` switches to them") } else { "" };
         print(&format!("  supplied  {}{switch}\n", labs.supplied().join(", ")));
     }
     if rubric.graded == Graded::Mit {
@@ -84,7 +85,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         print(&changes.to_string());
     }
     commit(&git, &handout, &changes, &clean)
-        .context("the folder is complete, but the hand-out was not committed")?;
+        .context("your lab folder is ready, but the handout could not be committed")?;
     if is_new {
         libraries::pass_on(&root, &folder);
         warn_of_earlier_work(&root);
@@ -107,17 +108,17 @@ fn rubric(handout: &Handout, options: &Options) -> Result<Rubric> {
 
 /// Returns the clone of raftlab that contains `start`.
 fn find_clone(start: &Path) -> Result<PathBuf> {
-    let advice = "the labs are copied from a clone of raftlab";
+    let advice = "this command needs a raftlab clone";
     let Ok(root) = workspace::find(start) else {
         bail!(
-            "{advice}, and {} is not in one: get one with `git clone`, and run this command there",
+            "{advice}, but {} is not inside one; get one with `git clone` and run the command there",
             workspace::resolved(start)?.display()
         );
     };
     if root.join(PRISTINE).exists() {
         let clone = workspace::source_of(&root).filter(|clone| clone.exists());
         let clone = clone.map_or("your clone".to_owned(), |clone| clone.display().to_string());
-        bail!("{advice}, and {} is a folder of labs: run this command in {clone}", root.display());
+        bail!("{advice}, but {} is a lab folder; run this command in {clone}", root.display());
     }
     Ok(root)
 }
@@ -131,8 +132,8 @@ fn first_steps(lab: &Lab, folder: &Path) -> String {
         String::new()
     };
     format!(
-        "\nNext, run the first tests. They fail, and tell you what to write:\n\n    \
-         cd {}\n    cargo test {}\n\nThe first build takes up to two minutes. Meanwhile, read book/en/src/{page} in that folder{chinese}.\n",
+        "\nNext, run the first tests. They will fail and tell you what to implement:\n\n    \
+         cd {}\n    cargo test {}\n\nThe first build takes a few minutes. Meanwhile, read book/en/src/{page} in that folder{chinese}.\n",
         shell::quoted(&folder.to_string_lossy()),
         lab.parts[0],
     )
@@ -141,13 +142,13 @@ fn first_steps(lab: &Lab, folder: &Path) -> String {
 /// Refuses a folder that `cargo clean` or `git clean` would delete.
 fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
     let advice = if folder.join(PRISTINE).exists() {
-        "move it elsewhere, such as to ../my-labs, and name that folder"
+        "move it elsewhere, such as ../my-labs, and rerun with the new path"
     } else {
         "choose another folder, such as ../my-labs"
     };
     let name = folder.display();
     ensure!(!cargo::is_in_target(folder, root), "`cargo clean` would delete {name}: {advice}");
-    ensure!(!folder.starts_with(root), "{name} is inside raftlab, beside the solutions: {advice}");
+    ensure!(!folder.starts_with(root), "{name} is inside raftlab, next to the solutions: {advice}");
     Ok(())
 }
 
@@ -172,7 +173,7 @@ fn commit(git: &Git, handout: &Handout, changes: &Changes, clean: &BTreeSet<Stri
         format!("Add {}", handout::titled(&added))
     };
     if git.commit(&paths, &message)? {
-        let rest = if git.is_dirty()? { "; your own changes are not part of it" } else { "" };
+        let rest = if git.is_dirty()? { "; your own changes were not committed" } else { "" };
         print(&format!("  commit    \"{message}\"{rest}\n"));
     }
     Ok(())
@@ -183,6 +184,6 @@ fn warn_of_earlier_work(root: &Path) {
     let folder = root.join(handout::DEFAULT_FOLDER);
     let work = Handout::open(&folder).and_then(|handout| handout.crates_with_work());
     if work.is_ok_and(|crates| !crates.is_empty()) {
-        print(&format!("note: {} has work in it. {}\n", folder.display(), handout::MOVE_IT));
+        print(&format!("note: {} contains earlier work. {}\n", folder.display(), handout::MOVE_IT));
     }
 }

@@ -1,14 +1,22 @@
-//! Makes and updates a hand-out: a workspace with some of the labs, and without their solutions.
+//! Creates and updates handouts. A handout is a workspace that contains selected labs, with
+//! skeleton code in place of the solutions.
 //!
-//! - [`handout`] selects the files, searches them for lines of a solution, and merges them into a folder.
-//! - [`learn`] is `make learn`, which keeps such a folder in a git repository for a learner without a course.
+//! - [`handout`] selects the files, checks that they do not leak solution code, and merges them
+//!   into the destination folder, preserving any work already there.
+//! - [`learn`] implements `make learn`, which maintains a handout in a git repository for someone
+//!   studying without a course.
 //!
-//! This is the first thing that a learner compiles, so it knows nothing of courses or grading. `grade handout` adds
-//! those. No hand-out has this crate.
+//! This is the first crate that a learner compiles, so course and grading support are left to
+//! `grade handout`, which builds on it. The crate itself is never included in a handout.
 //!
-//! A hand-out has the files that `handout/tree.rs` and the manifests of its labs list, and the packages that these need,
-//! without their unit tests. `staff/handout` has the files that differ, such as the README, and each lab its `skeleton/`.
-//! Lines between the comments `staff: from here` and `staff: to here` are left out.
+//! # What goes into a handout
+//!
+//! - The files listed in `handout/tree.rs` and in the selected labs' manifests.
+//! - The packages they depend on, with unit tests removed.
+//! - Handout-specific files, such as the README, from `staff/handout`.
+//! - Each lab's starter code, from its `skeleton/` directory.
+//!
+//! Lines between the comments `staff: from here` and `staff: to here` are stripped.
 
 #![expect(
     missing_docs,

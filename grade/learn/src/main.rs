@@ -1,4 +1,4 @@
-//! `make learn`: the same command as `grade learn`, without the build of the grader.
+//! The binary behind `make learn`. It is equivalent to `grade learn`, but avoids building the grader.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -9,7 +9,7 @@ use lablearn::learn;
 #[derive(Debug, Parser)]
 #[command(name = "learn", version)]
 struct Options {
-    /// Your clone of raftlab, or a folder in it.
+    /// Path to your raftlab clone, or to any directory inside it.
     #[arg(long, default_value = ".")]
     root: PathBuf,
     #[command(flatten)]

@@ -81,7 +81,7 @@ impl Ledger {
             let name = name.as_ref();
             if self.is_unknown(name) && self.is_theirs(name)? {
                 bail!(
-                    "{} is in the way, and was not written by `grade`: move it, or use another --out",
+                    "{} already exists and was not written by `grade`; move it or choose another --out",
                     self.folder.join(name).display()
                 );
             }
@@ -157,12 +157,12 @@ impl Ledger {
         };
         let (current, outdated) = (list(Kept::Current), list(Kept::Outdated));
         if !current.is_empty() {
-            eprintln!("kept as edited:{current}");
+            eprintln!("kept these edited files:{current}");
         }
         if !outdated.is_empty() {
             bail!(
-                "these files were edited, or not written by `grade`, so they were kept and lack the new results:\
-                 {outdated}\nmove them away, and repeat the command"
+                "these files were not updated, because they were edited or not written by `grade`:\
+                 {outdated}\nmove them elsewhere and rerun the command"
             );
         }
         Ok(())

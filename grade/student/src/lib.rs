@@ -1,12 +1,15 @@
-//! The commands of `grade` that students use. A hand-out has this crate, but none of the grader.
+//! The student-facing subcommands of `grade`, such as `points`, `sweep` and `submit`. Handouts
+//! include this crate, but not the grader.
 //!
-//! - [`commands`] has one module for each command.
-//! - [`testing`] builds test binaries, runs their tests in child processes, and adds up the records.
-//! - `scoring` runs the tests that count under the course's rubric.
-//! - [`ledger`] writes results without destroying edits, and [`hash`] makes seeds that cannot be guessed.
+//! - [`commands`] contains one module per subcommand.
+//! - [`testing`] builds test binaries, runs tests in child processes, and aggregates the results.
+//! - `scoring` runs the tests that earn points under the course's rubric.
+//! - [`ledger`] writes output files without overwriting a user's edits.
+//! - [`hash`] derives unpredictable seeds.
 //! - [`mod@print`] prints results and progress bars.
 //!
-//! No lab's crate is linked, so the commands work even if a student's Raft does not compile.
+//! This crate does not depend on any lab crate, so the commands work even when a student's code
+//! does not compile.
 
 #![expect(
     missing_docs,

@@ -18,7 +18,7 @@ pub fn program() -> OsString {
 pub fn run(folder: &Path, args: &[&str], env: &[(&str, &str)]) -> Result<Vec<u8>> {
     let mut cargo = Command::new(program());
     cargo.args(args).current_dir(folder).envs(env.iter().copied());
-    let output = cargo.output().context("cargo cannot be run")?;
+    let output = cargo.output().context("failed to run cargo")?;
     if !output.status.success() {
         let printed = [output.stdout, output.stderr].concat();
         bail!("cargo {}:\n{}", args.join(" "), String::from_utf8_lossy(&printed).trim_end());

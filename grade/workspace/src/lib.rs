@@ -1,12 +1,14 @@
-//! The files and the labs of a raftlab workspace, for the commands that work on one.
+//! Access to a raftlab workspace's files and lab definitions, shared by the command-line tools.
 //!
-//! - [`files`] reads a workspace into memory, writes it elsewhere, and packs it.
-//! - [`labs`] reads the manifests of the labs, and knows which labs are chosen and which crates are supplied.
-//! - [`scan`] finds the code that graders reject, with what these manifests allow.
-//! - [`links`] keeps the book's links right when its pages move.
-//! - [`cargo`] runs cargo, and knows its target folder.
+//! - [`files`] loads a workspace into memory and writes it to a directory or an archive.
+//! - [`labs`] parses the lab manifests (`lab.toml`), and tracks which labs are selected and which
+//!   crates are supplied to students.
+//! - [`scan`] finds code that the grader rejects, applying the exceptions in the lab manifests.
+//! - [`links`] rewrites the book's links when pages are moved.
+//! - [`cargo`] runs cargo and locates its target directory.
 //!
-//! `make learn` compiles this crate before a learner's folder exists, so it has nothing that only `grade` needs.
+//! `make learn` has to compile this crate before it can create a lab folder. To keep that build
+//! short, code that only `grade` needs belongs elsewhere.
 
 #![expect(
     missing_docs,

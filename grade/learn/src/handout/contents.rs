@@ -42,16 +42,16 @@ pub(super) fn of(
     let unused = work::unused(&handed_out, &included.crates());
     ensure!(
         unused.is_empty(),
-        "what students write in these files would not be compiled, because no `mod` names them:\n  {}",
+        "student code in these files would not be compiled, because no `mod` declares them:\n  {}",
         unused.join("\n  ")
     );
     let secrets = leak::secrets(staff, labs, reader);
     let leaks = leak::leaks(&secrets, &handed_out);
-    ensure!(leaks.is_empty(), "students would see:\n  {}", leaks.join("\n  "));
+    ensure!(leaks.is_empty(), "the handout would leak staff-only code:\n  {}", leaks.join("\n  "));
     let remnants = remnants::remnants(&handed_out);
     ensure!(
         remnants.is_empty() || reader == Reader::Grader,
-        "the tree contains things that only staff can use:\n  {}",
+        "the handout contains staff-only or outdated content:\n  {}",
         remnants.join("\n  ")
     );
     // Only now, so that the searches above have covered everything else.
@@ -73,7 +73,7 @@ pub(super) fn of(
                 .extend(files.map(|(path, text)| (format!("{folder}/{path}"), text.to_vec())));
         }
         handed_out = workspace::overlay(&handed_out, &workspace::sources(staff, &reference));
-        print(&format!("the tree has the reference of {}\n", reference.join(", ")));
+        print(&format!("including the reference solution for {}\n", reference.join(", ")));
     }
     Ok(Tree { files: handed_out, secret_lines: secrets.len() })
 }

@@ -91,7 +91,7 @@ pub(super) fn leaks(secrets: &BTreeMap<String, String>, tree: &Files) -> Vec<Str
             if let Some(origin) = secrets.get(line)
                 && run.len() >= RUN
             {
-                leaks.push(format!("{path}:{number} is {origin}: {line}"));
+                leaks.push(format!("{path}:{number} matches {origin}: {line}"));
             }
         }
     }
@@ -135,7 +135,7 @@ fn bake_a_cake(&mut self, oven: &Oven) {
         let first = "let dough = self.flour + self.eggs;";
         assert_eq!(
             leaks(&secrets, &tree),
-            [format!("labrpc/src/lib.rs:5 is raft/src/election.rs:2: {first}")]
+            [format!("labrpc/src/lib.rs:5 matches raft/src/election.rs:2: {first}")]
         );
     }
 

@@ -6,7 +6,7 @@ use labworkspace::files::{Files, has_extension};
 /// Lists everything in the tree that is only for staff, or is no longer correct there.
 pub(super) fn remnants(tree: &Files) -> Vec<String> {
     let staff = tree.keys().filter(|path| path.starts_with("book/") && path.contains("/staff/"));
-    let mut found: Vec<String> = staff.map(|path| format!("{path} is a page for staff")).collect();
+    let mut found: Vec<String> = staff.map(|path| format!("{path} is a staff-only page")).collect();
     for (path, contents) in tree {
         let Ok(text) = str::from_utf8(contents) else { continue };
         let is_manifest = path.ends_with("Cargo.toml");
@@ -18,9 +18,9 @@ pub(super) fn remnants(tree: &Files) -> Vec<String> {
             } else if !is_page {
                 continue;
             } else if line.contains("staff/") || line.contains("/mutants/") {
-                "refers to a file that only staff have"
+                "refers to a staff-only file"
             } else if line.split(|c: char| !c.is_ascii_alphanumeric()).any(is_patch_number) {
-                "has the number of a buggy server"
+                "mentions a mutant ID"
             } else if quotes_a_changed_line(line, tree) {
                 "quotes a line that has changed"
             } else {
@@ -72,11 +72,11 @@ mod tests {
             ("README.md", "  raft/src/lib.rs:1: Part 3A\n  raft/src/lib.rs:2: Part 3A\n"),
         ]));
         let expected = [
-            "book/en/src/staff/index.md is a page for staff",
+            "book/en/src/staff/index.md is a staff-only page",
             "README.md:2 quotes a line that has changed: raft/src/lib.rs:2: Part 3A",
-            "book/en/src/hunts.md:1 has the number of a buggy server: | no leader | R02, K201 |",
-            "book/en/src/hunts.md:2 refers to a file that only staff have: patch -p1 < raft/mutants/wrong/x",
-            "book/en/src/index.md:1 refers to a file that only staff have: [For staff](staff/index.md)",
+            "book/en/src/hunts.md:1 mentions a mutant ID: | no leader | R02, K201 |",
+            "book/en/src/hunts.md:2 refers to a staff-only file: patch -p1 < raft/mutants/wrong/x",
+            "book/en/src/index.md:1 refers to a staff-only file: [For staff](staff/index.md)",
             "raft/Cargo.toml:1 mentions the solution: description = \"the reference solution\"",
         ];
         assert_eq!(found, expected);

@@ -14,9 +14,9 @@ const HEADER: &str = "# How `cargo test` and `make points` compute your score. E
 pub(super) const MIT_SECTION: &str = "\
 ## Scoring
 
-MIT's tests carry the points of each part. Tests marked *optional* find more bugs, but cost no points. MIT's tests
+Only MIT's tests count toward each part's score. Tests marked *optional* find more bugs, but failing them costs no points. MIT's tests
 [still check](book/en/src/labs/beyond-mit.md) ([中文](book/zh/src/labs/beyond-mit.md)) the lab's safety rules, and code that bypasses the
-simulation still earns nothing. Labs that MIT does not have keep all their tests.
+simulation still earns nothing. In labs with no MIT equivalent, all tests count.
 
 ";
 

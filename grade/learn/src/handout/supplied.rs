@@ -14,7 +14,7 @@ pub(super) fn add(tree: &mut Files, staff: &Files, reader: Reader, labs: &Labs) 
     let leaks = leak::leaks(&leak::not_supplied(staff, labs, reader, &sources), &sources);
     ensure!(
         leaks.is_empty(),
-        "in the supplied crates, students would see:\n  {}",
+        "the supplied crates would leak staff-only code:\n  {}",
         leaks.join("\n  ")
     );
 
@@ -79,12 +79,12 @@ pub(super) fn describe(text: &mut String, labs: &Labs) -> fmt::Result {
         let here = match labs.place_of(name) {
             None => continue,
             Some(Place::Src) => {
-                format!("supplied in `{name}/src`. Do not edit it: it is not handed in")
+                format!("supplied in `{name}/src`. Do not edit it; changes are not submitted")
             }
             Some(Place::Beside) => {
                 format!("yours is in `{name}/src`, and a supplied one in `{name}/{BESIDE}`")
             }
-            Some(Place::Grader) => "only yours: you need it to run the tests".to_owned(),
+            Some(Place::Grader) => "only yours, which you need to run the tests".to_owned(),
         };
         let on_it = recipes.iter().rev().filter(|recipe| recipe.staffs.contains(&name));
         let mut names: Vec<String> = on_it.map(Recipe::title).collect();
@@ -99,13 +99,13 @@ pub(super) fn describe(text: &mut String, labs: &Labs) -> fmt::Result {
         text,
         "## The staff's crates\n\n\
          | crate | graded on the staff's version | in this folder |\n| --- | --- | --- |\n{rows}\n\
-         In these labs, use only the public interface that you were given: the staff's version lacks any method that you add.\n\
+         In these labs, use only the public interface that you were given. Methods that you add will not exist in the staff's version.\n\
          `make submit` checks this.\n"
     )?;
     if !labs.placed(Place::Beside).is_empty() {
         text.push_str(
-            "`make use-supplied` builds everything on the supplied crates, and `make use-own` on yours again; `ONLY=NAME` selects one.\n\
-             Neither changes your code. The tests of a crate itself are always graded on yours.\n\n",
+            "`make use-supplied` switches to the supplied crates, and `make use-own` switches back. Add `ONLY=NAME` to switch a single crate.\n\
+             Neither command changes your code. A crate's own tests are always graded against your version.\n\n",
         );
     }
     Ok(())

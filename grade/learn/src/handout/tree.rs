@@ -83,14 +83,14 @@ pub fn staff(root: &Path) -> Result<Files> {
     if root.join(".git").exists() {
         let mut git = Command::new("git");
         let output = git.args(["ls-files", "-z"]).current_dir(root).output();
-        let output = output.context("git cannot be run, and this is a git repository")?;
+        let output = output.context("failed to run git to list the repository's files")?;
         let error = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "git ls-files: {}", error.trim());
         let names = String::from_utf8_lossy(&output.stdout);
         let known: BTreeSet<&str> = names.split_terminator('\0').collect();
         for path in files.keys().filter(|path| !known.contains(path.as_str())) {
             if let Some((folder, MANIFEST)) = path.split_once('/') {
-                eprintln!("note: the lab in {folder} is left out until you run `git add {folder}`");
+                eprintln!("note: the lab in {folder} is skipped until you run `git add {folder}`");
             }
         }
         files.retain(|path, _| known.contains(path.as_str()));
@@ -166,7 +166,7 @@ fn needed<'a>(packages: &'a Packages, labs: &Labs) -> Result<BTreeSet<&'a str>> 
     for name in crates_of(labs.all()) {
         ensure!(
             !needed.contains(name) || labs.crates().contains(&name),
-            "the chosen labs cannot be handed out without the crate {name}: a package of theirs depends on it"
+            "the selected labs cannot be handed out without the crate {name}: one of their packages depends on it"
         );
     }
     Ok(needed)

@@ -41,7 +41,7 @@ const NOT_WORK: [&str; 3] = [".DS_Store", ".git", folder::DRAFT];
 /// What to do with files of the hand-out that the user has deleted.
 #[derive(Debug, Clone, Copy, Default, clap::Args)]
 pub struct Deleted {
-    /// Write the files again that were deleted from the folder.
+    /// Restore handout files that were deleted from the folder.
     #[arg(long)]
     pub restore: bool,
 }
@@ -69,15 +69,13 @@ impl Handout {
         let name = path.display();
         let read = |file| {
             folder.archive(file).with_context(|| {
-                format!(
-                    "{name}: without an intact {file}, your edits cannot be told from the hand-out"
-                )
+                format!("{name}: cannot determine which files you edited without an intact {file}")
             })
         };
         let (base, unfinished) = (read(PRISTINE)?, read(UNFINISHED)?);
         ensure!(
             base.is_some() || unfinished.is_some() || folder.has_only(&NOT_WORK)?,
-            "{name} is in use: it is not an earlier hand-out, which would have {PRISTINE}"
+            "{name} is not empty and is not a handout (no {PRISTINE}); choose another folder"
         );
         Ok(Handout { folder, base: base.unwrap_or_default(), unfinished })
     }
@@ -236,7 +234,9 @@ impl Handout {
         let places = self.folder.beside(path)?;
         let earlier = places.iter().find(|(_, found)| self.is_ours(path, found, tree));
         let free = places.iter().find(|(_, found)| *found == Found::Nothing);
-        let (place, _) = earlier.or(free).with_context(|| format!("delete {}", places[0].0))?;
+        let (place, _) = earlier
+            .or(free)
+            .with_context(|| format!("too many unresolved conflicts; delete {}", places[0].0))?;
         self.folder.write(place, &tree[path])?;
         Ok(place.clone())
     }

@@ -36,9 +36,8 @@ pub(crate) struct Git<'a>(pub(crate) &'a Path);
 impl Git<'_> {
     pub(super) fn ensure_installed() -> Result<()> {
         let output = Command::new("git").arg("--version").output();
-        let output = output.context(
-            "git cannot be run: install it (https://git-scm.com), and repeat this command",
-        )?;
+        let output =
+            output.context("failed to run git; install it (https://git-scm.com) and try again")?;
         // Such as `git version 2.39.5 (Apple Git-154)`.
         let said = String::from_utf8_lossy(&output.stdout);
         let version = said.split_whitespace().nth(2).unwrap_or_default();
@@ -46,7 +45,7 @@ impl Git<'_> {
         let [major, minor] = OLDEST;
         ensure!(
             numbers.is_empty() || numbers[..] >= OLDEST[..],
-            "git {version} is too old: install {major}.{minor} or later (https://git-scm.com), and repeat this command"
+            "git {version} is too old: install {major}.{minor} or later (https://git-scm.com) and try again"
         );
         Ok(())
     }
@@ -61,14 +60,14 @@ impl Git<'_> {
             let path = self.line(&["rev-parse", "--git-path", name])?;
             ensure!(
                 !self.0.join(path).exists(),
-                "git is in the middle of something in {}: finish what `git status` shows first",
+                "a git operation is in progress in {}; finish what `git status` shows first",
                 self.0.display()
             );
         }
         ensure!(
             self.run(&["symbolic-ref", "--quiet", "HEAD"]).is_ok(),
-            "{} is on no branch (a detached HEAD), so a commit there would get lost: in that folder, go back with \
-             `git switch -`, or make a branch with `git switch -c NAME`; then repeat this command",
+            "{} has a detached HEAD, so a new commit would be lost; run `git switch -` there to \
+             return to your branch, or `git switch -c NAME` to create one, then try again",
             self.0.display()
         );
         Ok(())
@@ -135,7 +134,7 @@ impl Git<'_> {
         // In a hook, these name another repository.
         git.env_remove("GIT_DIR").env_remove("GIT_INDEX_FILE").env_remove("GIT_WORK_TREE");
         git.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut git = git.spawn().context("git cannot be run")?;
+        let mut git = git.spawn().context("failed to run git")?;
 
         let input: String = paths.iter().flat_map(|path| [path, "\0"]).collect();
         let stdin = git.stdin.take();

@@ -27,9 +27,9 @@ pub fn run(root: &Path) -> Result<ExitCode> {
         let mut mdbook = Command::new("mdbook");
         let status =
             mdbook.arg("build").arg(folder).arg("--dest-dir").arg(book.join(language)).status();
-        let status =
-            status.context("mdbook cannot be run; `cargo install mdbook --locked` builds it")?;
-        ensure!(status.success(), "mdbook has failed");
+        let status = status
+            .context("failed to run mdbook; install it with `cargo install mdbook --locked`")?;
+        ensure!(status.success(), "`mdbook build` failed");
 
         // Timelines of the runs in figures need the solution. Without it, a page says so.
         for page in runs(&sources).map(|run| book.join(format!("runs/{run}.html"))) {

@@ -17,22 +17,23 @@ use self::request::Request;
 use crate::testing::cargo::Build;
 use crate::testing::suite::TestBinary;
 
-/// Stop the whole cluster in a debugger, at a virtual time, in your code on one server.
+/// Run a test in a debugger, pausing the whole cluster in one server's code at a given virtual time.
 ///
-/// Paste the line `debug` of a report. Or write a server and a time, such as S1@2.996, and paste the command of its line
-/// `rerun` or `replay` after that. In the debugger, `onward` goes to the next step of that server.
+/// The easiest way to start is to paste the `debug` line from a failure report. To stop elsewhere, give a server and a
+/// time, such as S1@2.996, followed by the command on the report's `rerun` or `replay` line. In the debugger, use
+/// `onward` to continue to that server's next step.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The debugger [default: the first of these that is installed; on macOS and Windows, lldb].
+    /// Debugger to use [default: gdb if installed, otherwise lldb; always lldb on macOS and Windows].
     #[arg(long, value_parser = ["gdb", "lldb"])]
     with: Option<String>,
-    /// Give the debugger this command once it has stopped, and then quit. It can be repeated.
+    /// Run this debugger command at the breakpoint, then quit. May be given more than once.
     #[arg(long, value_name = "COMMAND")]
     ex: Vec<String>,
-    /// Only build the test, and write the scripts in target/debugger, for an editor.
+    /// Build the test and write scripts to target/debugger for use by an editor, without starting a debugger.
     #[arg(long, conflicts_with_all = ["with", "ex"])]
     prepare: bool,
-    /// SERVER@SECONDS, the test, and its seed or replay file.
+    /// Where to stop (SERVER@SECONDS), the test name, and the seed or replay file.
     #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
     run: Vec<String>,
 }
@@ -83,7 +84,7 @@ fn find(wanted: Option<&str>) -> Result<String> {
         }
     }
     bail!(
-        "install {}, or press F5 in VS Code, whose extension CodeLLDB brings a debugger",
+        "no debugger found; install {}, or press F5 in VS Code with the CodeLLDB extension",
         names.join(" or ")
     )
 }
@@ -111,10 +112,10 @@ fn build(request: &Request, root: &Path) -> Result<TestBinary> {
         if binary.list(&[])?.contains(&request.test) {
             ensure!(
                 !request.test.starts_with("real::"),
-                "real processes cannot be stopped in this way"
+                "cannot debug tests that run in real processes"
             );
             return Ok(binary);
         }
     }
-    bail!("no test is called `{}`: use the whole name, as the report has it", request.test)
+    bail!("no test named `{}`; use the full name shown in the report", request.test)
 }

@@ -52,7 +52,7 @@ pub fn run_with(root: &Path, more: fn(&Path) -> Result<Vec<Finding>>) -> Result<
         print(&format!("{mark:<4}  {text}\n"));
     };
     // Cargo itself refuses a compiler that is too old for the workspace.
-    let rustc = Command::new("rustc").arg("--version").output().context("rustc cannot be run")?;
+    let rustc = Command::new("rustc").arg("--version").output().context("failed to run rustc")?;
     tell(good(String::from_utf8_lossy(&rustc.stdout).trim().to_owned()));
     tell(cores(jobs, read_number("/proc/loadavg", "")));
     tell(memory(jobs, read_number("/proc/meminfo", "MemAvailable")));
@@ -65,7 +65,7 @@ pub fn run_with(root: &Path, more: fn(&Path) -> Result<Vec<Finding>>) -> Result<
         let binary = build.tests_of(host)?.pin()?;
         let abouts = binary.describe(&binary.graded()?, host, &labs)?;
         let (seconds, count) = (began.elapsed().as_secs_f64(), abouts.len());
-        tell(good(format!("the tests build in {seconds:.0} s: {count} graded tests")));
+        tell(good(format!("built {count} graded tests in {seconds:.0} s")));
         speed(&binary, &abouts, &labs.chosen())?.into_iter().for_each(&mut tell);
         tell(repeatable(&binary, &abouts)?);
     }
@@ -76,7 +76,7 @@ fn cores(cores: usize, load: Option<f64>) -> Finding {
     match load.filter(|load| *load > cores as f64) {
         Some(load) => note(
             &format!("{cores} cores, shared by {load:.1} running tasks"),
-            "other programs use this machine: sweeps and grading take longer, and wall time limits may be too short",
+            "this machine is busy, so sweeps and grading will be slower and may hit wall-clock timeouts",
         ),
         None => good(format!("{cores} cores")),
     }
@@ -87,10 +87,10 @@ fn memory(jobs: usize, free: Option<f64>) -> Finding {
     // No test process and no compiler needs more than half a GiB.
     let needed = 0.5 * (jobs + 1) as f64;
     match free.map(|free| free / f64::from(1 << 20)) {
-        None => note("free memory: unknown", &format!("{needed} GiB are enough")),
+        None => note("free memory: unknown", &format!("{needed} GiB is enough")),
         Some(free) if free < needed => note(
             &format!("{free:.1} GiB of memory free"),
-            &format!("{jobs} jobs may need {needed} GiB: fewer --jobs, and CARGO_BUILD_JOBS=1"),
+            &format!("{jobs} jobs may need {needed} GiB; lower --jobs and set CARGO_BUILD_JOBS=1"),
         ),
         Some(free) => good(format!("{free:.1} GiB of memory free")),
     }
@@ -118,14 +118,14 @@ fn speed(binary: &TestBinary, abouts: &[About], labs: &[&Lab]) -> Result<Vec<Fin
         let seconds = |run: &&Record| run.cpu.map_or(run.wall_seconds, |(cpu, _)| cpu as f64 / 1e6);
         let pass = runs.iter().map(seconds).sum::<f64>() / SPEED_SEEDS as f64;
         let mut said = format!(
-            "{}: one seed of all tests takes {:.0} ms of a core (at most {} ms)",
+            "{}: running each test once takes {:.0} ms of CPU time (expected at most {} ms)",
             lab.folder,
             pass * 1e3,
             limit * 1000
         );
         if failed > 0 {
             let runs = runs.len();
-            let _ = write!(said, "; {failed} of {runs} runs failed, so this figure means little");
+            let _ = write!(said, "; {failed} of {runs} runs failed, so this timing is unreliable");
         }
         let advice = "sweeps will be slow; `cargo test` prints a warning if the cause is your code, not this machine";
         let slow = pass > limit as f64;
@@ -153,7 +153,7 @@ fn compare(twice: &[Record], threads: &[Record]) -> Finding {
     if let Some(record) = twice.iter().find(|record| record.verdict == Verdict::Nondeterministic) {
         let what = record.report.as_ref().map_or("", |report| &report.observed);
         return bad(
-            &format!("{} took different steps the second time: {what}", record.test),
+            &format!("{} behaved differently on the same seed: {what}", record.test),
             "check your code for std's clock, threads and HashMap, and for statics; if it uses none, please report it",
         );
     }
@@ -165,12 +165,12 @@ fn compare(twice: &[Record], threads: &[Record]) -> Finding {
     };
     if let Some(Record { test, .. }) = threads.iter().find(differs) {
         return bad(
-            &format!("{test} takes different steps on OS threads and on coroutines"),
-            "this is a bug of the harness: please report it, with the operating system and processor",
+            &format!("{test} behaves differently on OS threads and on coroutines"),
+            "this is a bug in the harness; please report it and include your operating system and processor",
         );
     }
     let (twice, both) = (twice.len(), threads.len());
-    good(format!("runs repeat: {twice} tests twice, {both} on both backends"))
+    good(format!("runs are reproducible: ran {twice} tests twice and {both} on both backends"))
 }
 
 #[cfg(test)]

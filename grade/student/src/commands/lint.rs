@@ -22,7 +22,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     for (tool, options) in [("fmt", "--check"), ("clippy", "-Dwarnings")] {
         let mut cargo = build.command_with(&[tool]);
         let status = cargo.args(&crates).args(["--", options]).status();
-        is_clean &= status.context("cargo cannot be run")?.success();
+        is_clean &= status.context("failed to run cargo")?.success();
     }
     let scanned = scan::run(&build.root)?;
     if is_clean && scanned == ExitCode::SUCCESS {

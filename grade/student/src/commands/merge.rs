@@ -10,10 +10,10 @@ use super::sweep;
 use crate::print::print;
 use crate::testing::tally::Sweep;
 
-/// Merge the shards of a sweep or of a grading, and print the result.
+/// Merge the shards of a sweep or grading run and print the combined result.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The files that `grade sweep --shard .. --out FILE` wrote, or the folders of `grade run --shard ..`.
+    /// Files written by `grade sweep --shard .. --out FILE`, or output directories of `grade run --shard ..`.
     #[arg(required = true)]
     pub files: Vec<PathBuf>,
     /// Write the merged result to this file or folder.
@@ -38,7 +38,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
         print(&format!("\nmissing: {}\n", missing.join(", ")));
     }
     if whole.cut_short {
-        print("\ncut short: there are fewer runs than requested\n");
+        print("\ncut short: fewer runs completed than were requested\n");
     }
     if let Some(out) = &options.out {
         sweep::write(&whole, out)?;

@@ -18,18 +18,18 @@ use anyhow::Result;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Show your points in all labs, and what to do next.
+    /// Show your points for each lab and what to do next.
     Points,
     Sweep(sweep::Options),
     Debug(debug::Options),
     Merge(merge::Options),
-    /// Check the toolchain, the machine, its speed, and whether runs repeat.
+    /// Check the toolchain, system resources, test speed and reproducibility.
     Doctor,
     Submit(submit::Options),
     Use(switch::Options),
-    /// List code that graders may reject. `grade submit` and `grade run` use the same scan.
+    /// List code that the grader may reject. `grade submit` and `grade run` use the same scan.
     Scan,
-    /// Check format and clippy, and find code that escapes the simulation, or that graders reject.
+    /// Run rustfmt and clippy, and check for code that bypasses the simulation or that the grader rejects.
     Lint,
     /// Build the lab book in both languages: target/book/index.html (needs mdBook).
     Book,

@@ -36,8 +36,9 @@ pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usiz
         if found.why_no_points().is_some() {
             at_risk.push(recipe.title());
         }
-        problems
-            .extend(found.unreadable.iter().map(|why| format!("{why}: graders cannot read it\n")));
+        problems.extend(
+            found.unreadable.iter().map(|why| format!("{why}: the grader cannot read it\n")),
+        );
         problems.extend(found.added.iter().map(|added| format!("{added}\n")));
         rejected.extend(found.rejected);
         flagged.extend(found.flagged);
@@ -45,16 +46,16 @@ pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usiz
     at_risk.dedup();
 
     let mut lines = Vec::from_iter(problems);
-    let mut findings: Vec<_> = rejected.iter().map(|it| (it, "graders may reject it")).collect();
+    let mut findings: Vec<_> = rejected.iter().map(|it| (it, "the grader may reject it")).collect();
     findings.extend(flagged.iter().map(|it| (it, labscan::UNSURE)));
     for (Objection { finding, advice, .. }, fate) in findings.iter().take(most) {
         lines.push(format!("{finding}: {fate}\n    {advice}\n"));
     }
     if findings.len() > most {
-        lines.push(format!("and {} more, which `{MAKE} lint` lists\n", findings.len() - most));
+        lines.push(format!("and {} more; `{MAKE} lint` lists them all\n", findings.len() - most));
     }
     if !at_risk.is_empty() {
-        lines.push(format!("this can cost all points of {}\n", at_risk.join(", ")));
+        lines.push(format!("you could lose all points for {}\n", at_risk.join(", ")));
     }
     lines.concat()
 }

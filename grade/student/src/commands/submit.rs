@@ -30,10 +30,10 @@ use crate::scoring::{self, Test};
 /// Number of findings of the scan that are shown.
 const MAX_FINDINGS: usize = 10;
 
-/// Check your work as it will be graded, and pack it.
+/// Check your work the way the grader will, and package it for submission.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The archive to write.
+    /// Path of the archive to create.
     #[arg(long, default_value = "submission.tar.gz")]
     out: PathBuf,
 }
@@ -44,7 +44,7 @@ pub struct Options {
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let pristine = fs::read(root.join(PRISTINE))
-        .with_context(|| format!("{PRISTINE} is missing; every tree that was handed out has it"))?;
+        .with_context(|| format!("{PRISTINE} is missing; this command needs a complete handout"))?;
     let pristine = tarball::unpack(&pristine).context(PRISTINE)?;
     let labs = Labs::of(&pristine)?.as_announced();
     let course = scoring::pristine_course(&root, &labs, &pristine)?;
@@ -52,17 +52,17 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut submission = Work::read(&root, &labs.crates())?;
     let first = labs.first_crates();
     if !first.iter().any(|name| submission.has(name)) {
-        let missing = format!("there is no {}/src/lib.rs in it", first.join("/src/lib.rs or "));
+        let missing = format!("{}/src/lib.rs not found", first.join("/src/lib.rs or "));
         let why = first.iter().find_map(|name| submission.why_left_out(name));
         bail!(
-            "nothing was packed, because graders could not read your work: {}",
+            "no archive created: the grader would be unable to read your work: {}",
             why.unwrap_or(&missing)
         );
     }
     submission.files = workspace::sources(&submission.files, &labs.written());
     ensure!(
         !submission.files.is_empty(),
-        "nothing was packed: there is no readable work in {}/src",
+        "no archive created: no readable source files in {}/src",
         labs.written().join("/src or ")
     );
 
@@ -87,7 +87,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     };
     let Outcome { tests, compiles, failed, warnings, to_fix } = rehearsal.run()?;
     if !compiles && let Some((_, why)) = failed.first() {
-        bail!("nothing was packed: {why}");
+        bail!("no archive created: your work {why}");
     }
     for labs in failed.chunk_by(|(_, a), (_, b)| a == b) {
         let titles: Vec<&str> = labs.iter().map(|(title, _)| &**title).collect();
@@ -103,7 +103,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let packed = tarball::pack(&submission.files)?;
     let size = packed.len();
     fs::write(&options.out, &packed).with_context(|| options.out.display().to_string())?;
-    print(&format!("{}: {size} bytes, with\n", options.out.display()));
+    print(&format!("{}: {size} bytes, containing\n", options.out.display()));
     for (path, contents) in &submission.files {
         print(&format!("  {:>8} {path}\n", contents.len()));
     }
@@ -112,7 +112,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     }
     let labs = words::list(to_fix);
     print(&format!(
-        "error: rejected or not testable: {labs}. Your work was packed, but see above before you hand it in.\n"
+        "error: {labs} would be rejected or could not be tested. The archive was created, \
+         but review the problems above before submitting it.\n"
     ));
     Ok(ExitCode::FAILURE)
 }
@@ -140,7 +141,7 @@ fn ensure_replaceable(out: &Path) -> Result<()> {
         |path: &String| path.split('/').nth(1) == Some("src") && has_extension(path, "rs");
     ensure!(
         files.is_ok_and(|files| !files.is_empty() && files.keys().all(is_source)),
-        "{} exists, and is not an earlier submission: move it away, or choose another --out",
+        "{} already exists and is not an earlier submission; move it or choose another --out",
         out.display()
     );
     Ok(())
@@ -170,7 +171,8 @@ fn replacements(labs: &Labs, submission: &Work) -> String {
 
 fn table(tests: &[Test]) -> Result<String, fmt::Error> {
     let records: Vec<&Record> = tests.iter().filter_map(|test| test.record.as_deref()).collect();
-    let mut text = String::from("one seed of every graded test; `grade sweep` runs many:\n");
+    let mut text =
+        String::from("results with one seed per graded test (use `grade sweep` for more):\n");
     let part =
         |record: &Record| crate_and_part(&record.test).map(|(lab, part)| format!("{lab} {part}"));
     for group in records.chunk_by(|a, b| part(a) == part(b)) {

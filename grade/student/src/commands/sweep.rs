@@ -34,24 +34,23 @@ use labworkspace::labs::{Labs, test_names};
 /// Each test starts with the seeds that `cargo test` uses. Ctrl-C ends the sweep and prints the results so far.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Parts or tests, such as 3A or `raft_3A::re_election`, or `torture` for the stress tests [default: the
+    /// Parts or tests to run, such as 3A or `raft_3A::re_election`, or `torture` for the stress tests [default: the
     /// graded tests of the labs in grade.toml].
     tests: Vec<String>,
-    /// Run only MIT's tests. `LAB_TESTS=mit` does the same.
+    /// Run only MIT's tests. Equivalent to `LAB_TESTS=mit`.
     #[arg(long, conflicts_with = "hunt")]
     mit: bool,
     /// Number of seeds for each test [default: 100, or no limit with --time].
     #[arg(long, short = 'n')]
     runs: Option<u64>,
-    /// Use new random seeds instead of those of `cargo test`. The first line of output has the WORD that repeats them.
+    /// Use new random seeds instead of the `cargo test` seeds. To reproduce a sweep, pass the WORD from its first line of output.
     #[arg(long, value_name = "WORD", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     #[arg(overrides_with = "fresh")] // `cargo sweep` has it already
     fresh: Option<String>,
-    /// Number of processes to run at the same time [default: number of cores].
+    /// Number of processes to run in parallel [default: number of cores].
     #[arg(long, short)]
     jobs: Option<NonZeroUsize>,
-    /// Print tables: each test's times and a bound on its failure rate, and how often each situation occurred
-    /// [default: unless the output is a terminal].
+    /// Print tables of per-test timings, failure rate bounds and coverage [default: on when output is not a terminal].
     #[arg(long)]
     tables: bool,
     /// Stop at the first failure.
@@ -60,8 +59,8 @@ pub struct Options {
     /// Stop after this time, such as 90s, 10m or 8h.
     #[arg(long, value_parser = humantime::parse_duration)]
     time: Option<Duration>,
-    /// Run only this part of the sweep, such as 3/8. In a Slurm job array or a Kubernetes indexed Job the environment
-    /// selects it, as do `GRADE_SHARD_INDEX` (from 0) and `GRADE_SHARD_COUNT`.
+    /// Run only this shard of the sweep, such as 3/8. The shard can also come from the environment: a Slurm job array, a
+    /// Kubernetes indexed Job, or `GRADE_SHARD_INDEX` (zero-based) and `GRADE_SHARD_COUNT`.
     #[arg(long)]
     shard: Option<Shard>,
     /// Write the result to this file, as JSON, for `grade merge`.
@@ -70,8 +69,8 @@ pub struct Options {
     /// Append a line of JSON for each run to this file, with its seed, environment and fault coverage.
     #[arg(long)]
     log: Option<PathBuf>,
-    /// Hunt instead: steer faults towards rare states, for --time [default: 1m]. TESTS are `raft`, `snapshots` and `kv`.
-    /// A hunt continues from the corpus in FOLDER [default: target/hunt].
+    /// Fuzz for rare bugs instead of sweeping, for the duration given by --time [default: 1m]. TESTS selects the hunts:
+    /// `raft`, `snapshots` or `kv`. A hunt resumes from the corpus in FOLDER [default: target/hunt].
     #[arg(long, value_name = "FOLDER", num_args = 0..=1, require_equals = true, default_missing_value = "target/hunt")]
     #[arg(overrides_with = "hunt")]
     #[arg(conflicts_with_all = ["runs", "jobs", "tables", "until_fail", "shard", "out", "log"])]
@@ -95,10 +94,10 @@ impl Options {
             hash::secret()?[..8].clone_into(&mut word);
             ensure!(
                 shard == Shard::WHOLE,
-                "all shards need the same seeds: use --fresh={word} for each"
+                "all shards must use the same seeds; pass --fresh={word} to each one"
             );
         }
-        print(&format!("fresh seeds; --fresh={word} repeats them\n"));
+        print(&format!("fresh seeds; --fresh={word} reproduces them\n"));
         Ok(Some(word))
     }
 }
@@ -123,7 +122,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     if options.mit || std::env::var_os("LAB_TESTS").is_some_and(|tests| tests == "mit") {
         let mit = course.mit_tests();
         abouts.retain(|about| mit.contains(&*about.test));
-        ensure!(!abouts.is_empty(), "none of the selected tests is one of MIT's");
+        ensure!(!abouts.is_empty(), "the selection does not include any of MIT's tests");
     }
     let log = options.log.as_deref().map(open_log).transpose()?;
 
@@ -207,9 +206,9 @@ fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
     let labs = Labs::of_course(&build.root)?;
     super::switch::remind(&build.root, &labs);
     let known: Vec<&str> = labs.all().iter().flat_map(|lab| &lab.hunts).map(|it| &**it).collect();
-    ensure!(!known.is_empty(), "these labs have no hunts");
+    ensure!(!known.is_empty(), "no hunts are available for these labs");
     for test in &options.tests {
-        ensure!(known.contains(&&**test), "`{test}` is not a hunt; there are {}", known.join(", "));
+        ensure!(known.contains(&&**test), "unknown hunt `{test}`; available: {}", known.join(", "));
     }
     let seed = options.fresh_word(Shard::WHOLE)?.map(|word| Seed::derived(&word, 0));
     let seconds = options.time.map_or(60, |time| time.as_secs().max(1));

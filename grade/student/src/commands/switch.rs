@@ -13,11 +13,12 @@ use toml_edit::{DocumentMut, Item, table, value};
 
 use crate::print::print;
 
-/// Build the later labs on the crates that your course supplies, or on your own again. Your code stays where it is.
+/// Switch between your own crates and the versions supplied by your course. Your code is not modified.
 #[derive(Debug, clap::Args)]
 pub struct Options {
+    /// Which version to build.
     version: Version,
-    /// Such as raft [default: all that are supplied].
+    /// Crates to switch, such as raft [default: all supplied crates].
     #[arg(value_delimiter = ',')]
     crates: Vec<String>,
 }
@@ -35,13 +36,16 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let (beside, in_use) = (labs.placed(Place::Beside), in_use(&root, &labs));
     let mut known = crates_of(labs.all());
     known.retain(|name| beside.contains(name) || in_use.contains(name));
-    ensure!(!known.is_empty(), "no crate has two versions here, your own and a supplied one");
+    ensure!(
+        !known.is_empty(),
+        "nothing to switch: no crate has both your version and a supplied one"
+    );
 
     let mut crates: Vec<&str> = options.crates.iter().map(String::as_str).collect();
     for name in &crates {
         ensure!(
             known.contains(name),
-            "`{name}` has no two versions: choose from {}",
+            "cannot switch `{name}`: expected one of {}",
             known.join(", ")
         );
     }
@@ -123,7 +127,7 @@ fn switched(text: &str, version: Version) -> Result<String> {
                 key.table
             );
             let keys = manifest.entry(key.table).or_insert_with(table).as_table_like_mut();
-            keys.with_context(|| format!("`{}` is no table", key.table))?
+            keys.with_context(|| format!("`{}` is not a table", key.table))?
                 .insert(key.name, value(key.value));
         } else if version == Version::Own
             && is_set

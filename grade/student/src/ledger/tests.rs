@@ -23,7 +23,7 @@ fn only_a_file_that_is_as_it_was_written_is_replaced() {
     fs::write(&file, "ada,9").unwrap();
     save(&file, "ada,2").expect("there is nothing new to write");
     let error = save(&file, "ada,3").unwrap_err().to_string();
-    assert!(error.contains("scores.csv\nmove them away"), "{error}");
+    assert!(error.contains("scores.csv\nmove them elsewhere"), "{error}");
     assert_eq!(read(&file), "ada,9");
 
     fs::remove_file(&file).unwrap();
@@ -43,7 +43,7 @@ fn what_others_have_put_there_stays() {
     std::os::unix::fs::symlink("nowhere", path("link")).unwrap();
     for name in ["export", "folder", "link"] {
         let error = save(&path(name), "ours").unwrap_err().to_string();
-        assert!(error.contains(&format!("{name} is in the way")), "{error}");
+        assert!(error.contains(&format!("{name} already exists")), "{error}");
     }
     assert!(!path(STAMPS).exists());
     save(&path("new"), "ours").unwrap();

@@ -37,7 +37,7 @@ pub const JSON: &str = "--message-format=json";
 pub const JSON_WITHOUT_QUOTES: &str = "--message-format=json-diagnostic-short";
 
 /// How long a build of the tests takes. `docs/figures.md` has the measurement.
-pub const FIRST_TIME: &str = "(up to two minutes the first time)";
+pub const FIRST_TIME: &str = "(a few minutes the first time)";
 
 /// How often a build reports its progress where there is no terminal.
 const REPORT_EVERY: Duration = Duration::from_secs(15);
@@ -91,7 +91,7 @@ impl Build {
         if lab.shares_binary_with(&Labs::default().all()[0]) {
             return self.run_with_progress(cargo);
         }
-        self.run_announced(&format!("building the tests of {}", lab.parts.join(", ")), cargo)
+        self.run_announced(&format!("building the tests for {}", lab.parts.join(", ")), cargo)
     }
 
     pub fn run_with_progress(&self, cargo: Command) -> Result<TestBinary> {
@@ -102,8 +102,8 @@ impl Build {
     pub fn run_announced(&self, what: &str, mut cargo: Command) -> Result<TestBinary> {
         let bar = phase(&format!("{what} {FIRST_TIME}"), None);
         cargo.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut cargo = cargo.spawn().context("cargo cannot be run")?;
-        let messages = BufReader::new(cargo.stdout.take().context("cargo has no output")?);
+        let mut cargo = cargo.spawn().context("failed to run cargo")?;
+        let messages = BufReader::new(cargo.stdout.take().context("cannot read cargo's output")?);
 
         let (output, stdout) = thread::scope(|scope| {
             let reader = scope.spawn(|| count_crates(messages, what, &bar));
@@ -140,7 +140,7 @@ impl Build {
     /// Runs a cargo command that has the arguments of [`Build::command`]. The error is a [`CompileError`] if the
     /// tests do not compile.
     pub fn run(&self, mut cargo: Command) -> Result<TestBinary> {
-        self.result(&cargo.output().context("cargo cannot be run")?)
+        self.result(&cargo.output().context("failed to run cargo")?)
     }
 
     /// Returns the result of such a command.
@@ -160,7 +160,7 @@ impl Build {
             let is_in_sources = errors.into_iter().any(|error| error["spans"][0].is_object());
             if !is_in_sources && is_over_limit(output) {
                 bail!(CompileError(
-                    "the compiler exceeded its limit on CPU time or memory".to_owned()
+                    "the compiler exceeded its CPU time or memory limit".to_owned()
                 ));
             }
             ensure!(is_in_sources, "the build failed:\n{}", text.trim_end());
@@ -169,7 +169,7 @@ impl Build {
         // Warnings name the target as well.
         let tests = messages.iter().find(|it| is_about_tests(it) && it["executable"].is_string());
         let path = |key: &str| tests.and_then(|tests| tests[key].as_str()).map(PathBuf::from);
-        let binary = path("executable").context("cargo reports no test binary")?;
+        let binary = path("executable").context("cargo did not produce a test binary")?;
         let manifest = path("manifest_path").unwrap_or_else(|| self.root.join("Cargo.toml"));
         Ok(TestBinary { path: binary, folder: manifest.with_file_name("") })
     }

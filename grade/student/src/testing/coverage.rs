@@ -63,7 +63,7 @@ pub fn table<'a>(tests: impl Iterator<Item = (&'a str, Situations)>) -> String {
         text.push('\n');
     }
     text.push_str(
-        "how often each situation occurred, and in what share of the runs; -: not counted\n",
+        "how often each situation occurred, and in what percentage of runs; -: not counted\n",
     );
     for (column, situations) in &columns {
         let never = situations.iter().filter(|(_, reached)| reached.times == 0);
@@ -99,7 +99,7 @@ coverage                 3A      torture::raft
 leaders           4  66.7 %      12345 100.0 %
 splits                    -              never
 stalls                never                  -
-how often each situation occurred, and in what share of the runs; -: not counted
+how often each situation occurred, and in what percentage of runs; -: not counted
 never in 3A: stalls
 never in torture::raft: splits
 ";

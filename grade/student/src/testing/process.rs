@@ -30,7 +30,7 @@ pub fn describe(command: Command, tests: &[String]) -> Result<Vec<About>> {
         let described = abouts.iter().any(|about| about.test == *test);
         ensure!(
             described,
-            "the test binary does not describe {test}: {}\n{printed}",
+            "the test binary returned no metadata for {test}: {}\n{printed}",
             end.words(&limits)
         );
     }

@@ -73,7 +73,7 @@ impl Shard {
     }
 
     fn new(number: u64, count: u64) -> Result<Shard> {
-        ensure!((1..=count).contains(&number), "there is no shard {number} of {count}");
+        ensure!((1..=count).contains(&number), "shard {number}/{count} is out of range");
         Ok(Shard { number, count })
     }
 }
@@ -114,7 +114,7 @@ mod tests {
             (slurm, "3/8 SLURM_ARRAY_TASK_ID"),
             ("JOB_COMPLETION_INDEX=2 GRADE_SHARD_COUNT=8", "3/8 JOB_COMPLETION_INDEX"),
             ("GRADE_SHARD_INDEX=2 GRADE_SHARD_COUNT=8", "3/8 GRADE_SHARD_INDEX"),
-            ("GRADE_SHARD_INDEX=8 GRADE_SHARD_COUNT=8", "there is no shard 9 of 8"),
+            ("GRADE_SHARD_INDEX=8 GRADE_SHARD_COUNT=8", "shard 9/8 is out of range"),
             ("GRADE_SHARD_INDEX=two", "GRADE_SHARD_INDEX=two is not a number"),
             ("GRADE_SHARD_INDEX=2", "GRADE_SHARD_INDEX is set, but not GRADE_SHARD_COUNT"),
         ] {

@@ -163,7 +163,7 @@ impl Sweep {
         let _ = writeln!(
             text,
             "P(fail) <: upper bound on the probability that a run fails, at 95 % confidence (Clopper-Pearson)\n\
-             P(lose) <: the same for at least one failure in the {graded} runs of a grading; times: mean, maximum"
+             P(lose) <: the same for at least one failure in the {graded} runs used for grading; times: mean, maximum"
         );
         let counted = tests.iter().map(|(name, tally)| (name.as_str(), tally.situations.clone()));
         text + &self.problems() + &coverage::table(counted)

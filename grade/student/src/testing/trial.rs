@@ -190,7 +190,7 @@ pub fn run_each(
             let test = &about.test;
             bar.suspend(|| {
                 eprintln!(
-                    "warning: harness error in {test}, so no verdict on your code: {how}\n{printed}"
+                    "warning: harness error in {test}, so your code was not evaluated: {how}\n{printed}"
                 );
             });
         }

@@ -31,7 +31,7 @@ impl Drop for Scratch {
 /// Returns 32 random hexadecimal digits.
 pub fn secret() -> Result<String> {
     let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes).context("the operating system provides no randomness")?;
+    getrandom::fill(&mut bytes).context("failed to get random bytes from the OS")?;
     Ok(format!("{:032x}", u128::from_ne_bytes(bytes)))
 }
 
@@ -42,7 +42,7 @@ pub fn create_folder(folder: &Path, mode: u32) -> Result<()> {
         let is_shared = fs::metadata(folder).is_ok_and(|it| it.permissions().mode() & STICKY != 0);
         anyhow::ensure!(
             !is_shared,
-            "{} is shared by all users: use a folder below it",
+            "{} is shared by all users; use a subdirectory instead",
             folder.display()
         );
     }

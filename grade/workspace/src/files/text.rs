@@ -32,10 +32,10 @@ pub fn read(file: &Path) -> Result<String> {
         MAX_BYTES >> 20
     );
     let is_office = bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0");
-    ensure!(!is_office, "{name} is a workbook or a document: save it as CSV or as plain text");
+    ensure!(!is_office, "{name} is a workbook or office document; save it as CSV or plain text");
     let Decoded { mut text, guess } = decode(&bytes);
     if let Some(guess) = guess {
-        eprintln!("{name} is not UTF-8, and is read as {guess}");
+        eprintln!("{name} is not UTF-8; reading it as {guess}");
     }
     drop(bytes);
     for end in ["\r\r\n", "\r\n", "\r"] {

@@ -78,7 +78,7 @@ impl Labs {
         for lab @ Lab { folder, .. } in &unsorted {
             let parts = lab.parts.iter().map(|part| format!("part {part}"));
             for name in parts.chain([format!("Lab {}", lab.name)]) {
-                ensure!(taken.insert(name.clone()), "{folder}/{MANIFEST}: {name} exists twice");
+                ensure!(taken.insert(name.clone()), "{folder}/{MANIFEST}: {name} is defined twice");
             }
         }
         unsorted.sort_by(|a, b| a.name.cmp(&b.name));
@@ -88,7 +88,7 @@ impl Labs {
             let is_placed = |name: &String| all.iter().any(|lab| lab.name == *name);
             let Some(next) = unsorted.iter().position(|lab| lab.needs.iter().all(is_placed)) else {
                 bail!(
-                    "{}/{MANIFEST}: `needs` leads to a missing lab, or in a circle",
+                    "{}/{MANIFEST}: `needs` refers to a missing lab or forms a cycle",
                     first.folder
                 );
             };
@@ -110,7 +110,7 @@ impl Labs {
     pub fn with(mut self, choice: &Choice) -> Result<Labs> {
         for name in &choice.reference {
             let is_known = self.all.iter().any(|lab| lab.crates.contains(name));
-            ensure!(is_known, "`reference` names {name}, which is no crate of a lab");
+            ensure!(is_known, "invalid `reference`: {name} is not a lab crate");
         }
         self.reference.clone_from(&choice.reference);
         self.supply(&choice.supplied)?.choose(&choice.labs)
@@ -124,7 +124,7 @@ impl Labs {
         for name in names {
             let Some(lab) = self.all.iter().find(|lab| lab.name.eq_ignore_ascii_case(name)) else {
                 let known: Vec<&str> = self.all.iter().map(|lab| &*lab.name).collect();
-                bail!("there is no lab `{name}`: the labs are {}", known.join(", "));
+                bail!("unknown lab `{name}`: expected one of {}", known.join(", "));
             };
             self.chosen.insert(lab.name.clone());
         }

@@ -22,7 +22,7 @@ pub struct Package {
 
 /// Parses a TOML file of a workspace for editing.
 pub fn document(files: &Files, path: &str) -> Result<DocumentMut> {
-    let contents = files.get(path).with_context(|| format!("there is no {path}"))?;
+    let contents = files.get(path).with_context(|| format!("{path} not found"))?;
     String::from_utf8_lossy(contents)
         .parse()
         .map_err(crate::files::text::brief)
@@ -106,7 +106,7 @@ impl Labs {
             for folder in lab.crates.iter().chain([&lab.tests]) {
                 ensure!(
                     packages.0.contains_key(folder),
-                    "{manifest}: there is no {folder}/Cargo.toml"
+                    "{manifest}: {folder}/Cargo.toml not found"
                 );
             }
             for own in &lab.crates {

@@ -38,13 +38,13 @@ fn cut(label: &str, keeps_lines: bool, path: &str, contents: &[u8]) -> Result<Ve
             .trim_start_matches(['/', '#', ' ', '<', '!', '-'])
             .trim_end_matches(['-', '>', ' ']);
         if comment == begin || comment == end {
-            ensure!(inside == (comment == end), "{path}: `{comment}` has no counterpart");
+            ensure!(inside == (comment == end), "{path}: unmatched marker `{comment}`");
             inside = !inside;
         } else if keeps_lines || !inside {
             kept.push_str(line);
         }
     }
-    ensure!(!inside, "{path}: `{begin}` has no counterpart");
+    ensure!(!inside, "{path}: unmatched marker `{begin}`");
     Ok(kept.into_bytes())
 }
 

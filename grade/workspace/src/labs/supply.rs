@@ -30,7 +30,7 @@ impl Labs {
         let known = crates_of(&self.all).join(", ");
         for name in names.iter().map(|name| name.as_ref().trim().to_lowercase()) {
             let is_known = self.all.iter().any(|lab| lab.crates.contains(&name));
-            ensure!(is_known, "`{name}` cannot be supplied: the crates of the labs are {known}");
+            ensure!(is_known, "`{name}` cannot be supplied: expected one of {known}");
             self.supplied.insert(name);
         }
         Ok(self)
@@ -156,7 +156,7 @@ impl Labs {
         let root = format!("{name}/src/lib.rs");
         sources
             .get_mut(&root)
-            .with_context(|| format!("there is no {root}"))?
+            .with_context(|| format!("{root} not found"))?
             .splice(..0, HEADER.bytes());
         Ok(sources)
     }

@@ -15,7 +15,7 @@ pub fn select(suite: &[About], filters: &[String]) -> Result<Vec<About>> {
     let matches = |about: &About, filter: &String| about.test.contains(filter.as_str());
     for filter in filters {
         let found = suite.iter().any(|about| matches(about, filter));
-        ensure!(found, "no graded test and no stress test matches `{filter}`");
+        ensure!(found, "no graded test or stress test matches `{filter}`");
     }
     let chosen = |about: &&About| match filters {
         [] => is_graded(&about.test),

@@ -41,7 +41,7 @@ fn a_policy_without_labs_keeps_the_default_ones() {
     assert_eq!(names(&chosen_by("seeds = 5").unwrap()), ["3"]);
     assert_eq!(names(&chosen_by("Labs = [5, '2']").unwrap()), ["2", "5"]);
     let error = chosen_by("labs = [7]").unwrap_err();
-    assert_eq!(error.to_string(), "there is no lab `7`: the labs are 2, 3, 5");
+    assert_eq!(error.to_string(), "unknown lab `7`: expected one of 2, 3, 5");
 }
 
 #[test]
@@ -94,9 +94,9 @@ fn a_crate_that_no_manifest_lists_is_an_error() {
 fn mistakes_in_a_manifest_are_named() {
     for (text, said) in [
         (manifest("6", "raft", "need = []"), "unknown field `need`"),
-        (manifest("6", "raft", "needs = ['6']"), "a missing lab, or in a circle"),
-        (manifest("3", "raft", ""), "part 3A exists twice"),
-        (manifest("6", "raft", "").replace("\"6A\"", ""), "it needs a part"),
+        (manifest("6", "raft", "needs = ['6']"), "a missing lab or forms a cycle"),
+        (manifest("3", "raft", ""), "part 3A is defined twice"),
+        (manifest("6", "raft", "").replace("\"6A\"", ""), "at least one part"),
     ] {
         let mut workspace = workspace();
         workspace.insert("x/lab.toml".to_owned(), text.into());

@@ -1,4 +1,4 @@
-//! The command line of `grade` in a hand-out, which has only the commands of students.
+//! The handout's version of `grade`, which includes only the student commands.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -6,13 +6,13 @@ use std::process::ExitCode;
 use clap::Parser;
 use labstudent::commands::Command;
 
-/// Show your points, sweep many seeds, and check your work.
+/// Show your points, run tests on many seeds, and check your work.
 ///
-/// The commands of instructors, such as `run` and `handout`, are in raftlab itself.
+/// Instructor commands, such as `run` and `handout`, are only available in the raftlab repository.
 #[derive(Debug, Parser)]
 #[command(version)]
 struct Options {
-    /// The workspace, or a folder in it.
+    /// Path to the workspace, or to any directory inside it.
     #[arg(long, default_value = ".", global = true)]
     root: PathBuf,
     #[command(subcommand)]

@@ -95,7 +95,7 @@ impl fmt::Display for Changes {
             (Change::Updated, "updated", ""),
             (Change::Removed, "removed", ""),
             (Change::Merged, "merged", ", with your edits"),
-            (Change::Kept, "kept", ": your work, but not part of this hand-out"),
+            (Change::Kept, "kept", ": edited by you, but not part of this handout"),
             (Change::LeftOut, "left out", ", which you deleted (undo: --restore, or RESTORE=yes)"),
         ] {
             let paths: Vec<&str> = self.of_kind(kind).collect();
@@ -116,7 +116,7 @@ impl fmt::Display for Changes {
             }
         }
         if has_conflicts {
-            writeln!(f, "            Take what you want from each new version, then delete it.")?;
+            writeln!(f, "            Merge what you need from each new version, then delete it.")?;
         }
         for path in &self.uncompiled {
             let (folder, file) =

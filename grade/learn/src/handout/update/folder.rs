@@ -88,7 +88,7 @@ impl Folder {
             Found::File(packed) => tarball::unpack(&packed)?,
             _ => return Ok(None),
         };
-        ensure!(!tree.is_empty(), "it is empty");
+        ensure!(!tree.is_empty(), "the archive is empty");
         let is_name = |part: Component| matches!(part, Component::Normal(_));
         if let Some(path) = tree.keys().find(|path| !Path::new(path).components().all(is_name)) {
             bail!("{path} is outside the folder");

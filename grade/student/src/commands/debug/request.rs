@@ -33,24 +33,26 @@ impl Request {
                 "--release" => is_release = true,
                 _ if shell::variable(&word).is_some() => variables.push(word),
                 _ if word.starts_with('-') => {
-                    bail!("`{word}` is not understood here: options come first")
+                    bail!("unexpected argument `{word}`: options come first")
                 }
                 _ => {
                     let slot = if word.contains('@') { &mut stop } else { &mut test };
                     if let Some(other) = slot.replace(word.clone()) {
                         bail!(
-                            "`{other}` and `{word}`: name one test, and one stop such as S1@2.996"
+                            "got both `{other}` and `{word}`: expected one test and one stop point, \
+                             such as S1@2.996"
                         );
                     }
                 }
             }
         }
-        let stop = stop.with_context(|| format!("say where to stop: {}", Stop::FORM))?;
+        let stop = stop.with_context(|| format!("missing stop point: expected {}", Stop::FORM))?;
         stop.parse::<Stop>().map_err(Error::msg)?;
         let has_run =
             variables.iter().any(|it| it.starts_with("LAB_SEED=") || it.starts_with("LAB_REPLAY="));
-        let paste =
-            format!("after {stop}, paste the command of the report's line `rerun` or `replay`");
+        let paste = format!(
+            "missing test or seed; paste the report's `rerun` or `replay` command after {stop}"
+        );
         ensure!(has_run, paste);
         variables.push(format!("LAB_STOP={stop}"));
         Ok(Request { test: test.context(paste)?, is_release, variables })
@@ -112,9 +114,9 @@ mod tests {
     #[test]
     fn what_is_missing_or_too_much_is_named() {
         for (line, words) in [
-            ("a::b LAB_SEED=1", "say where to stop"),
+            ("a::b LAB_SEED=1", "missing stop point"),
             ("S1@soon a::b LAB_SEED=1", "`S1@soon` is not a server"),
-            ("S1@2 a::b", "paste the command"),
+            ("S1@2 a::b", "missing test or seed"),
             ("S1 2.9 a::b LAB_SEED=1", "`S1` and `2.9`"),
             ("S1@2 a::b LAB_SEED=1 --with gdb", "options come first"),
         ] {

@@ -31,7 +31,7 @@ pub(super) fn all(
         ("x86_64", "windows") => ("$rcx", "$rdx"),
         ("x86_64", _) => ("$rdi", "$rsi"),
         ("aarch64", _) => ("$x0", "$x1"),
-        _ => bail!("this needs a processor of x86-64 or ARM64"),
+        _ => bail!("debugging requires an x86-64 or ARM64 processor"),
     };
     let further = folder.join(Stop::GDB_FILE).display().to_string();
     let gdb = format!(

@@ -34,7 +34,7 @@ pub(super) fn next_step(standings: &[Standing], root: &Path) -> String {
         }
     }
     if compiled.iter().flat_map(|(_, tests)| tests).any(|test| test.mark.forfeit.is_some()) {
-        return format!("next: fix what grading rejects; `{MAKE} lint` lists it\n");
+        return format!("next: fix the code that the grader rejects; see `{MAKE} lint`\n");
     }
     let mut unfinished: Vec<&String> = Vec::new();
     let mut steps = String::new();
@@ -77,7 +77,7 @@ fn for_part(lab: &Lab, first: &RunRecord, tests: &[&Test], root: &Path) -> Strin
         return format!("next: write part {part}\n{read}  start with cargo test {filter}\n");
     };
     format!(
-        "next: {} of {} tests of part {part} fail; start with {test}\n{}  rerun      {}\n{read}",
+        "next: {} of {} tests in part {part} fail; start with {test}\n{}  rerun      {}\n{read}",
         tests.clone().filter(|test| !test.mark.has_passed).count(),
         tests.count(),
         excerpt(&report.title),
@@ -125,7 +125,7 @@ fn reference(Standing { lab, tests }: &Standing, source: &Path) -> Option<String
         vec![format!("done: {}. To compare, read the reference solution in", words::list(passed))];
     lines.extend(folders.iter().map(|folder| format!("  {}", folder.display())));
     if !open.is_empty() {
-        lines.push(format!("  It also gives away {}.", words::list(open)));
+        lines.push(format!("  It contains spoilers for {}.", words::list(open)));
     }
     Some(lines.join("\n") + "\n")
 }

@@ -58,8 +58,9 @@ impl<'a> Edits<'a> {
 
             let names = labrecord::words::list(added.iter().map(|it| format!("`{}`", it.name)));
             for mark in marks {
-                mark.forfeit =
-                    Some(format!("does not compile without {names}, which grading does not have"));
+                mark.forfeit = Some(format!(
+                    "does not compile without {names}, which the grader does not provide"
+                ));
             }
         }
         Ok(())

@@ -116,7 +116,8 @@ impl Rehearsal<'_> {
                 let crates = recipe.given_up_by(&other).join(" and ");
                 outcome.warnings.push(format!(
                     "{title} is graded on the staff's {crates}, which has only the interface that you were given. \
-                     With that, your work {why}\n\nUnless you fix this, graders use your own {crates}, and staff are told."
+                     Built against that interface, your work {why}\n\nUnless you fix this, the grader will \
+                     use your own {crates} instead and notify the staff."
                 ));
                 (other, binary)
             }
@@ -160,7 +161,7 @@ impl Rehearsal<'_> {
             let mut sources = workspace::sources(&self.submission.files, &recipe.students);
             sources.extend(self.labs.staffs_sources(self.pristine, &recipe.staffs)?);
             let files = workspace::overlay(self.pristine, &sources);
-            print(&format!("building {} in the tree as it was handed out\n", recipe.title()));
+            print(&format!("building {} in a clean copy of the handout\n", recipe.title()));
             variant::tests_of(recipe.lab, self.labs, &files, &self.course.root)
         };
         match built {

@@ -27,7 +27,7 @@ pub(super) fn check_free(file: &Path) -> Result<()> {
     }
     ensure!(
         !ledger.is_theirs(name)?,
-        "{} is not the result of a sweep, or was edited: move it, or use another --out",
+        "{} is not a sweep result file, or was edited; move it or choose another --out",
         file.display()
     );
     Ok(())
@@ -57,7 +57,7 @@ pub(super) fn open_log(file: &Path) -> Result<File> {
         let is_run = |run: Value| run.get("seed").is_some() && run.get("verdict").is_some();
         ensure!(
             line.is_empty() || serde_json::from_slice(&line).is_ok_and(is_run),
-            "{name} is not the log of a sweep: use another --log"
+            "{name} is not a sweep log; choose another --log"
         );
     }
     File::options().create(true).append(true).open(file).with_context(|| name.to_string())
@@ -72,5 +72,5 @@ pub(super) fn write_line(mut log: &File, record: &Record) -> Result<()> {
     if !record.coverage.is_empty() {
         line["coverage"] = json!(record.coverage);
     }
-    log.write_all(format!("{line}\n").as_bytes()).context("the log cannot be written")
+    log.write_all(format!("{line}\n").as_bytes()).context("failed to write the log")
 }

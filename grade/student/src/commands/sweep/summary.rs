@@ -17,12 +17,12 @@ pub(super) fn of(sweep: &Sweep, wall: Duration) -> String {
     let seconds = wall.as_secs_f64();
 
     let mut lines = vec![match sweep.failures() {
-        0 if begun == 0 => "No run has finished.".to_owned(),
+        0 if begun == 0 => "No runs completed.".to_owned(),
         0 => format!("Every run passed: {runs} of {tests}, in {seconds:.1} s."),
         failures => format!("{failures} of {runs} failed, in {seconds:.1} s."),
     }];
     if sweep.cut_short {
-        lines.push("The sweep was cut short. Runs that had not finished do not count.".to_owned());
+        lines.push("The sweep was cut short. Unfinished runs are not counted.".to_owned());
     }
     if sweep.failures() == 0 && begun > 0 {
         lines.push(what_may_remain(sweep));
@@ -57,7 +57,7 @@ pub(super) fn optional_failures(sweep: &Sweep, suite: &[About], course: &Course)
     if names.is_empty() {
         return names;
     }
-    wrap(&format!("These failing tests are optional, and cost no points: {names}"), 2) + "\n"
+    wrap(&format!("These failing tests are optional and cost no points: {names}"), 2) + "\n"
 }
 
 /// Says which bugs a sweep without a failure can have missed. The test with the fewest runs decides that.
@@ -69,9 +69,9 @@ fn what_may_remain(sweep: &Sweep) -> String {
     let fewest = sweep.tests.values().map(|tally| tally.runs).min().unwrap_or(0);
     let one_in = upper_bound(0, fewest).recip().floor();
     if one_in < 2.0 {
-        return "So few seeds can miss even a frequent failure.".to_owned();
+        return "Too few seeds were run to rule out even a frequent failure.".to_owned();
     }
-    format!("A bug that fails a test on fewer than 1 in {one_in} seeds may need more runs.")
+    format!("Bugs that appear on fewer than 1 in {one_in} seeds may take more runs to find.")
 }
 
 fn counted(count: u64, noun: &str) -> String {
@@ -98,9 +98,9 @@ mod tests {
 
     #[test]
     fn a_summary_claims_no_more_than_the_runs_show() {
-        assert_eq!(after([0, 0]), "\nNo run has finished.\n");
+        assert_eq!(after([0, 0]), "\nNo runs completed.\n");
         assert!(after([1, 0]).contains("1 run of 1 test, in 2.0 s.\n1 test did not finish"));
-        assert!(after([1000, 2]).contains("So few seeds"));
+        assert!(after([1000, 2]).contains("Too few seeds"));
         assert!(after([1000, 30]).contains("1 in 10 seeds"));
         assert!(after([1000, 1000]).contains("1 in 334 seeds"));
     }
