@@ -18,52 +18,52 @@ list = grep -hE '^[0-9A-Za-z-]+: $(1) ' Makefile | awk -F ': $(1) ' '{ printf "%
 COMMON := \#\#
 MAINTAINERS := \#:
 
-help: ## list these commands; `make help-all` adds those for maintainers
+help: ## list the common commands (`make help-all` also lists maintainer commands)
 	@$(call list,$(COMMON))
 
 help-all: help
 	@printf '\nFor maintainers:\n'
 	@$(call list,$(MAINTAINERS))
 
-learn: ## create your own folder for the labs; later, add labs or update it: make learn DIR=../my-labs LABS=3 (GRADED=mit: score only MIT's tests)
-	@test -x target/learn/debug/learn || echo "Building the program that makes your folder (up to a minute, once)"
+learn: ## create your lab folder, update it, or add labs to it: make learn DIR=../my-labs LABS=3 (GRADED=mit: score only MIT's tests)
+	@test -x target/learn/debug/learn || echo "Building the setup tool (first run only, up to a minute)"
 	@cargo learn $(if $(DIR),"$(DIR)") $(CONTENTS) $(addprefix --supplied=,$(SUPPLIED)) $(addprefix --graded=,$(GRADED))
 
-3A: ## run the tests of part 3A; every part has such a command
+3A: ## run the tests for part 3A (likewise 3B, 4A and every other part)
 	cargo test $@
 $(foreach lab,0 1 2 3 4 5 6 7 8 9,$(eval $(lab)%: ; cargo test $$@))
 
-test: #: run every test of the workspace
+test: #: run all tests in the workspace
 	cargo test --workspace
 
 e2e: #: run the end-to-end tests as a student, an instructor and an engineer (Linux): make e2e ONLY=student
 	scratch=$$(mktemp -d) && trap 'rm -rf "$$scratch"' EXIT && chmod 755 "$$scratch" && \
 	    E2E_DIR=$${E2E_DIR:-$$scratch} cargo test -p e2e -- --ignored --test-threads=1 $(ONLY)
 
-lint: #: check format, clippy and rustdoc; warnings are errors
+lint: #: run rustfmt, clippy and rustdoc, treating warnings as errors
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --all-features -- -D warnings
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --lib # also the internal crates
 
-sweep: ## run graded tests on many seeds: make sweep RUNS=1000 ONLY=3A
+sweep: ## run the graded tests on many seeds to find rare failures: make sweep RUNS=1000 ONLY=3A
 	$(GRADE) sweep --fresh --runs $(RUNS) $(PART) $(ONLY)
 
 hunt: TIME := 1m
-hunt: ## steer faults towards rare states: make hunt TIME=10m ONLY=raft (or snapshots, kv)
+hunt: ## fuzz for rare bugs: make hunt TIME=10m ONLY=raft (or snapshots, kv)
 	$(GRADE) sweep --hunt --fresh --time $(TIME) $(ONLY)
 
-real: ## test the service in real processes, with sockets, disks and faults (needs Lab 4)
+real: ## test the key/value service under faults, with real processes, sockets and disks (needs Lab 4)
 	cargo test real
 
-cluster: ## run three servers for Redis clients, with a live page
+cluster: ## start a three-server cluster that accepts Redis clients, with a live status page
 	cargo run -p raftd -- cluster --page
 
 real-mutants: RUNS := 3
-real-mutants: #: run servers in real processes, and bring failures back: make real-mutants ONLY=K01,C02 RUNS=3
+real-mutants: #: test mutants in real processes, then reproduce their failures in simulation: make real-mutants ONLY=K01,C02 RUNS=3
 	$(MUTANTS) --runs $(RUNS) real
 
-real-figures: #: measure raftd (needs etcd): make real-figures ONLY="rpc puts large failover volume recovery kills"
+real-figures: #: benchmark raftd (needs etcd): make real-figures ONLY="rpc puts large failover volume recovery kills"
 	cargo build --release -p raftd --bins --examples
 	target/release/examples/figures $(ONLY)
 
@@ -73,7 +73,7 @@ real-clients: #: install Redis clients in target/clients, and test raftd with th
 	npm install -s --prefix target/clients redis ioredis
 	cargo test -p raftd libraries -- --ignored
 
-fuzz: #: feed a million mutated inputs to each parser of raftd
+fuzz: #: fuzz each of raftd's parsers with a million mutated inputs
 	FUZZ_INPUTS=1000000 cargo test -p labhost fuzzed
 
 soak: #: run the graded tests and stress tests of Labs 3 and 4, about 100,000 runs (half an hour on two cores)
@@ -82,7 +82,7 @@ soak: #: run the graded tests and stress tests of Labs 3 and 4, about 100,000 ru
 	$(GRADE) sweep --runs 900 --tables torture
 
 budgets: RUNS := 100
-budgets: #: print how close runs come to the limits of the Lab 3 tests: make budgets RUNS=100
+budgets: #: print how close runs come to the limits that the Lab 3 tests enforce: make budgets RUNS=100
 	rm -f target/budgets.jsonl
 	-LAB_RUNS=$(RUNS) LAB_RECORDS=$(CURDIR)/target/budgets.jsonl cargo test -q -p labtests raft_3
 	cargo run -p labrecord --example budgets -- target/budgets.jsonl
@@ -98,38 +98,38 @@ other-systems: #: check the builds for macOS and Windows; compare traces under w
 	.ci/other-systems $(or $(ONLY),check wine qemu)
 
 mutants: RUNS := 200
-mutants: #: check that buggy and hollow solutions fail, and correct ones pass: make mutants ONLY=R01,H,4B RUNS=200 JOBS=4 SHARD=2/8 FRESH=word
+mutants: #: check that buggy and incomplete solutions fail and correct ones pass: make mutants ONLY=R01,H,4B RUNS=200 JOBS=4 SHARD=2/8 FRESH=word
 	$(MUTANTS) --runs $(RUNS) $(addprefix --fresh=,$(FRESH)) run
 
-smoke: #: check on a few patches that each rule fires, as CI does: make smoke ONLY=R01,4B
+smoke: #: check that each of the tester's rules fires, using the few mutants that CI runs: make smoke ONLY=R01,4B
 	cargo build --workspace --bin mutants # with the features of `make test`, whose build it uses
 	target/debug/mutants $(if $(JOBS),--jobs $(JOBS)) $(if $(ONLY),--only $(ONLY)) smoke
 
-compare: #: check that no buggy server is found later than its lab's MATRIX.csv says: make compare ONLY=R50
+compare: #: check that no mutant takes longer to detect than recorded in its lab's MATRIX.csv: make compare ONLY=R50
 	$(MUTANTS) compare
 
 fairness: RUNS := 1
-fairness: #: check that no verdict depends on view or on the names of methods and fields: make fairness ONLY=R01,C310
+fairness: #: check that verdicts do not depend on `view` or on method and field names: make fairness ONLY=R01,C310
 	$(MUTANTS) --runs $(RUNS) fairness
 
-explain: #: count the reports of buggy servers that infer the incorrect step: make explain ONLY=R50 (QUICK=yes: print them; GOAL=90: fail below 90 %)
+explain: #: count the mutants' failure reports that identify the incorrect step: make explain ONLY=R50 (QUICK=yes: print them; GOAL=90: fail below 90 %)
 	$(MUTANTS) explain $(if $(QUICK),--quick) $(addprefix --goal=,$(GOAL))
 
-truth: #: check what reports quote against the log, and what they infer against `view`: make truth ONLY=R SHARD=2/8 (QUICK=yes: only quotes)
+truth: #: check the quotes in reports against the log, and their inferences against `view`: make truth ONLY=R SHARD=2/8 (QUICK=yes: only quotes)
 	$(MUTANTS) truth $(if $(QUICK),--quick)
 
-spec: #: check that the specification refuses the runs that `make explain` has recorded
+spec: #: check that the formal specification rejects the runs recorded by `make explain`
 	$(MUTANTS) spec
 
 false-positives: RUNS := 1
-false-positives: #: check that timelines report no violation of correct servers: make false-positives ONLY=3 RUNS=2 SHARD=2/8
+false-positives: #: check that timelines report no violations for correct solutions: make false-positives ONLY=3 RUNS=2 SHARD=2/8
 	$(MUTANTS) --runs $(RUNS) false-positives
 
 search: RUNS := 10000
 search: #: run systematic exploration on buggy Rafts: make search ONLY=R50,R80 RUNS=10000
 	$(MUTANTS) --runs $(RUNS) search
 
-methods: #: print how soon each way of testing finds each bug: make methods ONLY=R26 METHODS="hunt,torture --seconds 9"
+methods: #: compare how quickly each testing method finds each bug: make methods ONLY=R26 METHODS="hunt,torture --seconds 9"
 	$(MUTANTS) methods $(METHODS)
 
 CRATE ?= raft
@@ -142,10 +142,10 @@ third-party: #: run the tests on third-party Rafts: make third-party NAMES=tikv 
 	    $(GRADE) sweep --tables --root $$place --runs $(RUNS) $(if $(JOBS),--jobs $(JOBS)) $(ONLY) || status=1; \
 	done; exit $$status
 
-released-solution: #: run the graded tests on the solutions of the releases
+released-solution: #: run the graded tests on the solutions from earlier releases
 	.ci/other-solutions
 
-packages: #: pack the crates; install grade and raftd from the packages and from git, and use them (some minutes)
+packages: #: package the crates, then install and test grade and raftd from the packages and from git (several minutes)
 	.ci/packages --install
 
 example: #: run the examples outside the workspace
@@ -154,28 +154,28 @@ example: #: run the examples outside the workspace
 dead-faults: #: check that tests notice when one of the tester's faults does nothing
 	.ci/dead-faults
 
-handout: ## write or update the tree for students, and check it: make handout DIR=target/handout LABS=2,3
+handout: ## create or update the student handout, and check it: make handout DIR=target/handout LABS=2,3
 	$(GRADE) handout $(if $(DIR),--out="$(DIR)") $(CONTENTS)
 
 PACK = cargo run -p gradescope -- --for $@ $(addprefix --assignment=,$(ASSIGNMENT)) $(addprefix --tests=,$(ONLY)) \
     $(addprefix --time-limit=,$(TIME_LIMIT)) $(addprefix --secret=,$(SECRET))
 
-gradescope: ## pack the autograder for Gradescope: make gradescope ASSIGNMENT=lab3 (or ONLY=raft_3) TIME_LIMIT=20m
+gradescope: ## package the autograder for Gradescope: make gradescope ASSIGNMENT=lab3 (or ONLY=raft_3) TIME_LIMIT=20m
 	$(PACK)
 
-prairielearn: ## pack an image and a question for PrairieLearn: make prairielearn IMAGE=yourname/raftlab
+prairielearn: ## package an image and a question for PrairieLearn: make prairielearn IMAGE=yourname/raftlab
 	$(PACK) $(addprefix --image=,$(IMAGE))
 
-classroom50: ## pack the autograder for Classroom 50
+classroom50: ## package the autograder for Classroom 50
 	$(PACK)
 
-attacks: #: grade submissions that try to cheat (some minutes)
+attacks: #: grade submissions that try to cheat (several minutes)
 	cargo test -p grade --test attacks --test real -- --ignored
 
-class-trials: #: grade a toy class of 200, cut gradings off, and run the Slurm jobs (as root; needs slurm-wlm and strace)
+class-trials: #: grade a toy class of 200, interrupt grading runs, and run the Slurm jobs (as root; needs slurm-wlm and strace)
 	cargo test -p grade --test class -- --ignored --nocapture --test-threads=1
 
-newcomer: #: check that the lab can be solved in the hand-out, part by part (some minutes)
+newcomer: #: check that the lab can be solved in the handout, part by part (several minutes)
 	cargo test -p grade --test students -- --ignored
 
 BROWSER_PAGES ?= target/timeline-pages
@@ -202,13 +202,13 @@ book: ## build the lab book: target/book/index.html (needs mdBook: cargo install
 	$(BOOK) links
 	$(BOOK) markdown
 
-book-test: #: run the commands in the book, and compare their output (some minutes): make book-test PAGE=README
+book-test: #: run the commands in the book, and compare their output (several minutes): make book-test PAGE=README
 	$(BOOK) run $(PAGE)
 
-scenarios: #: draw the runs in the book's figures
+scenarios: #: regenerate the book's diagrams of Raft runs
 	cargo run -p scenarios -- draw
 
-experiments: #: repeat the book's experiments: Figure 16 of the paper, batches, recovery, growth
+experiments: #: rerun the book's experiments: Figure 16 of the paper, batches, recovery, growth
 	for experiment in figure16 batches recovery growth; do cargo run --release -p labbench -- $$experiment || exit; done
 	$(BOOK) rows --write
 
@@ -218,7 +218,7 @@ passes: #: update the output of passing tests in the book
 	done
 	$(BOOK) rows --write
 
-pictures: #: update the pictures of timelines in the book and the README (needs node and Chromium)
+pictures: #: update the timeline screenshots in the book and the README (needs node and Chromium)
 	cd harness/raft/timeline/browser && npm install --no-audit --no-fund --silent
 	cargo build -q -p timeline
 	mkdir -p target/pictures

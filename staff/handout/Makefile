@@ -3,61 +3,61 @@
 RUNS ?= 100
 PARTS := {{parts}}
 CRATES := {{crates}}
-FIRST_BUILD = $(if $(wildcard target/debug/grade),,echo "Building the program for this command (up to a minute, once)" && )
+FIRST_BUILD = $(if $(wildcard target/debug/grade),,echo "Building the lab tools (first run only, up to a minute)" && )
 GRADE = @$(FIRST_BUILD)cargo run -p grade --
 .DEFAULT_GOAL := help
 
-help: ## list these commands
+help: ## list the available commands
 	@grep -hE '^[0-9A-Za-z% -]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "%-16s%s\n", $$1, $$2 }'
 
-points: ## show your points in all labs, and what to do next
+points: ## show your points for each lab and what to do next
 	$(GRADE) points
 
-{{first part}}: ## run the tests of a part: {{parts}}
+{{first part}}: ## run the tests for one part: {{parts}}
 $(PARTS):
 	cargo test $@
 
-test: ## run the tests of all parts
+test: ## run the tests for all parts
 	cargo test
 
-lint: ## check format and clippy, and find code that escapes the simulation, or that graders reject
+lint: ## run rustfmt and clippy, and check for code that bypasses the simulation or that the grader rejects
 	$(GRADE) lint
 
-sweep: ## run every test on many seeds: make sweep PART={{first part}} RUNS=1000
+sweep: ## run every test on many seeds to find rare failures: make sweep PART={{first part}} RUNS=1000
 	$(GRADE) sweep $(PART) $(ONLY) --fresh --runs $(RUNS)
 
 # lab 3: from here
 .PHONY: hunt
 hunt: TIME := 1m
-hunt: ## steer faults towards rare states: make hunt TIME=10m ONLY=raft
+hunt: ## fuzz for rare bugs: make hunt TIME=10m ONLY=raft
 	$(GRADE) sweep --hunt --fresh --time $(TIME) $(ONLY)
 
 # lab 3: to here
 # lab 4: from here
 .PHONY: real cluster
-real: ## test the service in real processes, with sockets, disks and faults (needs Lab 4)
+real: ## test the key/value service under faults, with real processes, sockets and disks (needs Lab 4)
 	cargo test real
 
-cluster: ## run three servers for Redis clients, with a live page
+cluster: ## start a three-server cluster that accepts Redis clients, with a live status page
 	cargo run -p raftd -- cluster --page
 
 # lab 4: to here
-use-supplied: ## build on the crates that your course supplies, if any, and keep yours
+use-supplied: ## switch to the crates supplied by your course, if any (your own code is kept)
 	$(GRADE) use supplied $(ONLY)
 
-use-own: ## build on your own crates again
+use-own: ## switch back to your own crates
 	$(GRADE) use own $(ONLY)
 
 doctor: ## check whether this machine can run the lab
 	$(GRADE) doctor
 
-submit: ## check your work as it will be graded, and pack it into submission.tar.gz
+submit: ## check your work the way the grader will, and package it as submission.tar.gz
 	$(GRADE) submit
 
 book: ## build the lab book in both languages: target/book/index.html (needs mdBook: cargo install mdbook --locked)
 	$(GRADE) book
 
-doc: ## open the documentation of the lab's crates in a browser
+doc: ## open the API documentation for the lab's crates in a browser
 	cargo doc --open --no-deps $(addprefix -p ,$(CRATES) {{libraries}} labrt labrpc labgob)
 
 .PHONY: help points $(PARTS) test lint sweep use-supplied use-own doctor submit book doc

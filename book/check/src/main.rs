@@ -1,16 +1,17 @@
-//! Checks the lab book.
+//! Checks that the lab book and other Markdown pages agree with the code and have no broken links.
 //!
 //! ```text
 //!  book/en, book/zh ─┬─ pages    both languages have the same pages with the same code
-//!                    ├─ quotes   code quoted `from=` a file is in that file; reports have today's words
+//!                    ├─ quotes   code quoted `from=` a file matches that file; sample reports are current
 //!                    ├─ rows     tables and outputs that pages copy from book/figures are current
 //!                    └─ run      commands marked `run` print what the book shows
 //!  README, docs ─────── quotes, run
-//!  every *.md ───────── markdown links, anchors and pictures work as they are, in the workspace or a hand-out
-//!  target/book ──────── links    links and pictures exist
+//!  every *.md ───────── markdown links, anchors and images resolve, in the workspace or a handout
+//!  target/book ──────── links    link targets and images exist
 //! ```
 //!
-//! The first line of a code block selects its checks: see `block.rs`. Links to other sites are not checked.
+//! A code block's info string (the text after the opening fence) selects which checks apply to it;
+//! see `block.rs`. External links are not checked.
 
 mod block;
 mod links;
@@ -26,9 +27,9 @@ use std::{path::PathBuf, process::ExitCode};
 use clap::{Parser, Subcommand};
 
 #[derive(Debug, Parser)]
-#[command(about = "Checks the lab book.")]
+#[command(about = "Check the lab book for outdated content and broken links.")]
 struct Options {
-    /// The workspace.
+    /// Path to the workspace.
     #[arg(long, default_value = ".")]
     root: PathBuf,
     #[command(subcommand)]
@@ -39,15 +40,15 @@ struct Options {
 enum Check {
     /// Check that both languages have the same pages with the same code.
     Pages,
-    /// Check that quoted code is in its file, and that samples of reports have the words that the tests print.
+    /// Check that quoted code matches its source file, and that sample reports match what the tests print.
     Quotes,
     /// Check the links within the built book.
     Links,
-    /// Check the links, anchors and pictures of all Markdown files, as GitHub shows them. The root can be a hand-out.
+    /// Check the links, anchors and images in all Markdown files, as rendered by GitHub. Also works on a handout.
     Markdown,
-    /// Check the rows that pages copy from book/figures.
+    /// Check that table rows copied from book/figures are up to date.
     Rows {
-        /// Copy them again.
+        /// Update the rows from book/figures.
         #[arg(long)]
         write: bool,
     },

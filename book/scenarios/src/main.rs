@@ -1,16 +1,16 @@
-//! Draws the figures of the book that show a run of the reference Raft.
+//! Generates the book's diagrams from simulated runs of the reference Raft.
 //!
 //! ```text
-//!  split_vote.rs ...   a story in the language of the graded tests, and its required outcome
+//!  split_vote.rs ...   a scenario, written like a graded test, and its required outcome
 //!        │ play.rs     runs it in the simulation, and records it
 //!        ▼
 //!  timeline::Run ──┬── figure/  book/figures/runs/*.svg, which are committed
-//!                  └── its page target/book/runs/*.html, made with the book
+//!                  └── its page target/book/runs/*.html, built with the book
 //! ```
 //!
-//! `make scenarios` draws all figures. If a run no longer has the required outcome, it prints the condition that fails,
-//! and `scenarios seek NAME` finds a seed with that outcome. `cargo test -p scenarios` fails if the committed figures
-//! differ from those that would be drawn.
+//! `make scenarios` regenerates all figures. If a scenario's seed no longer produces the required
+//! outcome, the command prints the unmet condition; use `scenarios seek NAME` to find a new seed.
+//! `cargo test -p scenarios` fails if the committed figures are out of date.
 
 mod extensions;
 mod figure;
@@ -42,12 +42,12 @@ static ALL: [Scenario; 9] = [
 ];
 
 const USAGE: &str = "\
-Draws the figures of the book that show a run.
+Generate the book's diagrams of Raft runs.
 
-scenarios draw             draw all figures, in book/figures/runs
-scenarios pages FOLDER     write the timelines of the runs
-scenarios seek NAME        find the first seed with the required outcome of a scenario
-scenarios play NAME        run a scenario like a graded test, with the `LAB_` variables";
+scenarios draw             write all figures to book/figures/runs
+scenarios pages FOLDER     write each scenario's timeline to FOLDER
+scenarios seek NAME        find the first seed that produces a scenario's required outcome
+scenarios play NAME        run a scenario like a graded test, honoring the `LAB_` variables";
 
 // Not with clap: its derive macro needs more features of `syn`, so cargo would build serde, and with it the tester, a
 // second time for this program.
@@ -89,7 +89,7 @@ fn pages(folder: &Path) -> Result<(), String> {
 fn find(name: &str) -> Result<&'static Scenario, String> {
     let names = || ALL.each_ref().map(|scenario| scenario.name).join(", ");
     let found = ALL.iter().find(|scenario| scenario.name == name);
-    found.ok_or_else(|| format!("there is no scenario {name}, but: {}", names()))
+    found.ok_or_else(|| format!("unknown scenario `{name}`: expected one of {}", names()))
 }
 
 /// Runs a scenario. Returns its page, and the names and contents of its figures.
@@ -97,7 +97,7 @@ fn drawn(scenario: &Scenario) -> Result<(String, Vec<(String, String)>), String>
     let Scenario { name, seed, draw, .. } = scenario;
     let (run, page) = play::play(scenario, *seed)?.ok_or_else(|| {
         format!(
-            "{name}: its story fails on seed {seed:#x}; `scenarios play {name}` with LAB_SEED={seed:#x} shows where"
+            "{name}: the scenario fails on seed {seed:#x}; `scenarios play {name}` with LAB_SEED={seed:#x} shows where"
         )
     })?;
     let figures = draw(&run).map_err(|problem| format!("{name}: {problem}"))?.into_iter();
@@ -118,7 +118,7 @@ fn seek(scenario: &Scenario) -> Result<(), String> {
         };
         eprintln!("{seed}: {problem}");
     }
-    Err(format!("{} occurs on none of {TRIES} seeds", scenario.name))
+    Err(format!("{} did not occur on any of {TRIES} seeds", scenario.name))
 }
 
 fn write(path: &Path, text: &str) -> Result<(), String> {

@@ -1,4 +1,4 @@
-//! Measures the costs of tests, RPCs and task switches (`make figures`), and repeats the experiments of the book
+//! Benchmarks tests, RPCs and task switches (`make figures`), and runs the book's experiments
 //! (`make experiments`).
 //!
 //! ```text
@@ -9,8 +9,9 @@
 //!  recovery.rs ── length of the log ───────▶ recovery.md
 //! ```
 //!
-//! Virtual time, messages and bytes are the same in every run and on every machine. CPU times are in separate tables,
-//! which name the machine. The book explains the results.
+//! Virtual times, message counts and byte counts are deterministic, so they are the same on every
+//! machine. CPU times vary, and are reported in separate tables that identify the machine. The
+//! book discusses the results.
 
 mod batches;
 mod cluster;
@@ -33,9 +34,9 @@ use clap::{Parser, Subcommand};
 use nix::time::{ClockId, clock_gettime};
 
 #[derive(Debug, Parser)]
-#[command(about = "Measures the costs of the harness, and repeats the experiments of the book.")]
+#[command(about = "Benchmark the harness and run the book's experiments.")]
 struct Options {
-    /// The folder for figures and tables of the book.
+    /// Output directory for the book's figures and tables.
     #[arg(long, default_value = "book/figures")]
     out: PathBuf,
     #[command(subcommand)]
@@ -44,23 +45,23 @@ struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Which {
-    /// Print a table of costs, beginning with those that have limits.
+    /// Print the benchmark results, starting with those that have a performance budget.
     Figures {
-        /// Also measure a clean build, and a build after an edit.
+        /// Also measure clean and incremental build times.
         #[arg(long)]
         clean: bool,
     },
-    /// Repeat Figure 16 of the paper: the time without a leader, by election timeouts.
+    /// Reproduce Figure 16 of the Raft paper: time without a leader for different election timeouts.
     Figure16 {
-        /// Number of crashes for each curve; a tenth where no leader is expected, as in the paper.
+        /// Number of crashes per curve. As in the paper, curves where no leader is expected use a tenth as many.
         #[arg(long, default_value_t = 1000)]
         trials: u64,
     },
-    /// Measure throughput and latency by the number of commands that are started together.
+    /// Measure throughput and latency for different numbers of concurrent commands.
     Batches,
-    /// Measure the recovery of a server by the length of the log, with and without snapshots.
+    /// Measure server recovery for different log lengths, with and without snapshots.
     Recovery,
-    /// Measure how the cost of a simulation grows with servers, clients and the log.
+    /// Measure how simulation cost scales with cluster size, client count and log length.
     Growth,
 }
 

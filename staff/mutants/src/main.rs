@@ -1,4 +1,5 @@
-//! Tests of the tests: every buggy server must fail, every correct one must pass, and a [`hollow`] one earns little.
+//! Mutation testing for the labs' test suites. Buggy solutions must fail, correct ones must pass,
+//! and [`hollow`] ones, which omit or bypass what a part teaches, must earn few points.
 //!
 //! ```text
 //!  wrong/*.patch ─┐   target/mutants/job1/                        target/mutants/results/*.json
@@ -6,26 +7,36 @@
 //!  right/*.patch ─┘   with one patch applied         of its lab   ──▶ MATRIX.csv ──▶ TABLE.md
 //! ```
 //!
-//! A patch is a header and a unified diff against the reference, or against another design that replaces it; see
-//! [`mutant`]. Each `lab.toml` names the folder of its lab's patches and tables. The graded tests of that lab are run on
-//! them. A buggy server is *caught* if a graded test
-//! fails without `view`, on one of the ten seeds of `cargo test`. It is tested on one seed at first, and on more if
-//! nothing fails. Then the [`share`] of fresh seeds that fail is measured. A correct server runs more seeds, and the stress tests as well.
+//! Each [`mutant`] is a patch: a header followed by a unified diff against the reference solution
+//! or an alternative design. A lab's `lab.toml` names the directory that holds its patches and
+//! result tables. Run `make help-all` for the available commands.
 //!
-//! Results are kept, with a hash of the patch and of the sources that affect them, so an interrupted run resumes
-//! where it stopped. Buggy servers that differ only in function bodies share a build; see [`switches`].
-//! CI runs a few patches of each lab; see [`smoke`].
+//! # How mutants are tested
 //!
-//! `make help-all` lists the commands. Out of scope: what a test checks. See `tests/lab` and `harness/raft/tester`.
+//! A buggy solution is *caught* if one of its lab's graded tests fails, without using `view`, on
+//! any of the ten `cargo test` seeds. Testing starts with one seed and adds more only if nothing
+//! fails. The detection rate ([`share`]) is then measured on 10 fresh seeds, or on 30 if fewer
+//! than 7 of those fail. Correct solutions run on more seeds, and also run the stress tests.
 //!
-//! `MATRIX.csv` has the tests of its part that each server fails first; `--every-part --first-runs 10` finds them all. The
-//! share is measured on 10 seeds, and on 30 if fewer than 7 fail. A change that cannot be noticed from outside belongs in
-//! `EQUIVALENT.md`, and an edit of `make cargo-mutants` that survives in `SURVIVORS.md`, each with the reason.
-//! `mistakes.toml` lists the common mistakes, each with a patch for every design, or the reason why that design cannot have it.
+//! Results are cached under a hash of the patch and the relevant sources, so an interrupted run
+//! resumes where it stopped. Buggy solutions that differ only in function bodies share one build
+//! ([`switches`]). CI runs a few patches per lab ([`smoke`]).
 //!
-//! The patches `right/*choices*` draw harmless choices from streams `choice/NAME`, so that each seed is another correct
-//! solution. A further run for a premise draws these again. So a choice that never meets a premise shows only in the count
-//! `runs-for-a-premise` of a sweep.
+//! The `right/*choices*` patches make harmless design choices using the random streams
+//! `choice/NAME`, so each seed yields a different correct solution. When a test is rerun to meet
+//! a coverage condition, these choices are drawn again. A choice that can never meet the condition
+//! is therefore visible only in a sweep's `runs-for-a-premise` counter.
+//!
+//! # Files
+//!
+//! - `MATRIX.csv` records the first tests that catch each mutant within its own part. Pass
+//!   `--every-part --first-runs 10` to find every test that catches it.
+//! - `EQUIVALENT.md` lists changes with no observable effect, and explains why.
+//! - `SURVIVORS.md` lists the mutants that survive `make cargo-mutants`, and explains why.
+//! - `mistakes.toml` lists common mistakes. For each design, it names a patch or explains why the
+//!   mistake cannot occur in that design.
+//!
+//! The checks themselves are defined elsewhere: see `tests/lab` and `harness/raft/tester`.
 
 mod campaign;
 mod cargo_mutants;
@@ -71,50 +82,50 @@ use crate::outcome::PatchResult;
 use crate::sources::Sources;
 use crate::working_copy::WorkingCopy;
 
-/// Test the tests: buggy Rafts and services must fail, and unusual correct ones must pass.
+/// Check that the lab tests fail buggy solutions and pass unusual but correct ones.
 #[derive(Debug, Parser)]
 struct Options {
-    /// Only these patches, separated by commas: numbers such as R01, their first letter (R, K, C, ...), a part such as 3A, or a lab
+    /// Comma-separated patches to run, selected by ID (R01), first letter (R, K, C, ...), part (3A) or lab
     /// [default: all].
     #[arg(long, global = true, value_delimiter = ',')]
     only: Vec<String>,
-    /// Number of seeds of each test for a correct server.
+    /// Number of seeds per test for correct solutions.
     #[arg(long, global = true, default_value_t = 200)]
     runs: u64,
-    /// Number of seeds of each test on which a buggy server or a hollow solution must fail.
+    /// Number of seeds per test within which a buggy or hollow (incomplete) solution must fail.
     #[arg(long, global = true, default_value_t = 10)]
     wrong_runs: u64,
-    /// Number of seeds of each test that a buggy server runs even if it has failed, to find all tests that fail it.
+    /// Minimum number of seeds per test for buggy solutions, even after a failure. Raise it to find every test that catches a bug.
     #[arg(long, global = true, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     first_runs: u64,
-    /// Run only the graded tests, on seeds that derive from this word instead of those of `cargo test`.
+    /// Run only the graded tests, on seeds derived from WORD instead of the `cargo test` seeds.
     #[arg(long, global = true, value_name = "WORD")]
     fresh: Option<String>,
-    /// Run a buggy server on every part of its lab, even if its own part fails it.
+    /// Test each buggy solution against every part of its lab, even if its own part already catches it.
     #[arg(long, global = true)]
     every_part: bool,
-    /// Only the graded tests with one of these comma-separated words in their names. No result is kept.
+    /// Run only the graded tests whose names contain one of these comma-separated words. Results are not cached.
     #[arg(long, global = true)]
     tests: Option<String>,
-    /// The patches in this folder, instead of the corpus. No table is written.
+    /// Read patches from this directory instead of the labs' own. Result tables are not written.
     #[arg(long, global = true)]
     patches: Option<PathBuf>,
-    /// Number of tests to run at the same time [default: the number of cores].
+    /// Number of tests to run in parallel [default: the number of cores].
     #[arg(long, global = true)]
     jobs: Option<NonZeroUsize>,
     /// Run only this shard of the selected patches, such as 2/8. MATRIX.csv and TABLE.md are not written.
     #[arg(long, global = true, value_name = "K/N")]
     shard: Option<Shard>,
-    /// Wall time limit for the tests of one patch, in seconds.
+    /// Wall-clock timeout for testing one patch, in seconds.
     #[arg(long, global = true, default_value_t = 1200)]
     limit: u64,
-    /// Ignore kept results.
+    /// Ignore cached results.
     #[arg(long, global = true)]
     again: bool,
-    /// Use only kept results, even if sources have changed since.
+    /// Use only cached results, even if the sources have changed.
     #[arg(long, global = true, conflicts_with = "again")]
     recorded: bool,
-    /// The workspace.
+    /// Path to the workspace.
     #[arg(long, global = true, default_value = ".")]
     root: PathBuf,
     #[command(subcommand)]
@@ -123,44 +134,44 @@ struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run the graded tests on all servers, and write TABLE.md and MATRIX.csv.
+    /// Run the graded tests on all mutants, and write TABLE.md and MATRIX.csv.
     Run,
-    /// Run the patches of `staff/mutants/smoke.txt`, and check that each rule in it fires.
+    /// Run the patches listed in `staff/mutants/smoke.txt`, and check that each listed rule fires.
     Smoke,
-    /// Report buggy servers that are found later than MATRIX.csv states.
+    /// Report buggy solutions that take longer to detect than recorded in MATRIX.csv.
     Compare,
-    /// Check that `--runs` seeds lead to the same runs without `view` and with other names of methods and fields.
+    /// Check that removing `view` and renaming methods and fields leaves runs unchanged, on `--runs` seeds.
     Fairness,
-    /// Check whether the timelines of failures point at the bug, and write target/mutants/EXPLAINED.md.
+    /// Check whether failure timelines point to the bug, and write target/mutants/EXPLAINED.md.
     Explain {
-        /// Only print each report without a view, and neither shrink nor write anything.
+        /// Only print the reports produced without `view`. Skip shrinking and do not write any files.
         #[arg(long)]
         quick: bool,
-        /// Fail unless this percentage of the reports infer the incorrect step.
+        /// Fail unless at least this percentage of reports identify the incorrect step.
         #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = clap::value_parser!(u8).range(..=100))]
         goal: u8,
     },
-    /// Compare what reports quote with the log, and what they infer from messages with the states that `view` shows.
+    /// Check the quotes in reports against the log, and the states inferred from messages against `view`.
     Truth {
-        /// Only compare the quotations.
+        /// Check only the quotes.
         #[arg(long)]
         quick: bool,
     },
-    /// Check the runs that `explain` has recorded against the formal specification of Raft.
+    /// Check the runs recorded by `explain` against the formal specification of Raft.
     Spec,
-    /// Run systematic exploration on the Rafts, with at most `--runs` runs each.
+    /// Run systematic exploration on the Raft mutants, with at most `--runs` runs each.
     Search,
-    /// Record passing runs of correct servers and third-party Rafts. Their timelines must report no violation.
+    /// Check that timelines report no violations for passing runs of correct solutions and third-party Rafts.
     FalsePositives,
-    /// Print the CPU time that each way of testing needs to find each bug.
+    /// Print the CPU time that each testing method needs to find each bug.
     Methods(methods::Comparison),
     /// Run `cargo test real` with `--runs` seeds, and `cargo test from_real` on each failure.
     Real,
-    /// Try every edit that cargo-mutants makes to a crate.
+    /// Test every mutant that cargo-mutants generates for a crate.
     CargoMutants {
-        /// A crate of a lab, such as `raft`.
+        /// Lab crate to mutate, such as `raft`.
         package: String,
-        /// Edit this design of the crate, such as `timers`, instead of the reference.
+        /// Mutate this alternative design, such as `timers`, instead of the reference solution.
         #[arg(long)]
         design: Option<String>,
     },

@@ -19,23 +19,23 @@ use crate::sources::Sources;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Comparison {
-    /// The methods, separated by commas.
+    /// Comma-separated testing methods to compare.
     #[arg(value_delimiter = ',', default_value = "random,torture,scripts,search,hunt,spec")]
     methods: Vec<Method>,
-    /// CPU seconds for each method and server.
+    /// CPU time budget per method and mutant, in seconds.
     #[arg(long, default_value_t = 2)]
     seconds: u64,
-    /// How often each time is measured, on different seeds. The median is printed.
+    /// Number of samples per measurement, each on different seeds. The median is printed.
     #[arg(long, default_value = "1")]
     samples: NonZeroUsize,
-    /// The word from which the seeds are derived.
+    /// Word to derive the seeds from.
     #[arg(long, default_value = "methods")]
     seeds: String,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Method {
-    /// The graded tests of the server's lab, one seed after the other.
+    /// The graded tests for the mutant's lab, on successive seeds.
     Random,
     /// The graded tests, scheduled by PCT.
     Pct,
