@@ -1,4 +1,9 @@
-//! Sweeps many seeds, computes scores, and grades submissions that may cheat.
+//! The `grade` command-line tool: runs seed sweeps, computes scores, and grades untrusted submissions.
+//!
+//! To grade a submission, `grade run` copies the student's source files into a pristine copy of the
+//! workspace, builds the test binary, and runs each test in a sandboxed child process. The child
+//! sends its results back over a socket, authenticated by a token. The grader turns these records
+//! into scores, and writes them in the formats that students, staff and course platforms need.
 //!
 //! ```text
 //!   workspace ──copy──▶ pristine ──build──▶ test binary ──▶ child process ──socket──▶ Record
@@ -7,34 +12,48 @@
 //!                                              table, grades, Gradescope, JUnit ◀─── scores
 //! ```
 //!
-//! Its interface is its commands and the files that they write. Each layer uses only those below it in this table, as
-//! `tests/layers.rs` checks:
+//! The supported interface is the command line and the files it writes, not this library.
 //!
-//! | layer | job |
+//! # Layers
+//!
+//! Each layer may depend only on the layers below it. `tests/layers.rs` enforces this.
+//!
+//! | layer | responsibility |
 //! | --- | --- |
-//! | `commands` | one module for each command; `grade --help` lists them |
-//! | `grading` | builds and tests the submissions of a class, side by side |
-//! | `outputs` | the files of a grading, in the format of each reader |
-//! | `class` | who handed in what and when, and the grade of each |
-//! | `testing` | builds test binaries, runs their tests, and adds up the records |
-//! | `policy` | `grade.toml`: points, seeds, limits and deadlines |
-//! | `submission` | which files are a student's work, and whether their code could cheat |
-//! | `labs` | the manifests of the labs, which labs are chosen, and the names of their tests |
-//! | `sandbox` | what a process may do, and the hidden command that enforces it |
-//! | `files` | workspaces in memory, archives, text, and writing without destroying edits |
-//! | `print` | results and progress bars |
+//! | `commands` | one module per subcommand; `grade --help` lists them |
+//! | `grading` | builds and tests a class's submissions in parallel |
+//! | `outputs` | writes the results of a grading run in each output format |
+//! | `class` | tracks who submitted what and when, and each submission's grade |
+//! | `testing` | builds test binaries, runs their tests, and aggregates the results |
+//! | `policy` | parses `grade.toml`: points, seeds, limits and deadlines |
+//! | `submission` | finds the student's source files, and scans them for code that could cheat |
+//! | `labs` | lab manifests, lab selection and test names |
+//! | `sandbox` | process restrictions, and the hidden subcommand that enforces them |
+//! | `files` | in-memory workspaces, archives, text handling, and writes that preserve user edits |
+//! | `print` | terminal output and progress bars |
 //!
-//! Learners do not compile this crate, so what they need is in crates of its own: `labstudent` (`student/`) has their
-//! commands, `testing` and `print`; `lablearn` (`learn/`) makes hand-outs; `labworkspace` (`workspace/`) has `labs` and most
-//! of `files`; and `labscan` has the scan.
+//! # Related crates
 //!
-//! Out of scope: what a test checks (`labtester`), and what a record is (`labrecord`). No lab's crate is
-//! linked, so this program works even if a student's Raft does not compile.
+//! Learners do not compile this crate, so the code they need lives in separate crates:
 //!
-//! Where users keep files, this program writes through `handout::update` or a `Ledger`, which keep what was edited.
-//! `workspace::write` deletes without asking, and is only for folders in which no user writes. No command interprets
-//! cargo's private files: of its build folder, only the names `debug` and `release` are known. `learn` copies its own
-//! `debug` folder as a whole, to save a learner the build of the same libraries.
+//! - `labstudent` (`student/`) provides the student commands, `testing` and `print`.
+//! - `lablearn` (`learn/`) generates handouts.
+//! - `labworkspace` (`workspace/`) provides `labs` and most of `files`.
+//! - `labscan` implements the source scan.
+//!
+//! The checks that tests perform (`labtester`) and the record format (`labrecord`) are out of scope.
+//!
+//! # Invariants
+//!
+//! - `grade` does not link any lab crate, so it works even if a student's Raft does not compile.
+//! - Writes to folders that may contain user files go through `handout::update` or a `Ledger`, both
+//!   of which preserve edits. `workspace::write` deletes files without asking, so use it only for
+//!   folders that users never write to.
+//! - If a results folder lacks the `Ledger`'s checksums, `grade` recognizes unedited files by
+//!   rendering them again and comparing. Rewording those files makes older copies look edited.
+//! - No command parses cargo's internal files. The only names that `grade` relies on in cargo's
+//!   build folder are `debug` and `release`. `learn` copies its entire `debug` folder, so that a
+//!   learner does not have to build the same libraries again.
 
 #![expect(
     missing_docs,

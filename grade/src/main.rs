@@ -8,11 +8,11 @@ use grade::commands::{Student, diff, doctor, handout, learn, luck, merge, run, s
 #[cfg(unix)]
 use grade::sandbox;
 
-/// Sweep many seeds, compute scores, and grade submissions that may cheat.
+/// Run seed sweeps, compute scores, and grade untrusted submissions.
 #[derive(Debug, Parser)]
 #[command(version)]
 struct Options {
-    /// The workspace, or a folder in it.
+    /// Path to the workspace, or to any folder inside it.
     #[arg(long, default_value = ".", global = true)]
     root: PathBuf,
     #[command(subcommand)]

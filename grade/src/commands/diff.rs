@@ -10,13 +10,15 @@ use crate::class::grade::rounded;
 use crate::class::gradebook::Gradebook;
 use crate::print::print;
 
-/// Compare two gradings, and print what differs: scores, and all else that a term's total depends on, such as times and
-/// extensions. The exit code is 1 if anything does.
+/// Show the differences between two grading runs.
+///
+/// Compares scores and everything else that affects a term total, such as submission times and
+/// extensions. Exits with code 1 if the runs differ.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The folder of the earlier grading.
+    /// Output folder of the earlier grading run.
     old: PathBuf,
-    /// The folder of the later grading.
+    /// Output folder of the later grading run.
     new: PathBuf,
 }
 
@@ -46,7 +48,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     if old != new {
         return Ok(ExitCode::FAILURE);
     }
-    print("the same grades\n");
+    print("no differences\n");
     Ok(ExitCode::SUCCESS)
 }
 
@@ -87,8 +89,8 @@ impl Values {
             let days = book.lateness(row, &circumstances.deadlines).days();
             let mut values = vec![
                 ("time", row.time.map(String::from)),
-                ("own deadline", due.map(String::from)),
-                ("mark of the platform", mark.map(describe)),
+                ("individual deadline", due.map(String::from)),
+                ("platform's late status", mark.map(describe)),
                 ("days late", Some(days.map_or("unknown".to_owned(), |days| days.to_string()))),
             ];
             for (n, terms) in book.tests.iter().enumerate() {

@@ -16,7 +16,7 @@ use crate::testing::cargo;
 pub fn run(root: &Path) -> Result<ExitCode> {
     doctor::run_with(root, |root| {
         if !cfg!(unix) {
-            let advice = "so do real clusters; the labs need neither";
+            let advice = "real clusters have the same requirement; the labs themselves work here";
             return Ok(vec![note(sandbox::NEEDS_UNIX, advice)]);
         }
         Ok(confinement()?.into_iter().chain(sandboxed_build(root)?).collect())
@@ -26,9 +26,10 @@ pub fn run(root: &Path) -> Result<ExitCode> {
 fn confinement() -> Result<Vec<Finding>> {
     let missing = sandbox::probe()?.missing();
     if missing.is_empty() {
-        return Ok(vec![good("grade run: every part of the sandbox is available".to_owned())]);
+        return Ok(vec![good("grade run: all sandbox features are available".to_owned())]);
     }
-    let advice = "the scan and the resource limits still apply; use a machine that has it to grade code you do not trust";
+    let advice = "the scan and resource limits still apply, but grade untrusted code on a machine with the \
+         full sandbox";
     let missing = missing.into_iter();
     Ok(missing.map(|what| note(&format!("grade run: not available: {what}"), advice)).collect())
 }
@@ -41,15 +42,16 @@ fn sandboxed_build(root: &Path) -> Result<Vec<Finding>> {
     let mut findings = Vec::new();
     for deviation in compiler.sandbox.deviations()? {
         let advice = if deviation.is_stricter() {
-            "a submission that exceeds this needs staff; raise the limit, or lower those in grade.toml"
+            "submissions that exceed this limit need manual review; raise it, or lower the limits \
+             in grade.toml"
         } else {
-            "a submission can use all of it; use Linux to grade code you do not trust"
+            "a submission can exhaust this machine's memory; grade untrusted code on Linux"
         };
         findings.push(note(&format!("grade run: {deviation}"), advice));
     }
     findings.push(match compiler.try_out(&work) {
         Ok(()) => good("grade run: the compiler and the linker work in the sandbox".to_owned()),
-        Err(error) => bad("grade run: nothing can be built in the sandbox", &format!("{error:#}")),
+        Err(error) => bad("grade run: cannot build in the sandbox", &format!("{error:#}")),
     });
     Ok(findings)
 }

@@ -22,16 +22,17 @@ use crate::files::{Files, archive, has_extension};
 use crate::labs::{Choice, Labs};
 use crate::print::print;
 
-/// Write the tree that students get, without the solution, and check it.
+/// Generate and check the handout: the students' workspace, with the solutions removed.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The folder to write. An earlier hand-out in it is updated, and keeps what you have added or edited.
+    /// Output folder. An existing handout is updated in place, keeping your additions and edits.
     #[arg(long, default_value = DEFAULT_FOLDER)]
     out: PathBuf,
-    /// The labs to hand out, such as 2,3, with those that they need [default: `labs` of grade.toml, or else 3,4].
+    /// Labs to hand out, such as 2,3. Labs they depend on are included too [default: `labs` in
+    /// grade.toml, or 3,4].
     #[arg(long, value_delimiter = ',')]
     labs: Vec<String>,
-    /// Write the tree and search it for leaks, but do not build and run it.
+    /// Generate the handout and check it for leaked solutions, but do not build or test it.
     #[arg(long)]
     no_build: bool,
     #[command(flatten)]
@@ -60,7 +61,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     }
     course::announce(&labs, &course::read(&staff)?);
     for name in &with_work {
-        print(&format!("note: {name}/src has work in it, which is kept: do not publish it\n"));
+        print(&format!("note: kept the existing work in {name}/src; do not publish it\n"));
     }
     if !with_work.is_empty() && cargo::is_in_target(&folder, &root) {
         print(&format!("note: {MOVE_IT}\n"));
@@ -68,7 +69,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     if asked.chosen() != course.chosen() {
         let names: Vec<&str> = asked.chosen().iter().map(|lab| &*lab.name).collect();
         print(&format!(
-            "note: `grade run` grades {}; to grade these, write `labs = {names:?}` in grade.toml\n",
+            "note: `grade run` grades {}; to grade this handout's labs, set `labs = {names:?}` in \
+             grade.toml\n",
             titled(&course.chosen())
         ));
     }
@@ -88,13 +90,13 @@ fn and_begun(labs: &Labs, earlier: &[String], with_work: &BTreeSet<String>) -> R
             continue;
         }
         let reason = if let Some(name) = lab.crates.iter().find(|it| with_work.contains(*it)) {
-            format!("{name}/src has work in it")
+            format!("{name}/src contains work")
         } else if let Some(name) = supplied.iter().find(|it| labs.writing(it)[0] == lab) {
-            format!("students may have written {name}/src; a new folder would not have it")
+            format!("students may have written {name}/src; use a new folder to omit the lab")
         } else {
             continue;
         };
-        print(&format!("Lab {} stays, because {reason}\n", lab.name));
+        print(&format!("keeping Lab {}, because {reason}\n", lab.name));
         names.push(lab.name.clone());
     }
     labs.clone().choose(&names)
@@ -110,7 +112,7 @@ fn check(tree: &Files, folder: &Path, root: &Path) -> Result<()> {
     }
     let copy = Scratch::new(&std::path::absolute(cargo::target(root))?)?;
     workspace::write(tree, &copy.0)?;
-    print("checking the hand-out without the folder's edits\n");
+    print("checking a clean copy of the handout, without your edits\n");
     check::check(root, &copy.0)
 }
 
@@ -147,7 +149,7 @@ pub(super) fn files(root: &Path) -> Result<Files> {
 /// Returns the files of a tree, and reports the search for leaks.
 fn announced(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
     let Tree { files, secret_lines } = complete(staff, reader, labs)?;
-    print(&format!("searched for {secret_lines} secret lines: none is in the tree\n"));
+    print(&format!("checked the handout against {secret_lines} secret lines: no leaks found\n"));
     Ok(files)
 }
 

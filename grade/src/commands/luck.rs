@@ -10,12 +10,13 @@ use crate::policy::{Curve, Policy};
 use crate::print::print;
 use crate::testing::binomial;
 
-/// Simulate gradings of servers that fail occasionally, and print the distribution of their points.
+/// Estimate how much luck affects the score of a solution that fails intermittently.
 ///
-/// It uses the general seeds and curve of the policy, without the exceptions for parts and tests.
+/// Simulates many grading runs and prints the score distribution. Uses the policy's top-level seed
+/// counts and curve, ignoring overrides for individual parts and tests.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The grading policy [default: grade.toml in the workspace].
+    /// Path to the grading policy [default: grade.toml in the workspace].
     #[arg(long)]
     policy: Option<PathBuf>,
     /// Number of tests in which the bug can occur.
@@ -35,8 +36,9 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let policy = Policy::find(options.policy.as_deref(), &workspace::find(root)?)?;
     for seeds in [policy.seeds].into_iter().chain(policy.final_seeds) {
         let mut text = format!(
-            "share of the points of {} tests with {seeds} seeds each, in {GRADINGS} simulated gradings\n\
-             runs that fail    mean  5th pct.  median  95th pct.  full marks  in {TRIES} draws\n",
+            "percentage of points earned on {} tests with {seeds} seeds each, over {GRADINGS} \
+             simulated grading runs\n\
+             runs that fail    mean  5th pct.  median  95th pct.  full marks  in {TRIES} tries\n",
             options.tests
         );
         for rate in RATES {

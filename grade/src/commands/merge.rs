@@ -13,7 +13,10 @@ use crate::outputs::results::Results;
 
 pub fn run(options: &Options) -> Result<ExitCode> {
     if options.files.iter().any(|path| path.is_dir()) {
-        return gradings(&options.files, options.out.as_ref().context("gradings need --out")?);
+        return gradings(
+            &options.files,
+            options.out.as_ref().context("merging grading runs requires --out")?,
+        );
     }
     merge::run(options)
 }
@@ -22,7 +25,7 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
     let grading_of = |folder: &Path| read_json::<Grading>(&folder.join("grading.json"));
     let grading = grading_of(&shards[0])?;
     let is_free = !out.join("grading.json").exists() || grading_of(out)? == grading;
-    ensure!(is_free, "{} belongs to another grading", out.display());
+    ensure!(is_free, "{} belongs to another grading run", out.display());
     let mut whole = Gradebook::read(&shards[0])?.unmarked();
     let circumstances = Circumstances::read(&shards[0])?;
     let mut graded = Vec::new();
@@ -30,14 +33,17 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
         let name = shard.display();
         ensure!(
             workspace::resolved(shard)? != workspace::resolved(out)?,
-            "--out is the shard {name}"
+            "--out must not be one of the shards: {name}"
         );
-        ensure!(grading_of(shard)? == grading, "{name} has other sources, tests, policy or secret");
+        ensure!(
+            grading_of(shard)? == grading,
+            "{name} was graded with different sources, tests, policy or secret"
+        );
         let part = Gradebook::read(shard)?;
         whole.merge(&part).with_context(|| name.to_string())?;
         ensure!(
             Circumstances::read(shard)? == circumstances,
-            "{name} has other deadlines, tables or uploads"
+            "{name} was graded with different deadlines, tables or uploads"
         );
         graded.extend(
             part.rows.into_iter().filter_map(|row| row.marks.map(|_| (shard, row.submission))),

@@ -40,69 +40,79 @@ use crate::testing::{cargo, parallel};
 /// PrairieLearn discards the results of a grader that takes more than 600 s.
 const PRAIRIELEARN_TIME: Duration = Duration::from_secs(570);
 
-/// Grade submissions: build each in a pristine workspace, run the tests on secret seeds in a sandbox, and
-/// write the grades.
+/// Grade submissions.
 ///
-/// An interrupted grading resumes where it stopped. If the policy has assignments, --assignment chooses one, and `grade
-/// term` deducts its late days.
+/// Builds each submission in a clean workspace, runs the tests in a sandbox with secret seeds, and
+/// writes the grades. To resume an interrupted run, use the same command again.
+///
+/// If the policy defines assignments, select one with --assignment, then run `grade term` to apply
+/// late penalties.
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct Options {
-    /// Folders, zips or tars that have the `src` folders of the labs' crates at any depth, or a folder of these
-    /// for each student. The downloads of the platforms in --platform are understood.
+    /// Submissions to grade: folders, zip files or tar files that contain the lab crates' `src`
+    /// folders at any depth. Also accepts one folder of submissions per student, or a download from
+    /// any platform listed under --platform.
     #[arg(required = true)]
     submissions: Vec<PathBuf>,
-    /// The folder for the grades: grades.csv, and a folder for each submission.
+    /// Output folder for grades.csv and each submission's results.
     #[arg(long, short, required_unless_present = "list")]
     out: Option<PathBuf>,
     #[command(flatten)]
     tables: Tables,
-    /// Only list the submissions and their students, in the format of --times.
+    /// List the submissions and their students in the --times format, without grading.
     #[arg(long)]
     list: bool,
-    /// Begin the list with a byte order mark, without which Excel garbles accents.
+    /// Start the list with a byte order mark, so that Excel displays accented names correctly.
     #[arg(long, requires = "list")]
     bom: bool,
-    /// This is the grading after the deadline: use the policy's `final_seeds`.
+    /// Use the policy's `final_seeds`, for the final grading run after the deadline.
     #[arg(long = "final")]
     is_final: bool,
-    /// Parts or tests, such as 3A or `raft_3A::re_election` [default: all].
+    /// Parts or tests to grade, such as 3A or `raft_3A::re_election` [default: all].
     #[arg(long, value_delimiter = ',')]
     tests: Vec<String>,
-    /// The labs to grade, such as 2,3 [default: `labs` of the policy, or else 3,4]. --tests adds those that it names.
+    /// Labs to grade, such as 2,3, in addition to any that --tests refers to [default: `labs` in
+    /// the policy, or 3,4].
     #[arg(long, value_delimiter = ',')]
     labs: Vec<String>,
-    /// The grading policy [default: grade.toml in the workspace].
+    /// Path to the grading policy [default: grade.toml in the workspace].
     #[arg(long)]
     policy: Option<PathBuf>,
-    /// Repeat an earlier grading: the `secret` in its grading.json, from which the seeds are derived
-    /// [default: a new one].
+    /// Secret from which the seeds are derived. To reproduce an earlier run, pass the `secret` from
+    /// its grading.json [default: a new random secret].
     #[arg(long)]
     secret: Option<String>,
-    /// Read the secret from this file, because other users can see the arguments of a process.
+    /// Read the secret from this file. Safer than --secret, since other users can see command-line
+    /// arguments.
     #[arg(long, conflicts_with = "secret")]
     secret_file: Option<PathBuf>,
-    /// Grade again what is in this folder of an earlier grading, on the same seeds and with the same crates of the staff.
+    /// Regrade the earlier run in this folder, with the same seeds and the same choice of reference
+    /// crates.
     #[arg(long, value_name = "FOLDER", conflicts_with_all = ["secret", "secret_file"])]
     regrade: Option<PathBuf>,
-    /// Accept the scan's findings in this submission, and grade it normally. Can be repeated. Later runs and regrades
-    /// remember the review as long as the sources are unchanged.
+    /// Accept the source scan's findings for this submission and grade it normally. May be given
+    /// more than once. The review carries over to later runs and regrades as long as the sources
+    /// are unchanged.
     #[arg(long, value_name = "SUBMISSION")]
     reviewed: Vec<String>,
-    /// The folder to build in. It can be reused to make later gradings faster [default: OUT/build].
+    /// Build folder. Reuse it to speed up later grading runs [default: OUT/build].
     #[arg(long)]
     build: Option<PathBuf>,
-    /// Number of builds and tests to run at the same time [default: number of cores].
+    /// Number of builds and tests to run in parallel [default: number of cores].
     #[arg(long, short)]
     jobs: Option<NonZeroUsize>,
-    /// Grade only this part of the class, such as 3/8, for `grade merge`. The environment can select it, as for
-    /// `grade sweep`. All shards need the same submissions and secret, and each its own --out.
+    /// Grade one shard of the class, such as 3/8; combine the results with `grade merge`. The shard
+    /// can also be set in the environment, as for `grade sweep`. Give all shards the same
+    /// submissions and secret, but separate --out folders.
     #[arg(long)]
     shard: Option<Shard>,
-    /// Stop after this time, such as 9m, and keep the results so far [default: 570s with --prairielearn].
+    /// Stop after this duration, such as 9m, and keep the results so far [default: 570s with
+    /// --prairielearn].
     #[arg(long, value_parser = humantime::parse_duration)]
     time: Option<Duration>,
-    /// Give every run 3 s before it counts as an endless loop, even where an earlier run has shown that there is one.
+    /// Always wait the full 3 s before reporting an infinite loop, even if an earlier test run
+    /// already found one.
     #[arg(long)]
     patient: bool,
     /// Print only the summary, warnings and errors.
@@ -110,7 +120,8 @@ pub struct Options {
     quiet: bool,
     #[command(flatten)]
     formats: Formats,
-    /// Gradescope's `submission_metadata.json`, for the number of earlier submissions and the deadline.
+    /// Path to Gradescope's `submission_metadata.json`, which provides the deadline and the number
+    /// of earlier submissions.
     #[arg(long)]
     metadata: Option<PathBuf>,
 }
@@ -255,7 +266,7 @@ fn check_places(root: &Path, out: &Path, build: &Path, submissions: &[PathBuf]) 
     let handed_in = submissions.iter().map(PathBuf::as_path).filter(|path| *path != root);
     if let Some(path) = [out, build].into_iter().chain(handed_in).find(inside) {
         bail!(
-            "{} is inside the workspace: use a folder outside, or below its target/",
+            "{} is inside the workspace: use a folder outside the workspace, or under its target/",
             path.display()
         );
     }
@@ -270,7 +281,7 @@ fn check_places(root: &Path, out: &Path, build: &Path, submissions: &[PathBuf]) 
         present.all(|one| one.file_name() == "target" || one.file_name() == "lost+found");
     ensure!(
         is_empty || build.join(LOCK).exists(),
-        "{} is in use: it is not an earlier build",
+        "cannot build in {}: it is not empty, and is not an earlier build folder",
         build.display()
     );
     Ok(())
@@ -332,12 +343,12 @@ impl Options {
         )?;
         ensure!(
             formats.identity.is_some() || formats.classroom50.is_none(),
-            "--classroom50, but CLASSROOM is not set"
+            "--classroom50 requires the CLASSROOM environment variable"
         );
         // Classroom 50 starts its autograder in the student's checkout, which looks like any other workspace.
         ensure!(
             formats.identity.is_none() || resolved(&self.submissions[0])? != root,
-            "these would be the student's own tests: use --root with a workspace of the staff"
+            "refusing to grade with the student's own tests: pass a staff workspace as --root"
         );
         formats.create_folders()?;
         Ok(formats)
@@ -362,7 +373,10 @@ impl Options {
         if let Some(seeds) = regraded.as_ref().map(|it| it.grading.policy.seeds)
             && seeds != policy.seeds
         {
-            eprintln!("the first grading had {seeds} seeds, and this one has {}", policy.seeds);
+            eprintln!(
+                "the original grading run used {seeds} seeds, but this one uses {}",
+                policy.seeds
+            );
         }
         let first = regraded.as_ref().or(scope.assignment.as_ref().and(before.as_ref()));
         let grading = Grading {

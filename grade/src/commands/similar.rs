@@ -22,28 +22,30 @@ use crate::submission::Submission;
 
 /// Find pairs of submissions that share code, and show them side by side.
 ///
-/// Names, literals, comments and layout make no difference. A high share is a reason to read a pair, and not a proof.
+/// The comparison ignores identifiers, literals, comments and formatting. High similarity means
+/// that a pair is worth reading; it does not prove copying.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Submissions, as for `grade run`. Add those of earlier years, and published solutions.
+    /// Submissions to compare, in any form that `grade run` accepts. Include earlier years'
+    /// submissions and published solutions too.
     #[arg(required = true)]
     submissions: Vec<PathBuf>,
-    /// Where the submissions were downloaded from [default: as their names show].
+    /// Platform the submissions were downloaded from [default: detected from the file names].
     #[arg(long)]
     platform: Option<Platform>,
-    /// The page to write.
+    /// Path of the HTML report to write.
     #[arg(long, short)]
     out: PathBuf,
-    /// The code that all students were given [default: the workspace's skeletons].
+    /// Starter code to exclude from the comparison [default: the workspace's skeletons].
     #[arg(long)]
     skeleton: Option<PathBuf>,
-    /// The labs to compare, each by itself, such as 2,3 [default: those of grade.toml].
+    /// Labs to compare, such as 2,3. Each is compared separately [default: `labs` in grade.toml].
     #[arg(long, value_delimiter = ',')]
     labs: Vec<String>,
     /// Number of pairs to show for each lab.
     #[arg(long, default_value_t = 20)]
     pairs: usize,
-    /// Ignore code that more than this number of students have.
+    /// Ignore code shared by more than this many students.
     #[arg(long, default_value_t = 20)]
     common: usize,
 }
@@ -79,7 +81,9 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let labs = root.as_deref().map_or_else(|_| Ok(Labs::default()), Labs::of_course)?;
     let labs = labs.choose(&options.labs)?;
     let skeleton = match &options.skeleton {
-        Some(folder) => Submission::read_for(folder, &labs).context("the skeleton")?.files,
+        Some(folder) => {
+            Submission::read_for(folder, &labs).context("cannot read the skeleton")?.files
+        }
         None => labs.skeleton(&workspace::read(&root?)?)?,
     };
     ensure!(!skeleton.is_empty(), "this workspace has no skeleton: use --skeleton");
@@ -111,7 +115,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         works.retain(|work| !work.files.is_empty());
         let mut pairs = pairs(&works, options.common);
         let (name, all, found) = (subject.title(), works.len(), pairs.len());
-        let title = format!("{name}, in {all} submissions; similar pairs: {found}");
+        let title = format!("{name}: {all} submissions compared; similar pairs: {found}");
         pairs.truncate(options.pairs);
         let lines: String = pairs.iter().map(|pair| pair.title() + "\n").collect();
         print(&format!("{title}\n{lines}\n"));
@@ -120,7 +124,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     }
     save(&options.out, &html)?;
     let out = options.out.display();
-    print(&format!("{out}: {shown} pairs of {} submissions\n", submissions.len()));
+    print(&format!("{out}: {shown} pairs from {} submissions\n", submissions.len()));
     Ok(ExitCode::SUCCESS)
 }
 

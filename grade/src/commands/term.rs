@@ -43,24 +43,28 @@ use crate::print::print;
 
 const TABLE: &str = "term.csv";
 
-/// Combine the gradings of a term's assignments: spend slip days, deduct late days, and add up the scores.
+/// Combine grading runs into a term gradebook, applying slip days and late penalties.
 ///
-/// The exit code is 1 if a student lacks a score in an assignment that was graded.
+/// Exits with code 1 if any student is missing a score for a graded assignment.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The folders that `grade run` or `grade merge` wrote. NAME=FOLDER chooses the one that counts for an assignment.
+    /// Output folders from `grade run` or `grade merge`. Use NAME=FOLDER to select which run counts
+    /// for the assignment NAME.
     #[arg(required = true)]
     gradings: Vec<PathBuf>,
-    /// The folder for term.csv, the students' reports, and the files that go back to the platform [default: only print the summary].
+    /// Output folder for term.csv, student reports, and score files to import into your platform
+    /// [default: only print the summary].
     #[arg(long, short)]
     out: Option<PathBuf>,
-    /// A TOML file with what applies to single students: more days, excused assignments, scores by hand, other names.
+    /// TOML file of per-student exceptions: extensions, excused assignments, score overrides and
+    /// alternative names.
     #[arg(long)]
     exceptions: Option<PathBuf>,
-    /// The course, with its assignments [default: grade.toml in the workspace].
+    /// Path to the policy that defines the assignments [default: grade.toml in the workspace].
     #[arg(long)]
     policy: Option<PathBuf>,
-    /// Follow the policy's deadlines where the platform's late marks contradict them. Extensions with a date still apply.
+    /// Use the policy's deadlines even if the platform disagrees about which submissions are late.
+    /// Extensions to a specific date still apply.
     #[arg(long)]
     trust_policy: bool,
 }
@@ -87,7 +91,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         // There it would become part of the hand-out, and of the sources of each grading.
         ensure!(
             !out.starts_with(&root) || out.starts_with(root.join("target")),
-            "{} is inside the workspace: use a folder outside, or below its target/",
+            "{} is inside the workspace: use a folder outside the workspace, or under its target/",
             out.display()
         );
     }
@@ -101,7 +105,9 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let warning = term.unreviewed()?;
     match &options.out {
         Some(out) => term.write(out, warning.is_empty())?,
-        None => print("\n--out FOLDER writes the table, and the files for the platform\n"),
+        None => {
+            print("\npass --out FOLDER to write term.csv and export scores for your platform\n");
+        }
     }
     eprint!("{warning}");
     let is_complete = term.accounts.iter().all(|account| account.total.is_some());
@@ -145,18 +151,21 @@ impl Term {
         files.iter().try_for_each(|(name, text)| ledger.write(name, text))?;
         ledger.close()?;
 
-        print(&format!("\nthe table is {}\n", out.join(TABLE).display()));
-        print(&format!("each student's report is in {}\n", out.join(FEEDBACK).display()));
+        print(&format!("\nterm gradebook: {}\n", out.join(TABLE).display()));
+        print(&format!("student reports: {}\n", out.join(FEEDBACK).display()));
         if !sheets.is_empty() {
             let names: Vec<&str> = sheets.iter().map(|(name, _)| &**name).collect();
             let names = names.join(", ");
             let when = if is_reviewed { "" } else { "after reviewing the scan's findings, " };
             print(&format!(
-                "{when}import these from its folder, and no file of a grading: {names}\n"
+                "{when}import these files from the --out folder, not those from `grade run`: \
+                 {names}\n"
             ));
             for grading in self.gradings.iter().flatten().filter(|one| one.sheet.is_none()) {
                 let folder = grading.folder.display();
-                print(&format!("there is none for {folder}, whose roster is no platform's\n"));
+                print(&format!(
+                    "no file to import for {folder}: it was graded without a platform's roster\n"
+                ));
             }
         }
         Ok(())

@@ -85,7 +85,8 @@ impl Builder {
             let has_solution = is_staffs_workspace || labs.is_handed_out(name);
             ensure!(
                 has_solution,
-                "the policy asks for the reference of {name}, but this is a hand-out"
+                "the policy requires the reference solution for {name}, but this workspace is a \
+                 handout"
             );
         }
         folder::write(&pristine, root)?;
@@ -101,13 +102,14 @@ impl Builder {
         let mut suite = Vec::new();
         let mut lab_of_test = BTreeMap::new();
         for host in labs.binaries() {
-            let binary =
-                build.run(command(&cargo::arguments(host))).context("the workspace itself")?;
+            let binary = build
+                .run(command(&cargo::arguments(host)))
+                .context("cannot build the unmodified workspace")?;
             let tests = if with_raftd { binary.gradable()? } else { binary.graded_and_stress()? };
             for about in binary.describe(&tests, host, &labs)? {
                 let lab = labs.of_test(&about, host)?.name.clone();
                 let is_new = lab_of_test.insert(about.test.clone(), lab).is_none();
-                ensure!(is_new, "two labs have a test {}", about.test);
+                ensure!(is_new, "test {} is defined in two labs", about.test);
                 suite.push(about);
             }
             own.push(binary.path);
@@ -201,7 +203,10 @@ impl Builder {
         let reused = cargo::reused(&output);
         for name in crates_of(self.labs.all()) {
             let manifest = workspace::resolved(&root.join(name).join("Cargo.toml"))?;
-            ensure!(!reused.contains(&manifest), "cargo has reused the staff's build of {name}");
+            ensure!(
+                !reused.contains(&manifest),
+                "cargo reused the staff's build of {name} instead of building the submission"
+            );
         }
         if String::from_utf8_lossy(&output.stdout).contains(AMBIGUOUS_NAME) {
             hide_log(&mut files, students)?;
@@ -228,7 +233,7 @@ impl Builder {
             && cargo::is_over_limit(&output)
             && let Some(limit) = self.compiler.sandbox.lower_limit()?
         {
-            bail!("the compiler has exceeded a limit: {limit}");
+            bail!("the compiler exceeded a limit: {limit}");
         }
         if adds_hidden && built.as_ref().is_err_and(anyhow::Error::is::<CompileError>) {
             bail!(CompileError(WITHHELD.to_owned()));

@@ -96,7 +96,7 @@ impl Compiler {
         let limits = process::Limits { wall, print: 0, stop };
         let status = match process::run(command, &limits)? {
             End::Ended(status) => status,
-            end => bail!("the build did not end: {}", end.words(&limits)),
+            end => bail!("the build did not finish: {}", end.words(&limits)),
         };
         Ok(Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? })
     }

@@ -98,7 +98,7 @@ impl Grader<'_> {
     /// Checks that the skeleton builds in the sandbox, and that a test leaves a record there, because otherwise no
     /// submission would either. The test need not pass.
     pub(crate) fn try_sandbox(&self) -> Result<()> {
-        let first = self.terms.first().context("there is no graded test")?;
+        let first = self.terms.first().context("no graded tests found")?;
         let seeds = self.terms.iter().map(|terms| terms.seeds).max().unwrap_or(1);
         let tests = self.examiner.limits.sandbox(seeds, None);
         for (what, sandbox) in [("builds", &self.builder.compiler.sandbox), ("tests", &tests)] {
@@ -107,18 +107,20 @@ impl Grader<'_> {
             }
         }
         let recipes = self.builder.labs.recipes();
-        let recipe =
-            recipes.iter().find(|it| self.builder.is_of(&first.about, it)).context("no lab")?;
+        let recipe = recipes
+            .iter()
+            .find(|it| self.builder.is_of(&first.about, it))
+            .context("the first graded test does not belong to any lab")?;
         let binary = match self.builder.build(recipe, &Files::new(), self.examiner.stop) {
             Err(_) if self.is_stopped() => return Ok(()),
-            built => built.context("nothing can be built in the sandbox of this machine")?,
+            built => built.context("cannot build in the sandbox on this machine")?,
         };
         let open = TestGrade::new(Terms { seeds: 1, ..first.clone() });
         let tried = self.examiner.test(&binary, &Loops::default(), open);
         let missing = tried.records.iter().find(|record| record.verdict == Verdict::Missing);
         let why = missing.and_then(|record| Some(&record.report.as_ref()?.observed));
         if let Some(why) = why.or(tried.disturbed.as_ref()) {
-            bail!("no test can be run in the sandbox of this machine: {why}\n{}", tried.printed);
+            bail!("cannot run tests in the sandbox on this machine: {why}\n{}", tried.printed);
         }
         Ok(())
     }
@@ -262,7 +264,8 @@ impl Grader<'_> {
                     }
                     _ if self.is_stopped() => {}
                     Ok(None) => {
-                        missing.push(format!("{}: the seed gave a different run", failed.test));
+                        missing
+                            .push(format!("{}: the seed did not reproduce the run", failed.test));
                     }
                     Err(error) => {
                         missing.push(format!("{}: harness error: {error:#}", failed.test));

@@ -87,7 +87,7 @@ fn line(grade: &Grade) -> String {
         text.push_str("  (needs staff)");
     }
     if !grade.complete {
-        text.push_str("  (not complete)");
+        text.push_str("  (incomplete)");
     }
     text + "\n"
 }

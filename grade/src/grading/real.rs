@@ -19,7 +19,7 @@ pub(crate) fn is_wanted(policy: &Policy) -> Result<bool> {
     if !policy.parts.contains_key(REAL) && !policy.tests.keys().any(|test| is_real(test)) {
         return Ok(false);
     }
-    let refusal = "the policy names tests of part `real`, which need the whole sandbox";
+    let refusal = "the policy includes tests from part `real`, which require the full sandbox";
     let missing = sandbox::probe()?.missing();
     ensure!(missing.is_empty(), "{refusal}; this machine lacks {}", missing.join(", and "));
     let sandbox = sandbox(policy.limits.sandbox(1, None), &policy.limits);

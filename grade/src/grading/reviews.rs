@@ -49,7 +49,7 @@ fn upload_named<'a>(name: &str, entries: &'a [Entry]) -> Result<&'a Path> {
     ensure!(!own.is_empty(), "--reviewed: no submission is named `{name}`; --list shows the names");
     let [only] = own[..] else {
         let names: Vec<&str> = own.iter().map(|entry| &*entry.name).collect();
-        bail!("--reviewed: `{name}` has several submissions; name one of {}", names.join(", "));
+        bail!("--reviewed: `{name}` has several submissions; specify one of {}", names.join(", "));
     };
     Ok(&only.path)
 }

@@ -14,7 +14,8 @@ pub fn identity(
     datetime: impl FnOnce() -> Result<String>,
 ) -> Result<Option<Value>> {
     let find = |name: &str| lookup(name).filter(|value| !value.is_empty());
-    let get = |name: &str| find(name).with_context(|| format!("CLASSROOM is set, but not {name}"));
+    let get =
+        |name: &str| find(name).with_context(|| format!("CLASSROOM is set, but {name} is not"));
     let Some(classroom) = find("CLASSROOM") else { return Ok(None) };
     let commit = get("COMMIT_URL")?;
     Ok(Some(json!({

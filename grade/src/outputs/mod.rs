@@ -67,7 +67,11 @@ impl Formats {
         for file in [&self.gradescope, &self.prairielearn, &self.junit].into_iter().flatten() {
             let has_results = || fs::read(file).is_ok_and(|there| is_replaceable(&there));
             let is_free = !file.exists() || (file.is_file() && has_results());
-            ensure!(is_free, "{} is in the way, and has no results: move it", file.display());
+            ensure!(
+                is_free,
+                "refusing to overwrite {}, which is not a results file: move it elsewhere",
+                file.display()
+            );
         }
         for folder in self.files().filter_map(|file| file.parent()) {
             fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;

@@ -151,8 +151,9 @@ impl Results {
         let has_open_deadline = overview.standings.iter().any(Standing::has_open_deadline);
         if has_open_deadline {
             eprintln!(
-                "some students have no score until their lateness is known: add the time to --times, correct `due`, \
-                 put an extension into the roster, or pass --trust-policy"
+                "some students have no score because their lateness is unknown: add the \
+                 submission time to --times, correct `due`, add an extension to the roster, or \
+                 pass --trust-policy"
             );
         }
         let is_settled = !has_open_deadline && !overview.lacks_a_score();

@@ -53,7 +53,7 @@ impl Overview<'_> {
 
         let lines = paragraphs([distribution, rates, concerns]);
         let lines: String = lines.iter().map(|line| cut(line, COLUMNS) + "\n").collect();
-        format!("{lines}the page: {}\n", page.display())
+        format!("{lines}full report: {}\n", page.display())
     }
 
     fn distribution(&self) -> Vec<String> {
@@ -89,10 +89,8 @@ impl Overview<'_> {
     fn lowest_rates(&self, most: usize) -> Vec<String> {
         let mut heading = match self.rates.len() {
             0 => return Vec::new(),
-            count if count <= most => {
-                "pass rates of the tests that some submission fails".to_owned()
-            }
-            count => format!("lowest pass rates of the {count} tests that some submission fails"),
+            count if count <= most => "pass rates of the tests with failures".to_owned(),
+            count => format!("lowest pass rates of the {count} tests with failures"),
         };
         if let hard @ 1.. = self.rates.iter().filter(|rate| rate.nearly_all_fail()).count() {
             heading = format!("{heading} (nearly all fail {hard} of them)");
@@ -109,7 +107,7 @@ impl Overview<'_> {
         if !others.is_empty() {
             let names = others.iter().flat_map(|concern| &concern.cases).map(|case| case.name);
             let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
-            lines.push(list(&format!("{} other reasons to look", others.len()), &names, COLUMNS));
+            lines.push(list(&format!("{} other things to review", others.len()), &names, COLUMNS));
         }
         lines
     }

@@ -138,8 +138,8 @@ impl Course {
         let policy = Policy::parse(text)?;
         ensure!(
             policy.late.is_none(),
-            "[late] has one deadline for everything, which contradicts [assignments]: move `due` to an assignment, and \
-             the other keys to [term]"
+            "[late] sets a single deadline and cannot be combined with [assignments]: move `due` \
+             to an assignment, and the other keys to [term]"
         );
         let term = term.unwrap_or_default();
         check_percent(term.percent_per_day).context("[term]")?;
@@ -164,7 +164,8 @@ impl Course {
             );
             ensure!(
                 other.weight.is_some() == new.weight.is_some(),
-                "only one of this and `{name}` has a `weight`: give one to all assignments, or to none"
+                "this assignment or `{name}` is missing a `weight`: set it for all assignments, \
+                 or for none"
             );
         }
         self.assignments.push(new);
@@ -176,7 +177,7 @@ impl Course {
         self.assignments.iter().find(|assignment| assignment.is_called(name)).with_context(|| {
             let names: Vec<&str> = self.assignments.iter().map(|one| &*one.name).collect();
             let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-            format!("there is no assignment `{name}`: the policy has {names}")
+            format!("unknown assignment `{name}`: the policy defines {names}")
         })
     }
 }
@@ -202,16 +203,27 @@ impl AssignmentTable {
         // It becomes the name of a folder, and of columns.
         let is_plain = name.starts_with(char::is_alphanumeric)
             && name.chars().all(|c| c.is_alphanumeric() || "-_".contains(c));
-        ensure!(is_plain, "a name has only letters, digits, `-` and `_`; `title` may be any text");
+        ensure!(
+            is_plain,
+            "assignment names may contain only letters, digits, `-` and `_`; use `title` for \
+             other text"
+        );
         let is_valid = |weight: f64| weight >= 0.0 && weight.is_finite();
         ensure!(self.weight.is_none_or(is_valid), "`weight` must not be negative");
 
         let parts = self.all_parts(policy, labs)?;
         let mut own_labs = labs.all().to_vec();
         own_labs.retain(|lab| lab.parts.iter().any(|part| parts.contains(part)));
-        ensure!(!own_labs.is_empty(), "it needs `labs` or `parts` of a lab, such as labs = [3]");
+        ensure!(
+            !own_labs.is_empty(),
+            "an assignment must include a lab or a lab's part: set `labs` or `parts`, such as \
+             labs = [3]"
+        );
         if let Some(lab) = own_labs.iter().find(|lab| !labs.is_chosen(lab)) {
-            bail!("the course lacks Lab {}: add it to `labs` at the top of the file", lab.name);
+            bail!(
+                "the course does not include Lab {}: add it to `labs` at the top of the file",
+                lab.name
+            );
         }
         Ok(Assignment {
             name: name.to_owned(),
@@ -238,7 +250,7 @@ impl AssignmentTable {
         for name in &self.parts {
             let Some(part) = known.iter().find(|part| part.eq_ignore_ascii_case(name.trim()))
             else {
-                bail!("there is no part `{name}`: the parts are {}", known.join(", "));
+                bail!("unknown part `{name}`: expected one of {}", known.join(", "));
             };
             parts.push((*part).to_owned());
         }
@@ -251,7 +263,7 @@ impl AssignmentTable {
         if self.due.is_none() {
             let days = self.free_days.or(self.max_slip_days).or(self.max_days_late);
             let has_rules = days.or(self.grace_minutes).is_some() || self.percent_per_day.is_some();
-            ensure!(!has_rules, "it has a rule for late work, but no `due`");
+            ensure!(!has_rules, "the assignment has a late policy, but no `due`");
             return Ok(Rules::default());
         }
         check_percent(self.percent_per_day)?;

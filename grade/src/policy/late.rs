@@ -111,7 +111,10 @@ impl Clock {
 }
 
 pub(super) fn check_grace(minutes: u64) -> Result<()> {
-    ensure!(minutes < 24 * 60, "`grace_minutes` must be less than a day; `free_days` gives days");
+    ensure!(
+        minutes < 24 * 60,
+        "`grace_minutes` must be less than a day; use `free_days` for whole days"
+    );
     Ok(())
 }
 

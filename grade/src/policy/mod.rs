@@ -128,7 +128,7 @@ pub struct Terms {
 
 fn check_percent(per_day: Option<f64>) -> Result<()> {
     let is_valid = per_day.is_none_or(|percent| (0.0..=100.0).contains(&percent));
-    ensure!(is_valid, "`percent_per_day` must be from 0 to 100");
+    ensure!(is_valid, "`percent_per_day` must be between 0 and 100");
     Ok(())
 }
 
@@ -221,11 +221,8 @@ impl Curve {
                 ensure!(least > 0.0 && least <= 1.0, "a threshold must be above 0 and at most 1");
             }
             Curve::Slope { from, power } => {
-                ensure!(
-                    (0.0..1.0).contains(&from),
-                    "`from` of a slope must be at least 0 and below 1"
-                );
-                ensure!(power > 0.0 && power.is_finite(), "`power` of a slope must be above 0");
+                ensure!((0.0..1.0).contains(&from), "`slope.from` must be at least 0 and below 1");
+                ensure!(power > 0.0 && power.is_finite(), "`slope.power` must be above 0");
             }
         }
         Ok(())
@@ -333,7 +330,8 @@ impl Policy {
             let sum: f64 = of_part.map(|terms| terms.points).sum();
             ensure!(
                 (sum - total).abs() < 1e-9 * total.max(1.0),
-                "the points of part {part} and of its tests in the policy do not add up"
+                "the policy's points for the tests in part {part} do not add up to the part's \
+                 total"
             );
         }
         Ok(terms)
@@ -366,7 +364,8 @@ impl Policy {
             let rest: f64 = others.iter().map(|terms| terms.points).sum();
             if !own.is_empty() && rest > 0.0 && !totals.contains_key(part) {
                 eprintln!(
-                    "part {part}: tests that the policy does not name add {rest} points; `parts.{part}.points` fixes the total"
+                    "part {part}: tests not listed in the policy add {rest} points; set \
+                     `parts.{part}.points` to keep the total fixed"
                 );
             }
         }

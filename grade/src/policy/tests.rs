@@ -153,7 +153,7 @@ fn a_policy_is_read_as_people_write_it() {
         assert_eq!(Policy::parse(&text).unwrap(), Policy::parse(clean).unwrap(), "{other}");
     }
     for (usual, other, said) in [
-        ("'2026-11-26T04:59:00Z'", "2026-11-25T23:59:00", "needs a zone"),
+        ("'2026-11-26T04:59:00Z'", "2026-11-25T23:59:00", "needs a time zone"),
         ("'2026-11-26T04:59:00Z'", "2026-11-25", "line 6"),
         ("20\n", "20.5\n", "line 1"),
         ("20\n", "20\nSEEDS = 5\n", "`seeds` is set twice"),

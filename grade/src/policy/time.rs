@@ -80,9 +80,12 @@ impl TryFrom<String> for Time {
         let written = Written::parse(&text)?;
         ensure!(
             !written.is_ambiguous(&ORDERS),
-            "`{text}` can be two dates: write the year first, with four digits"
+            "ambiguous date `{text}`: write the four-digit year first"
         );
-        ensure!(!written.lacks_zone(), "`{text}` needs a zone, such as -05:00 or America/New_York");
+        ensure!(
+            !written.lacks_zone(),
+            "`{text}` needs a time zone, such as -05:00 or America/New_York"
+        );
         written.time(&ORDERS, None).with_context(|| format!("`{text}`"))
     }
 }
@@ -129,9 +132,8 @@ impl Written {
     fn local(&self, orders: &[Order]) -> Result<String> {
         ensure!(!self.readings.is_empty(), "there is no such day or time");
         let day = self.days(orders).pop_first();
-        let Date { year, month, day } =
-            day.context("it is no date in the order of --date-order")?;
-        ensure!((1971..3000).contains(&year), "the year is not plausible");
+        let Date { year, month, day } = day.context("the date does not match --date-order")?;
+        ensure!((1971..3000).contains(&year), "the year is out of range");
         Ok(format!("{year}-{month:02}-{day:02}T{}", self.clock))
     }
 
@@ -140,7 +142,7 @@ impl Written {
         let local = self.local(orders)?;
         let as_if_utc = humantime::parse_rfc3339(&format!("{local}Z"));
         let as_if_utc = as_if_utc.map_err(|_| anyhow!("there is no such day or time"))?;
-        let minutes = match self.zone.as_ref().or(zone).context("the zone is unknown")? {
+        let minutes = match self.zone.as_ref().or(zone).context("the time zone is unknown")? {
             Zone::Offset(minutes) => *minutes,
             Zone::Named(name) => offset_in(name, &local)?,
         };
@@ -286,7 +288,10 @@ impl FromStr for Zone {
         match minutes() {
             Some(minutes) if offset.starts_with('-') => Ok(Zone::Offset(-minutes)),
             Some(minutes) => Ok(Zone::Offset(minutes)),
-            None => bail!("`{text}` is not a zone such as America/New_York, UTC or -05:00"),
+            None => bail!(
+                "invalid time zone `{text}`: expected a name or offset, such as America/New_York, \
+                 UTC or -05:00"
+            ),
         }
     }
 }
@@ -316,16 +321,19 @@ pub(super) fn offset_at(_zone: &str, _time: Time) -> Option<i64> {
 fn offset_in(zone: &str, local: &str) -> Result<i64> {
     use jiff::tz::{AmbiguousOffset, TimeZone};
 
-    let rules = TimeZone::get(zone).with_context(|| format!("there is no zone {zone}"))?;
+    let rules = TimeZone::get(zone).with_context(|| format!("unknown time zone {zone}"))?;
     match rules.to_ambiguous_timestamp(local.parse()?).offset() {
         AmbiguousOffset::Unambiguous { offset } => Ok(i64::from(offset.seconds() / 60)),
-        _ => bail!("the clocks change in that hour in {zone}: add the offset, such as -05:00"),
+        _ => bail!(
+            "this time is skipped or repeated when the clocks change in {zone}: add an offset, \
+             such as -05:00"
+        ),
     }
 }
 
 #[cfg(not(feature = "formats"))]
 fn offset_in(zone: &str, _local: &str) -> Result<i64> {
-    bail!("to use the zone {zone}, build grade with `--features formats`")
+    bail!("to use the time zone {zone}, build grade with `--features formats`")
 }
 
 #[cfg(test)]
@@ -364,20 +372,20 @@ mod tests {
     #[test]
     fn what_is_not_one_instant_is_refused() {
         for (text, why) in [
-            ("2026-11-10T00:00:00", "needs a zone"),
+            ("2026-11-10T00:00:00", "needs a time zone"),
             ("2026-11-10 00:00 CST", "is not a date with a time"),
             ("2026-11-10", "is not a date with a time"),
             ("46351.83", "is not a date with a time"),
             ("Nov 27 9:00 UTC", "is not a date with a time"),
             ("ééééé:", "is not a date with a time"),
-            ("01/12/2026 9:00 UTC", "can be two dates"),
-            ("26/11/25 20:00 UTC", "can be two dates"),
-            ("26-11-25 20:00 UTC", "can be two dates"),
-            ("26.11.25 20:00 UTC", "can be two dates"),
+            ("01/12/2026 9:00 UTC", "ambiguous date"),
+            ("26/11/25 20:00 UTC", "ambiguous date"),
+            ("26-11-25 20:00 UTC", "ambiguous date"),
+            ("26.11.25 20:00 UTC", "ambiguous date"),
             ("13/13/2026 9:00 UTC", "no such day"),
             ("2026-02-30 9:00 UTC", "no such day"),
             ("2026-11-10 25:00 UTC", "no such day"),
-            ("1970-01-01 0:00 +01:00", "not plausible"),
+            ("1970-01-01 0:00 +01:00", "out of range"),
         ] {
             let error = format!("{:#}", read(text).unwrap_err());
             assert!(error.contains(why) && error.contains(text), "{error}");

@@ -156,7 +156,7 @@ mod system {
 
     /// Gives this process one core, a network with nothing but loopback, and an empty `/tmp` in memory.
     pub(super) fn prepare_cluster() -> Result<()> {
-        ensure!(std::process::id() == 1, "there is no process namespace");
+        ensure!(std::process::id() == 1, "not running in a PID namespace");
         // Otherwise a thousand busy threads could starve the tests of other submissions.
         let mut core = CpuSet::new();
         core.set(sched_getcpu()?)?;
@@ -171,7 +171,7 @@ mod system {
             let mut command = Command::new(program);
             command.args(arguments.split(' ')).env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
             let status = command.status().with_context(|| format!("cannot run `{program}`"))?;
-            ensure!(status.success(), "`{program} {arguments}` has failed");
+            ensure!(status.success(), "`{program} {arguments}` failed");
         }
         Ok(())
     }

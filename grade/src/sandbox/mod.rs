@@ -85,9 +85,9 @@ pub struct Confinement {
 impl Confinement {
     pub fn missing(self) -> Vec<&'static str> {
         let all = [
-            (self.user, "a separate user (grade does not run as root)"),
-            (self.namespaces, "isolation from the network (namespaces are not allowed)"),
-            (self.files, "isolation from files (the kernel has no Landlock)"),
+            (self.user, "a separate user (grade is not running as root)"),
+            (self.namespaces, "network isolation (namespaces are not allowed)"),
+            (self.files, "file system isolation (the kernel does not support Landlock)"),
         ];
         all.into_iter().filter(|(there, _)| !there).map(|(_, what)| what).collect()
     }
@@ -106,22 +106,23 @@ struct Probe {
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct Options {
-    /// The sandbox, as JSON. Without it, only report which mechanisms work.
+    /// Sandbox configuration, as JSON. If omitted, report which mechanisms are available.
     #[arg(long)]
     sandbox: Option<String>,
-    /// The namespaces exist already.
+    /// Assume that the namespaces have already been created.
     #[arg(long)]
     inside: bool,
-    /// A user namespace exists already.
+    /// Assume that a user namespace has already been created.
     #[arg(long)]
     own_users: bool,
-    /// Do not restrict files.
+    /// Do not restrict file access.
     #[arg(long)]
     any_files: bool,
-    /// The program is rustc, started by a cargo whose files are not restricted.
+    /// Treat the program as rustc, started by a cargo process with unrestricted file access.
     #[arg(long)]
     compiler: bool,
-    /// The program, and its arguments. Without it, only report which limits this machine does not grant.
+    /// Program to run, with its arguments. If omitted, report which limits this machine cannot
+    /// provide.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     command: Vec<OsString>,
 }
@@ -185,7 +186,7 @@ pub(crate) fn can_move_files() -> Result<bool> {
 fn ask<T: DeserializeOwned>(options: &[&str]) -> Result<T> {
     let output = Command::new(this_program()?).arg("confine").args(options).output()?;
     serde_json::from_slice(&output.stdout).with_context(|| {
-        format!("the sandbox cannot be tried: {}", String::from_utf8_lossy(&output.stderr).trim())
+        format!("cannot probe the sandbox: {}", String::from_utf8_lossy(&output.stderr).trim())
     })
 }
 
@@ -197,8 +198,9 @@ fn this_program() -> Result<PathBuf> {
     }
     // Without `/proc`, Linux has only the name by which this program was started.
     let by_name = |_| which(&env::args_os().next().unwrap_or_default());
-    let path =
-        env::current_exe().or_else(by_name).context("the path of this program is unknown")?;
+    let path = env::current_exe()
+        .or_else(by_name)
+        .context("cannot find the path of the current executable")?;
     Ok(std::path::absolute(path)?)
 }
 

@@ -72,7 +72,8 @@ impl Found {
             let paths = [&chosen].into_iter().chain(&rivals).take(MAX_VERSIONS);
             let paths: Vec<&str> = paths.map(|version| &*version.path).collect();
             bail!(
-                "it has several versions of the work, but only one can be graded: {}",
+                "the submission contains several versions of the work, but only one can be \
+                 graded: {}",
                 paths.join(", ")
             );
         }

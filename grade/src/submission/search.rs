@@ -202,12 +202,12 @@ impl Search<'_> {
     fn spend(&self, bytes: usize) -> Result<()> {
         let kept = &self.spent.kept;
         kept.set(kept.get() + bytes);
-        ensure!(kept.get() < MAX_KEPT, "there are more than 64 MiB of sources and inner archives");
+        ensure!(kept.get() < MAX_KEPT, "sources and nested archives exceed 64 MiB");
         Ok(())
     }
 
     fn within(&self) -> Result<Search<'_>> {
-        ensure!(self.nesting < MAX_NESTING, "it is inside too many archives");
+        ensure!(self.nesting < MAX_NESTING, "archives are nested too deeply");
         let (spent, nesting) = (self.spent_within, self.nesting + 1);
         Ok(Search {
             wanted: self.wanted,

@@ -72,7 +72,7 @@ fn samples_are_current(folder: &Path, lab: &Lab, first: &RunRecord) -> Result<()
         let sample =
             sample.lines().skip(1).take_while(|line| !["...", "```"].contains(&line.trim()));
         if let Some(line) = sample.into_iter().find(|line| !report.contains(line)) {
-            bail!("{page} shows this line, which is not in the report:\n{line}\n\n{report}");
+            bail!("{page} quotes a line that is not in the actual report:\n{line}\n\n{report}");
         }
     }
     Ok(())

@@ -45,7 +45,9 @@ pub(super) fn assignments(course: &Course) -> Result<String> {
     if course.assignments.is_empty() {
         return Ok(text);
     }
-    text.push_str("## Assignments\n\n| assignment | parts | due | if it is late |\n| --- | --- | --- | --- |\n");
+    text.push_str(
+        "## Assignments\n\n| assignment | parts | due | late policy |\n| --- | --- | --- | --- |\n",
+    );
     for Assignment { title, parts, due_as_written, rules, .. } in &course.assignments {
         let title = title.replace('|', "\\|").replace(char::is_control, " ");
         let (due, late) = match due_as_written {
@@ -55,7 +57,8 @@ pub(super) fn assignments(course: &Course) -> Result<String> {
         writeln!(text, "| {title} | {} | {due} | {late} |", parts.join(", "))?;
     }
     text.push_str(
-        "\nA deadline includes its minute. Every day that has begun since then is a late day.",
+        "\nWork is on time until the end of the minute shown. After that, each full or partial \
+         day counts as a late day.",
     );
     if course.slip_days > 0 {
         let slip_days = counted(course.slip_days, "slip day");
@@ -93,11 +96,14 @@ fn if_late(rules: &Rules, slip_days: u64) -> String {
 pub(super) fn announce(labs: &Labs, course: &Course) {
     let supplied = labs.supplied();
     for name in labs.needlessly_supplied() {
-        print(&format!("{name} is not supplied, because no lab of this hand-out builds on it\n"));
+        print(&format!("{name} is not supplied, because no lab in this handout depends on it\n"));
     }
     for name in &supplied {
         let lab = labs.writing(name)[0];
-        print(&format!("{name} is supplied: the hand-out has its solution, of Lab {}\n", lab.name));
+        print(&format!(
+            "{name} is supplied: the handout includes its reference solution from Lab {}\n",
+            lab.name
+        ));
         if !labs.is_chosen(lab) {
             continue;
         }
@@ -105,9 +111,10 @@ pub(super) fn announce(labs: &Labs, course: &Course) {
         let last = of_lab.max_by_key(|one| one.due);
         let is_ahead = last.and_then(|one| one.due) > Some(Time(SystemTime::now()));
         let ahead = last.and_then(|one| one.due_as_written.as_ref()).filter(|_| is_ahead);
-        let when = ahead.map(|due| format!(", which is still ahead ({due}),")).unwrap_or_default();
+        let when = ahead.map(|due| format!(" ({due}, not yet passed)")).unwrap_or_default();
         eprintln!(
-            "warning: students write {name} in Lab {}: publish this only after its deadline{when} and the last late day",
+            "warning: students write {name} in Lab {}: publish this handout only after that lab's \
+             deadline{when} and the last late day",
             lab.name
         );
     }
@@ -139,13 +146,13 @@ mod tests {
         let expected = "\
 ## Assignments
 
-| assignment | parts | due | if it is late |
+| assignment | parts | due | late policy |
 | --- | --- | --- | --- |
 | c | 3C | no deadline |  |
 | A \\| B | 3A, 3B | 2026-10-09T23:59:00-04:00 | slip days, then 12.5 % of the score per day |
 | b | 4A, 4B | 2026-11-09T23:59:00Z | 15 minutes of grace, then 1 free day, then at most 2 slip days, then 12.5 % of the score per day; not accepted after 5 days |
 
-A deadline includes its minute. Every day that has begun since then is a late day. You have 4 slip days for the whole term; each covers one late day.
+Work is on time until the end of the minute shown. After that, each full or partial day counts as a late day. You have 4 slip days for the whole term; each covers one late day.
 
 ";
         assert_eq!(assignments(&Course::parse(policy, &labs).unwrap()).unwrap(), expected);

@@ -53,7 +53,11 @@ impl Record {
 
     pub(super) fn read(folder: &Path) -> Result<Record> {
         let record: Record = read_json(&folder.join(FILE))?;
-        ensure!(record.version <= VERSION, "{} is from a later release", folder.display());
+        ensure!(
+            record.version <= VERSION,
+            "{} was written by a newer release of raftlab",
+            folder.display()
+        );
         Ok(record)
     }
 
@@ -69,7 +73,7 @@ impl Record {
     /// Makes this record continue the grading that is in `folder`, or fails and names the difference.
     pub(super) fn resume(&mut self, before: Record, scope: &Scope, folder: &Path) -> Result<()> {
         self.check_same(&before, scope).with_context(|| {
-            format!("{} belongs to another grading", folder.join(FILE).display())
+            format!("{} belongs to another grading run", folder.join(FILE).display())
         })?;
         self.grading = before.grading;
         self.used_sources = before.used_sources.or(self.used_sources.take());
@@ -82,14 +86,14 @@ impl Record {
             && let Ok(assignment) = scope.course.assignment(name)
         {
             let is_same = self.assignment.as_ref() == Some(&assignment.name);
-            ensure!(is_same, "it is of --assignment {name}");
+            ensure!(is_same, "that run used --assignment {name}");
         }
         let (old, new) = (&before.grading, &self.grading);
-        ensure!(old.secret == new.secret, "it has another secret");
+        ensure!(old.secret == new.secret, "that run used a different secret");
         let listed = |names: &[String]| BTreeSet::from_iter(names.to_vec());
         ensure!(
             listed(&old.tests) == listed(&new.tests),
-            "it has {}",
+            "that run used {}",
             if old.tests.is_empty() {
                 "all tests of its labs".to_owned()
             } else {
@@ -97,21 +101,21 @@ impl Record {
             }
         );
 
-        let regrade = "restore that, or regrade: pass this folder as --regrade, and another --out";
+        let regrade = "undo the change, or pass this folder to --regrade with a new --out";
         ensure!(
             old.sources == new.sources || before.used_sources == self.used_sources,
-            "files of the workspace have changed; {regrade}"
+            "workspace files have changed; {regrade}"
         );
         let (old_labs, new_labs) = (scope.tested(&old.choice)?, scope.tested(&new.choice)?);
         let names: Vec<&str> = old_labs.chosen().iter().map(|lab| &*lab.name).collect();
-        ensure!(old_labs.chosen() == new_labs.chosen(), "it has --labs {}", names.join(","));
+        ensure!(old_labs.chosen() == new_labs.chosen(), "that run used --labs {}", names.join(","));
         ensure!(
             old_labs.reference() == new_labs.reference(),
             "`reference` or `supplied` has changed; {regrade}"
         );
         ensure!(
             scope.narrowed(&old.policy)? == scope.narrowed(&new.policy)?,
-            "--final or the policy for its tests has changed; {regrade}"
+            "--final or the policy for these tests has changed; {regrade}"
         );
         Ok(())
     }
@@ -124,8 +128,8 @@ impl Record {
         let (kept, usual) = (scope.tested(&choice)?, scope.tested(&scope.choice)?);
         if kept.reference() != usual.reference() {
             eprintln!(
-                "`reference` or `supplied` has changed since the first grading, whose setting stays; to apply the \
-                 change, use a new --out, without --regrade"
+                "`reference` or `supplied` has changed; keeping the original grading run's \
+                 setting. To apply the change, use a new --out without --regrade"
             );
         }
         Ok(choice)

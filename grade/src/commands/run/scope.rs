@@ -39,7 +39,8 @@ impl Scope {
             Some(name) if has_flags => {
                 ensure!(
                     course.assignment(name).is_err(),
-                    "the policy says what the assignment `{name}` has: leave out --labs and --tests"
+                    "the policy already defines the tests for assignment `{name}`: omit --labs \
+                     and --tests"
                 );
                 None
             }
@@ -68,9 +69,11 @@ impl Scope {
     /// Returns what staff must know about late days, if the course has assignments.
     pub(super) fn next_step(&self) -> &'static str {
         match &self.assignment {
-            Some(_) => "`grade term` deducts late days, and writes the file for the platform\n",
+            Some(_) => {
+                "run `grade term` to apply late penalties and export scores for your platform\n"
+            }
             None if self.course.assignments.is_empty() => "",
-            None => "no deadline applies to these scores: --assignment names one of the policy\n",
+            None => "no deadline applies to these scores: select an assignment with --assignment\n",
         }
     }
 

@@ -117,16 +117,18 @@ impl Note {
     /// Returns what staff can do, if the note leaves a score open.
     pub(super) fn remedy(self) -> Option<&'static str> {
         match self {
-            Note::NoScore => Some("finish the grading, or set `score` in --exceptions"),
-            Note::InDoubt(_) => Some("see the grading's page, or set `score` in --exceptions"),
-            Note::TimeUnknown => Some("repeat the grading with --times, or remove `due`"),
+            Note::NoScore => Some("finish the grading run, or set `score` in --exceptions"),
+            Note::InDoubt(_) => {
+                Some("see the grading run's index.html, or set `score` in --exceptions")
+            }
+            Note::TimeUnknown => Some("rerun `grade run` with --times, or remove `due`"),
             Note::Disputed => {
                 Some("check `due`, set `extra_days` in --exceptions, or pass --trust-policy")
             }
-            Note::OrderUnknown => Some("repeat the grading with --times"),
+            Note::OrderUnknown => Some("rerun `grade run` with --times"),
             Note::Absent => Some("set `excused`, `dropped`, `score` or `name` in --exceptions"),
             Note::MayBeUnmatched => Some("correct the roster, or set `name` in --exceptions"),
-            Note::BalanceUnknown => Some("grade or settle that assignment first"),
+            Note::BalanceUnknown => Some("grade or resolve that assignment first"),
             _ => None,
         }
     }

@@ -71,7 +71,7 @@ fn respell<T>(by_assignment: &mut BTreeMap<String, T>, course: &Course) -> Resul
     for (name, value) in std::mem::take(by_assignment) {
         let name = &course.assignment(&name)?.name;
         let is_new = by_assignment.insert(name.clone(), value).is_none();
-        ensure!(is_new, "`{name}` is set twice, in two spellings");
+        ensure!(is_new, "`{name}` is set twice, under different spellings");
     }
     Ok(())
 }

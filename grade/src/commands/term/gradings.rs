@@ -52,13 +52,13 @@ pub(super) fn assign(
         let place = resolved(folder)?;
         let is_out = out == Some(&place);
         if !seen.insert(place) {
-            ensure!(name.is_none(), "{shown} is named twice");
+            ensure!(name.is_none(), "{shown} is specified twice");
             continue;
         }
         let Some(record) = Record::find(folder)? else {
-            ensure!(name.is_none(), "{shown} is not the folder of a grading");
+            ensure!(name.is_none(), "{shown} does not contain a grading run");
             if !is_out {
-                eprintln!("{shown}: skipped, since it is not the folder of a grading");
+                eprintln!("{shown}: skipped, because it does not contain a grading run");
             }
             continue;
         };
@@ -70,7 +70,7 @@ pub(super) fn assign(
         } else {
             let candidates = candidates(&record, &book, course, labs);
             if !candidates.is_empty() && candidates.iter().all(|one| named.contains(&*one.name)) {
-                eprintln!("{shown}: skipped, since another grading was named");
+                eprintln!("{shown}: skipped, because NAME=FOLDER selects another grading run");
                 continue;
             }
             only(&candidates, &record, &book, labs).with_context(|| shown.to_string())?
@@ -78,14 +78,14 @@ pub(super) fn assign(
         let graded = Graded::new(folder, record, book, Circumstances::read(folder)?);
         if let Some(other) = found.insert(&assignment.name, graded) {
             bail!(
-                "{} and {shown} are both gradings of {name}: add {name}=FOLDER for the one that counts, or `grade \
-                 merge` them if they are shards",
+                "{} and {shown} are both grading runs for {name}: select one with {name}=FOLDER, \
+                 or combine them with `grade merge` if they are shards",
                 other.folder.display(),
                 name = assignment.name
             );
         }
     }
-    ensure!(!found.is_empty(), "none of the paths is the folder of a grading");
+    ensure!(!found.is_empty(), "none of the paths contains a grading run");
     Ok(course.assignments.iter().map(|assignment| found.remove(&*assignment.name)).collect())
 }
 
@@ -120,14 +120,22 @@ fn only<'a>(
     match candidates {
         [one] if fits(one, record, book, labs) => Ok(one),
         [Assignment { name, parts: assigned, .. }] => bail!(
-            "it has the parts {parts}, but {name} has {}: grade it again, or pass it as {name}=FOLDER",
+            "this run covers parts {parts}, but {name} consists of {}: grade it again, or pass it \
+             as {name}=FOLDER",
             assigned.join(", ")
         ),
         [] => {
-            bail!("no assignment has just its parts, {parts}: pass it as NAME=FOLDER, or omit it")
+            bail!(
+                "no assignment matches this run's parts ({parts}): pass it as NAME=FOLDER, or \
+                 omit it"
+            )
         }
         [first, second, ..] => {
-            bail!("it could be {} or {}: pass it as NAME=FOLDER", first.name, second.name)
+            bail!(
+                "this run matches both {} and {}: pass it as NAME=FOLDER",
+                first.name,
+                second.name
+            )
         }
     }
 }

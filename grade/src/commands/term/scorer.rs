@@ -91,7 +91,7 @@ impl<'a> Scorer<'a> {
         let most = rounded(self.book.max_score());
         ensure!(
             by_hand.is_none_or(|score| score <= most),
-            "{}: `score.{name}` is above the assignment's {most} points",
+            "{}: `score.{name}` exceeds the assignment's {most} points",
             header(&student.name)
         );
         let doubt = self.unused(student).find(|kind| Kind::DOUBTS.contains(kind));

@@ -55,7 +55,7 @@ pub(super) fn identify(
             let Some(name) = exception.name.get(assignment) else { continue };
             let member = take(&mut open, name).with_context(|| {
                 let student = header(student);
-                format!("{student}: {folder} has no `{name}`, or it is named for two students")
+                format!("{student}: `{name}` is not in {folder}, or is assigned to two students")
             })?;
             named.entry(student.clone()).or_default().push((n, grading, member));
         }
@@ -63,13 +63,13 @@ pub(super) fn identify(
         if let Some((name, _)) = open.iter().find(|(_, identity)| is_nameless(identity)) {
             ensure!(
                 graded().count() == 1,
-                "{folder}: nothing tells who `{name}` is; repeat the grading with a --roster"
+                "{folder}: cannot identify student `{name}`; rerun `grade run` with --roster"
             );
         }
         enrol(&mut students, open, n).map_err(|error| {
             anyhow!(
-                "{folder}: {error}; grade each assignment with a --roster that has the same logins or addresses, or set \
-                 `name.{assignment}` in --exceptions"
+                "{folder}: {error}; use the same logins or email addresses in every assignment's \
+                 --roster, or set `name.{assignment}` in --exceptions"
             )
         })?;
     }
@@ -134,11 +134,13 @@ fn enrol(students: &mut Vec<Student>, mut open: Open, n: usize) -> Result<()> {
             let Some(at) = found.pop_first() else { continue };
             if let Some(other) = found.first() {
                 let (first, second) = (students[at].latest(), students[*other].latest());
-                bail!("`{member}` could be `{first}` or `{second}` of an earlier grading");
+                bail!("`{member}` could be `{first}` or `{second}` from an earlier grading run");
             }
             if let Some(rival) = matches.insert(at, member) {
                 let known = students[at].latest();
-                bail!("`{rival}` and `{member}` could both be `{known}` of an earlier grading");
+                bail!(
+                    "`{rival}` and `{member}` could both be `{known}` from an earlier grading run"
+                );
             }
         }
         for (at, member) in matches {
@@ -148,7 +150,7 @@ fn enrol(students: &mut Vec<Student>, mut open: Open, n: usize) -> Result<()> {
     }
     ensure!(
         open.len() < members || members < 2 || earlier < 2,
-        "none of its students, such as `{}`, is in an earlier grading",
+        "none of its students (such as `{}`) appears in an earlier grading run",
         open.keys().next().unwrap_or(&"")
     );
     for (member, identity) in open {
@@ -216,7 +218,11 @@ fn find(
             students.len() - 1
         }
         [first, second, ..] => {
-            bail!("this could be `{}` or `{}`", students[first].name, students[second].name)
+            bail!(
+                "ambiguous student: could be `{}` or `{}`",
+                students[first].name,
+                students[second].name
+            )
         }
     };
     for (n, grading, member) in members {
@@ -224,7 +230,7 @@ fn find(
         if let Some(other) = students[at].members.get(n) {
             let folder = grading.folder.display();
             let has_work = !grading.members[other].rows.is_empty();
-            ensure!(!has_work, "in {folder}, this student is `{other}`, and not `{member}`");
+            ensure!(!has_work, "in {folder}, this student is `{other}`, not `{member}`");
         }
         students[at].members.insert(*n, (*member).to_owned());
     }

@@ -55,11 +55,7 @@ impl Term {
     fn assignments(&self, text: &mut String) -> fmt::Result {
         let names = self.course.assignments.iter().map(|one| &*one.name);
         let width = names.clone().chain(["assignment"]).map(str::len).max().unwrap_or(0);
-        writeln!(
-            text,
-            "{:width$}  scores    mean      of  late  slip days  grading",
-            "assignment"
-        )?;
+        writeln!(text, "{:width$}  scores    mean     max  late  slip days  folder", "assignment")?;
         for (n, (name, grading)) in names.zip(&self.gradings).enumerate() {
             let Some(grading) = grading else {
                 writeln!(text, "{name:width$}  not graded yet")?;
@@ -124,7 +120,9 @@ impl Term {
 fn other_maximum(grading: &Graded) -> Option<String> {
     let (sheet, most) = (grading.sheet.as_ref()?, rounded(grading.book.max_score()));
     let maximum = sheet.other_maximum(most)?;
-    Some(format!("the platform has {maximum} points, not {most}; repeat the grading with --scale"))
+    Some(format!(
+        "the platform's maximum is {maximum} points, not {most}; rerun `grade run` with --scale"
+    ))
 }
 
 fn first_names(names: &[impl Borrow<str>]) -> String {

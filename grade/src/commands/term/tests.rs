@@ -141,13 +141,13 @@ fn a_mistake_in_the_exceptions_is_named() {
         ("students.eve.dropped = true", "[students.\"eve\"]: no student has this name"),
         ("students.ada.slip_days = 1", "unknown field `slip_days`"),
         ("ada.dropped = true", "unknown field `ada`"),
-        ("students.ada.excused = ['four']", "there is no assignment `four`"),
-        ("students.ada.score.one = 101", "above the assignment's 100 points"),
+        ("students.ada.excused = ['four']", "unknown assignment `four`"),
+        ("students.ada.score.one = 101", "exceeds the assignment's 100 points"),
         ("students.ada.score.one = nan", "must not be negative"),
         ("students.ada = { score.one = 1, excused = ['one'] }", "is excused, but has a score"),
         ("students.ada.dropped = true\nstudents.al.dropped = false", "are the same student"),
-        ("students.ada.name.one = 'eve'", "graded has no `eve`"),
-        ("students.ada.name.one = 'bob'", "this student is `ada`, and not `bob`"),
+        ("students.ada.name.one = 'eve'", "`eve` is not in graded"),
+        ("students.ada.name.one = 'bob'", "this student is `ada`, not `bob`"),
     ] {
         let error = refusal(["ada login=al 1@0, bob 1@0", "-", "-"], exceptions);
         assert!(error.contains(said), "{exceptions}: {error}");

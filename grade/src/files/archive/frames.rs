@@ -50,7 +50,9 @@ impl Read for Frames<'_> {
             if !rest.fill_buf()?.is_empty() {
                 self.count += 1;
                 if self.count > MAX_FRAMES {
-                    return Err(io::Error::other(format!("it has more than {MAX_FRAMES} frames")));
+                    return Err(io::Error::other(format!(
+                        "the archive has more than {MAX_FRAMES} frames"
+                    )));
                 }
                 self.current = Some((self.open)(rest)?);
             }
@@ -138,10 +140,10 @@ mod formats {
                 // A frame may lack either; a missing size is 0.
                 let stored = decoder.get_checksum_from_data();
                 if stored.is_some() && stored != decoder.get_calculated_checksum() {
-                    return Err(io::Error::other("the checksum of a frame is wrong"));
+                    return Err(io::Error::other("frame checksum mismatch"));
                 }
                 if ![0, *size].contains(&decoder.content_size()) {
-                    return Err(io::Error::other("the size of a frame is wrong"));
+                    return Err(io::Error::other("frame size mismatch"));
                 }
             }
             Ok(count)

@@ -77,7 +77,7 @@ impl Budget {
 
     pub(super) fn count_unpacked(&self, bytes: u64) -> Result<()> {
         self.unpacked.set(self.unpacked.get().saturating_add(bytes));
-        ensure!(self.unpacked.get() <= MAX_STREAM, "it unpacks to more than 4 GiB");
+        ensure!(self.unpacked.get() <= MAX_STREAM, "the archive unpacks to more than 4 GiB");
         Ok(())
     }
 }
@@ -114,14 +114,16 @@ pub(crate) fn without_ending(name: &str) -> Option<&str> {
 
 /// Calls `visit` for everything in an archive but its folders.
 pub(crate) fn walk(mut file: impl Read + Seek, budget: &Budget, visit: &mut Visit) -> Result<()> {
-    let format = Format::of(&head(&mut file)?).context("it is damaged, or not an archive")?;
-    ensure!(file.seek(SeekFrom::End(0))? <= MAX_STREAM, "it is larger than 4 GiB");
+    let format = Format::of(&head(&mut file)?).context("the file is damaged, or not an archive")?;
+    ensure!(file.seek(SeekFrom::End(0))? <= MAX_STREAM, "the archive is larger than 4 GiB");
     file.rewind()?;
     let mut file = BufReader::new(file);
     match format {
         Format::Tar => tars::walk(&mut file, budget, visit),
         Format::Gzip => decompress(&mut file, frames::GZIP, budget, visit),
-        Format::SevenZip | Format::Rar => bail!("7z and RAR archives are not read: use zip or tar"),
+        Format::SevenZip | Format::Rar => {
+            bail!("7z and RAR archives are not supported: use zip or tar")
+        }
         #[cfg(feature = "formats")]
         Format::Bzip2 => decompress(&mut file, frames::BZIP2, budget, visit),
         #[cfg(feature = "formats")]

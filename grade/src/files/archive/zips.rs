@@ -82,7 +82,7 @@ fn visit_entry(
     match entry.with_reader(file, ZipReadOptions::default()) {
         Ok(mut contents) => visit_and_verify(place, &mut contents, visit),
         Err(ZipError::CompressionMethodNotSupported(_) | ZipError::UnsupportedArchive(_)) => {
-            visit(place, Member::Other("compressed in an unusual way"))
+            visit(place, Member::Other("compressed with an unsupported method"))
         }
         Err(error) => Err(error).context(DAMAGED),
     }

@@ -25,7 +25,7 @@ pub(super) fn open(root: &Path) -> Result<File> {
         let is_empty = fs::read_dir(folder).into_iter().flatten().next().is_none();
         ensure!(
             is_empty || root.join(LOCK).exists(),
-            "{} is in use: it is not an earlier build",
+            "cannot build in {}: it is not empty, and is not an earlier build folder",
             folder.display()
         );
     }
@@ -49,7 +49,7 @@ pub(super) fn write(sources: &Files, root: &Path) -> Result<()> {
         for file in &workspace::read(root)? {
             ensure!(
                 written.contains(&line(file)),
-                "{} was added or edited, and a build would delete it: move it away",
+                "{} was added or edited, and building would delete it: move it elsewhere",
                 root.join(file.0).display()
             );
         }

@@ -31,7 +31,7 @@ impl Grader<'_> {
         for test in &mut grade.tests {
             let name = &test.terms.about.lab;
             if !submission.has(name) && submission.why_left_out(name).is_none() {
-                test.skipped = Some(format!("{name}/src was not handed in"));
+                test.skipped = Some(format!("{name}/src was not submitted"));
             }
         }
         self.save(grade)?;
@@ -113,7 +113,8 @@ impl<'a> Builds<'a> {
             }
         }
         problem.add(&format!(
-            "This lab is built with the staff's {}. It can use only the interface that was handed out.",
+            "This lab is built with the reference solution for {}, so your code can use only the \
+             interface in the handout.",
             recipe.staffs.join(" and ")
         ));
         Err(problem)

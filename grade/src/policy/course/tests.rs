@@ -74,16 +74,16 @@ fn a_mistake_is_named() {
         ("slip_days = 4", "slipdays = 4", "unknown field `slipdays`"),
         ("slip_days = 4", "slip_days = 1000", "at most 365"),
         ("weight = 60", "wieght = 60", "unknown field `wieght`"),
-        ("weight = 60", "", "give one to all assignments"),
+        ("weight = 60", "", "set it for all assignments"),
         ("weight = 60", "weight = -1", "must not be negative"),
-        ("[term]", late, "[late] has one deadline for everything"),
+        ("[term]", late, "[late] sets a single deadline"),
         ("[4]", "[7]", "[assignments.service]: there is no lab `7`"),
-        ("labs = [4]", "", "it needs `labs` or `parts`"),
-        ("'3B'", "'3F'", "there is no part `3F`"),
-        ("04:59:00Z", "04:59:00", "needs a zone"),
+        ("labs = [4]", "", "set `labs` or `parts`"),
+        ("'3B'", "'3F'", "unknown part `3F`"),
+        ("04:59:00Z", "04:59:00", "needs a time zone"),
         ("due = '2026-11-26T04:59:00Z'", "", "but no `due`"),
         ("percent_per_day = 10", "", "`due` needs `percent_per_day`"),
-        ("percent_per_day = 50", "percent_per_day = 500", "from 0 to 100"),
+        ("percent_per_day = 50", "percent_per_day = 500", "between 0 and 100"),
         ("service", "start", "the same name or title"),
         ("service", "'../x'", "only letters"),
     ] {
@@ -94,5 +94,5 @@ fn a_mistake_is_named() {
 
     let labs = Labs::default().choose(&["4".to_owned()]).unwrap();
     let error = format!("{:#}", Course::parse(COURSE, &labs).unwrap_err());
-    assert!(error.contains("[assignments.Start]: the course lacks Lab 3"), "{error}");
+    assert!(error.contains("[assignments.Start]: the course does not include Lab 3"), "{error}");
 }

@@ -41,8 +41,10 @@ fn a_namesake_with_another_id_is_another_student() {
 #[test]
 fn gradings_without_a_common_student_or_without_names_are_refused() {
     let error = refusal(["ada 1@0, bob 1@0", "al 1@0, bo 1@0", "-"], "");
-    assert!(error.contains("none of its students, such as `al`"), "{error}");
-    assert!(refusal(["90210 1@0", "90210 1@0", "-"], "").contains("nothing tells who `90210` is"));
+    assert!(error.contains("none of its students (such as `al`)"), "{error}");
+    assert!(
+        refusal(["90210 1@0", "90210 1@0", "-"], "").contains("cannot identify student `90210`")
+    );
 }
 
 #[test]
