@@ -126,7 +126,10 @@ fn snapshot_size() {
         kv.use_limits_of_go();
         overwrite_one_key(kv, 200);
         kv.expect_short_logs_at_rest();
-        kv.expect_snapshots_within(500, "a key, its value, and two clients' last operations");
+        kv.expect_snapshots_within(
+            500,
+            "the state is only one key, its value, and two clients' last operations",
+        );
         end(kv);
     });
 }
@@ -142,11 +145,11 @@ fn snapshots_are_taken_near_the_limit() {
         kv.expect_snapshot_on(leader, "the log of 400 operations does not fit in 1000 bytes");
         kv.expect_state_within(
             4 * LIMIT,
-            "with one client and no faults it can be kept near its limit of 1000 bytes",
+            "with one client and no faults, the state can be kept near its limit of 1000 bytes",
         );
         kv.expect_snapshots_at_most(
             ROUNDS * 2,
-            "even one for every two operations is more than the limit of the Raft state requires",
+            "that is one for every two operations, already more than `max_raft_state` requires",
         );
 
         // Entries that change nothing fill a log too.

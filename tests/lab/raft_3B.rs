@@ -57,7 +57,7 @@ fn rpc_bytes() {
             "bytes",
             cluster.stats().bytes - before,
             4 * SIZE * COMMANDS, // the limit of the Go test
-            "ten commands of 5000 bytes go to two followers, which takes half of that",
+            "sending ten 5000-byte commands to two followers needs only half of this limit",
         );
     });
 }

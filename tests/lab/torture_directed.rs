@@ -32,11 +32,9 @@ const fn history(title: &'static str) -> Lab {
 /// Fails the test: a leader that was just disconnected does not accept commands.
 fn refuses() -> ! {
     Failure::liveness(titles::COMMAND_REFUSED)
-        .expected(
-            "a leader accepts commands while it does not know that it was replaced (Raft 5.3)",
-        )
+        .expected("a leader accepts commands until it learns that it has been replaced (Raft 5.3)")
         .observed(format!("{TRIES} leaders refused a command right after they were disconnected"))
-        .hint("when start() reports that this server is not the leader")
+        .hint("how start() decides that this server is not the leader")
         .raise()
 }
 

@@ -56,7 +56,7 @@ fn a_command_waits_for_one_round_trip_at_most() {
             title: titles::SLOW_UNDER_LOAD,
             budget: "us to agree in a stream",
             limit: 2 * (2 * DELAY),
-            why: "a round trip takes half of that here",
+            why: "that is two round trips on this network",
         }
         .expect(cluster, mean);
     });
@@ -101,7 +101,8 @@ impl Latency {
             Failure::budget(self.title)
                 .resource(Resource::Time)
                 .expected(format!(
-                    "the leader applies a command {limit} after start(), on average: {} (Raft 5.3)",
+                    "the leader applies a command within {limit} of start(), on average: {} (Raft \
+                     5.3)",
                     self.why
                 ))
                 .observed(format!("it took {:.3} ms", mean.as_secs_f64() * 1000.0))
@@ -151,8 +152,8 @@ fn entries_in_flight_are_not_sent_again() {
             bytes.into_iter().max().unwrap_or_default(),
             // A leader whose timer often resends everything unacknowledged needs up to 4.7 MB.
             5_000_000,
-            "each of a hundred commands of 1000 bytes goes to each follower once, which is 100 \
-             kB; a leader that resends everything unacknowledged with each start() sends 5.2 MB",
+            "sending a hundred 1000-byte commands to a follower once takes 100 kB; a leader that \
+             resends all unacknowledged entries on each start() sends 5.2 MB",
         );
     });
 }
@@ -198,8 +199,8 @@ fn an_unreachable_follower_is_not_flooded() {
             "requests sent in 2 s with a follower away",
             cluster.without_answers(cluster.stats().requests - before),
             150,
-            "a leader sends each follower at most 30 requests a second, even if it does not answer, and the \
-             follower occasionally asks for votes",
+            "a leader sends each follower at most 30 requests a second, even without replies, and \
+             the disconnected follower occasionally asks for votes",
         );
 
         // A call to it takes seconds to fail, so calls that are retried forever take a while to pile up.

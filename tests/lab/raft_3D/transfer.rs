@@ -142,7 +142,7 @@ fn one_snapshot_is_in_flight_at_a_time() {
             sent.unwrap_or_default(),
             3, // One, and occasionally another.
             &format!("no reply arrives for {}, and a snapshot may be large", span(WITHOUT_REPLY)),
-            "when a snapshot is sent again: remember when the last one left, and send only \
+            "how often a snapshot is resent: record when the last one was sent, and send only \
              heartbeats until its reply arrives or 300 ms have passed",
         );
     });

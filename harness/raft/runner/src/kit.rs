@@ -13,7 +13,8 @@ use timeline::rules::{Rule, findings};
 use timeline::why::Story;
 use timeline::{Diagnosis, Explanation};
 
-/// The kit for tests whose servers run Raft.
+/// The kit for tests whose servers run Raft. It adds Raft's state to the recording of a run, and explains failures in
+/// terms of Raft's rules.
 pub const RAFT: RaftKit = RaftKit;
 
 /// The type of [`RAFT`].
@@ -65,7 +66,10 @@ impl Kit for RaftKit {
                         "every step is an action of raft.tla, the formal specification of Raft",
                     )
                     .observed(format!("{}{refusal}", place(&group)))
-                    .hint("that condition, which harness/raft/spec/README.md explains; or view() itself")
+                    .hint(
+                        "the condition above (see harness/raft/spec/README.md), and that view() \
+                         is accurate",
+                    )
                     .always();
                 all.refusal = Some(Refusal { at: refusal.at, failure });
             }

@@ -17,8 +17,8 @@ use labworld::{Premise, World};
 use crate::kit::RAFT;
 use crate::recorder;
 
-/// Starts a cluster with this name in a world, like [`World::start_group`]. It is recorded with the run, and its logs
-/// are checked when the story ends.
+/// Starts a named Raft cluster in `world`, like [`World::start_group`]. The cluster is included in the recording of the
+/// run, and its logs are checked when the scenario ends.
 pub fn start_cluster(world: &World, name: &str, setup: &Setup, boot: Boot) -> Cluster {
     let recorder = match world.tape(name, setup.servers) {
         Some(tape) => recorder::on(tape, setup.system),
@@ -30,9 +30,15 @@ pub fn start_cluster(world: &World, name: &str, setup: &Setup, boot: Boot) -> Cl
     cluster
 }
 
-/// A graded test of one cluster, before it runs. [`labtester`] has an example.
+/// A builder for a test of one Raft cluster.
+///
+/// Configure the cluster and the points, then call [`run`](Self::run) or [`run_kv`](Self::run_kv) with the *scenario*:
+/// a closure that injects faults and checks the results. The scenario may be called many times, each time with a new
+/// cluster. Its random choices must come from the run's seed, so that failures are reproducible.
+///
+/// See [`labtester`] for an example.
 #[derive(Debug, Clone, Copy)]
-#[must_use = "a test does nothing before `run`"]
+#[must_use = "a test does nothing until you call `run`"]
 pub struct Lab {
     test: Test,
     setup: Setup,
@@ -44,11 +50,11 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// The virtual time that a test may take, as in the Go tests.
+    /// The default limit on a test's virtual time, the same as in the Go tests.
     pub const TIME_LIMIT: Duration = Test::TIME_LIMIT;
 
-    /// Creates a test of this part (`3A`) with this title: worth no points, with three servers, a reliable
-    /// network, and no snapshots.
+    /// Creates a test in the given part, such as `3A`. By default it is worth no points, and uses three servers, a
+    /// reliable network and no snapshots.
     #[track_caller]
     pub const fn new(system: System, part: &'static str, title: &'static str) -> Lab {
         let service = ServiceKind::Tester { snapshots: false };
@@ -63,14 +69,14 @@ impl Lab {
         }
     }
 
-    /// Sets the points for passing, and what must happen for a pass to count: see [`labtester::premises`]. Panics if
-    /// there is no premise.
+    /// Sets the points for passing, and the test's coverage conditions: events that must occur for a pass to count (see
+    /// [`labtester::premises`]). Panics if `premises` is empty.
     pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Lab {
         Lab { test: self.test.worth(points, premises), is_graded: points > 0, ..self }
     }
 
     /// Sets the points for passing.
-    #[deprecated = "use `worth`, which also states the premises of the test"]
+    #[deprecated = "use `worth`, which also declares the test's coverage conditions"]
     pub const fn points(self, points: u32) -> Lab {
         #[expect(deprecated, reason = "so is this method")]
         let test = self.test.points(points);
@@ -87,12 +93,12 @@ impl Lab {
         self.conditions(UNRELIABLE)
     }
 
-    /// Sets the conditions with which the network begins.
+    /// Sets the initial network conditions.
     pub const fn conditions(self, conditions: Conditions) -> Lab {
         Lab { setup: Setup { conditions, ..self.setup }, ..self }
     }
 
-    /// Plays this after the story. It is for what all tests of a part demand.
+    /// Runs `ending` after the scenario. Use it for checks that all tests in a part share.
     pub const fn ends_with(self, ending: fn(&Cluster)) -> Lab {
         Lab { ending, ..self }
     }
@@ -110,7 +116,7 @@ impl Lab {
         Lab { setup: Setup { service, ..self.setup }, ..self }
     }
 
-    /// Replaces the limit on virtual time.
+    /// Overrides the default limit on virtual time.
     pub const fn time_limit(self, time_limit: Duration) -> Lab {
         Lab { test: self.test.time_limit(time_limit), ..self }
     }
@@ -120,7 +126,7 @@ impl Lab {
         Lab { test: self.test.default_runs(runs), ..self }
     }
 
-    /// Makes each seed stand for this many runs, whose own seeds derive from it. It passes if all of them do.
+    /// Performs `runs` runs for each seed, using seeds derived from it. A seed passes only if all of its runs pass.
     pub const fn runs_per_seed(self, runs: u64) -> Lab {
         Lab { test: self.test.runs_per_seed(runs), ..self }
     }
@@ -131,24 +137,25 @@ impl Lab {
         Lab { test: self.test.enumerated_cases(cases), ..self }
     }
 
-    /// Fails the test if a lock is held across a call, even if that causes no other failure. (Otherwise the lock
-    /// is only named below the report of a test that failed.)
+    /// Fails the test if a lock is held across an RPC, even if nothing else goes wrong. By default, such a lock is only
+    /// mentioned below the report of a failed test.
     pub const fn no_locked_calls(self) -> Lab {
         Lab { test: self.test.no_locked_calls(), ..self }
     }
 
-    /// Skips the test on the wall clock, because it needs exact times, or so many elections that they would
-    /// take minutes.
+    /// Skips the test when running on the wall clock. Use it for tests that need exact timing, or so many elections
+    /// that they would take minutes.
     pub const fn virtual_time_only(self) -> Lab {
         Lab { test: self.test.virtual_time_only(), ..self }
     }
 
-    /// Lets the seed change the setup of the cluster.
+    /// Varies the cluster's setup from seed to seed. `setup_of` receives the configured setup and the seed.
     pub const fn setup_by_seed(self, setup_of: fn(Setup, u64) -> Setup) -> Lab {
         Lab { setup_of: Some(setup_of), ..self }
     }
 
-    /// Explores the choices of the first seed systematically, within these limits unless the environment sets others.
+    /// Systematically explores the choices available under the first seed, within `limits`. Environment variables can
+    /// override the limits.
     pub const fn searched(self, limits: Limits) -> Lab {
         Lab { test: self.test.searched(limits), ..self }
     }
@@ -158,7 +165,7 @@ impl Lab {
         Lab { is_hunted: true, ..self }
     }
 
-    /// Adds `--ignored` to the command that repeats a run, because the test is marked `#[ignore]`.
+    /// Adds `--ignored` to the command that reproduces a run. Use it for tests marked `#[ignore]`.
     pub const fn ignored(self) -> Lab {
         Lab { test: self.test.ignored(), ..self }
     }
@@ -169,12 +176,12 @@ impl Lab {
         Lab { test: self.test.only_when_named(), ..self }
     }
 
-    /// Runs the story on every seed that the environment asks for, each time with a new cluster.
-    /// Prints one line if all pass; the first failure ends the test.
+    /// Runs the scenario on every requested seed, each time with a new cluster. Prints one line if all seeds pass, and
+    /// stops at the first failure otherwise.
     ///
     /// # Panics
     ///
-    /// If a run fails, after printing its report, or if a `LAB_` variable is not understood.
+    /// Panics after printing the report if a run fails, or if a `LAB_` variable has an invalid value.
     pub fn run<F: Fn(&Cluster) + Send + Sync + 'static>(self, story: F) {
         self.run_as(name_of_test::<F>(), Box::new(story));
     }

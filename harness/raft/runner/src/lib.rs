@@ -1,8 +1,11 @@
-//! Runs the tests of Raft: [`labrun`], with a kit that records what Raft's servers show and explains it by Raft's rules.
+//! The runner for Raft tests.
 //!
-//! - [`Lab`] declares a test of one cluster: part, title, points, and a story. [`labtester`] has an example.
-//! - A test of several clusters is a [`labrun::Test`] with the kit [`RAFT`], and calls [`start_cluster`].
-//! - Everything else is `labrun`'s.
+//! The generic runner, [`labrun`], handles seeds, shrinking and reports. This crate supplies its Raft-specific *kit*,
+//! which records the servers' state during a run and explains failures in terms of Raft's rules.
+//!
+//! - [`Lab`] declares a test of one cluster: its part, title, points and scenario. See [`labtester`] for an example.
+//! - To test several clusters together, declare a [`labrun::Test`] with the [`RAFT`] kit, and call [`start_cluster`]
+//!   for each cluster.
 
 mod kit;
 mod lab;

@@ -1,19 +1,22 @@
 //! Checks each step of a recorded run against the formal specification of Raft.
 //!
+//! Every step that a server takes must match an action that the specification enables in that state. The first step
+//! that does not is reported as a [`Refusal`].
+//!
 //! ```text
 //!          ┌─ messages that arrive ───▶ what a server may act on ─┐
 //!   Run ───┼─ changes of its view ──┬─────────────────────────────┴─▶ is an action enabled? ─no─▶ Refusal
 //!          └─ messages that leave ──┘
 //! ```
 //!
-//! Adapted from [`raft.tla`](https://github.com/ongardie/raft.tla), copyright 2014 Diego Ongaro, licensed under
-//! [CC BY 4.0](https://creativecommons.org/licenses/by/4.0/). This crate's README lists the changes, which comments
-//! here call *extensions*.
+//! Adapted from [`raft.tla`](https://github.com/ongardie/raft.tla), copyright 2014 Diego Ongaro, licensed under [CC BY
+//! 4.0](https://creativecommons.org/licenses/by/4.0/). This crate's README lists the changes, which comments here call
+//! *extensions*.
 //!
-//! - [`check`] walks through a run, and [`Conjunct`] lists what can be false at a step.
-//! - `messages` reads the calls of a run, and `server` has the variables of one server.
-//! - `elections`, `replication` and `restart` have the actions.
-//! - Out of scope: time, progress, the contents of commands, and what is applied.
+//! - [`check`] steps through a run, and [`Conjunct`] lists the conditions that a step can violate.
+//! - `messages` parses the run's RPCs, and `server` holds one server's state variables.
+//! - `elections`, `replication` and `restart` implement the specification's actions.
+//! - Out of scope: timing, liveness, the contents of commands, and applying entries.
 
 mod conjunct;
 mod elections;
@@ -39,7 +42,7 @@ pub struct Outcome {
     pub refusal: Option<Refusal>,
     /// The number of steps that were checked: starts, changes of a view, and messages sent.
     pub steps: u64,
-    /// What could not be checked, and why. Each completes "the specification did not check".
+    /// What could not be checked, and why. Each item completes the sentence "the specification did not check ...".
     pub unchecked: Vec<String>,
 }
 
@@ -52,7 +55,7 @@ pub struct Refusal {
     pub server: usize,
     /// What the server did, such as `votes for S2 in T4`.
     pub step: String,
-    /// What is false in the action that comes nearest.
+    /// The condition that does not hold in the closest matching action.
     pub conjunct: Conjunct,
 }
 

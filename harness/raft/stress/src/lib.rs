@@ -1,37 +1,41 @@
-//! The stories that a seed or a search makes up.
+//! Stress tests, whose scenarios are generated from a seed or found by a search.
 //!
-//! - [`generated`] is the graded test of many short runs that each part has. The others carry no points.
-//! - [`torture`] injects all faults together, at random.
+//! - [`generated`] implements each part's graded test of many short runs. The other modules' tests are worth no points.
+//! - [`torture`] injects all kinds of faults together, at random.
 //! - [`search`] tries every combination of a few faults.
-//! - [`real`] starts runs with real processes, and repeats their faults in the simulation.
+//! - [`real`] runs servers as real processes, and replays the faults of those runs in the simulation.
 //!
 //! # Generated runs
 //!
-//! In `generated/`, `setting.rs` is what the seed chooses, `scenes/` what happens, and `ending.rs` what must hold afterwards.
-//! `other_service.rs` lends them to other labs. About a tenth of the runs of Lab 3, and up to three tenths of those of
-//! Lab 6, are chains (`chain.rs`).
+//! In `generated/`, `setting.rs` derives a run's configuration from the seed, `scenes/` contains the fault sequences,
+//! and `ending.rs` makes the final checks. `other_service.rs` makes these runs available to other labs. About 10% of
+//! the Lab 3 runs, and up to 30% of the Lab 6 runs, are *chains* (`chain.rs`): each scene is cut short, and the next
+//! starts before the cluster has recovered.
 //!
-//! A server whose disk is wrong after a crash between two saves is nearly always outvoted. So 3C and 3D also try such a disk
-//! in a separate run, in which that server's vote decides.
+//! If a crash between two saves leaves a server's disk in a bad state, the other servers nearly always outvote it and
+//! hide the bug. 3C and 3D therefore also test such a disk in a separate run, where that server has the deciding vote.
 //!
 //! # Hunts
 //!
-//! A hunt forces these choices (`search/scope.rs`). Each run has only some kinds, so that in many runs a leader lasts until
-//! its late messages arrive. The seed chooses the number of servers, how often they take snapshots, and what is slow.
+//! A hunt fuzzes for rare bugs by forcing one of the choices below when an event occurs (`search/scope.rs`). Each run
+//! enables only some kinds of choices, so that leaders often last long enough for their delayed messages to arrive. The
+//! seed determines the number of servers, how often they take snapshots, and which components are slow.
 //!
 //! | event | choices |
 //! | --- | --- |
-//! | a new message is sent | it is lost or late; its receiver times out; its sender is isolated; its link fails in one direction; all messages of its receiver are held up; a command is given |
-//! | a server saves, or its reply arrives | it crashes, restarts, or is isolated |
-//! | an entry is applied | the same three; the service stalls; the other servers' disks are checked for the entry |
-//! | an isolated server that has fallen behind saves, or exchanges a message with a client | its isolation ends |
-//! | a task has released a lock, and is about to use a lock or a channel | it is preempted while other messages are handled |
+//! | a new message is sent | drop or delay it; make the receiver time out; isolate the sender; break the link in one direction; delay all of the receiver's messages; submit a command |
+//! | a server saves, or its reply arrives | crash, restart or isolate the server |
+//! | an entry is applied | crash, restart or isolate the server; stall the service; check the other servers' disks for the entry |
+//! | an isolated server that has fallen behind saves, or exchanges a message with a client | reconnect the server |
+//! | a task has released a lock, and is about to use a lock or a channel | preempt the task while other messages are handled |
 //!
-//! Some runs choose at random, and some disturb the messages and saves that led to the first commit. The others repeat the
-//! way to a rare state: an *outline* (`state.rs`) describes one event, and a *shape* (`shape.rs`) how all logs differ.
+//! Some runs choose at random, and some target the messages and saves that led to the first commit. The rest replay the
+//! path to a rare state. States are identified in two ways: an *outline* (`state.rs`) describes one event, and a
+//! *shape* (`shape.rs`) describes how the servers' logs differ.
 //!
-//! To add a choice, add a `Choice` in `forced.rs` of `labworld`, offer it in `Scope::choices`, and carry it out in
-//! `search/explorer.rs`. The reference must still pass, and `make search` should find a buggy Raft that only it exposes.
+//! To add a choice, add a `Choice` variant to `labworld`'s `forced.rs`, offer it in `Scope::choices`, and implement it
+//! in `search/explorer.rs`. The reference solution must still pass, and `make search` should catch a buggy Raft that
+//! only the new choice exposes.
 
 #[cfg(test)]
 mod fault_tests;

@@ -1,6 +1,7 @@
-//! Connects the servers under test, the crates `raft` and `kvraft`, to the tester.
+//! Connects the code under test, the `raft` and `kvraft` crates, to the tester.
 //!
-//! Nothing else connects them: the tester knows only the traits of [`labtester::system`].
+//! The tester depends only on the traits in [`labtester::system`]. This crate implements them for `raft` and `kvraft`,
+//! and is the only link between the two sides. A test starts by calling [`lab`].
 
 // lab 4: from here
 mod kv;
@@ -13,7 +14,7 @@ use labtester::adapt::names::Guarded;
 use labtester::system::System;
 use raft::Raft;
 
-/// The crates `raft` and `kvraft`.
+/// The constructors of the servers and clerks in the `raft` and `kvraft` crates.
 pub const SYSTEM: System = System {
     // lab 4: from here
     kv: kv::SERVER,
@@ -24,7 +25,7 @@ pub const SYSTEM: System = System {
     })
 };
 
-/// Creates a test of this part (`3A`) with this title.
+/// Creates a test of [`SYSTEM`] in the given part, such as `3A`.
 #[track_caller]
 pub const fn lab(part: &'static str, title: &'static str) -> Lab {
     Lab::new(SYSTEM, part, title)

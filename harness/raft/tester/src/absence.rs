@@ -22,13 +22,13 @@ const LETTERS: usize = 400;
 const FEWEST_BYTES: usize = 256;
 
 impl Cluster {
-    /// Ends a story about a service: checks that it works without any one server, and that what clients write is in
-    /// Raft's commands.
+    /// Checks that the service does not depend on any single server, and that clients' writes are replicated as Raft
+    /// commands. Call it at the end of a scenario.
     ///
-    /// This ends all faults, and then disconnects one minority after another, until each server has been away. In each
-    /// turn it calls `serve` with the servers that are present, and a long value. `serve` must let a client reach only
-    /// these servers, write the value, and read what was written before. Shrinking must not leave these operations out.
-    /// The deadlines of clients stay [suspended](labworld::World::disturb).
+    /// This ends all faults, then disconnects one minority after another until every server has been disconnected. Each
+    /// time, it calls `serve` with the remaining servers and a long value. `serve` must restrict a client to those
+    /// servers, write the value, and read back what was written earlier. These operations must be exempt from
+    /// shrinking. Client deadlines stay [suspended](labworld::World::disturb).
     pub fn expect_no_indispensable_server(&self, mut serve: impl FnMut(&[ServerId], &str)) {
         self.end_all_faults();
         let mut dice = self.dice("values without a minority");
@@ -87,8 +87,8 @@ impl Cluster {
                 span(PATIENCE)
             ))
             .observed(format!(
-                "the tester disconnected {} {}, at the end of the test; {} later, the client of \
-                 {} was still waiting",
+                "at the end of the test, the tester disconnected {} {}; {} later, a client \
+                 connected to {} was still waiting",
                 list(absent),
                 at(sim::elapsed()),
                 span(PATIENCE),
@@ -111,10 +111,11 @@ impl Cluster {
             return;
         }
         let failure = Failure::safety("what a client wrote is not in Raft's log")
-            .expected("a write reaches the other servers as a command of Raft, with its value (Raft 2, 8)")
+            .expected(
+                "each write, including its value, is replicated as a Raft command (Raft 2, 8)")
             .observed(format!(
-                "a client began to write {LETTERS} random letters {}, and was done {}. The new commands on all apply \
-                 channels in that time have only {bytes} bytes",
+                "a client started writing {LETTERS} random letters {} and finished {}, but the \
+                 new commands on all apply channels in that time total only {bytes} bytes",
                 at(began),
                 at(sim::elapsed())
             ))

@@ -47,12 +47,13 @@ impl Cluster {
         if self.answers_are_calls() { requests / 2 } else { requests }
     }
 
-    /// Delays every answer of `from` to `to` by 200 to 2199 ms.
+    /// Delays every reply that `from` sends to `to` by 200 to 2199 ms.
     pub fn hold_back_replies(&self, from: ServerId, to: ServerId) -> LinkConditions {
         self.delay_replies(from, to, Conditions::reliable().late_reply_delay)
     }
 
-    /// Delays every answer of `from` to `to`. If answers are calls, its other requests to `to` are late as well.
+    /// Delays every reply that `from` sends to `to`. If the implementation sends replies as separate RPCs, all requests
+    /// in that direction are delayed too.
     pub fn delay_replies(&self, from: ServerId, to: ServerId, by: DelayRange) -> LinkConditions {
         if self.answers_are_calls() {
             self.hold_back_messages_on(vec![(from, to)], by)
@@ -61,7 +62,8 @@ impl Cluster {
         }
     }
 
-    /// Loses every answer of `from` to `to`. If answers are calls, its other requests to `to` are lost as well.
+    /// Drops every reply that `from` sends to `to`. If the implementation sends replies as separate RPCs, all requests
+    /// in that direction are dropped too.
     pub fn lose_replies(&self, from: ServerId, to: ServerId) -> LinkConditions {
         if self.answers_are_calls() {
             self.lose_messages_on(vec![(from, to)])

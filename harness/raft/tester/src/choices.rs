@@ -11,14 +11,14 @@ use raftapi::{EntryId, LogIndex, Term};
 
 use crate::forced::Point;
 
-/// What happened in a run.
+/// The faults and commands that occurred in a recorded run.
 pub type Happened = labworld::choices::Happened<EntryId>;
 
-/// Decides what happens in a run, and remembers what did. It dereferences to the choices of the world.
+/// Decides which faults and commands occur in a run, and records them. Dereferences to the world's choices.
 pub struct Choices(pub(crate) Arc<labworld::choices::Choices>);
 
 impl Choices {
-    /// Creates the choices of a run of which this part is kept.
+    /// Creates the choices for a run that includes only the `kept` subset of its faults and commands.
     pub fn new(kept: Subset, record: bool) -> Choices {
         Choices(Arc::new(labworld::choices::Choices::new(kept, record)))
     }

@@ -111,7 +111,7 @@ impl Cluster {
         let savers = self.commits().savers_since(since);
         let only = if savers.is_empty() { "" } else { "only " };
         (!self.is_majority(&savers)).then(|| Missing {
-            what: format!("{only}{} saved anything, which is no majority", list(&savers)),
+            what: format!("{only}{} saved anything, which is not a majority", list(&savers)),
             hint: "",
         })
     }

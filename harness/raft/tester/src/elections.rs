@@ -13,10 +13,10 @@ use raftapi::{EntryId, ServerId, Term};
 use crate::report::Failure;
 use crate::text::at;
 
-/// A server that showed a term for this long before it crashed must still know it afterwards.
+/// If a server reported a term for this long before a crash, the term must survive the crash.
 ///
-/// A correct server saves a new term before any message depends on it, but it may show the term
-/// before the save is done. No save takes nearly this long.
+/// A correct server saves a new term before sending any message that depends on it, but may report the term before the
+/// save completes. Saves take far less time than this.
 pub const SURELY_SAVED: Duration = Duration::from_millis(50);
 
 /// The leader of each term, and the terms that each server has been in.
@@ -117,8 +117,12 @@ impl Elections {
                     .servers([server])
                     .term(term)
                     .expected("a server's current term survives a crash (Raft Figure 2, Persistent state)")
-                    .observed(format!("{server} was in {saved} {since}; restarted, it is in {term} {now}"))
-                    .hint("what is saved when a server learns of a newer term, and what is read back at start"));
+                    .observed(format!(
+                        "{server} was in {saved} {since}, but after a restart it is in {term} \
+                         {now}"))
+                    .hint(
+                        "that a newer term is saved when the server learns of it, and restored on \
+                         startup"));
             }
             _ => {
                 terms.seen.push((term, now));
@@ -143,8 +147,8 @@ impl Elections {
         earlier.find(|(_, leader)| leader.server == server).map(|(led, _)| led)
     }
 
-    /// Records that `start()` returned this entry. `shown` is the server's term at that instant, and
-    /// whether the server may have led the term of the entry; it is `None` if the server could not be observed.
+    /// Records that `start()` returned this entry. `shown` holds the server's term at that instant, and whether the
+    /// server could have been leader in the entry's term. It is `None` if the server could not be observed.
     pub fn took(
         &mut self,
         (server, id): (ServerId, EntryId),
@@ -156,7 +160,9 @@ impl Elections {
             (Some(leader), _) if leader.server == server => return Ok(()),
             (Some(leader), _) => leads_it(leader.server, leader.since),
             (None, Some((term, _))) if term < id.term => format!("it was in {term} then"),
-            (None, Some((_, false))) => "it did not lead, and had not voted for itself".to_owned(),
+            (None, Some((_, false))) => {
+                "it was not the leader, and had not voted for itself".to_owned()
+            }
             (None, _) => {
                 self.took.entry(id.term).or_insert(took);
                 return Ok(());
@@ -181,9 +187,9 @@ impl Elections {
         self.leaders.all().map(|(term, leader)| (term, leader.server, leader.since)).collect()
     }
 
-    /// Returns each leader that was seen to have stepped down while still in its term, with the term, and
-    /// when it was seen. A leader that knows that it has lost its majority may do that (dissertation 6.2);
-    /// any other leads until it learns of a newer term.
+    /// Returns the leaders that stepped down without a change of term, each with its term and the time of the
+    /// observation. This is allowed only for a leader that knows it has lost its majority (dissertation 6.2). Any other
+    /// leader stays leader until it learns of a newer term.
     pub fn resigned(&self) -> Vec<(ServerId, Term, Duration)> {
         self.resigned.clone()
     }
@@ -195,8 +201,8 @@ pub(crate) fn leads_term_zero(server: ServerId, now: Duration) -> Failure {
         .servers([server])
         .term(term)
         .expected(
-            "a candidate increments its term before it asks for votes, so the first \
-                     leader's is at least 1 (Raft 5.2, Figure 2)",
+            "a candidate increments its term before it asks for votes, so the first leader's term \
+             is at least 1 (Raft 5.2, Figure 2)",
         )
         .observed(format!("{server} leads {term} {}", at(now)))
         .hint(

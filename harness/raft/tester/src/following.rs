@@ -204,12 +204,13 @@ fn campaigned_too_early(server: ServerId, term: Term, answer: Answer, now: Durat
         .servers([leader, server])
         .term(term)
         .expected(format!(
-            "a server starts no election within {} of an AppendEntries from the current leader \
-             (Raft 5.2, Figure 2, Followers)",
+            "a server does not start an election within {} of an AppendEntries from the current \
+             leader (Raft 5.2, Figure 2, Followers)",
             span(SHORTEST_TIMEOUT)
         ))
         .observed(format!(
-            "{server} answered {leader}, which leads {followed}, {}; it asked for votes in {term}, {}",
+            "{server} replied to {leader}, the leader of {followed}, {}, but then asked for votes \
+             in {term} {}",
             at(answered),
             at(now)
         ))

@@ -1,7 +1,7 @@
 //! How leaders are elected and step down (Raft 5.2, Figures 2 and 4).
 //!
-//! An occasional unnecessary election is not an error. So these expectations are about many elections
-//! together, or about things that no correct server does.
+//! An occasional unnecessary election is not an error, so these checks either aggregate over many elections or look
+//! for behaviour that a correct server never shows.
 
 use std::sync::Arc;
 
@@ -49,8 +49,8 @@ const DECIDED: Duration = Duration::from_millis(10);
 const ELECTED_WITHIN: Duration = Duration::from_secs(5);
 
 impl Cluster {
-    /// Checks all leaders so far that led for a while: on average they must have called a follower
-    /// immediately, and none may have called them all repeatedly.
+    /// Checks that new leaders contacted a follower immediately, on average, and that none sent repeated calls to all
+    /// followers right after its election. Short-lived leaders are ignored.
     pub fn expect_prompt_leaders(&self) {
         if !self.purposes().knows(Purpose::Append) {
             return self
@@ -81,8 +81,8 @@ impl Cluster {
                     .term(term)
                     .resource(Resource::Requests)
                     .expected(format!(
-                        "a new leader of {servers} servers makes at most {limit} calls in its \
-                         first {time}, not counting RequestVote: three for each follower, where \
+                        "in a cluster of {servers}, a new leader makes at most {limit} calls in \
+                         its first {time}, not counting RequestVote: three per follower, although \
                          one heartbeat is enough"
                     ))
                     .observed(format!(
@@ -115,7 +115,7 @@ impl Cluster {
                 .servers(silent.map(|(_, leader, _)| leader))
                 .expected(format!(
                     "a new leader sends heartbeats immediately, within {within} on average, so \
-                     that no other server campaigns (Raft 5.2, Figure 2)"
+                     that no other server starts an election (Raft 5.2, Figure 2)"
                 ))
                 .observed(observed)
                 .hint(hints::FIRST_HEARTBEAT)
@@ -123,8 +123,8 @@ impl Cluster {
         }
     }
 
-    /// Checks that no server other than `except` has stepped down in its own term since this time. Use this
-    /// only if every other server could reach a majority all the time.
+    /// Checks that no leader other than `except` has stepped down without a change of term after `since`. Use this only
+    /// if every other server could reach a majority throughout.
     pub fn expect_no_resignation(&self, except: ServerId, since: Duration) {
         let resigned = self.checker().ask(|history| history.elections.resigned());
         let found = resigned.into_iter().find(|(who, _, when)| *who != except && *when >= since);
@@ -133,8 +133,8 @@ impl Cluster {
                 .servers([who])
                 .term(term)
                 .expected(
-                    "a leader that reaches a majority leads until it learns of a newer term (Raft \
-                     5.1, Figure 4)",
+                    "a leader that can reach a majority stays leader until it learns of a newer \
+                     term (Raft 5.1, Figure 4)",
                 )
                 .observed(format!(
                     "{who} led {term}; {} it was still in {term}, but was no longer the leader",
@@ -144,8 +144,8 @@ impl Cluster {
         }
     }
 
-    /// Waits, at most 10 s, until this server no longer leads: calls that it made while it was cut off may
-    /// hang for 7 s. The server must be able to call others that are in a newer term.
+    /// Checks that `old` steps down within 10 s, which allows for calls made while it was disconnected to hang for 7 s.
+    /// `old` must be able to call servers that are in a newer term.
     pub fn expect_to_step_down(&self, old: ServerId) {
         if !self.all_faults_applied() {
             return; // without the faults, it may be the current leader
@@ -158,8 +158,8 @@ impl Cluster {
                     .servers([old])
                     .term(term)
                     .expected(
-                        "a server that learns of a newer term is a follower from then on; every \
-                         reply contains the sender's term (Raft 5.1)",
+                        "a server becomes a follower when it learns of a newer term; every reply \
+                         contains the sender's term (Raft 5.1)",
                     )
                     .observed(format!("{old} still leads {term} {}", at(sim::elapsed())))
                     .raise();
@@ -168,8 +168,8 @@ impl Cluster {
         }
     }
 
-    /// Waits, at most 5 s, until a connected server leads a newer term than `than`, or until `old` has left
-    /// the older term that it leads, and so may campaign.
+    /// Waits up to 5 s for a connected server to become leader in a term after `than`. Also returns if `old` leaves the
+    /// older term in which it was leader, since it may then start elections itself.
     pub fn expect_newer_leader(&self, than: Term, old: ServerId) {
         if !self.all_faults_applied() {
             return; // without the faults, `old` may be the current leader, or hear from others
@@ -196,9 +196,9 @@ impl Cluster {
         }
     }
 
-    /// Checks that a follower is not elected with votes from other terms. First it reaches half of the servers, each in
-    /// another term; then the other half, whose votes arrive terms later. Servers stay disconnected, so this must end
-    /// the story.
+    /// Checks that a candidate does not count votes from other terms. The candidate first reaches half of the servers,
+    /// each in a different term, and then the other half, whose votes arrive several terms late. Servers are left
+    /// disconnected, so this must be the last step of the scenario.
     pub fn expect_votes_to_expire(&self, candidate: ServerId) {
         const TERMS_LATER: DelayRange = DelayRange::millis(6000, 6000);
         let others: Vec<ServerId> =
@@ -237,13 +237,16 @@ impl Cluster {
         true
     }
 
-    /// Checks for `length` that this follower does not campaign soon after it has answered a request of its
-    /// leader. A request may reach a server that has just decided to campaign, or wait there for the
-    /// server's lock. So only answers count, and a campaign right after an answer is allowed. A server that
-    /// ignores its leader has answered several requests by the time it campaigns.
+    /// Checks, for `length`, that `follower` does not start an election soon after replying to `leader`.
+    ///
+    /// A request may arrive just after the follower has decided to start an election, or may be waiting for its lock.
+    /// The check therefore counts only replies, and allows an election immediately after one. It still catches a
+    /// follower that ignores its leader, which will have replied several times before it starts an election.
     pub fn expect_to_follow(&self, follower: ServerId, leader: ServerId, length: Duration) {
         if self.answers_are_calls() {
-            self.not_checked("when a follower campaigns: its answers are calls as well");
+            self.not_checked(
+                "when a follower starts an election: it sends its replies as separate RPCs",
+            );
             return self.sleep(length);
         }
         let watch = Arc::new(Mutex::new(Watch::default()));
@@ -273,12 +276,13 @@ impl Cluster {
             Failure::liveness("a server started an election although it heard from its leader")
                 .servers([leader, follower])
                 .expected(format!(
-                    "a server starts no election within {} of an AppendEntries or InstallSnapshot \
-                     from the current leader (Raft 5.2)",
+                    "a server does not start an election within {} of an AppendEntries or \
+                     InstallSnapshot from the current leader (Raft 5.2)",
                     span(SHORTEST_TIMEOUT)
                 ))
                 .observed(format!(
-                    "{follower} answered a request of {leader} {heard}, and campaigned {when}"
+                    "{follower} replied to a request from {leader} {heard}, but started an \
+                     election {when}"
                 ))
                 .hint(hints::HEEDS_LEADER)
                 .raise();

@@ -82,8 +82,8 @@ impl Logs {
                          that entry (Raft 5.3, Log Matching)",
                     )
                     .observed(format!(
-                        "{entry} follows {other} on {by}, {when}, and {previous} on {server}, \
-                         {now}"
+                        "the entry before {entry} is {other} on {by} {when}, but {previous} on \
+                         {server} {now}"
                     )));
             }
             previous = entry;
@@ -183,15 +183,15 @@ fn agrees_with_services(seen: &Seen, known: LogIndex, applied: &Applied) -> Resu
         Failure::safety("what view() shows is not what was applied")
             .expected("an applied entry never changes, and view() shows it (Raft 5.4.3)")
             .observed(format!(
-                "{server} has applied an entry of {term} at {index}; {now} its view() shows \
+                "{server} has applied an entry from {term} at {index}, but {now} its view() shows \
                  {entry} there"
             ))
     } else {
         Failure::safety("a server committed an entry that differs from the one applied there")
             .expected("all servers commit and apply the same entry at each index (Raft 5.4.3)")
             .observed(format!(
-                "{server} has committed up to {commit} and holds {entry}, {now}; the entry \
-                 applied there is of {term}"
+                "{server} has committed up to {commit} and holds {entry} {now}, but the entry \
+                 applied at that index has term {term}"
             ))
     };
     Err(failure.servers([server]).index(index))

@@ -1,4 +1,7 @@
-//! The [premises](Premise) that a [`Cluster`] witnesses by itself. Those about commands need the tester's own service.
+//! The [coverage conditions](Premise) that a [`Cluster`] detects automatically.
+//!
+//! A coverage condition is an event that must occur for a pass to count. Conditions about commands are detected only
+//! when the cluster runs the tester's own service.
 
 use labrt::sim;
 pub use labworld::Premise;
@@ -7,10 +10,10 @@ use raftapi::harness::Disk as _;
 use crate::checker::History;
 use crate::cluster::Cluster;
 
-/// A server leads. Every test checks that a majority has heard from it.
+/// A server has become leader. Every test also checks that a majority has received a message from it.
 pub const LEADER_ELECTED: Premise = Premise::that("a leader is elected");
 
-/// Two different servers have led.
+/// Two different servers have been leader.
 pub const LEADER_REPLACED: Premise = Premise::that("a leader is replaced by another server");
 
 /// A server has applied a command.
@@ -52,7 +55,7 @@ pub const REPLY_LATE: Premise = Premise::new(
 );
 
 impl Cluster {
-    /// Returns `true` if a premise has happened so far, for a story that goes on until it has.
+    /// Returns `true` if a coverage condition has been met so far. A scenario can use this to loop until it is met.
     pub fn has_witnessed(&self, premise: Premise) -> bool {
         self.witness_history();
         self.measures().has_witnessed(premise)

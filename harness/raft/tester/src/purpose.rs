@@ -1,4 +1,5 @@
-//! What each RPC method is for, inferred from who first calls it. Students choose the names, so these prove nothing.
+//! Infers the purpose of each RPC method from who first calls it. Students choose their own method names, so the tester
+//! cannot rely on them.
 
 use labrecord::model::Extension;
 use labrpc::{NetEvent, NetEventKind};
@@ -25,7 +26,7 @@ pub enum Purpose {
 }
 
 impl Purpose {
-    /// Returns the name that such a method has in the hand-out.
+    /// Returns the handout's name for the method with this purpose.
     pub fn usual_name(self) -> Option<&'static str> {
         match self {
             Purpose::Vote => Some("Raft.RequestVote"),

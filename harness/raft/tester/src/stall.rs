@@ -31,7 +31,7 @@ impl Stalls {
     }
 }
 
-/// A stall of a service, which ends when this is dropped.
+/// A guard that keeps a service from reading its apply channel until the guard is dropped.
 #[must_use = "it ends when it is dropped"]
 pub struct Stall {
     stalls: Arc<Stalls>,

@@ -140,8 +140,11 @@ impl Views {
             return Err(Failure::safety("view() shows an entry of term 0")
                 .servers([server])
                 .expected("`entries` begins with the entry after `last_included`")
-                .observed(format!("{server} shows one {}, so views were not used", at(now)))
-                .hint("that view() leaves out a sentinel: `entries` begins with index 1"));
+                .observed(format!(
+                    "{server}'s view() has such an entry {}, so views were not used",
+                    at(now)
+                ))
+                .hint("that view() omits any sentinel entry: `entries` begins with index 1"));
         }
         // The task that took this view may have been preempted, while another one recorded a newer view.
         let is_stale = self.servers[server.0].last.as_ref().is_some_and(|last| now < last.when);
@@ -281,7 +284,7 @@ fn check_change(before: &Seen, seen: &Seen) -> Result<(), Failure> {
                  5.3, Leader Append-Only)",
             )
             .observed(format!(
-                "{server} leads {term}; it held {held}, {when}, and holds {holds}, {now}"
+                "while leading {term}, {server} held {held} {when}, but holds {holds} {now}"
             )));
     }
     // Entries of earlier terms are committed only indirectly, together with one of the leader's own term.

@@ -142,8 +142,8 @@ impl Votes {
             .servers([server])
             .term(term)
             .expected("a server's vote and term survive a crash (Raft Figure 2, Persistent state)")
-            .observed(format!("{told}; restarted, it is in {term} with {vote}, {now}"))
-            .hint("that the vote is saved before the reply, and restored at start"))
+            .observed(format!("{told}; after a restart, it is in {term} with {vote}, {now}"))
+            .hint("that the vote is saved before the reply is sent, and restored on startup"))
     }
 }
 

@@ -1,4 +1,6 @@
-//! Raft's rules, applied to a recorded run: what went wrong, when, and why.
+//! Analyses a recorded Raft run to find out what went wrong, when, and why.
+//!
+//! The results appear in failure reports and on the run's timeline page.
 //!
 //! ```text
 //!   recorder ──▶ Run ──┬─▶ Story (the failure, the first violation, what led to it)
@@ -6,28 +8,30 @@
 //!                      └─▶ JSON of the same data
 //! ```
 //!
-//! - [`model`] is the data: events, calls, checks, operations.
+//! - [`model`] defines the recorded data: events, calls, checks and operations.
 //! - [`replay`] reconstructs each server's state at each event.
-//! - [`add_derived_states`] infers roles and terms from messages if servers have no view.
-//! - [`rules`] finds violations of the protocol.
+//! - [`add_derived_states`] infers roles and terms from messages if the servers do not implement `view`.
+//! - [`rules`] finds protocol violations.
 //! - [`fields`] parses the contents of messages.
-//! - [`Diagnosis`] is the reason why a run made no progress.
-//! - [`Explanation`] selects what a report says: the violation that can have led to the failure, and the hint.
-//! - `quotes` has the steps of Raft that a report quotes, and [`why`] adds the violations to them.
+//! - [`Diagnosis`] explains why a run made no progress.
+//! - [`Explanation`] selects what to report: a violation that could have caused the failure, and a hint.
+//! - `quotes` selects the Raft events that a report quotes, and [`why`] combines them with the violations.
 //! - [`risk`] finds the moments at which the failure became likely.
-//! - [`page`](page()) and [`page_beside`] draw a run, alone or beside another one; [`run_of_file`] reads it back.
+//! - [`page`](page()) renders one run, and [`page_beside`] two side by side. [`run_of_file`] reads a run back.
 //!
-//! Out of scope: recording and drawing a run, and everything specific to a tester.
+//! Out of scope: recording a run, the drawing code, and anything specific to a tester.
 //!
-//! What this crate infers only adds to a report. It never replaces what a check has said, and never decides which failures
-//! are grouped. A rule that `make truth` or `make false-positives` finds wrong even once must be fixed or removed.
+//! This crate's inferences only add to a report. They never replace the result of a check, or affect how failures are
+//! grouped. If `make truth` or `make false-positives` shows that a rule is wrong even once, fix or remove the rule.
 //!
 //! # Adding a rule
 //!
-//! 1. Add a variant to `Rule` in `finding.rs`, and the check to `rules/`. `dialect.rs` reads messages with unusual names.
-//! 2. Add a run that breaks it to `tests/runs/violations.txt`, and its description to `page/panels.js` of `labpage`.
-//! 3. Put its `Cause` and hint into `cause.rs`, and the failures that it can lead to into `explanation.rs`.
-//! 4. If an extension of Raft may break it, list it in `rules::unchecked`.
+//! 1. Add a variant to `Rule` in `finding.rs`, and implement the check in `rules/`. `dialect.rs` handles messages that
+//!    use nonstandard names.
+//! 2. Add a run that violates the rule to `tests/runs/violations.txt`, and describe the rule in `labpage`'s
+//!    `page/panels.js`.
+//! 3. Add its `Cause` and hint to `cause.rs`, and list the failures that it can cause in `explanation.rs`.
+//! 4. If a Raft extension is allowed to break the rule, list it in `rules::unchecked`.
 
 mod cause;
 mod derive;

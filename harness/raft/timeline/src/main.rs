@@ -1,4 +1,4 @@
-//! The command line: draws a recorded run as a page, alone or beside another run, or converts it to JSON.
+//! The `timeline` command: renders a recorded run as an HTML page, compares two runs, or exports a run as JSON.
 
 use std::env;
 use std::fs;
@@ -10,13 +10,20 @@ use timeline::why::Story;
 use timeline::{Explanation, Run};
 
 const USAGE: &str = "\
-timeline RUN [--html FILE] [--json FILE] [--story FILE] [--cause FILE]
-timeline compare RUN OTHER [--html FILE]
+Render, explain or compare recorded runs
 
-RUN is a page (`target/lab/<test>-<seed>.html`) or the JSON of one. `--story` writes the violations,
-and the steps that led to the failure, as JSON; `--cause` writes what a report says about the cause.
-`compare` draws RUN, usually one that fails, beside OTHER, usually one that passes, and marks the
-first event that differs.";
+Usage: timeline RUN [--html FILE] [--json FILE] [--story FILE] [--cause FILE]
+       timeline compare RUN OTHER [--html FILE]
+
+RUN and OTHER are timeline pages (`target/lab/<test>-<seed>.html`) or their JSON exports. The first
+form requires at least one option. `compare` shows two runs side by side, usually a failing RUN and
+a passing OTHER, and marks the first event that differs.
+
+Options:
+  --html FILE   Write the timeline page (default for `compare`: compare.html)
+  --json FILE   Write the recorded run as JSON
+  --story FILE  Write the violations and the steps that led to the failure, as JSON
+  --cause FILE  Write the part of the failure report that explains the cause";
 
 const PASSED: &str = "the run has passed\n";
 
@@ -59,7 +66,7 @@ fn work(mut arguments: impl Iterator<Item = String>) -> Result<(), String> {
         let text = text.map_err(|error| error.to_string())?;
         if is_in_the_way(Path::new(&path), &format) {
             return Err(format!(
-                "{path} exists, and --{format} has not written it: move it, or name another file"
+                "{path} exists and was not written by --{format}: move it, or choose another file"
             ));
         }
         fs::write(&path, text).map_err(|error| format!("{path}: {error}"))?;

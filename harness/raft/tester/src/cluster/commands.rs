@@ -18,7 +18,8 @@ use crate::topic;
 pub const PROMPT: Duration = Duration::from_millis(500);
 
 impl Cluster {
-    /// Gives a server a command, and checks the entry that it returns. Returns `None` if it is down or does not lead.
+    /// Calls `start` on a server, and checks the entry id that it returns. Returns `None` if the server is down or is
+    /// not the leader.
     pub fn start(&self, server: ServerId, command: &Bytes) -> Option<EntryId> {
         let Some(step) = self.choices().command(Verb::Start) else {
             time::sleep(LEFT_OUT);
@@ -87,13 +88,13 @@ impl Cluster {
         }
     }
 
-    /// Returns a new command, different from all others.
+    /// Returns a new, unique command.
     pub fn command(&self) -> Bytes {
         let n = self.shared.commands.fetch_add(1, Ordering::Relaxed) + 1;
         Bytes::from(n.to_string().into_bytes())
     }
 
-    /// Returns a new command of this many bytes, different from all others.
+    /// Returns a new, unique command of the given size.
     pub fn command_of(&self, bytes: usize) -> Bytes {
         let mut command = self.command().to_vec();
         command.push(b' ');
@@ -101,12 +102,12 @@ impl Cluster {
         Bytes::from(command)
     }
 
-    /// Gives a server a new command. Returns `None` if it is down or does not lead.
+    /// Submits a new command to a server. Returns `None` if the server is down or is not the leader.
     pub fn propose(&self, server: ServerId) -> Option<EntryId> {
         self.start(server, &self.command())
     }
 
-    /// Gives every server that is up the same new command. Returns the last server that accepted it.
+    /// Submits the same new command to every running server. Returns the last server that accepted it.
     pub fn propose_to_all(&self) -> Option<(ServerId, EntryId)> {
         let command = self.command();
         self.servers().filter_map(|server| Some((server, self.start(server, &command)?))).last()

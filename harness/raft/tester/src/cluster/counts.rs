@@ -27,7 +27,7 @@ impl Request {
 }
 
 impl Cluster {
-    /// Returns what the network has carried so far.
+    /// Returns the network's traffic statistics so far.
     pub fn stats(&self) -> Stats {
         self.network().stats()
     }

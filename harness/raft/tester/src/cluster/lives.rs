@@ -15,10 +15,10 @@ use super::{Cluster, ServiceKind, Setup, WeakCluster};
 use crate::system::{KvServer, RaftServer};
 use crate::{service, task};
 
-/// Starts a Raft that sends what it applies to this channel.
+/// A function that starts a Raft server with the given apply channel.
 pub type BootRaft = dyn Fn(Env, Sender<ApplyMsg>) -> Arc<dyn RaftServer> + Send + Sync;
 
-/// Starts any service, with a Raft of its own.
+/// A function that starts a service, which creates its own Raft server.
 pub type BootService = dyn Fn(Env) -> Arc<dyn KvServer> + Send + Sync;
 
 /// How the servers of a cluster are started. The function runs on the server's node.
@@ -31,7 +31,7 @@ pub enum Boot {
 }
 
 impl Boot {
-    /// Returns how the servers of Labs 3 and 4 are started.
+    /// Returns the start function for a Lab 3 or Lab 4 server, depending on `setup`.
     pub fn of(setup: &Setup) -> Boot {
         let system = setup.system;
         match setup.service {
@@ -45,7 +45,7 @@ impl Boot {
     }
 }
 
-/// One life of a server, from a start to the next crash.
+/// One instance of a server, from the time it starts until it crashes. Each restart creates a new incarnation.
 pub struct Incarnation {
     /// The node on which it runs.
     pub node: Node,

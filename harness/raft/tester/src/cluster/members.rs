@@ -20,7 +20,8 @@ impl Members {
 }
 
 impl Cluster {
-    /// Returns what a majority is at present. All servers vote, unless [`set_members`](Self::set_members) was called.
+    /// Returns the current definition of a majority. All servers are voters unless [`set_members`](Self::set_members)
+    /// was called.
     pub fn quorum(&self) -> Quorum {
         self.shared.members.lock().quorum
     }
@@ -30,7 +31,7 @@ impl Cluster {
         self.quorum().is_reached_by(servers.iter().map(|server| server.0))
     }
 
-    /// Returns the first voters among these servers that are a majority, or `None` if there are too few.
+    /// Takes voters from `servers`, in order, until they form a majority. Returns `None` if there are too few.
     pub fn first_majority(&self, servers: &[ServerId]) -> Option<Vec<ServerId>> {
         let quorum = self.quorum();
         let voters = servers.iter().copied().filter(|server| quorum.has(server.0));
@@ -38,8 +39,8 @@ impl Cluster {
         (majority.len() == quorum.needed()).then_some(majority)
     }
 
-    /// Sets who votes, and which servers get the log. Expectations of progress ignore the others; the rules of safety
-    /// hold for every server.
+    /// Sets which servers vote (`quorum`) and which receive the log (`members`). Liveness checks ignore all other
+    /// servers, but safety checks still apply to every server.
     pub fn set_members(&self, quorum: Quorum, members: &[ServerId]) {
         self.checker().majorities.lock().give_up();
         let mut current = self.shared.members.lock();
@@ -51,8 +52,8 @@ impl Cluster {
         !self.shared.members.lock().outsiders.contains(&server)
     }
 
-    /// Permits an extension of Raft from now on: the rules that it breaks are no longer checked, neither in the run
-    /// nor in its timeline.
+    /// Allows a Raft extension from now on. Rules that the extension breaks are no longer checked, either during the
+    /// run or in its timeline.
     pub fn allow(&self, extension: Extension) {
         if extension == Extension::Membership {
             self.checker().majorities.lock().give_up();

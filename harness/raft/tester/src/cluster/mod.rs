@@ -48,7 +48,7 @@ use crate::system::System;
 use crate::views::ViewChecks;
 use crate::{inspect, topic, watch};
 
-/// The setup of a cluster.
+/// The configuration of a cluster.
 #[derive(Debug, Clone, Copy)]
 pub struct Setup {
     /// The servers under test.
@@ -61,7 +61,7 @@ pub struct Setup {
     pub service: ServiceKind,
 }
 
-/// The service on each server's Raft.
+/// The service that runs on top of each Raft server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ServiceKind {
     /// The tester's own service, which checks everything that is applied.
@@ -76,8 +76,14 @@ pub enum ServiceKind {
     },
 }
 
-/// A cluster of Raft servers S0, S1, ...: a [`Group`], to which it dereferences, whose servers are checked against the
-/// rules of Raft. Clones are handles to the same cluster, so clients can run in tasks of their own.
+/// A cluster of Raft servers, named S0, S1, and so on.
+///
+/// A scenario uses the cluster to submit commands, inject faults and check the results. It dereferences to a [`Group`],
+/// which provides faults such as crashes and partitions. See the [crate documentation](crate) for an example.
+///
+/// - Raft's safety rules are checked throughout the run, whatever the scenario does.
+/// - An `expect_*` method ends the run with a failure report if its expectation is not met.
+/// - Clones are handles to the same cluster, so clients can run in separate tasks.
 #[derive(Clone)]
 pub struct Cluster {
     shared: Arc<Shared>,
@@ -136,7 +142,7 @@ impl Deref for Cluster {
 }
 
 impl Cluster {
-    /// Starts and connects all servers, in a world of their own.
+    /// Creates a new world, and starts and connects all servers in it.
     pub fn start_up(
         setup: &Setup,
         measures: Arc<Measures>,
@@ -149,8 +155,8 @@ impl Cluster {
         Cluster::start_in(&world, "", setup, Boot::of(setup), recorder)
     }
 
-    /// Starts and connects a cluster with this name in a world; see [`World::start_group`]. Unless the setup's
-    /// conditions are reliable, they become those of the world.
+    /// Starts and connects a named cluster in an existing world; see [`World::start_group`]. If the setup specifies
+    /// unreliable network conditions, they apply to the whole world.
     pub fn start_in(
         world: &World,
         name: &str,
@@ -237,8 +243,8 @@ impl Cluster {
         &self.shared.group
     }
 
-    /// Like [`set_conditions`](Self::set_conditions), but from now on calls over a dead link fail within a tenth of a
-    /// second. For stories that would otherwise be unfair to a server that waits for one call before it makes the next.
+    /// Like [`set_conditions`](Self::set_conditions), but calls over a broken link now fail within 100 ms. Use it in
+    /// scenarios that would otherwise be unfair to a server that waits for each call before making the next.
     pub fn set_conditions_without_long_delays(&self, conditions: Conditions) {
         self.world().set_long_delays(false);
         self.set_conditions(conditions);
@@ -254,8 +260,8 @@ impl Cluster {
         Stalls::begin(&self.shared.stalls, server, happens && !Fault::Stall.is_dead())
     }
 
-    /// Crashes servers with this probability just after they have answered a request of this method. They restart
-    /// immediately, and are connected again. A name of the hand-out stands for any method with the same
+    /// Crashes a server, with the given probability, just after it replies to a `method` request. The server restarts
+    /// and reconnects immediately. A method name from the handout matches any method with the same
     /// [purpose](crate::purpose).
     pub fn crash_after_replies(&self, method: &'static str, probability: f64) -> Nemesis {
         let cluster = self.downgrade();
@@ -283,7 +289,7 @@ impl Cluster {
         assert!(self.shared.hooks.set(hooks).is_ok(), "hooks can only be set once");
     }
 
-    /// Returns `true` if servers may be held up, so that none has to do anything in time.
+    /// Returns `true` if deadlines are relaxed because the test may stall servers.
     pub fn relaxes_deadlines(&self) -> bool {
         self.hooks().is_some_and(Hooks::relaxes_deadlines)
     }
@@ -326,7 +332,7 @@ impl Cluster {
         self.shared.purposes.lock()
     }
 
-    /// Returns what decides which faults and commands happen.
+    /// Returns the [`Choices`] that decide which faults and commands occur.
     pub fn choices(&self) -> &Arc<Choices> {
         &self.shared.choices
     }
@@ -356,7 +362,7 @@ impl Cluster {
         &self.shared.checker
     }
 
-    /// Ends the story: checks all logs, and counts what happened.
+    /// Checks all logs and updates the run's counters. Called at the end of the scenario.
     pub fn finish(&self) {
         self.leave_network();
         for server in self.servers() {
@@ -388,12 +394,14 @@ impl Cluster {
         let is_undecided = self.purposes().has_pending();
         if !is_undecided && !self.purposes().knows(Purpose::Append) {
             self.not_checked(
-                "that followers do not campaign: the tester could not tell which RPC carries heartbeats",
+                "that followers start no needless elections: the tester could not tell which RPC \
+                 carries heartbeats",
             );
         }
         if !self.view_checks().have_begun.load(Ordering::Relaxed) {
             self.not_checked(
-                "whatever view() shows: the tester reads it only if get_state() and view() wait for no other task",
+                "the state in view(): the tester can read it only if get_state() and view() never \
+                 wait for another task",
             );
         }
     }

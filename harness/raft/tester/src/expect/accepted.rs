@@ -14,7 +14,7 @@ use crate::text::{at, seconds};
 const REFUSALS: usize = 10;
 
 impl Cluster {
-    /// Gives a server a new command, which it must accept.
+    /// Submits a new command to a server, and checks that the server accepts it.
     pub fn expect_accepted(&self, server: ServerId) -> EntryId {
         let _checking = self.recorder().check(&format!("{server} accepts a command"));
         self.give(server, &self.command()).unwrap_or_else(|| {
@@ -31,8 +31,8 @@ impl Cluster {
         })
     }
 
-    /// Like [`expect_accepted`](Self::expect_accepted), but returns `None` if any server is in a newer term
-    /// than `term`, since this server need not lead then.
+    /// Like [`expect_accepted`](Self::expect_accepted), but returns `None` if any server has moved past `term`, since
+    /// `server` may then no longer be the leader.
     pub fn expect_accepted_in(&self, term: Term, server: ServerId) -> Option<EntryId> {
         let taken = self.give(server, &self.command());
         if taken.is_none() && self.newest_term() > term {
@@ -47,7 +47,7 @@ impl Cluster {
             Failure::safety("a command got a wrong index")
                 .index(index)
                 .expected(format!(
-                    "the command gets {expected}: indexes count commands from 1, without a gap \
+                    "the command gets {expected}: commands are numbered consecutively from 1 \
                      (Raft API)"
                 ))
                 .observed(format!("it got {index}, {}", at(sim::elapsed())))
@@ -77,12 +77,12 @@ impl Cluster {
                 .term(term)
                 .expected("the leader accepts every command passed to start() (Raft 5.3)")
                 .observed(format!(
-                    "{leader} has led {term} since {} s; until {} s, start() reported {times} \
-                     times that it is not the leader{earlier}",
+                    "{leader} has led {term} since {} s, but by {} s its start() had reported \
+                     {times} times that it is not the leader{earlier}",
                     seconds(since),
                     seconds(sim::elapsed()),
                 ))
-                .hint("when start() reports that this server is not the leader"),
+                .hint("how start() decides that this server is not the leader"),
         )
     }
 }

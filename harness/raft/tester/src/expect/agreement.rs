@@ -17,7 +17,7 @@ use crate::topic;
 /// How long agreement on one command may take, elections and retries included.
 pub const AGREEMENT: Duration = Duration::from_secs(10);
 
-/// How long it may take until an accepted command is applied.
+/// The time allowed for an accepted command to be applied.
 pub const COMMIT: Duration = Duration::from_secs(2);
 
 /// A generous round trip on a reliable network.
@@ -26,13 +26,13 @@ const ROUND_TRIP: Duration = Duration::from_millis(10);
 /// An average round trip on a network that loses and delays messages.
 const SLOW_ROUND_TRIP: Duration = Duration::from_millis(500);
 
-/// How long a majority may take to agree on a command once its faults are over: twice the time for which a
-/// call made during the faults may still hang, and an election or two.
+/// The time allowed for a majority to agree on a command after its faults end. It covers twice the time that a call
+/// made during the faults can hang, plus an election or two.
 pub const PROGRESS: Duration = Duration::from_secs(30);
 
 impl Cluster {
-    /// Gives a new command to the leader, and again to later leaders if necessary, until `servers` servers
-    /// have applied it, within 10 s. Returns its index.
+    /// Submits a new command to the leader, and checks that `servers` servers apply it within 10 s. Resubmits it to
+    /// later leaders if necessary. Returns the command's index.
     pub fn expect_agreement_of(&self, servers: usize) -> LogIndex {
         self.expect_agreement_on(&self.command(), servers, AGREEMENT)
     }
@@ -48,8 +48,8 @@ impl Cluster {
         self.agree(command, servers, true, deadline)
     }
 
-    /// Like [`expect_agreement_on`](Self::expect_agreement_on), but returns the failure, for a story that can say more
-    /// about it.
+    /// Like [`expect_agreement_on`](Self::expect_agreement_on), but returns the failure instead of ending the run, so
+    /// that the scenario can add details.
     pub fn try_agreement_on(
         &self,
         command: &Bytes,
@@ -59,8 +59,8 @@ impl Cluster {
         self.try_to_agree(command, servers, true, deadline)
     }
 
-    /// Gives a new command once, to the first server that accepts it; `servers` servers must apply it within
-    /// 2 s. Returns its index.
+    /// Submits a new command to the first server that accepts it, and checks that `servers` servers apply it within 2
+    /// s, without retries. Returns the command's index.
     pub fn expect_prompt_agreement_of(&self, servers: usize) -> LogIndex {
         self.expect_prompt_agreement_on(&self.command(), servers)
     }
@@ -135,13 +135,14 @@ impl Cluster {
         Err(self.no_agreement(command, servers, began, &tried, &deadline))
     }
 
-    /// Ends the faults for a random majority, which is then up and connected by a reliable network. The
-    /// other servers stay as they are: down, disconnected, or on the network that loses messages. The
-    /// majority must elect a leader and agree on a command within [`PROGRESS`] and the time for
-    /// [`repairs`](Self::repairs), since the leader may be one of the other servers. (If faults ended at
-    /// random instead, a majority that makes no progress could go unnoticed.)
+    /// Checks that a healthy majority makes progress while the other servers are still faulty.
     ///
-    /// Afterwards the network is as it was before, and these servers are still up and connected.
+    /// Picks a random majority, brings it up, and connects it by a reliable network. The other servers stay down,
+    /// disconnected or on the lossy network. The majority must elect a leader and agree on a command within
+    /// [`PROGRESS`], plus the time for [`repairs`](Self::repairs) because the leader may be one of the other servers.
+    /// If faults simply ended at random, a stuck majority could go unnoticed.
+    ///
+    /// Afterwards the previous network conditions are restored, and the majority stays up and connected.
     pub fn expect_progress_of_a_majority(&self, name: &str) {
         let servers = self.shuffled(&mut self.dice(name));
         let majority = &self.first_majority(&servers).expect("all servers are a majority");

@@ -20,8 +20,8 @@ const LEADER_ROUNDS: u32 = 10;
 const ONLY_WINNER: Duration = Duration::from_secs(30);
 
 impl Cluster {
-    /// Waits, at most about 5 s, until a connected server leads, and returns the leader of the newest term.
-    /// The first look comes after half a second, which gives an old leader time to step down.
+    /// Waits up to about 5 s for a connected server to be leader, and returns the leader with the newest term. The
+    /// first check is made after half a second, which gives an old leader time to step down.
     pub fn expect_one_leader(&self) -> ServerId {
         let _checking = self.recorder().check("one leader");
         for _ in 0..LEADER_ROUNDS {
@@ -36,8 +36,8 @@ impl Cluster {
         self.no_leader().raise()
     }
 
-    /// Waits, at most about 6 s, until a leader has led long enough for every message of its election to
-    /// have arrived. From then on a correct leader stays as long as nothing fails.
+    /// Waits up to about 6 s for a leader that has lasted long enough for all messages from its election to arrive. In
+    /// a correct implementation, that server then stays leader as long as nothing fails.
     pub fn expect_settled_leader(&self) -> ServerId {
         let _checking = self.recorder().check("a leader that stays");
         for _ in 0..LEADER_ROUNDS {
@@ -51,7 +51,8 @@ impl Cluster {
         self.no_leader().raise()
     }
 
-    /// Returns the connected server that leads now, and its term; that of the newest term if there are several.
+    /// Returns the current leader among the connected servers, and its term. If there are several, returns the one with
+    /// the newest term.
     pub fn leader_now(&self) -> Option<(Term, ServerId)> {
         let leads = |server| match self.look(server) {
             Some((term, true)) => Some((term, server)),
@@ -90,7 +91,7 @@ impl Cluster {
         }
     }
 
-    /// Checks that no connected server claims to lead. The connected servers must be too few for a majority.
+    /// Checks that no connected server claims to be leader. Call it only when fewer than a majority are connected.
     pub fn expect_no_leader(&self) {
         let _checking = self.recorder().check("no leader");
         if let Some((term, leader)) = self.leader_now() {
@@ -137,7 +138,9 @@ impl Cluster {
                 Failure::liveness(titles::NEEDLESS_ELECTION)
                     .servers([leader])
                     .term(before.next())
-                    .expected(format!("a leader stays for {length} while nothing fails (Raft 5.2)"))
+                    .expected(format!(
+                        "the leader does not change for {length} if nothing fails (Raft 5.2)"
+                    ))
                     .observed(format!("{leader} led {before}; {now} the servers are: {states}"))
                     .raise();
             }
@@ -156,8 +159,8 @@ impl Cluster {
         self.checker().ask(|history| history.elections.newest_term())
     }
 
-    /// Returns the result of the first attempt during which the leader does not change. There are five attempts,
-    /// since occasional elections under load are allowed.
+    /// Calls `attempt` up to five times, and returns the result of the first call during which the leader does not
+    /// change. The retries are needed because occasional elections under load are allowed.
     pub fn in_one_term<T>(&self, what: &str, attempt: fn(&Cluster) -> Option<T>) -> T {
         for n in 0..5 {
             if n > 0 {
@@ -179,7 +182,10 @@ impl Cluster {
         let states = self.states();
         let servers: Vec<ServerId> = states.iter().map(|(server, ..)| *server).collect();
         Failure::liveness(titles::NO_LEADER)
-            .expected(format!("one of {} leads within about 5 s (Raft 5.2)", list(&servers)))
+            .expected(format!(
+                "one of {} becomes leader within about 5 s (Raft 5.2)",
+                list(&servers)
+            ))
             .observed(format!("{}: {}", at(sim::elapsed()), describe(&states)))
     }
 }

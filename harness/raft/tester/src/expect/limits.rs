@@ -21,8 +21,8 @@ pub const SMALL_COMMAND: usize = 12;
 const STATE_LIMIT: usize = 2000;
 
 impl Cluster {
-    /// Waits for a settled leader, and gives no commands for `length`: the leader must stay, and send each
-    /// follower at most 30 requests a second.
+    /// Waits for a stable leader, then leaves the cluster idle for `length`. Checks that the leader does not change,
+    /// and sends each follower at most 30 requests a second.
     pub fn expect_idle(&self, length: Duration) {
         let _checking = self.recorder().check(&format!("heartbeats only, for {}", span(length)));
         let leader = self.expect_settled_leader();
@@ -41,8 +41,8 @@ impl Cluster {
         );
     }
 
-    /// Gives no commands for `length`, and checks that this costs no more bytes than heartbeats do: a
-    /// follower that has all entries must not be sent any again.
+    /// Leaves the cluster idle for `length`, and checks that it sends no more bytes than heartbeats need. Entries must
+    /// not be resent to a follower that is up to date.
     pub fn expect_only_heartbeats(&self, length: Duration) {
         self.expect_silence(length, "");
     }
@@ -61,8 +61,8 @@ impl Cluster {
             self.stats().bytes - before,
             followers * HEARTBEATS_PER_SECOND * millis * HEARTBEAT_BYTES / 1000,
             &format!(
-                "each of {followers} followers has all entries, and gets only {HEARTBEATS_PER_SECOND} \
-                 heartbeats of {HEARTBEAT_BYTES} bytes a second, for {}",
+                "all {followers} followers are up to date, so each needs only \
+                 {HEARTBEATS_PER_SECOND} heartbeats of {HEARTBEAT_BYTES} bytes a second, for {}",
                 span(length)
             ),
             hint,
@@ -82,10 +82,13 @@ impl Cluster {
                     .servers([server])
                     .resource(Resource::Requests)
                     .expected(format!(
-                        "an idle leader sends each follower at most {HEARTBEATS_PER_SECOND} requests a second, even if it \
-                         does not answer"
+                        "an idle leader sends each follower at most {HEARTBEATS_PER_SECOND} \
+                         requests a second, even if the follower does not reply"
                     ))
-                    .observed(format!("{server} sent {sent} requests in {seconds} s, {}", at(sim::elapsed())))
+                    .observed(format!(
+                        "{server} sent {sent} requests in {seconds} s, {}",
+                        at(sim::elapsed())
+                    ))
                     .raise();
             }
         }
@@ -106,8 +109,9 @@ impl Cluster {
                 Failure::budget("a log is too long")
                     .servers([server])
                     .expected(format!(
-                        "less than {STATE_LIMIT} bytes of Raft state, {} after the last command: with a \
-                         snapshot at least every ten commands of {SMALL_COMMAND} bytes (Raft 7)",
+                        "less than {STATE_LIMIT} bytes of Raft state {} after the last command: \
+                         commands are {SMALL_COMMAND} bytes each, with a snapshot at least every \
+                         ten commands (Raft 7)",
                         span(MOMENT)
                     ))
                     .observed(format!("{server} has saved {size} bytes, {}", at(sim::elapsed())))
@@ -126,7 +130,8 @@ impl Cluster {
         }
     }
 
-    /// Checks that the run spent no more of a resource than the limit. `what` completes "too many".
+    /// Checks that the run's use of a resource is within the limit. The failure's title is "too many" followed by
+    /// `what`.
     pub fn expect_within_budget(
         &self,
         resource: Resource,

@@ -17,15 +17,15 @@ use raftapi::{LogIndex, ServerId, Term};
 pub use self::agreement::{AGREEMENT, COMMIT, PROGRESS};
 use crate::cluster::Cluster;
 
-/// A generous election timeout: the unit in which tests wait, not the servers' own timeout.
+/// A generous election timeout, which tests use as a unit for waiting. Servers choose their own timeouts.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Cluster {
-    /// Asserts something that the test relies on, and that no server can prevent.
+    /// Asserts a condition that the test relies on, and that holds however the servers behave.
     ///
     /// # Panics
     ///
-    /// If it did not happen, which is a bug in the test.
+    /// Panics if `happened` is `false`, which indicates a bug in the test.
     pub fn assert_premise(&self, happened: bool, what: &str) {
         assert!(happened, "the test's premise does not hold: {what}");
     }

@@ -37,11 +37,12 @@ enum Unrest {
 }
 
 impl Cluster {
-    /// Gives no command, and waits until the connected servers are at rest: one of them leads, all are in its term, and
-    /// all have applied what it has applied or accepted in this term. Returns the leader. The servers must be a majority,
-    /// and their faults must be over.
+    /// Waits for the connected servers to converge without any new command, and returns the leader. The connected
+    /// servers must form a majority, and their faults must have ended.
     ///
-    /// Other entries need not be applied: a leader cannot commit them without one of its own term (Raft 5.4.2).
+    /// They have converged when one is leader, all are in its term, and all have applied every entry that the leader
+    /// has applied or has accepted in this term. Other entries need not be applied, because a leader cannot commit them
+    /// without an entry from its own term (Raft 5.4.2).
     pub fn expect_quiet_recovery(&self) -> ServerId {
         let _checking = self.recorder().check("recovery without a command");
         let (began, patience) = (sim::elapsed(), PROGRESS + self.repairs());
@@ -92,22 +93,23 @@ impl Cluster {
         match *unrest {
             Unrest::NoLeader => Failure::liveness(titles::NO_LEADER)
                 .expected(format!(
-                    "one of {connected} leads within {patience} after the faults (Raft 5.2)"
+                    "one of {connected} becomes leader within {patience} after the faults end \
+                     (Raft 5.2)"
                 ))
                 .observed(format!("{since}; {now}: {states}")),
             Unrest::OtherTerm { server, leader } => Failure::liveness(titles::TERMS_DIFFER)
                 .servers([server, leader])
                 .expected(format!(
                     "all connected servers are in the leader's term within {patience} after the \
-                     faults (Raft 5.1)"
+                     faults end (Raft 5.1)"
                 ))
                 .observed(format!("{since}; {now}: {states}")),
             Unrest::Uncommitted { leader, term, index } => Failure::liveness(titles::NOT_APPLIED)
                 .servers([leader])
                 .index(index)
                 .expected(format!(
-                    "a leader that reaches a majority commits what it accepted in its term within \
-                     {patience}, without a further command (Raft 5.3)"
+                    "a leader that can reach a majority commits its own term's entries within \
+                     {patience}, even if no new command arrives (Raft 5.3)"
                 ))
                 .observed(format!(
                     "{since}; {leader} leads {term} and accepted a command{} at {index}, but \
@@ -120,7 +122,7 @@ impl Cluster {
                     .index(has.next())
                     .expected(format!(
                         "a connected follower applies what its leader has applied within \
-                         {patience}, without a further command (Raft 5.3, 7)"
+                         {patience}, even if no new command arrives (Raft 5.3, 7)"
                     ))
                     .observed(format!(
                         "{since}; {now} the leader {leader} has applied everything up to {index}, \

@@ -27,14 +27,21 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The fewest operations of a client in a round without faults: one in 240 ms, including its pauses.
 const FEWEST: u64 = 25;
 
-/// Three rounds of six seconds, in which clients run operations while faults are injected.
+/// A load test in which clients run operations while faults are injected, by default for three rounds of six seconds.
 ///
-/// By default clients share keys, so each sees what the others write. Operations are in flight whenever a
-/// server crashes or a link breaks, and all of them must end soon after the faults are over. Some clerks
-/// are replaced by new ones, and one client at a time is paused for a while, perhaps in the middle of an
-/// operation.
+/// By default clients share keys, so each sees the others' writes. Operations are in flight whenever a server crashes
+/// or a link breaks, and all of them must complete soon after the faults end. Some clerks are replaced by new ones, and
+/// one client at a time is paused, possibly in the middle of an operation.
+///
+/// ```
+/// use labtester::kv::{Campaign, KvCluster};
+///
+/// fn five_clients_survive_faults(kv: &KvCluster) {
+///     Campaign::of(5).crashes().partitions().run(kv);
+/// }
+/// ```
 #[derive(Debug, Clone, Copy)]
-#[must_use = "a campaign does nothing before `run`"]
+#[must_use = "a campaign does nothing until you call `run`"]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 pub struct Campaign {
     pub(super) clients: u64,
@@ -46,7 +53,7 @@ pub struct Campaign {
 }
 
 impl Campaign {
-    /// Creates a campaign of `clients` clients, on keys that they share, without faults.
+    /// Creates a campaign with `clients` clients, shared keys and no faults.
     pub const fn of(clients: u64) -> Campaign {
         Campaign {
             clients,
@@ -63,7 +70,7 @@ impl Campaign {
         Campaign { rounds, ..self }
     }
 
-    /// Gives each client a key of its own, so that it knows what a get must return.
+    /// Gives each client a separate key, so that it can predict the result of every get.
     pub const fn own_keys(self) -> Campaign {
         Campaign { own_keys: true, ..self }
     }
@@ -80,7 +87,7 @@ impl Campaign {
         Campaign { partitions: true, ..self }
     }
 
-    /// Leaves out the faults that the Go tests lack: no client is paused, and servers crash only all together.
+    /// Injects only the faults that the Go tests do: clients are never paused, and servers only crash all at once.
     pub const fn as_in_go(self) -> Campaign {
         Campaign { as_in_go: true, ..self }
     }
@@ -94,7 +101,7 @@ impl Campaign {
         self.run_workload(kv, &mut Appends { campaign: self, reader });
     }
 
-    /// Runs the campaign with the clients of any service. [`own_keys`](Self::own_keys) has no effect.
+    /// Runs the campaign with a custom workload, for any service. [`own_keys`](Self::own_keys) has no effect.
     pub fn run_workload(self, kv: &KvCluster, workload: &mut impl Workload) {
         for round in 0..self.rounds {
             let stop = Arc::new(AtomicBool::new(false));

@@ -17,7 +17,10 @@ use crate::report::Failure;
 use crate::system::Clerk;
 use crate::text::at;
 
-/// A client of the service: a clerk, on a node of its own, whose operations are recorded.
+/// A client of the key/value service.
+///
+/// It runs the clerk under test on a separate node, and records every operation for the linearizability check.
+/// Operations block until they complete; use [`begin`](Self::begin) to run them in the background.
 pub struct Client {
     kv: KvCluster,
     node: labworld::Client,
@@ -42,7 +45,7 @@ impl KvCluster {
         Client { kv: self.clone(), node, servers: servers.to_vec(), clerk: None }
     }
 
-    /// Creates a client that knows all servers and reaches only these; see [`Client::reach`].
+    /// Creates a client that knows about all servers but can reach only `servers`; see [`Client::reach`].
     pub fn client_of(&self, servers: &[ServerId]) -> Client {
         let client = self.client();
         client.reach(servers);
@@ -96,13 +99,14 @@ impl Client {
         self.node.begin_anew();
     }
 
-    /// Keeps all operations of this client when a run is shrunk, for a story that leaves out commands itself.
+    /// Exempts this client's operations from shrinking. Use it in scenarios that decide themselves which commands to
+    /// omit.
     #[must_use]
     pub fn unshrinkable(self) -> Client {
         Client { node: self.node.unshrinkable(), ..self }
     }
 
-    /// Limits the time of each operation, even during faults.
+    /// Sets a timeout for each operation, which applies even during faults.
     #[must_use]
     pub fn with_promise(self, promise: Duration) -> Client {
         Client { node: self.node.with_promise(promise), ..self }
@@ -181,7 +185,7 @@ impl Client {
         }
     }
 
-    /// Runs operations in a task of their own, on the client's node.
+    /// Runs operations in a background task on the client's node.
     pub fn begin<T: Send + 'static>(
         mut self,
         action: impl FnOnce(&mut Client) -> T + Send + 'static,
@@ -201,7 +205,7 @@ fn must_be_committed(op: &KvOp) -> bool {
     }
 }
 
-/// Operations that a client runs in a task of its own.
+/// A handle to operations running in the background, returned by [`Client::begin`].
 pub struct Begun<T> {
     kv: KvCluster,
     task: labworld::Begun<T>,
@@ -233,12 +237,12 @@ impl<T> Begun<T> {
         self.task.client().node()
     }
 
-    /// Waits for the end of the task, and returns its result. Each operation has its own time limit.
+    /// Waits for the task to finish, and returns its result. Each operation's timeout still applies.
     pub fn wait(self) -> T {
         self.task.wait()
     }
 
-    /// Waits for the end of the task, which must come within `limit` of `since`.
+    /// Checks that the task finishes within `limit` of `since`, and returns its result.
     pub fn expect_within(self, limit: Duration, since: Instant, what: &str) -> T {
         self.task.expect_done_within(limit, since, what)
     }

@@ -1,14 +1,15 @@
-//! Lab 4: a cluster of key/value servers, its clients, and what they must observe.
+//! Test support for Lab 4: a cluster of key/value servers, its clients, and checks on their results.
 //!
-//! Every operation of every client is in the history, and every history is checked for
-//! linearizability when the story ends. Other checks are immediate: a key that only one client writes has the
-//! value that it wrote, operations end in time, logs and snapshots are within their limits.
+//! Every client operation is recorded in a history, which is checked for linearizability when the scenario ends. Other
+//! properties are checked during the run: a key with a single writer holds the value that was written, operations
+//! complete in time, and logs and snapshots stay within their size limits.
 //!
-//! - [`KvCluster`] has the methods of [`Cluster`], clients, and expectations.
-//! - [`Client`] is a clerk whose operations are recorded.
-//! - [`Campaign`] runs rounds of load with faults, as most stories do. A [`Workload`] brings the clients of another
-//!   service to it.
-//! - [`premises`] has what must happen in a test. `stories/` has whole stories, and the endings of graded tests.
+//! - [`KvCluster`] extends [`Cluster`] with clients and checks for the service.
+//! - [`Client`] wraps a clerk and records its operations.
+//! - [`Campaign`] runs rounds of client load with faults, and is used by most scenarios. Implement [`Workload`] to use
+//!   it with another service.
+//! - [`premises`] defines the coverage conditions: events that must occur for a pass to count.
+//! - `stories/` contains complete scenarios, and the final checks of the graded tests.
 
 mod campaign;
 mod client;
@@ -44,9 +45,17 @@ use sizes::Sizes;
 #[doc(hidden)]
 pub use stories::Lives;
 
-/// A cluster of key/value servers. Clones are handles to the same cluster.
+/// A cluster of key/value servers.
 ///
-/// It dereferences to a [`Cluster`], which has the methods for servers and links.
+/// It creates [`Client`]s, and checks at the end of the scenario that their operations were linearizable. It
+/// dereferences to a [`Cluster`], which controls servers and links. Clones are handles to the same cluster.
+///
+/// ```
+/// fn a_write_is_visible_to_other_clients(kv: &labtester::KvCluster) {
+///     kv.client().put("colour", "blue");
+///     kv.client().expect("colour", "blue");
+/// }
+/// ```
 #[derive(Clone)]
 pub struct KvCluster {
     cluster: Cluster,
@@ -62,7 +71,7 @@ struct Shared {
 }
 
 impl KvCluster {
-    /// Begins to check the service of a cluster. Panics if it has none.
+    /// Wraps a cluster and starts checking its service. Panics if the cluster does not run a service under test.
     pub fn of(cluster: &Cluster) -> KvCluster {
         let is_kv = matches!(cluster.setup().service, ServiceKind::Kv { .. });
         assert!(is_kv, "`run_kv` needs a test declared with `Lab::kv`");
@@ -84,7 +93,7 @@ impl KvCluster {
         kv
     }
 
-    /// Ends the story: checks the sizes of saved state, and the history.
+    /// Checks the size of the saved state, and the history of operations. Called at the end of the scenario.
     pub fn finish(&self) {
         self.expect_sizes();
         self.expect_linearizable();
@@ -122,14 +131,14 @@ impl KvCluster {
         }
     }
 
-    /// Checks that these operations have not ended yet.
+    /// Checks that the background operations have not completed yet.
     pub fn expect_under_way<T>(&self, begun: &Begun<T>, what: &str) {
         if begun.has_ended() && self.all_faults_applied() {
             let failure = Failure::safety("a minority completed an operation")
                 .about(begun.client())
                 .expected("no operation completes without a majority (Raft 5.3, 8)")
                 .observed(format!(
-                    "{what} of {} completed; the test saw that {}",
+                    "{what} of {} had already completed when the test checked {}",
                     begun.client(),
                     at(sim::elapsed())
                 ));
@@ -137,7 +146,7 @@ impl KvCluster {
         }
     }
 
-    /// Notes it if the network has lost no messages, since the test relies on that.
+    /// Adds a note if the network has not lost any messages, for tests that rely on message loss.
     #[expect(deprecated, reason = "instructors' tests may call this")]
     pub fn expect_losses(&self) {
         let stats = self.stats();
@@ -167,29 +176,30 @@ impl KvCluster {
         self.cluster.partition(side_of);
     }
 
-    /// Ends all faults: operations must end in time from now on.
+    /// Declares that all faults have ended, so that operation timeouts apply from now on.
     ///
     /// # Panics
     ///
-    /// If a server is down or not connected, which is a bug in the test.
+    /// Panics if a server is down or disconnected, which indicates a bug in the test.
     pub fn settle(&self) {
         assert!(self.connected().len() == self.len(), "not all servers are connected");
         self.world().settle();
     }
 
-    /// Suspends the time limit of operations until [`settle`](Self::settle).
+    /// Suspends operation timeouts until [`settle`](Self::settle) is called.
     pub fn disturb(&self) {
         self.world().disturb();
     }
 
-    /// Sets the limit for operations while there are no faults. A leader must have been elected.
+    /// Sets the timeout for operations while there are no faults. A leader must already have been elected.
     pub fn set_patience(&self, limit: Duration) {
         self.world().set_patience(limit);
     }
 
-    /// Makes no limit stricter than in the Go tests, for a test that has the name of one. An operation may take two
-    /// minutes, requests are not counted, and the size of the Raft state matters only when clients are idle. The test's
-    /// own time limit must allow for that.
+    /// Relaxes the limits to those of the Go tests. Use it in tests that are named after a Go test.
+    ///
+    /// An operation may take two minutes, requests are not counted, and the size of the Raft state is checked only
+    /// while clients are idle. The test's own time limit must allow for this.
     pub fn use_limits_of_go(&self) {
         self.world().use_deadlines_of_go();
         self.allow_long_logs();

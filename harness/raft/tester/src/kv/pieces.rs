@@ -23,8 +23,8 @@ pub(super) fn find(
     Some((found, hint))
 }
 
-const RETRIES: &str = "how every server recognizes a retry or a late copy, since this write took effect \
-    twice: what identifies a request, and whatever changes, drops or restores the record of it";
+const RETRIES: &str = "duplicate detection on every server, since this write took effect twice: \
+    how a request is identified, and where the record of it is updated, dropped or restored";
 
 struct Key<'a> {
     /// When a get first returned each piece, and each value of a put.
@@ -190,13 +190,14 @@ impl<'a> Key<'a> {
                         && self.first_read.get(value).is_some_and(|read| *read <= get.returned)
                 })?;
             let (verdict, hint) = if get.base == Some(value) && self.only_put_of(value).is_some() {
-                ("took effect after it as well", RETRIES)
+                ("took effect again after the second", RETRIES)
             } else {
-                ("was executed twice, or the answer comes from an old state", "")
+                ("was executed twice, or the get read stale state", "")
             };
             let what = format!(
-                "it shows {}'s write of `{piece}` as if that came after {}'s of `{value}`, which \
-                 began at {}. But it was done by {}, so it {verdict}",
+                "the value implies that {}'s write of `{piece}` came after {}'s write of \
+                 `{value}`, which began at {}. But the first write was done by {}, so it \
+                 {verdict}",
                 write.client,
                 later.client,
                 seconds(later.called.time),

@@ -1,4 +1,4 @@
-//! The [premises](Premise) of the tests of a key/value service. Those of its Raft are in [`crate::premises`].
+//! The [coverage conditions](Premise) for key/value tests. See [`crate::premises`] for those about Raft itself.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -21,11 +21,11 @@ pub const OPERATIONS_OVERLAP: Premise = Premise::new(
     "that a clerk sends each operation to a server, and waits for the reply",
 );
 
-/// Operations have returned while one server was the newest leader, and while another was.
+/// Operations have completed under at least two different leaders.
 pub const TWO_LEADERS_SERVE: Premise =
     Premise::that("clients are served under two different leaders");
 
-/// A get has returned a value from before a moment at which all servers were down.
+/// A get has returned a value that was written before all servers were down at once.
 pub const WRITE_SURVIVES_RESTART: Premise =
     Premise::that("a value is read after all servers have restarted");
 
@@ -44,7 +44,7 @@ pub const SNAPSHOT_RESTORED: Premise = Premise::new(
 /// See [`KvCluster::hold_a_retry_during`].
 pub const WRITE_IS_RETRIED: Premise = Premise::new(
     "a clerk retries a write that was executed, but whose reply was lost",
-    "that a clerk sends an operation again until it has a reply (Raft 8)",
+    "that a clerk retries an operation until it gets a reply (Raft 8)",
 );
 
 /// See [`KvCluster::expect_speed_of_a_leader_that_stutters`].
@@ -75,7 +75,7 @@ pub const CANDIDATE_ASKED: Premise = Premise::new(
 pub const LEADS_AGAIN: Premise =
     Premise::that("a leader that was replaced leads again, and serves a client");
 
-/// A server that has missed the election of its successor was asked for a value that the successor has changed.
+/// An old leader, unaware that it had been replaced, was asked for a value that the new leader had changed.
 pub const OLD_LEADER_ASKED: Premise = Premise::new(
     "a get reaches an old leader after a new one has completed a write",
     "that a clerk sends each get to a server",

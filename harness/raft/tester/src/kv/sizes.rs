@@ -67,7 +67,8 @@ pub(super) fn watch(cluster: &Cluster) -> Arc<Mutex<Sizes>> {
 }
 
 impl KvCluster {
-    /// Lifts the limit on the Raft state, for stories whose faults can keep a correct service from taking snapshots.
+    /// Removes the limit on the size of the Raft state. Use it in scenarios whose faults can prevent a correct service
+    /// from taking snapshots.
     pub fn allow_long_logs(&self) {
         self.shared.sizes.lock().allows_long_logs = true;
     }
@@ -78,7 +79,8 @@ impl KvCluster {
         let ServiceKind::Kv { max_raft_state } = self.setup().service else { return };
         match max_raft_state {
             None if snapshot.bytes > 0 => { let failure = snapshot
-                .too_large("a snapshot was taken although snapshots are disabled", "one of ")
+                .too_large("a snapshot was taken although snapshots are disabled",
+                    "a snapshot of ")
                 .expected("no snapshot is saved if `max_raft_state` is `None`")
                 .hint("that no snapshot is taken if `max_raft_state` is `None`");
  self.world().demand(NO_NEEDLESS_SNAPSHOT, failure).unwrap_or_else(|it| it.raise()); }
@@ -106,7 +108,7 @@ impl KvCluster {
                 Peak { bytes, server, when: sim::elapsed() }
                     .log_too_large()
                     .expected(format!(
-                        "while clients are idle, the saved Raft state has at most {} bytes, \
+                        "while clients are idle, the saved Raft state is at most {} bytes, \
                          {TIMES_LIMIT} times its limit (Raft 7)",
                         TIMES_LIMIT * limit
                     ))
@@ -117,7 +119,7 @@ impl KvCluster {
         }
     }
 
-    /// Checks that no server has saved a larger Raft state than this so far.
+    /// Checks that no server's saved Raft state has exceeded `bytes` so far.
     pub fn expect_state_within(&self, bytes: usize, why: &str) {
         let Sizes { state, .. } = *self.shared.sizes.lock();
         if state.bytes > bytes {
@@ -128,19 +130,19 @@ impl KvCluster {
         }
     }
 
-    /// Checks that no snapshot so far was larger than this.
+    /// Checks that no snapshot has exceeded `bytes` so far.
     pub fn expect_snapshots_within(&self, bytes: usize, why: &str) {
         let Sizes { snapshot, .. } = *self.shared.sizes.lock();
         if snapshot.bytes > bytes {
             snapshot
-                .too_large("a snapshot is too large", "one of ")
+                .too_large("a snapshot is too large", "a snapshot of ")
                 .expected(format!("at most {bytes} bytes: {why}"))
                 .hint("what a snapshot holds besides the keys and their values, and whether that is still needed")
                 .raise();
         }
     }
 
-    /// Checks that no server has taken more snapshots than this.
+    /// Checks that no server has taken more than `most` snapshots.
     pub fn expect_snapshots_at_most(&self, most: u64, why: &str) {
         for server in self.servers() {
             let found = self.persister(server).snapshots();

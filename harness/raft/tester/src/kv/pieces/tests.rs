@@ -31,7 +31,7 @@ fn what_is_wrong_is_named() {
         (&["+a ", "+b ", "?a ", "?a b "], "`b ` and everything appended later are missing"),
         (&["+a ", "?a ", "?", "?a "], "it is empty, but should contain `a `"),
         (&["=a ", "=b ", "?b ", "?a "], "done by 0.005 s, so it was executed twice, or"),
-        (&["+a ", "=b ", "?b a "], "C0's write of `a ` as if that came after C1's of `b `"),
+        (&["+a ", "=b ", "?b a "], "C0's write of `a ` came after C1's write of `b `"),
         (&["+a ", "*b ", "?b "], "it contains `b `, which C1 wrote to key other"),
     ] {
         let (says, _) = find(&after(steps), &|_| true).unwrap();

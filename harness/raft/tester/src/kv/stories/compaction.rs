@@ -29,7 +29,7 @@ const REST: Duration = Duration::from_secs(1);
 /// The time that a follower may need to catch up.
 const LAST_REST: Duration = Duration::from_secs(10);
 
-/// How long servers live while their logs are filled.
+/// Whether servers restart while the test fills their logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lives {
     /// None restarts.

@@ -22,7 +22,7 @@ const VALUE_BYTES: usize = 600;
 const SNAPSHOT_WITHIN: Duration = Duration::from_secs(1);
 
 impl KvCluster {
-    /// Ends a story: checks that no server is indispensable. See
+    /// Checks, at the end of a scenario, that the service does not depend on any single server. See
     /// [`expect_no_indispensable_server`](crate::Cluster::expect_no_indispensable_server).
     pub fn expect_any_majority_to_serve(&self) {
         self.witness_story();
@@ -35,8 +35,8 @@ impl KvCluster {
         });
     }
 
-    /// Checks that snapshots take the place of the log: it is short, they do not keep what was overwritten, and servers
-    /// that restart from them have all keys. All servers must be up and connected.
+    /// Checks log compaction: logs stay short, snapshots do not retain overwritten values, and servers that restart
+    /// from a snapshot still have every key. All servers must be up and connected.
     pub fn expect_snapshots_to_replace_the_log(&self) {
         self.witness_story();
         self.expect_short_logs_at_rest();
@@ -89,10 +89,11 @@ impl KvCluster {
 fn keeps_old_values(server: ServerId, bytes: usize, before: usize) -> Failure {
     Failure::budget("a snapshot is too large")
         .servers([server])
-        .expected("a snapshot has the state, not the operations that led to it (Raft 7)")
+        .expected("a snapshot contains the current state, not the history of operations (Raft 7)")
         .observed(format!(
-            "a client has put {OVERWRITES} values of {VALUE_BYTES} bytes under one key. Before that, no persister held \
-             more than {before} bytes; the snapshot of {server} has {bytes} bytes {}",
+            "a client wrote one key {OVERWRITES} times, with {VALUE_BYTES} bytes each time. \
+             Before that, no persister held more than {before} bytes; {server}'s snapshot is \
+             {bytes} bytes {}",
             at(sim::elapsed())
         ))
         .hint("what a snapshot holds besides the keys and their values, and whether that is still needed")

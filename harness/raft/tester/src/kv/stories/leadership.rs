@@ -73,8 +73,8 @@ impl KvCluster {
         self.client().expect("candidate", "with the leader, and past a candidate");
     }
 
-    /// Checks that a clerk that still reaches its isolated leader moves on when its calls return without a result. A
-    /// single call that never returns is tolerated, as in the Go lab.
+    /// Checks that a clerk tries other servers when its calls to an isolated leader return without a result. A single
+    /// call that never returns is tolerated, as in the Go lab.
     pub fn expect_a_clerk_to_leave_an_isolated_leader(&self) {
         /// Enough for a clerk that picks servers at random, or asks each a few times.
         const CALLS: u64 = 10;
@@ -95,13 +95,13 @@ impl KvCluster {
                 .servers([leader])
                 .about(append.client())
                 .expected(format!(
-                    "a clerk whose server gives no result asks the others, and is served within \
-                     {} (Raft 8)",
+                    "a clerk that gets no result from one server tries the others, and is served \
+                     within {} (Raft 8)",
                     span(WITHIN)
                 ))
                 .observed(format!(
-                    "{} reaches all servers, and only the old leader {leader} is isolated from \
-                     them; {} it had sent {calls} requests for one append",
+                    "{} can reach all servers, but the old leader {leader} is cut off from its \
+                     peers; {} the clerk had sent {calls} requests for one append",
                     append.client(),
                     at(sim::elapsed())
                 ));
@@ -110,9 +110,10 @@ impl KvCluster {
         self.serve_all(vec![append]);
     }
 
-    /// Disconnects a leader that has requests waiting. Another leader is elected, replaces their entries
-    /// with others, and is lost. Then the first one leads again, and executes the new entries. The old
-    /// requests are still waiting, and must not be answered with the results of the new ones.
+    /// Checks that a waiting request is not answered with the result of a different entry at the same index.
+    ///
+    /// Disconnects a leader that has requests waiting. A second leader overwrites their entries, and then fails. The
+    /// first server becomes leader again, and applies the new entries while the old requests are still waiting.
     pub fn expect_no_answer_of_another_term(&self) {
         const ROUNDS: usize = 8;
         let mut pieces = Vec::new();
@@ -165,12 +166,11 @@ impl KvCluster {
         self.serve_all(waiting);
     }
 
-    /// Repeatedly makes the leader give up requests at the very moment when it executes their entries. The
-    /// servers must continue to work.
+    /// Checks that servers keep working when the leader repeatedly abandons a request just as its entry is applied.
     ///
-    /// First measures how long a request is kept, with followers that answer late. Then delays the service,
-    /// so that it applies the first entry at just that time, and pauses the leader for a moment around it.
-    /// So the leader handles the entry and gives up the request at the same time, in any order.
+    /// First delays the followers' replies to measure how long the leader waits before abandoning a request. Then
+    /// delays the service so that it applies the first entry at exactly that time, and briefly pauses the leader around
+    /// it. Applying the entry and abandoning the request then race, and can happen in either order.
     pub fn expect_progress_after_abandoned_requests(&self) {
         const ROUNDS: usize = 8;
         self.set_patience(PATIENCE);
@@ -242,9 +242,10 @@ impl KvCluster {
         self.serve_all(puts);
     }
 
-    /// Delays the replies to a leader by seconds, and disconnects it. The replies still arrive, but they
-    /// only prove that it led when they were sent. Another leader has executed operations since, so a get
-    /// that relies on these replies returns an old value.
+    /// Checks that a leader does not serve stale reads on the strength of late replies.
+    ///
+    /// Delays the replies to a leader by several seconds, and disconnects it. The replies still arrive, but prove only
+    /// that it was leader when they were sent. A new leader has executed operations in the meantime.
     pub fn expect_nothing_stale_by_late_answers(&self) {
         const READERS: usize = 4;
         let old = self.expect_settled_leader();
@@ -280,8 +281,10 @@ impl KvCluster {
         self.serve_all(readers);
     }
 
-    /// Gives an old leader its followers back at the instant when a new leader has answered its first put. They have
-    /// stored the put, but do not know yet that it is committed. A get at the old leader must still see it.
+    /// Checks that an old leader does not serve stale reads when it reconnects.
+    ///
+    /// Reconnects the old leader to its followers just as a new leader acknowledges its first put. The followers have
+    /// stored the put, but do not yet know that it is committed. A get sent to the old leader must still see the put.
     pub fn expect_nothing_stale_from_a_returning_leader(&self) {
         const ROUNDS: usize = 3;
         for round in 0..ROUNDS {
@@ -299,9 +302,11 @@ impl KvCluster {
         }
     }
 
-    /// Pauses the leader when it has just sent an entry to a majority. The others elect another leader, and execute
-    /// more operations. When the old leader resumes, it finds that a majority has stored its entry, and that a client
-    /// wants to read; but its data is out of date by then.
+    /// Checks that a leader does not serve stale reads after a pause.
+    ///
+    /// Pauses the leader just after it sends an entry to a majority. The others elect a new leader and execute more
+    /// operations. When the old leader resumes, it sees that a majority has stored its entry and that a read is
+    /// waiting, but its data is out of date.
     pub fn expect_nothing_stale_from_a_sleeper(&self) {
         let sleeper = self.expect_settled_leader();
         let node = self.node(sleeper);

@@ -41,14 +41,20 @@ impl KvCluster {
             return;
         }
         let failure = Failure::budget("channels or condition variables pile up")
-            .expected("the channel or condition variable of a request is freed even if the request fails")
+            .expected(
+                "the channel or condition variable of a request is freed even if the request fails",
+            )
             .observed(format!(
-                "{CLIENTS} clients began to wait {}, and reached only an isolated leader and one other server for {}. \
-                 Long after they were served, there were {left} more channels and condition variables than before",
+                "{CLIENTS} clients started waiting {}, and for {} could reach only an isolated \
+                 leader and one other server. Long after they were served, there were {left} more \
+                 channels and condition variables than before",
                 at(began),
                 span(ISOLATION)
             ))
-            .hint("that a request leaves the table of waiting requests if start refuses it, and if it times out");
+            .hint(
+                "that a request is removed from the table of waiting requests when start() \
+                 refuses it or it times out",
+            );
         self.world().fail_given_the_faults(failure);
     }
 

@@ -41,8 +41,8 @@ enum Replies {
 }
 
 impl KvCluster {
-    /// Lets the servers execute an append whose reply is lost, and pauses its client while `story` is played. The retry
-    /// must then be answered, and have no effect. All servers must be up and connected, before the story and after it.
+    /// Drops the reply to an executed append, and pauses its client while `story` runs. Then checks that the client's
+    /// retry is answered without being executed again. All servers must be up and connected before and after `story`.
     pub fn hold_a_retry_during(&self, story: impl FnOnce()) {
         let mut reader = self.client();
         let held = (1..=MOST_REQUESTS).find_map(|request| self.hold(request, &mut reader));

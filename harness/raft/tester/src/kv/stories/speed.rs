@@ -54,11 +54,10 @@ const REQUESTS_WITHOUT_A_LEADER: u64 = 1000;
 const REQUESTS_FOR_EACH_SERVER: u64 = 3;
 
 impl KvCluster {
-    /// Makes one client append to one key, one operation after the other. Each must be executed once, in
-    /// order, quickly and with few messages, and the servers must free the channels or condition variables
-    /// on which it waited.
+    /// Runs sequential appends from one client to one key. Each append must be executed once, in order, quickly and
+    /// with few messages, and the servers must free the channels or condition variables that it waited on.
     ///
-    /// The leader is the last of the clerk's client ends, so the clerk has to remember it.
+    /// The leader is last in the clerk's list of servers, so the clerk has to remember which server is the leader.
     pub fn expect_speed(&self, operations: u32) {
         let leader = self.expect_settled_leader();
         let mut servers = self.all_but(&[leader]);
@@ -88,12 +87,17 @@ impl KvCluster {
             Failure::budget("operations are slow")
                 .resource(Resource::Time)
                 .expected(format!(
-                    "{operations} operations one after the other take at most {}, {} each: two round trips \
-                     and a few milliseconds",
+                    "{operations} sequential operations take at most {}, or {} each: two round \
+                     trips plus a few milliseconds",
                     span(mean * operations),
                     span(mean)
                 ))
-                .observed(format!("those of {} took {}, and ended {}", client.name(), span(took), at(sim::elapsed())))
+                .observed(format!(
+                    "{}'s operations took {}, and finished {}",
+                    client.name(),
+                    span(took),
+                    at(sim::elapsed())
+                ))
                 .raise();
         }
         if self.world().has_deadlines_of_go() {
@@ -122,22 +126,23 @@ impl KvCluster {
             "requests of a client",
             calls,
             operations * CALLS_FOR_TEN / 10,
-            "a clerk asks the server that answered last, and on a healthy network it answers",
+            "a clerk first tries the server that answered last, which answers again on a healthy \
+             network",
         );
         self.expect_within_budget(
             Resource::Requests,
             "requests",
             calls + self.without_answers(requests),
             operations * REQUESTS_FOR_EACH_SERVER * self.len() as u64,
-            "an operation takes one request of the client, and one or two to each follower",
+            "an operation needs one request from the client, and one or two to each follower",
         );
     }
 
-    /// Pauses the leader for a moment after half of the requests that it sends, while one client writes. So the
-    /// leader's next step and its handling of the reply begin at the same time, in any order, and an entry may be
-    /// committed before the leader begins to wait for it. Its operation must still be answered, and quickly.
+    /// Checks that an operation is answered promptly even if its entry commits before the leader starts waiting for it.
     ///
-    /// In every third operation, one task of the leader's service is held up as well.
+    /// While one client writes, the leader is briefly paused after half of the requests that it sends, so that its next
+    /// step races with its handling of the reply. In every third operation, one of the tasks in the leader's service is
+    /// delayed as well.
     pub fn expect_speed_of_a_leader_that_stutters(&self, operations: u32) {
         let leader = self.expect_settled_leader();
         let mut client = self.client();
@@ -190,8 +195,8 @@ impl KvCluster {
         flag
     }
 
-    /// Restarts all servers without links between them, so that there is no leader. A client must pause between its
-    /// attempts. Ends the partition afterwards.
+    /// Checks that a clerk pauses between retries while there is no leader. Restarts all servers disconnected from each
+    /// other, and heals the partition afterwards.
     pub fn expect_few_requests_without_a_leader(&self) {
         self.disturb();
         self.servers().for_each(|server| self.crash(server));
@@ -213,8 +218,8 @@ impl KvCluster {
             "requests without a leader",
             requests,
             REQUESTS_WITHOUT_A_LEADER,
-            "a client that has asked all servers without success waits a moment before it asks them again: \
-             an election takes a few hundred milliseconds",
+            "a clerk that has tried all servers without success should pause before retrying, \
+             since an election takes a few hundred milliseconds",
             "what a clerk does when there is no leader",
         );
         self.heal();
@@ -222,7 +227,8 @@ impl KvCluster {
         get.wait();
     }
 
-    /// Waits for a leader, and returns a client. From now on there are no faults, so no operation may take long.
+    /// Waits for a leader, and returns a client. From then on operations must complete quickly, so the scenario must
+    /// not inject faults.
     pub fn expect_prompt_answers(&self) -> Client {
         self.expect_settled_leader();
         let mut client = self.client();
