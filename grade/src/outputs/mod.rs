@@ -69,7 +69,7 @@ impl Formats {
             let is_free = !file.exists() || (file.is_file() && has_results());
             ensure!(
                 is_free,
-                "refusing to overwrite {}, which is not a results file: move it elsewhere",
+                "{} already exists, and is not a results file: move it elsewhere",
                 file.display()
             );
         }
