@@ -67,8 +67,10 @@ impl Supervisor<'_> {
         if second.failed.is_none()
             && let Some(report) = lost.and_then(|lost| lost.record.base.report)
         {
-            let warning =
-                format!("warning: {test} passed only when rerun. At first, {}\n", report.observed);
+            let warning = format!(
+                "warning: {test} passed only when rerun. First attempt: {}\n",
+                report.observed
+            );
             terminal::err(&terminal::fit(&warning));
         } else if second.failed.is_none() && !self.session.is_captured {
             let note = format!("note: {test} stalled and was rerun, so its output is incomplete\n");

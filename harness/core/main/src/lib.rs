@@ -1,7 +1,7 @@
-//! The `main` of a lab's tests, in place of libtest's. Each test runs in a process of its own, so that no solution can
-//! hang the tests or take another test's verdict.
+//! A replacement for libtest's `main` that runs each lab test in a separate process.
 //!
-//! Set `harness = false` for the test program in its `Cargo.toml`, and begin its `main.rs` like this:
+//! Process isolation keeps a buggy solution from hanging the test suite or affecting another test's result. To use it,
+//! set `harness = false` for the test target in `Cargo.toml`, and start the target's `main.rs` with:
 //!
 //! ```ignore
 //! #[macro_use]
@@ -9,15 +9,17 @@
 //! use labmain::main;
 //! ```
 //!
-//! Tests are then written with `#[test]`, `#[ignore]` and `#[should_panic]` as usual, and the program takes libtest's
-//! options.
+//! Write tests with `#[test]`, `#[ignore]` and `#[should_panic]` as usual. The test binary accepts libtest's options.
 //!
-//! - `functions.rs` has the tests of the program, and calls one in a worker. `dropped.rs` reports those that are missing.
-//! - `dispatch` passes filters on to other programs: to those of further labs, and to unit tests.
-//! - `session.rs` runs the tests in the order of `history.rs`, and `attempt.rs` supervises the worker of each.
-//! - `formats.rs` prints verdicts as libtest does, and `summary` prints the report.
-//! - `scoring.rs` computes the points, with the course's rubric and the scan.
-//! - Out of scope: processes (`labsupervisor`), and all that happens inside a test (`labrun`).
+//! The source, in reading order:
+//!
+//! - `functions.rs` collects the binary's tests, and runs one of them in a worker process. `dropped.rs` reports tests
+//!   that cannot run because their attribute requires libtest.
+//! - `dispatch` forwards filters to other test binaries: those of other labs, and unit tests.
+//! - `session.rs` runs the tests in the order chosen by `history.rs`, and `attempt.rs` supervises each test's worker.
+//! - `formats.rs` prints results in libtest's formats, and `summary` prints the failure report.
+//! - `scoring.rs` computes the score from the course's rubric and the source scan.
+//! - Out of scope: process management (`labsupervisor`) and everything that happens inside a test (`labrun`).
 
 #![expect(clippy::disallowed_methods, reason = "threads and wall time, outside the simulation")]
 
@@ -58,7 +60,7 @@ fn io_error(action: &str, path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("cannot {action} {}: {error}", path.display()))
 }
 
-/// Runs the tests that the command line selects.
+/// Runs the tests selected on the command line. Returns exit code 101 on failure, as libtest does.
 pub fn main() -> ExitCode {
     run().unwrap_or_else(|error| {
         let message = terminal::fit(&format!("error: {error}\n"));

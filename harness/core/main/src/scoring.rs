@@ -136,7 +136,7 @@ pub(crate) fn warning_for_libtest(lab: &Lab) -> String {
     if forfeits.is_empty() && !course.rubric.changes_points() {
         return text;
     }
-    format!("{text}Grading may give other points than those above: see `{MAKE} points`.\n")
+    format!("{text}Your graded score may differ from the points above: see `{MAKE} points`.\n")
 }
 
 /// Returns a lab whose tests are in this binary.

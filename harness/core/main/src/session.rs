@@ -227,7 +227,7 @@ impl Schedule<'_> {
         }
         // A file of records needs one of each test.
         let is_hopeless = self.supervisor.records.is_none() && is_hopeless(&self.outcomes);
-        is_hopeless.then_some("no test has passed, and several hang or use up their budgets")
+        is_hopeless.then_some("no test has passed, and several hung or exceeded their budgets")
     }
 }
 

@@ -1,4 +1,4 @@
-//! The result of a run of a graded test, as plain data: the tester writes it, and the grader reads it.
+//! Plain data types for test results, which the tester writes and the grader reads.
 //!
 //! ```text
 //!              Order: a token, seeds
@@ -7,17 +7,17 @@
 //!              token, Answer: About, then a Record for each seed
 //! ```
 //!
-//! - [`RunRecord`] is one run of one test on one seed: its [`Verdict`], its [`Report`] if it failed,
-//!   and what it cost. `LAB_RECORDS` appends records to a file. [`Record`] has the fields of version 1.
-//! - [`Seed`] is the number that determines a run.
-//! - [`Order`] and [`Answer`] are the protocol between a supervisor and a test process.
-//! - [`model`] is the format of a recorded run: every event and message, for the timeline. What only Raft has is
-//!   in `raft/`.
-//! - [`Quorum`] decides what a majority is, for the tests of all labs and for their analysis.
-//! - [`read_text`] reads a file about a run that somebody may have edited, and [`excerpt`] quotes from it.
-//! - Out of scope: how a verdict is reached (labtester), and what it is worth (grade).
+//! - [`RunRecord`] is the result of running one test on one seed: a [`Verdict`], a [`Report`] if the run failed, and
+//!   resource usage. Set `LAB_RECORDS` to append records to a file. [`Record`] holds the fields of format version 1.
+//! - [`Seed`] is the random seed that determines a run.
+//! - [`Order`] and [`Answer`] are the messages exchanged by a supervisor and a test process.
+//! - [`model`] defines a full recording of a run, with every event and message, for the timeline. The Raft-specific
+//!   types are in `raft/`.
+//! - [`Quorum`] is the majority check shared by all labs' tests and by failure analysis.
+//! - [`read_text`] reads run files that a user may have edited, and [`excerpt`] quotes them in error messages.
+//! - Out of scope: deciding verdicts (`labtester`) and scoring them (`grade`).
 //!
-//! No lab crate is used here, so that grading does not depend on whether a student's Raft compiles.
+//! This crate does not depend on any lab crate, so the grader builds even if a student's Raft does not.
 
 mod advice;
 mod explained;

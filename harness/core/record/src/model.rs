@@ -1,7 +1,7 @@
-//! The data of a recorded run: what `--json` writes and the page reads.
+//! The data model of a recorded run, as written by `--json` and read by the timeline page. Start with [`Run`].
 //!
-//! Times are in microseconds of virtual time since the run began. Servers are numbered from 0; other senders of
-//! messages follow them in [`Run::peers`].
+//! Times are in microseconds of virtual time since the start of the run. Servers are numbered from 0, and other message
+//! senders follow them in [`Run::peers`].
 
 use std::time::Duration;
 
@@ -22,7 +22,10 @@ pub fn micros(at: Duration) -> Micros {
     u64::try_from(at.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// One run of one test.
+/// A recording of one test run: its events, RPCs, checks and client operations.
+///
+/// The timeline and the failure analysis are built from this data. Peer names, method names and message contents are
+/// each stored once, and a [`Call`] refers to them by index.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Run {
@@ -38,53 +41,53 @@ pub struct Run {
     pub servers: usize,
     /// All senders of messages: the servers, then clients.
     pub peers: Vec<String>,
-    /// The hash over all steps of the recorded run; equal for equal runs.
+    /// A hash of all the run's steps. Identical runs have the same hash.
     pub trace: String,
-    /// When it ended.
+    /// When the run ended.
     pub end: Micros,
-    /// Why it failed; `None` if it passed.
+    /// Why the run failed; `None` if it passed.
     pub verdict: Option<FailureReport>,
     /// What could not be recorded, one sentence each.
     pub gaps: Vec<String>,
-    /// What happened, in order, except for messages.
+    /// All events other than messages, in order.
     pub events: Vec<Event>,
     /// Every call from one server to another, in the order of the requests.
     pub calls: Vec<Call>,
-    /// What the test expected, and when it waited for that.
+    /// The test's expectations, and when it waited for each.
     pub checks: Vec<Check>,
-    /// Operations of clients, in the order of their calls.
+    /// Client operations, in invocation order.
     pub operations: Vec<Operation>,
     /// Contents of messages, without duplicates; [`Leg::content`] is an index into them.
     pub contents: Vec<String>,
     /// Names of methods; [`Call::method`] is an index into them.
     pub methods: Vec<String>,
-    /// Servers without a view, whose roles, terms and votes are inferred from their messages, and servers whose view has
-    /// no log.
+    /// Servers whose state is partly inferred: those that do not implement `view`, whose roles, terms and votes are
+    /// inferred from their messages, and those whose view omits the log.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub derived: Vec<usize>,
     /// Tasks of servers that were waiting when the run ended.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<Waiting>,
-    /// The last lock for which a task had to wait long, because its holder waited as well.
+    /// The last lock that blocked a task for a long time because its holder was itself waiting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub blocking_lock: Option<BlockingLock>,
-    /// When servers without a view were first seen to lead a term, by their `get_state`.
+    /// For servers without a view, when `get_state` first reported them as the leader of a term.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub elected: Vec<Elected>,
-    /// What servers without a view restarted with, as far as that is known.
+    /// For servers without a view, the state they restarted with, where known.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub restarts: Vec<Restart>,
     /// How the probability of the failure changed during the run, if that was measured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub risk: Option<Risk>,
-    /// The groups of servers, if there are several. Then this run has no servers of its own, only what concerns all
-    /// groups: the test's lines, faults and checks, and the operations of clients.
+    /// The server groups, if there is more than one. In that case the top-level run has no servers, and holds only what
+    /// the groups share: the test's messages, faults and checks, and the client operations.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<Group>,
-    /// Rows that the lab has added: see [`Run::track`].
+    /// Custom timeline rows added by the lab. See [`Run::track`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tracks: Vec<Track>,
-    /// What the servers may do beyond the Raft of Figure 2. Rules that this would break are not checked.
+    /// The extensions to basic Raft (Figure 2) that the servers may use. Rules that conflict with them are not checked.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub extensions: Vec<Extension>,
 }
@@ -131,22 +134,22 @@ pub struct Group {
 /// A lock that has blocked a task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockingLock {
-    /// When the wait ended; when the run failed, if it never did.
+    /// When the wait ended, or when the run failed if the task was still blocked.
     pub until: Micros,
     /// Where the lock was taken, and where both tasks waited.
     pub text: String,
 }
 
-/// A task that waits.
+/// A task that was waiting when the run ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Waiting {
     /// The server to which it belongs.
     pub server: usize,
-    /// Its name; if it has none, the line that started it.
+    /// The task's name, or the source line that spawned it if it is unnamed.
     pub task: String,
     /// What it waits for, such as `a condition variable`.
     pub what: String,
-    /// The same, if it matters to a diagnosis.
+    /// A machine-readable form of `what`, for the kinds of wait that the diagnosis uses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awaited: Option<Awaited>,
     /// The line at which it waits.
@@ -166,22 +169,22 @@ pub enum Awaited {
     Condvar,
 }
 
-/// Why a run failed: the five lines of its report, and the time.
+/// A run's failure report, with the kind, time and subject of the failure.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureReport {
     /// The kind of failure.
     pub kind: crate::Verdict,
-    /// The failure in a few words.
+    /// A short description of the failure.
     pub title: String,
     /// The rule that was broken.
     pub expected: String,
     /// What was observed.
     #[serde(alias = "happened")]
     pub observed: String,
-    /// Where to look.
+    /// Where to look for the bug.
     #[serde(alias = "look_at")]
     pub hint: String,
-    /// The command that repeats the run.
+    /// The command that reproduces the run.
     #[serde(alias = "again")]
     pub rerun: String,
     /// When the failure was noticed.
@@ -191,22 +194,22 @@ pub struct FailureReport {
     pub subject: Subject,
 }
 
-/// What a failure is about, as far as that is known.
+/// The servers, term, log index and resource involved in a failure, where known.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Subject {
-    /// Servers; the last of them is the one that was observed last.
+    /// The servers involved, ending with the most recently observed one.
     pub servers: Vec<usize>,
     /// A term.
     pub term: Option<u64>,
     /// A log index.
     pub index: Option<u64>,
-    /// What the servers used too much of.
+    /// The resource whose budget was exceeded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resource: Option<Resource>,
 }
 
-/// Something for which a test has a budget.
+/// A resource that a test limits with a budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Resource {
@@ -216,7 +219,7 @@ pub enum Resource {
     Bytes,
     /// Snapshots sent to a follower.
     Snapshots,
-    /// Terms, and so elections.
+    /// Terms, as a measure of the number of elections.
     Terms,
     /// Time until commands are applied.
     Time,
@@ -227,7 +230,7 @@ pub enum Resource {
 pub struct Event {
     /// When it happened.
     pub at: Micros,
-    /// The server that it concerns; `None` if it concerns no particular one.
+    /// The server involved; `None` if the event is not specific to one server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server: Option<usize>,
     /// The task in which it happened, if the task has a name.
@@ -268,7 +271,7 @@ pub enum EventKind {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         disk: Option<Change>,
     },
-    /// A server gave a command to its service.
+    /// A server delivered a command to its service.
     Applied {
         /// Log index.
         index: u64,
@@ -277,21 +280,21 @@ pub enum EventKind {
         /// The command, as readable text.
         command: String,
     },
-    /// A server gave a snapshot to its service.
+    /// A server delivered a snapshot to its service.
     Installed {
-        /// Last index in it.
+        /// The snapshot's last included index.
         index: u64,
         /// Term of that entry.
         term: u64,
     },
-    /// A server could not be observed from then on, because its lock was held.
+    /// A server's state became unobservable because its lock was held.
     Closed {
         /// When the lock was released; the end of the run if it never was.
         until: Micros,
     },
     /// A service handed a snapshot to its server.
     Snapshot {
-        /// Last index in it.
+        /// The snapshot's last included index.
         index: u64,
     },
     /// A server accepted a command.
@@ -310,11 +313,11 @@ pub enum EventKind {
         /// `true` if messages pass from now on.
         up: bool,
     },
-    /// The test did something to the cluster.
+    /// The test injected a fault or otherwise acted on the cluster.
     Fault(String),
     /// A message from the test.
     Test(String),
-    /// A line of a server's log.
+    /// A line of a server's log output.
     Log {
         /// Its topic.
         topic: String,
@@ -337,7 +340,7 @@ pub struct Call {
     /// The reply, if the handler returned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reply: Option<Leg>,
-    /// When further copies of the request arrived.
+    /// The arrival times of duplicates of the request.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<Micros>,
 }
@@ -345,7 +348,7 @@ pub struct Call {
 /// One message, from sender to receiver.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leg {
-    /// When it left.
+    /// When the message was sent.
     pub sent: Micros,
     /// When it arrived, if it did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -384,7 +387,7 @@ impl Fate {
     }
 }
 
-/// Something the test expected.
+/// A condition that the test waited for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
     /// When the test began to wait for it.
@@ -397,7 +400,7 @@ pub struct Check {
     pub ok: bool,
 }
 
-/// An operation of a client.
+/// A client operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
     /// The client's name.
@@ -406,7 +409,7 @@ pub struct Operation {
     pub key: String,
     /// The operation and its arguments.
     pub call: String,
-    /// `true` if it changes nothing.
+    /// `true` if the operation is read-only.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reads: bool,
     /// `true` if it replaces the whole value of its key.
@@ -426,7 +429,7 @@ pub struct Operation {
     /// When it took effect, in the linearization that was found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point: Option<Micros>,
-    /// Its role in a contradiction.
+    /// The operation's role in a linearizability violation, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mark: Option<Mark>,
     /// Index and term of the log entries that contain it, as far as they are known.
@@ -438,12 +441,12 @@ pub struct Operation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mark {
-    /// It does not fit into any order.
+    /// The operation that cannot be placed in any valid order.
     Culprit,
-    /// The culprit contradicts it.
+    /// An operation that the culprit contradicts.
     Against,
-    /// The culprit's answer contains it twice.
+    /// An operation whose effect appears twice in the culprit's result.
     Twice,
-    /// The culprit's answer lacks it, although it had returned by then.
+    /// An operation that had already returned, but whose effect is missing from the culprit's result.
     Missing,
 }

@@ -1,6 +1,14 @@
 //! What a majority is.
 
-/// The servers that vote, each by its number below 64. More than half of them are a majority (Raft 5.2).
+/// A set of voting servers, used to check for a majority: more than half of the voters (Raft 5.2).
+///
+/// Servers are identified by their numbers, which must be below 64.
+///
+/// ```
+/// let quorum = labrecord::Quorum::of_all(5);
+/// assert!(quorum.is_reached_by([0, 2, 4]));
+/// assert!(!quorum.is_reached_by([0, 2, 2]));
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quorum {
     /// A bit for each voter.
@@ -20,7 +28,7 @@ impl Quorum {
         Quorum { voters, count: voters.count_ones() as usize }
     }
 
-    /// Returns how many voters the smallest majority has.
+    /// Returns the number of voters needed for a majority.
     pub fn needed(self) -> usize {
         self.count / 2 + 1
     }
@@ -30,7 +38,7 @@ impl Quorum {
         self.voters & bits([server]) != 0
     }
 
-    /// Returns `true` if these servers include a majority. Each counts once, and only if it votes.
+    /// Returns `true` if `servers` includes a majority. Duplicates and non-voters are ignored.
     pub fn is_reached_by(self, servers: impl IntoIterator<Item = usize>) -> bool {
         (self.voters & bits(servers)).count_ones() as usize >= self.needed()
     }

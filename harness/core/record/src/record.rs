@@ -15,14 +15,21 @@ use crate::order::About;
 use crate::report::{Report, Verdict};
 use crate::shrunk::{EarlierViolation, Shrunk};
 
-/// The number that determines a run, printed and written as `0x5eed`.
+/// The random seed of a run. The same test, code and settings produce the same run for the same seed.
+///
+/// Seeds are displayed and serialized in hexadecimal, and can also be parsed from decimal.
+///
+/// ```
+/// let seed: labrecord::Seed = "24301".parse().unwrap();
+/// assert_eq!(seed.to_string(), "0x5eed");
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seed(pub u64);
 
 impl Seed {
-    /// Returns the seed of the `n`-th run of a test, derived from the test's name.
+    /// Returns the seed for a test's `n`-th run, derived from the test's name.
     ///
-    /// It has 32 bits: it is short to type, and a thousand runs rarely include the same seed twice.
+    /// Derived seeds are 32 bits wide: short enough to type, but unlikely to collide within a thousand runs.
     #[must_use]
     pub fn derived(test: &str, n: u64) -> Seed {
         let mut hash = 0xcbf2_9ce4_8422_2325_u64 ^ n.wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -67,7 +74,7 @@ impl FromStr for Seed {
     }
 }
 
-/// Written as text, because many JSON readers lose the last bits of large integers.
+/// Serializes as a string, because many JSON parsers lose precision on large integers.
 impl Serialize for Seed {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
@@ -83,10 +90,10 @@ impl<'de> Deserialize<'de> for Seed {
 
 // A record stores the kind of a warning as one of these prefixes, so they are part of its format.
 
-/// The beginning of the warning about a violation that only `view` shows.
+/// The warning prefix for a violation that is only visible through a server's `view` method.
 pub const SHOWN_BY_VIEW: &str = "view() shows a violation, which costs no points: ";
 
-/// The beginning of the warning about a check that could not be made.
+/// The warning prefix for a check that could not be performed.
 pub const NOT_CHECKED: &str = "not checked: ";
 
 /// The beginning of a warning about a flaw that fails only the tests that are about it.
@@ -112,7 +119,9 @@ impl ViewViolation {
     }
 }
 
-/// The result of one run of one test on one seed, in version 1 of the format. [`RunRecord`](crate::RunRecord) succeeds it.
+/// The result of running one test on one seed, in version 1 of the record format.
+///
+/// New code should use [`RunRecord`](crate::RunRecord), which wraps this type and adds the newer fields.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     /// Path of the test, such as `raft_3A::re_election`.
@@ -130,7 +139,7 @@ pub struct Record {
     /// The kind of failure, without times and numbers: failures with equal signatures are counted
     /// together. `None` for a pass.
     pub signature: Option<String>,
-    /// The five lines of the report; `None` for a pass.
+    /// The failure report; `None` for a pass.
     pub report: Option<Report>,
     /// Duration of the run in virtual time.
     pub virtual_seconds: f64,
@@ -144,34 +153,34 @@ pub struct Record {
     pub bytes: u64,
     /// Highest index that any server applied.
     pub commands: u64,
-    /// Steps of the simulation, in each of which one task or event ran.
+    /// The number of simulation steps. Each step runs one task or event.
     pub switches: u64,
     /// A hash of the steps that the run took, in hexadecimal.
     pub trace: String,
     /// Observations that are not failures but deserve attention, such as a lock that has blocked a task.
     pub warnings: Vec<String>,
-    /// Files that were written about the run: what each is, and its path.
+    /// The paths of the files written for this run, keyed by kind.
     pub artefacts: BTreeMap<String, String>,
-    /// CPU time of the run in microseconds, and what the reference would have needed for as many messages
-    /// on the same machine, if both are known. These figures vary between runs of the same seed.
+    /// The run's CPU time, and the reference solution's estimated CPU time for the same number of messages on the same
+    /// machine, both in microseconds; `None` if either is unknown. These values vary between runs of the same seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu: Option<(u64, u64)>,
     /// For each budget that the test checks, how much was spent, and the limit.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub budgets: BTreeMap<String, (u64, u64)>,
-    /// The environment that the seed has chosen in a stress test, in readable lines.
+    /// A human-readable description of the environment that a stress test generated from the seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
-    /// How often each situation that the test counts occurred, zeros included.
+    /// The test's coverage counters: how often each tracked situation occurred, including those that never did.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub coverage: BTreeMap<String, u64>,
     /// The first violation in the timeline of the run, if it came before the failure.
     #[serde(default, skip_serializing_if = "Option::is_none", alias = "broken_before")]
     pub earlier: Option<EarlierViolation>,
-    /// The first step of a failed run that the formal specification of Raft does not permit, in words.
+    /// A description of the first step of a failed run that violates the formal Raft specification.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub spec: Option<String>,
-    /// When the run was lost, in words, if that was measured.
+    /// A description of when the failure became likely, if measured. See [`Risk`](crate::model::Risk).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<String>,
     /// The result of shrinking, if a smaller run was found. The report, the warnings and the analysis then describe that
@@ -181,7 +190,7 @@ pub struct Record {
 }
 
 impl Record {
-    /// Creates the record of a run that has passed, without any measurements.
+    /// Creates a record with a passing verdict and no measurements.
     #[must_use]
     pub fn new(about: &About, seed: Seed) -> Record {
         let About { test, part, title, points, .. } = about.clone();
@@ -222,11 +231,11 @@ impl Record {
         self.warnings.iter().map(String::as_str).filter(is_note)
     }
 
-    /// Adds the record to a file, as one line of JSON.
+    /// Appends the record to a file as one line of JSON.
     ///
     /// # Errors
     ///
-    /// If the file cannot be written.
+    /// Returns an error if the file cannot be written.
     pub fn append_to(&self, file: &Path) -> io::Result<()> {
         append_line(file, serde_json::to_string(self)?)
     }
@@ -255,7 +264,8 @@ const MUCH_CPU: f64 = 3.0;
 /// Smaller differences from the reference's CPU time, in microseconds, are mostly noise and are not reported.
 const SOME_CPU: u64 = 20_000;
 
-/// Returns a remark on the CPU time of runs, given as in [`Record::cpu`], if it is unusually high.
+/// Returns a warning if the runs used much more CPU time than the reference solution. Each item is a [`Record::cpu`]
+/// pair.
 #[must_use]
 pub fn effort_line(runs: impl IntoIterator<Item = (u64, u64)>) -> Option<String> {
     let (spent, reference) = runs.into_iter().fold((0, 0), |sum: (u64, u64), run| {

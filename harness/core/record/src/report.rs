@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::explained::Conclusion;
 
-/// The title of the failure of a client's operation that misses its deadline.
+/// The failure title for a client operation that misses its deadline.
 pub const SLOW_OPERATION: &str = "an operation takes too long";
 
-/// The title of the failure of a client's operation that never returns.
+/// The failure title for a client operation that never returns.
 pub const ENDLESS_OPERATION: &str = "an operation does not end";
 
 /// The title of the failure of a test that reached its limit of virtual time.
@@ -35,35 +35,35 @@ pub const BLOCKED_HINT: &str = "for a Mutex, RwLock, Condvar, mpsc channel or sl
 /// The title of the failure of a run that exceeds its heap limit.
 pub const TOO_MUCH_MEMORY: &str = "too much memory";
 
-/// The verdict on one run of one test on one seed.
+/// The outcome of running one test on one seed: a pass, or the category of the failure.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
     /// No violation was found.
     #[default]
     Pass,
-    /// Something happened that must never happen.
+    /// A safety property was violated: something happened that must never happen.
     Safety,
-    /// Something that must happen did not happen in time.
+    /// A liveness property was violated: the expected progress was not made in time.
     Liveness,
     /// The servers work, but use too many messages or tasks, or too much data or storage.
     Budget,
     /// The lab's code panicked.
     Panic,
-    /// Every task waited for another.
+    /// Tasks were blocked waiting for each other.
     Deadlock,
     /// A task never returned control to labrt.
     Stuck,
-    /// Two runs of one seed differed.
+    /// The same seed produced two different runs.
     Nondeterministic,
     /// The tester itself has a bug.
     Tester,
-    /// No record arrived: the process ended before the run did, or was stopped at a limit. Only a
-    /// supervisor reports this.
+    /// The test process exited, or was killed for exceeding a limit, before it sent a record. Only a supervisor reports
+    /// this verdict.
     Missing,
 }
 
-/// The five lines that a failed test prints.
+/// The core of a failure report: a title and four labelled lines.
 ///
 /// ```text
 /// two leaders in one term
@@ -74,17 +74,17 @@ pub enum Verdict {
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
-    /// The failure in a few words.
+    /// A short description of the failure.
     pub title: String,
     /// The rule that was broken.
     pub expected: String,
     /// What was observed.
     #[serde(alias = "happened")]
     pub observed: String,
-    /// Where to look.
+    /// Where to look for the bug.
     #[serde(alias = "look_at")]
     pub hint: String,
-    /// The shell command that repeats the run.
+    /// The shell command that reproduces the run.
     #[serde(alias = "again")]
     pub rerun: String,
 }

@@ -9,19 +9,22 @@ use crate::model::{Micros, Run, seconds};
 /// The least rise between two samples that is a jump, in percentage points. With 30 runs, less may be noise.
 const JUMP: u32 = 25;
 
-/// The probability of a failure, over the time of a run.
+/// How the probability of a failure changed during a run.
+///
+/// The probability at a given time is estimated by replaying the run up to that time, then continuing it repeatedly
+/// with different random choices. A sharp rise, called a [`Jump`], points to the events that made the failure likely.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Risk {
-    /// The measurements, by time. The last one is the failure itself.
+    /// The samples in time order. The last one is the failure itself.
     pub samples: Vec<Sample>,
     /// At most three jumps, the largest first.
     pub jumps: Vec<Jump>,
 }
 
-/// The result of continuing a run from one instant.
+/// The result of continuing a run from one point in time with different random choices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
-    /// The instant.
+    /// The time at which the continuations branch off.
     pub at: Micros,
     /// The number of continuations.
     pub runs: u32,
@@ -30,12 +33,13 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// Returns the share of failures.
+    /// Returns the percentage of continuations that failed.
     pub fn percent(self) -> u32 {
         100 * self.failures / self.runs.max(1)
     }
 
-    /// Returns by how many percentage points failures are more likely in a later sample, if that is a jump.
+    /// Returns the rise in failure probability from this sample to `later`, in percentage points, or `None` if it is
+    /// too small to count as a [`Jump`].
     pub fn jump_to(self, later: Sample) -> Option<u32> {
         later.percent().checked_sub(self.percent()).filter(|rise| *rise >= JUMP)
     }
@@ -56,7 +60,8 @@ pub struct Jump {
     pub what: String,
 }
 
-/// Describes the jumps of a risk by the findings of an analysis. The crate that defines `Finding` implements it.
+/// Builds a [`Risk`], using an analysis's findings to describe its jumps. Implemented by the crate that defines
+/// `Finding`.
 pub trait FromFindings<Finding> {
     /// See [`Risk::of`].
     fn from_findings(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>;
@@ -72,7 +77,7 @@ impl Risk {
     }
 }
 
-/// Formats the line `lost` of a report.
+/// Formats the `lost` line of a report.
 impl fmt::Display for Risk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(Jump { from, to, before, after, what }) = self.jumps.first() {

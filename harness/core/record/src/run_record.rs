@@ -13,55 +13,76 @@ use self::stored::Stored;
 use crate::record::{Record, append_line};
 use crate::stop::Stop;
 
-/// The result of one run of one test on one seed.
+/// The result of running one test on one seed.
 ///
-/// It reads the records of all releases, and converts to and from a [`Record`]. What it writes can be read as either.
+/// Reports and grades are computed from these records, and each line of a `LAB_RECORDS` file contains one as JSON. The
+/// type dereferences to [`Record`], which holds the verdict, the report and the measurements. It also converts to and
+/// from a `Record`.
+///
+/// The format makes two compatibility guarantees:
+///
+/// 1. Records written by any earlier release deserialize as a `RunRecord`.
+/// 2. A serialized `RunRecord` also deserializes as a `Record`.
+///
+/// # Examples
+///
+/// ```no_run
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// for line in std::fs::read_to_string("records.jsonl")?.lines() {
+///     let record: labrecord::RunRecord = serde_json::from_str(line)?;
+///     if let Some(report) = &record.report {
+///         println!("{} failed on seed {}: {}", record.test, record.seed, report.title);
+///     }
+/// }
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "Stored", into = "Stored")]
 #[non_exhaustive]
 pub struct RunRecord {
-    /// The verdict, the report and the measurements. Its `warnings` contain none of the fields below.
+    /// The verdict, report and measurements. The fields below are not duplicated in its `warnings`.
     pub base: Record,
-    /// The line of the test in its source file; `None` in the records of earlier releases.
+    /// The test's line number in its source file; `None` in records from earlier releases.
     pub line: Option<u32>,
-    /// `true` if the seed has made up the story, which therefore is about no particular rule.
+    /// `true` if the scenario was generated from the seed, rather than written to test a specific rule.
     pub is_generated: bool,
-    /// Why the run has failed, if that needs special treatment.
+    /// The cause of the failure, if it needs special handling.
     pub cause: Option<Cause>,
-    /// The recorded events that concern the failure, one on each line. If the run was shrunk, they are those of the
-    /// smaller run.
+    /// The events relevant to the failure, one per line. They come from the shrunk run, if there is one.
     pub happened: Option<String>,
-    /// Where a debugger might stop. If the run was shrunk, this is in the smaller run.
+    /// A suggested point at which to stop in a debugger. It refers to the shrunk run, if there is one.
     pub stop: Option<Stop>,
-    /// Set if the same seed has given another run.
+    /// Set if rerunning the same seed produced a different run.
     pub does_not_repeat: Option<DoesNotRepeat>,
-    /// In a grading: the lines that help students to see the failure on their own machines, each after a line break.
+    /// Instructions that the grader adds to help students reproduce the failure locally. Each line is preceded by a
+    /// newline.
     pub at_home: Option<String>,
 }
 
-/// A reason for a failure that its [`Verdict`](crate::Verdict) does not tell apart from others.
+/// A failure cause that is more specific than the run's [`Verdict`](crate::Verdict).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Cause {
-    /// The run has reached a `todo!`.
+    /// The run reached a `todo!`.
     Unwritten {
-        /// The part that the message of the `todo!` names, if it names one.
+        /// The lab part named in the `todo!` message, if any.
         part: Option<String>,
     },
-    /// No rule was broken, but what the test is about never happened.
+    /// No rule was violated, but a coverage condition was not met: the situation under test never occurred.
     UnmetPremise,
-    /// No further task could be started.
+    /// The run reached the limit on the number of tasks.
     TooManyTasks,
-    /// A task did not return to labrt within a limit of real time.
+    /// A task did not yield to labrt before a wall-clock timeout.
     StuckTask,
 }
 
-/// The warning about a failure that its seed does not repeat.
+/// A warning that a failure could not be reproduced from its seed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct DoesNotRepeat {
-    /// What to look for.
+    /// Advice on finding the source of nondeterminism.
     pub advice: String,
     /// The command that shows the first step in which two runs differ.
     pub compare: String,
@@ -75,7 +96,8 @@ impl DoesNotRepeat {
 }
 
 impl RunRecord {
-    /// Creates a record whose further fields are empty. Use [`From`] for a `Record` that may have been stored.
+    /// Wraps `base`, leaving all other fields empty. If the `Record` may have been read from a file, use [`From`]
+    /// instead.
     #[must_use]
     pub fn new(base: Record) -> RunRecord {
         RunRecord {
@@ -90,7 +112,7 @@ impl RunRecord {
         }
     }
 
-    /// Returns `true` if the run has ended at a `todo!`.
+    /// Returns `true` if the run ended at a `todo!`.
     #[must_use]
     pub fn is_unwritten(&self) -> bool {
         matches!(self.cause, Some(Cause::Unwritten { .. }))
@@ -102,11 +124,11 @@ impl RunRecord {
         self.happened.as_deref()
     }
 
-    /// Adds the record to a file, as one line of JSON.
+    /// Appends the record to a file as one line of JSON.
     ///
     /// # Errors
     ///
-    /// If the file cannot be written.
+    /// Returns an error if the file cannot be written.
     pub fn append_to(&self, file: &Path) -> io::Result<()> {
         append_line(file, serde_json::to_string(self)?)
     }

@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{micros, seconds};
 
-/// The first violation of the protocol in a run that failed later.
+/// The first protocol violation in a run, when it precedes the failure that the test reported.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(from = "StoredViolation")]
 pub struct EarlierViolation {
-    /// When, in seconds of virtual time.
+    /// The virtual time of the violation, in seconds.
     pub virtual_seconds: f64,
     /// What a server did, as a sentence without its final period.
     pub text: String,
@@ -46,7 +46,7 @@ impl fmt::Display for EarlierViolation {
     }
 }
 
-/// A number before and after shrinking.
+/// A count before and after shrinking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reduction {
     /// In the original run.
@@ -55,27 +55,28 @@ pub struct Reduction {
     pub to: usize,
 }
 
-/// The result of shrinking.
+/// The result of shrinking, which removes as many faults and commands from a failing run as it can while preserving the
+/// failure.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Shrunk {
     /// Crashes, partitions and the like.
     pub faults: Reduction,
-    /// Commands given to servers, and operations of clients.
+    /// Commands submitted to servers, and client operations.
     pub commands: Reduction,
-    /// Messages lost, repeated, late or held back.
+    /// Messages that were lost, duplicated, delayed or held back.
     pub messages: Reduction,
     /// Virtual time of the failure in the reduced run, in seconds.
     pub virtual_seconds: f64,
-    /// Runs that were tried.
+    /// The number of candidate runs tried.
     pub runs: u64,
-    /// Wall time that it took, in seconds.
+    /// Wall-clock time spent shrinking, in seconds.
     pub seconds: f64,
     /// `true` if the search finished: if any single remaining item is removed, the run no longer fails.
     pub minimal: bool,
     /// What was observed in the shrunk run.
     #[serde(alias = "happened")]
     pub observed: String,
-    /// The path of the shrunk run, for `LAB_REPLAY`; or why it was not written.
+    /// The path of the replay file for `LAB_REPLAY`, or an error message if the file could not be written.
     pub replay: String,
 }
 

@@ -41,7 +41,7 @@ pub fn read_text_within(path: &Path, mib: usize) -> io::Result<String> {
         file.take(most.saturating_add(1)).read_to_end(&mut bytes)?;
     }
     if size.max(bytes.len() as u64) > most {
-        let message = format!("it is larger than the limit of {mib} MiB");
+        let message = format!("the file is larger than the limit of {mib} MiB");
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
     }
     bytes.shrink_to_fit();
@@ -69,7 +69,7 @@ pub fn ensure_memory(bytes: usize) -> io::Result<()> {
     black_box(&probe);
     reserved.map_err(|_| {
         let mib = bytes.div_ceil(1 << 20);
-        let message = format!("it needs about {mib} MiB of memory, which this process cannot get");
+        let message = format!("cannot allocate about {mib} MiB of memory");
         io::Error::new(io::ErrorKind::OutOfMemory, message)
     })
 }
@@ -99,7 +99,7 @@ fn decode(bytes: Vec<u8>) -> io::Result<String> {
     let (pairs, rest) = bytes.as_chunks();
     let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
     let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());
-    text.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "it is not valid UTF-16"))
+    text.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "the file is not valid UTF-16"))
 }
 
 #[cfg(test)]
@@ -121,7 +121,7 @@ mod tests {
     #[test]
     fn a_file_without_an_end_is_refused() {
         let error = read_text_within(Path::new("/dev/zero"), 1).unwrap_err();
-        assert_eq!(error.to_string(), "it is larger than the limit of 1 MiB");
+        assert_eq!(error.to_string(), "the file is larger than the limit of 1 MiB");
     }
 
     #[test]

@@ -11,12 +11,12 @@ use crate::model::{Micros, Run};
 pub struct Track {
     /// The label of the row; about 12 characters fit.
     pub name: String,
-    /// The server below whose lane it is drawn; `None` if it concerns no particular one.
+    /// The server under whose lane the track is drawn; `None` if the track is not specific to one server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server: Option<usize>,
-    /// Periods, in the order in which they begin.
+    /// The track's intervals, ordered by start time.
     pub spans: Vec<Span>,
-    /// Instants.
+    /// The track's point events.
     pub markers: Vec<Marker>,
 }
 
@@ -29,7 +29,8 @@ pub struct Span {
     /// When it ends; `None` if it lasts until the run ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Micros>,
-    /// A word or two. Labels with the same first word have the same colour, which is also that of a group of this name.
+    /// A label of one or two words. The first word determines the colour, which matches that of a server group with the
+    /// same name.
     pub label: String,
 }
 
@@ -44,7 +45,7 @@ pub struct Marker {
 }
 
 impl Track {
-    /// Begins a span, and ends the open one. If that has the same label, it continues instead.
+    /// Ends the open span and begins a new one. Does nothing if the open span already has this label.
     pub fn begin(&mut self, at: Micros, label: impl Into<String>) {
         let label = label.into();
         if self.spans.last().is_some_and(|last| last.to.is_none() && last.label == label) {
@@ -68,7 +69,7 @@ impl Track {
 }
 
 impl Run {
-    /// Returns the track with this name, and adds it if it is new. Tracks are drawn in that order.
+    /// Returns the track with this name, creating it if necessary. Tracks are drawn in creation order.
     pub fn track(&mut self, name: &str) -> &mut Track {
         self.find_or_add_track(None, name)
     }

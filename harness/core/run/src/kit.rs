@@ -1,4 +1,6 @@
-//! What a protocol's own knowledge adds to a report. Without a kit, a failure still has its timeline, and is shrunk.
+//! Protocol-specific extensions to failure reports.
+//!
+//! A [`Kit`] is optional: without one, a failing run is still shrunk and still gets a timeline.
 
 use std::fmt::Debug;
 
@@ -10,11 +12,17 @@ use labrecord::{Record, Stop};
 use labrt::time::Duration;
 use labworld::Failure;
 
-/// Knowledge of a protocol. By default, each method adds nothing.
+/// Hooks that add protocol-specific analysis to reports and logs.
+///
+/// The runner itself knows nothing about the protocol under test. A kit can diagnose a recorded run, check it against a
+/// formal specification, and summarize messages for the log. Every method has a default that adds nothing, so implement
+/// only the ones you need.
 #[expect(unused_variables, reason = "the names are documentation")]
 pub trait Kit: Debug + Sync {
-    /// Analyses a recorded run. If `is_same` is `false`, it took other steps than the run that it should repeat, so
-    /// it can be drawn but explains nothing.
+    /// Analyses a recorded run.
+    ///
+    /// Recordings are made by running a seed again. If `is_same` is `false`, the rerun diverged from the original run,
+    /// so it can be drawn but must not be used to explain the failure.
     fn analyse(&self, recording: Run, is_same: bool) -> Box<dyn Analysis> {
         Box::new(recording)
     }
@@ -42,7 +50,7 @@ pub trait Kit: Debug + Sync {
         Conformance { refusal: None, unchecked: vec!["this run: its protocol has none".to_owned()] }
     }
 
-    /// Returns the fields of a message that a line of the log shows, if the kit knows the message.
+    /// Returns the message fields to show in the log, or `None` if the kit does not recognize the message.
     fn summary(&self, message: &str) -> Option<String> {
         None
     }
@@ -50,13 +58,14 @@ pub trait Kit: Debug + Sync {
 
 impl Kit for () {}
 
-/// A recorded run, and what it shows.
+/// A kit's analysis of one recorded run, returned by [`Kit::analyse`].
 pub trait Analysis {
     /// Looks for the cause at the beginning of a run whose end was analysed. `record` records that beginning.
     #[doc(hidden)]
     fn add_beginning(&mut self, _record: &dyn Fn() -> Run) {}
 
-    /// Adds what the run shows to its record, and returns what is to blame. It must keep what the check has said.
+    /// Adds the findings to the run's record, and returns the suspected cause. Implementations must preserve what the
+    /// failed check reported.
     fn explain(&mut self, _record: &mut Record) -> Blame {
         Blame::default()
     }
@@ -67,7 +76,7 @@ pub trait Analysis {
         None
     }
 
-    /// Returns the page of the run, and adds when it was lost to its record.
+    /// Renders the run's timeline page, and sets [`Record::lost`] from the failure probabilities in `samples`.
     fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String;
 }
 
@@ -79,34 +88,34 @@ impl Analysis for Run {
     }
 }
 
-/// What an analysis points at.
+/// The suspected cause of a failure, according to an [`Analysis`].
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Blame {
     /// The rule that was broken. It has no effect on reports.
     pub rule: Option<&'static str>,
-    /// `true` if the report already names the lock that has blocked a task.
+    /// `true` if the report already identifies the lock that blocked a task.
     pub names_lock: bool,
 }
 
-/// What a specification says about a run.
+/// The result of checking a run against a formal specification.
 #[derive(Debug, Clone)]
 pub struct Conformance {
-    /// The first step that it refuses, if any.
+    /// The first step that violates the specification, if any.
     pub refusal: Option<Refusal>,
-    /// What it could not check, each to follow the words "the specification did not check".
+    /// What could not be checked. Each item completes the sentence "the specification did not check ...".
     pub unchecked: Vec<String>,
 }
 
-/// A step that a specification refuses.
+/// A step that violates a formal specification.
 #[derive(Debug, Clone)]
 pub struct Refusal {
-    /// When it happened.
+    /// The virtual time of the step.
     pub at: Duration,
-    /// Its report, whose title is [`Refusal::TITLE`].
+    /// The failure to report, titled [`Refusal::TITLE`].
     pub failure: Failure,
 }
 
 impl Refusal {
-    /// The title of every such failure.
+    /// The failure title for all specification violations.
     pub const TITLE: &str = "the specification permits no such step";
 }

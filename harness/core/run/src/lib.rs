@@ -1,11 +1,14 @@
-//! Runs a test of any protocol on many seeds, and explains its failures.
+//! Runs a simulated test on many seeds, and explains its failures. It works with any protocol.
+//!
+//! When a seed fails, the runner shrinks the run by removing faults, records the smaller run for the report and the
+//! timeline, and estimates when the failure became likely.
 //!
 //! ```text
-//!  Test + story ──▶ a run for each seed ──▶ Record ──▶ terminal, LAB_RECORDS, grade
-//!                      │ if it fails          ▲
-//!                      ├─▶ with fewer faults ─┤ a file for LAB_REPLAY; and of that smaller run:
-//!                      ├─▶ again, recorded ───┤ what happened, the analysis of a kit, the timeline
-//!                      └─▶ other endings ─────┘ when it was lost
+//!  Test + scenario ──▶ one run per seed ──▶ Record ──▶ terminal, LAB_RECORDS, grade
+//!                        │ on failure         ▲
+//!                        ├─▶ shrink ──────────┤ a replay file for LAB_REPLAY
+//!                        ├─▶ record ──────────┤ key events, the kit's analysis, the timeline
+//!                        └─▶ vary the ending ─┘ when the failure became likely
 //! ```
 //!
 //! ```ignore
@@ -15,22 +18,24 @@
 //! }
 //! ```
 //!
-//! - [`Test`] declares a test: part, title, points, and a story that acts on a [`labworld::World`].
-//! - [`Settings`] holds the `LAB_` variables, and [`log`] prints a run in columns.
-//! - [`Replay`] describes a run that was shrunk, or found by [`search`] or by a [`hunt`].
-//! - A [`Kit`] adds what is known about a protocol; `labrunner` has that of Raft.
-//! - [`unwritten`] lists what students still have to write.
-//! - Out of scope: which tests run, and in which processes (`labmain`); and whatever happens at every step of a
-//!   run (`labworld`). So this crate is compiled without optimization.
+//! - [`Test`] declares a test's part, title and points, and runs its scenario: a closure that drives a
+//!   [`labworld::World`].
+//! - [`Settings`] holds the parsed `LAB_` variables, and [`log`] prints a run's log in columns.
+//! - [`Replay`] describes how to reproduce a run that was shrunk, or found by systematic [`search`] or by fuzzing
+//!   (a [`hunt`]).
+//! - A [`Kit`] adds protocol-specific analysis. The Raft kit is in `labrunner`.
+//! - [`unwritten`] lists the `todo!`s that a student has yet to implement.
+//! - Out of scope: selecting tests and assigning them to processes (`labmain`), and code that runs at every simulation
+//!   step (`labworld`). Because this crate is off the hot path, it is compiled without optimization.
 //!
-//! | folder | job |
+//! | directory | purpose |
 //! | --- | --- |
-//! | `settings` | reads the `LAB_` variables |
-//! | `run` | runs the seeds within their budgets, and repeats a story until its premises have happened |
-//! | `explain` | decides whose fault a failure is, and shrinks and records the run |
+//! | `settings` | parses the `LAB_` variables |
+//! | `run` | runs seeds, enforces budgets, and repeats a scenario until its coverage conditions are met |
+//! | `explain` | attributes a failure to the solution or the tester, then shrinks and records the run |
 //! | `replay` | reads and writes replay files |
-//! | `explore` | chooses the runs of systematic exploration and of hunts |
-//! | `output` | hands results to the supervisor or the user, and writes the log and the files |
+//! | `explore` | chooses which runs to try in systematic exploration and hunts |
+//! | `output` | reports results to the supervisor or the user, and writes logs and other files |
 
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
 

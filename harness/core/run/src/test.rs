@@ -9,12 +9,32 @@ use labworld::{Failure, Measures, Premise};
 use crate::kit::Kit;
 use crate::method::{HuntTarget, Limits, Method};
 
-/// Returns the CPU time that a good solution would need for a run of this length, on this machine.
+/// A function that estimates the CPU time that a good solution needs on this machine for a run of the given length.
 pub type Estimate = fn(Duration, &Arc<Measures>) -> Option<Duration>;
 
-/// A test, before it runs.
+/// A builder that configures and runs a simulated test.
+///
+/// Create a test with [`new`](Self::new), chain any options, and pass a *scenario* to [`run`](Self::run). The scenario
+/// is a closure that starts servers, injects faults and checks the results. It is called for each seed with a fresh
+/// [`World`](labworld::World). To check that a scenario catches a known bug, use
+/// [`expect_failure`](Self::expect_failure) instead of `run`.
+///
+/// A failure can only be reproduced and shrunk if the seed determines the whole run. The scenario and the code under
+/// test must therefore:
+///
+/// 1. use `labrt` for all time, randomness and concurrency, and
+/// 2. keep no state between runs, for example in a `static`.
+///
+/// # Examples
+///
+/// ```ignore
+/// Test::new("", "a write survives a crash")
+///     .time_limit(Duration::from_secs(30))
+///     .default_runs(100)
+///     .run(|world| { /* start servers, inject faults, check the results */ });
+/// ```
 #[derive(Debug, Clone, Copy)]
-#[must_use = "a test does nothing before `run`"]
+#[must_use = "a test does nothing until you call `run`"]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct Test {
     pub(crate) part: &'static str,
@@ -40,10 +60,10 @@ pub struct Test {
 
 /// # Options
 impl Test {
-    /// The virtual time that a test may take, as in the Go tests.
+    /// The default limit on a run's virtual time. The Go tests have the same limit.
     pub const TIME_LIMIT: Duration = Duration::from_mins(2);
 
-    /// Creates a test of this part (`3A`, or empty outside a lab) with this title, worth no points.
+    /// Creates a test that is worth no points. `part` is the lab part, such as `3A`, or empty outside a lab.
     #[track_caller]
     pub const fn new(part: &'static str, title: &'static str) -> Test {
         Test {
@@ -69,17 +89,18 @@ impl Test {
         }
     }
 
-    /// Replaces the limit on virtual time.
+    /// Sets the limit on each run's virtual time. The default is [`TIME_LIMIT`](Self::TIME_LIMIT).
     pub const fn time_limit(self, time_limit: Duration) -> Test {
         Test { time_limit, ..self }
     }
 
-    /// Sets the number of seeds, unless `LAB_RUNS` or `LAB_SEED` is set.
+    /// Sets the number of seeds to run. `LAB_RUNS` and `LAB_SEED` override it.
     pub const fn default_runs(self, runs: u64) -> Test {
         Test { default_runs: Some(runs), ..self }
     }
 
-    /// Makes each seed stand for this many runs, whose own seeds derive from it. It passes if all of them do.
+    /// Expands each seed into a batch of `runs` runs with derived seeds. The seed passes only if the whole batch
+    /// passes.
     pub const fn runs_per_seed(self, runs: u64) -> Test {
         Test { runs_per_seed: runs, ..self }
     }
@@ -91,55 +112,57 @@ impl Test {
         Test { cases, ..self }
     }
 
-    /// Fails the test if a lock is held across a call, even if that causes no other failure. (Otherwise the lock
-    /// is only named below the report of a test that failed.)
+    /// Fails the test if a lock is held across an RPC, even if nothing else goes wrong. By default, such a lock is only
+    /// mentioned in the report of a test that has already failed.
     pub const fn no_locked_calls(self) -> Test {
         Test { no_locked_calls: true, ..self }
     }
 
-    /// Skips the test on the wall clock, because it needs exact times, or would take minutes.
+    /// Skips the test under `LAB_CLOCK=real`. Use this for tests that need exact timing or would take minutes in real
+    /// time.
     pub const fn virtual_time_only(self) -> Test {
         Test { virtual_time_only: true, ..self }
     }
 
-    /// Adds `--ignored` to the command that repeats a run, because the test is marked `#[ignore]`.
+    /// Adds `--ignored` to the report's `rerun` command. Use this for tests marked `#[ignore]`.
     pub const fn ignored(self) -> Test {
         Test { ignored: true, ..self }
     }
 }
 
-/// # For the graded tests of a course
+/// # Options for graded tests
 ///
-/// A test of your own code needs none of these.
+/// These are for course authors. You do not need them to test your own code.
 impl Test {
-    /// Sets the points for passing, and what must happen for a pass to count.
+    /// Sets the points for passing and the test's coverage conditions: the situations that must occur for a pass to
+    /// count.
     ///
     /// # Panics
     ///
-    /// If there is no premise.
+    /// Panics if `premises` is empty.
     pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Test {
-        assert!(!premises.is_empty(), "a graded test needs a premise");
+        assert!(!premises.is_empty(), "a graded test needs at least one coverage condition");
         Test { points, premises, ..self }
     }
 
     /// Sets the points for passing.
-    #[deprecated = "use `worth`, which also states the premises of the test"]
+    #[deprecated = "use `worth`, which also sets the test's coverage conditions"]
     #[doc(hidden)]
     pub const fn points(self, points: u32) -> Test {
         Test { points, ..self }
     }
 
-    /// Names the folders of the crates under test; that of the lab comes last. A panic in them is the student's, and
-    /// their `todo!`s are listed.
+    /// Sets the directories of the crates under test, with the lab's own crate last. Panics in these crates are
+    /// attributed to the student, and reports list their remaining `todo!`s.
     pub const fn solution(self, solution: &'static [&'static str]) -> Test {
         Test { solution, ..self }
     }
 
-    /// Fails a simulated run in which the [`solution`](Self::solution) calls a function that is reserved for the harness,
-    /// such as `Node::new` or `Disk::on_save`.
+    /// Fails a simulated run if the [`solution`](Self::solution) calls a function reserved for the harness, such as
+    /// `Node::new` or `Disk::on_save`.
     ///
-    /// The solution is recognized by the paths of its files, so it must be a member of the workspace, in a folder of its
-    /// own. A root package or a dependency outside the workspace is not guarded.
+    /// Solution code is identified by its source paths, so it must be a workspace member in a separate directory. Root
+    /// packages and dependencies outside the workspace are not guarded.
     pub const fn guarded(self) -> Test {
         Test { is_guarded: true, ..self }
     }
@@ -167,7 +190,7 @@ impl Test {
         Test { estimate: Some(estimate), ..self }
     }
 
-    /// Passes any failure that ends a run through this function, with which a lab can add hints of its own.
+    /// Sets a function that can modify any failure that ends a run, for example to add lab-specific hints.
     pub const fn amend(self, amend: fn(Failure) -> Failure) -> Test {
         Test { amend, ..self }
     }

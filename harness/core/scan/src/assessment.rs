@@ -63,7 +63,10 @@ impl Assessment {
         if let Some(why) = self.unreadable.first() {
             return Some(format!("cannot be read: {why}"));
         }
-        Some(format!("uses the crate `{}`, which grading does not have", self.missing.as_ref()?))
+        Some(format!(
+            "uses the crate `{}`, which is unavailable in grading",
+            self.missing.as_ref()?
+        ))
     }
 
     /// Returns why these crates earn no points, whatever the tests say. The text follows "your work".

@@ -18,10 +18,11 @@ const REPLACEMENTS: [(&str, &str); 8] = [
     ),
     (
         "env_logger pretty_env_logger simple_logger simplelog tracing-subscriber",
-        "Install no logger, which would panic: the tests have one, and `LAB_LOG=all` turns it on.",
+        "Installing a logger would panic: the tests already have one. Enable it with \
+         `LAB_LOG=all`.",
     ),
     ("parking_lot crossbeam crossbeam-channel flume", "Use `labrt::sync` and `labrt::channel`."),
-    ("bincode prost postcard serde_json bytes", "Use `labgob`, with the derives of serde."),
+    ("bincode prost postcard serde_json bytes", "Use `labgob` with serde's derive macros."),
     ("rand fastrand getrandom uuid", "Draw random numbers from `labrt::rand::rng()`."),
     ("chrono jiff time", "Use `labrt::time`."),
     ("lazy_static once_cell", "Keep state in a struct, or use a `const`."),
@@ -108,8 +109,8 @@ pub fn correct_advice(errors: &str) -> String {
         let (before, after) = line.split_once("`cargo add ")?;
         let start = &before[..before.rfind("help: ")?];
         let name = after.split('`').next()?;
-        let advice = replacement(name).unwrap_or("Use only the dependencies that were handed out.");
-        Some(format!("{start}help: grading does not have a crate `{name}`. {advice}"))
+        let advice = replacement(name).unwrap_or("Use only the handout's dependencies.");
+        Some(format!("{start}help: the crate `{name}` is unavailable in grading. {advice}"))
     };
     let lines = errors.lines().map(|line| correct(line).unwrap_or_else(|| line.to_owned()));
     lines.collect::<Vec<_>>().join("\n")
@@ -132,6 +133,6 @@ impl fmt::Display for Added {
         let advice = replacement(name).unwrap_or(
             "Remove it. If only your unit tests need it, move it to `[dev-dependencies]`.",
         );
-        write!(f, "{owner}/Cargo.toml: grading does not have `{name}`\n    {advice}")
+        write!(f, "{owner}/Cargo.toml: `{name}` is unavailable in grading\n    {advice}")
     }
 }

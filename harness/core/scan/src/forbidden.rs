@@ -4,15 +4,16 @@
 //! these are the only names that the scan knows to come from it.
 
 pub(crate) const HARNESS: &str =
-    "This belongs to the tests. Use only what the lab's page and the skeleton name.";
+    "This is part of the test harness. Use only the API in the lab's page and skeleton.";
 
 pub(crate) const FILES: &str =
-    "Save state with the `Persister`. In Lab 1, use the functions of `labfs` for files.";
+    "Save state with the `Persister`. In Lab 1, access files through `labfs`.";
 
-pub(crate) const SETTINGS: &str = "Your variables are not set at grading. For debug output, use `log::debug!`, which `LAB_LOG=all` turns on.";
+pub(crate) const SETTINGS: &str = "Your environment variables are not set during grading. For \
+    debug output, use `log::debug!` and run with `LAB_LOG=all`.";
 
 const PANICS: &str =
-    "Return a `Result` for an error that you handle. The tests report each panic with its line.";
+    "Return a `Result` for recoverable errors. The tests report each panic with its location.";
 
 /// The methods of `Path` that read the real disk, except `metadata`, which tracing's types have too.
 pub(crate) const DISK_METHODS: &str =
@@ -38,23 +39,21 @@ pub(crate) const FLAGGED: [(&str, &str); 6] = [
     ),
     ("std::backtrace::", "To see where a call came from, `panic!` there, or use the debugger."),
     ("std::panic::panic_any std::panic::resume_unwind", PANICS),
-    (
-        "std::path::",
-        "Taking a path apart is fine, but methods such as `exists` read the real disk.",
-    ),
+    ("std::path::", "Manipulating paths is fine, but methods such as `exists` read the real disk."),
 ];
 
 /// Items that defeat the simulation, and their advice. The path of a module ends with `::`.
 pub(crate) const FORBIDDEN: [(&str, &str); 11] = [
     (
         "std::time::Instant std::time::SystemTime std::time::UNIX_EPOCH",
-        "Use `labrt::time::Instant`. The real clock hardly moves in a simulation, so its timeouts do not expire.",
+        "Use `labrt::time::Instant`. The real clock barely advances in a simulation, so timeouts \
+         based on it do not expire.",
     ),
     (
         "std::thread::Builder std::thread::JoinHandle std::thread::LocalKey std::thread::Scope std::thread::park
          std::thread::park_timeout std::thread::park_timeout_ms std::thread::scope std::thread::sleep
          std::thread::sleep_ms std::thread::sleep_until std::thread::spawn std::thread::yield_now",
-        "Use `labrt::thread`, which has `spawn` and `sleep` for the simulation.",
+        "Use `labrt::thread`, which provides simulated `spawn` and `sleep`.",
     ),
     (
         "std::fs:: std::env::current_dir std::env::current_exe std::env::home_dir std::env::set_current_dir
@@ -68,7 +67,7 @@ pub(crate) const FORBIDDEN: [(&str, &str); 11] = [
     (
         "tracing::Dispatch tracing::callsite:: tracing::dispatcher:: tracing::subscriber::
          log::set_boxed_logger log::set_logger log::set_max_level",
-        "Install no logger: the tests have one, which `LAB_LOG=all` turns on.",
+        "Do not install a logger: the tests already have one. Enable it with `LAB_LOG=all`.",
     ),
     (
         "labrt::rand::Stream labrt::rand::seed labrt::rand::stream",

@@ -42,7 +42,7 @@ fn tidy_table<'a>(table: &mut DeTable<'a>, path: &[&str], text: &'a str) -> Resu
         }
         if table.insert(Spanned::new(key.span(), usual.clone().into()), value).is_some() {
             let key = excerpt(&usual);
-            return Err(Error::custom(format!("`{key}` is set twice, in two spellings")));
+            return Err(Error::custom(format!("`{key}` is set twice, with different spellings")));
         }
     }
     Ok(())

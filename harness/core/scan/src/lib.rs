@@ -1,17 +1,19 @@
-//! Finds the files of a student's work and the code in them that graders reject, and computes its score.
+//! Collects a student's source files, scans them for code that is not allowed in grading, and computes the score.
 //!
 //! ```text
 //!   CRATE/src ──modules──▶ Work: the files that the compiler reads ──outline──▶ facts ──scanner──▶ findings
 //!                                                                                         ▲
-//!                                                          allowed, forbidden: the items of libraries
+//!                                                          allowed, forbidden: lists of library items
 //! ```
 //!
-//! - [`rubric`] decides what each test is worth, and what a finding costs.
-//! - [`assessment`] applies it to the scan, and adds the dependency check.
-//! - [`scorecard`] adds up a student's results, and says where grading may differ.
+//! - [`work`] collects the source files, and [`scanner`] reports *findings* in them, such as unsafe code or use of the
+//!   real clock.
+//! - [`rubric`] defines the points for each test and the penalty for a finding.
+//! - [`assessment`] applies the rubric to the findings, and checks the student's dependencies.
+//! - [`scorecard`] totals a student's results, and notes where the graded score may differ.
 //!
-//! `cargo test`, the students' commands and the grader all use this crate, so they agree. It is part of every student's first
-//! build, so it must stay small.
+//! `cargo test`, the student commands and the grader all use this crate, so they apply the same rules. Keep it small:
+//! every student compiles it in their first build.
 
 #![expect(missing_docs, reason = "only the harness and `grade` call these functions")]
 

@@ -115,7 +115,7 @@ impl Lab {
             ))
         })?;
         if lab.parts.is_empty() || lab.crates.is_empty() {
-            return Err(mistake("it needs a part and a crate"));
+            return Err(mistake("a lab needs at least one part and one crate"));
         }
         if let Some(other) = lab.skeleton.keys().find(|name| !lab.crates.contains(name)) {
             return Err(mistake(&format!("`skeleton` names {other}, which is not in `crates`")));

@@ -63,7 +63,7 @@ pub fn notes<'a>(marks: impl IntoIterator<Item = &'a Mark>, rubric: &Rubric) -> 
     }
     if failed.any(|mark| mark.forfeit.is_none() && has_partial_credit(&mark.about, rubric)) {
         notes
-            .push("At grading, a test that fails on only some seeds may still earn points.".into());
+            .push("In grading, a test that fails on only some seeds may still earn points.".into());
     }
     notes.extend(limits(&graded, rubric.limits));
 

@@ -20,7 +20,7 @@ use crate::work::Work;
 const SHOWN: usize = 3;
 
 /// What happens to flagged code.
-pub const UNSURE: &str = "keeps its points, but staff are asked to read it";
+pub const UNSURE: &str = "keeps its points, but is flagged for manual review";
 
 /// What the scan tells a student after the tests.
 #[derive(Debug, Default)]
@@ -129,7 +129,7 @@ fn text(Assessment { unreadable, added, rejected, flagged, .. }: &Assessment) ->
     costly.extend(rejected.iter().map(ToString::to_string));
     let flagged = flagged.iter().map(ToString::to_string).collect();
 
-    let heading = "warning: fix this first. It can make tests fail, and cost all points of the labs that use it";
+    let heading = "warning: fix this first. It can make tests fail, and cost all points in the labs that use it";
     list(heading, costly) + &list(&format!("note: this code {UNSURE}"), flagged)
 }
 
@@ -140,7 +140,7 @@ fn list(heading: &str, mut entries: Vec<String>) -> String {
     }
     if entries.len() > SHOWN {
         let more = entries.split_off(SHOWN).len();
-        entries.push(format!("and {more} more, which `{MAKE} lint` lists"));
+        entries.push(format!("and {more} more; run `{MAKE} lint` to see all"));
     }
     format!("{heading}:\n  {}\n", entries.join("\n  "))
 }

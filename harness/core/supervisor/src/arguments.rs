@@ -11,23 +11,23 @@ pub const NO_SUPERVISOR: &str = "NO_SUPERVISOR";
 
 /// The options without a value: their letters, their names, and what they do.
 const FLAGS: [[&str; 3]; 17] = [
-    ["", "exact", "a filter is the whole name of a test"],
-    ["", "ignored", "run only the ignored tests"],
-    ["", "include-ignored", "also run the ignored tests"],
-    ["", "exclude-should-panic", "leave out the tests that should panic"],
-    ["", "list", "print the names of the tests"],
-    ["", "nocapture", "show all that the tests print, immediately"],
-    ["", "no-capture", "the same"],
-    ["", "show-output", "show the last MiB that each test has printed"],
-    ["", "fail-fast", "start no test after the first failure"],
-    ["", "shuffle", "run the tests in a random order"],
-    ["", "report-time", "show how long each test took"],
-    ["", "ensure-time", "has no effect: each run has its budget"],
-    ["", "force-run-in-process", "run the tests in this process"],
-    ["", "test", "run the tests, even with --bench"],
-    ["", "bench", "run only benchmarks, of which there are none"],
-    ["q", "quiet", "the same as --format terse"],
-    ["h", "help", "print this text"],
+    ["", "exact", "Match filters against the full test name"],
+    ["", "ignored", "Run only ignored tests"],
+    ["", "include-ignored", "Also run ignored tests"],
+    ["", "exclude-should-panic", "Skip tests marked #[should_panic]"],
+    ["", "list", "List the tests without running them"],
+    ["", "nocapture", "Show test output as it is printed"],
+    ["", "no-capture", "Alias for --nocapture"],
+    ["", "show-output", "Show the last MiB of each test's output"],
+    ["", "fail-fast", "Stop starting tests after the first failure"],
+    ["", "shuffle", "Run the tests in random order"],
+    ["", "report-time", "Show how long each test took"],
+    ["", "ensure-time", "Ignored: each run already has a budget"],
+    ["", "force-run-in-process", "Run the tests in this process"],
+    ["", "test", "Run the tests, even with --bench"],
+    ["", "bench", "Run only benchmarks (the labs have none)"],
+    ["q", "quiet", "Alias for --format terse"],
+    ["h", "help", "Print help"],
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,13 +57,13 @@ fn options() -> Options {
     for [letter, name, description] in FLAGS {
         options.optflagmulti(letter, name, description);
     }
-    options.optmulti("", "skip", "leave out the tests that match this filter", "FILTER");
-    options.optopt("", "test-threads", "run this many tests at a time", "NUMBER");
-    options.optopt("", "format", "print the results as libtest does", "pretty|terse|json|junit");
-    options.optopt("", "color", "use colours", "auto|always|never");
-    options.optopt("", "logfile", "also write the results to this file", "PATH");
-    options.optopt("", "shuffle-seed", "run the tests in the order of this seed", "NUMBER");
-    options.optmulti("Z", "", "has no effect: no option needs it", "unstable-options");
+    options.optmulti("", "skip", "Skip tests that match this filter", "FILTER");
+    options.optopt("", "test-threads", "Number of tests to run in parallel", "NUMBER");
+    options.optopt("", "format", "Use a libtest output format", "pretty|terse|json|junit");
+    options.optopt("", "color", "When to use colours", "auto|always|never");
+    options.optopt("", "logfile", "Also write the results to this file", "PATH");
+    options.optopt("", "shuffle-seed", "Shuffle the tests using this seed", "NUMBER");
+    options.optmulti("Z", "", "Ignored: no option requires it", "unstable-options");
     options
 }
 
@@ -96,21 +96,25 @@ impl Arguments {
             Some("terse") => Format::Terse,
             Some("json") => Format::Json,
             Some("junit") => Format::Junit,
-            Some(_) => return Err("--format takes pretty, terse, json or junit".to_owned()),
+            Some(_) => {
+                return Err("invalid --format: expected pretty, terse, json or junit".to_owned());
+            }
         };
         let has_colours = match options.opt_str("color").as_deref() {
             None | Some("auto") => None,
             Some("always") => Some(true),
             Some("never") => Some(false),
-            Some(_) => return Err("--color takes auto, always or never".to_owned()),
+            Some(_) => return Err("invalid --color: expected auto, always or never".to_owned()),
         };
         let threads = match options.opt_str("test-threads").or(env::var("RUST_TEST_THREADS").ok()) {
             Some(text) => {
-                text.parse().map_err(|_| format!("`{text}` is not a number of threads"))?
+                text.parse().map_err(|_| format!("invalid number of threads `{text}`"))?
             }
             None => thread::available_parallelism().unwrap_or(NonZeroUsize::MIN),
         };
-        let seed = options.opt_get("shuffle-seed").map_err(|_| "--shuffle-seed takes a number")?;
+        let seed = options
+            .opt_get("shuffle-seed")
+            .map_err(|_| "invalid --shuffle-seed: expected a number")?;
         let any_seed = options.opt_present("shuffle").then(|| getrandom::u64().unwrap_or_default());
         let shuffle_seed = seed.or(any_seed);
         Ok(Arguments {

@@ -1,19 +1,19 @@
-//! Runs tests in processes that may die, and reports what became of them.
+//! Runs tests in worker processes, and reports an outcome even if a worker crashes or hangs.
 //!
 //! ```text
-//!  supervisor                  ── order ──▶  worker: a test program
+//!  supervisor                  ── order ──▶  worker: a test binary
 //!  (cargo test, points,        ◀─ answers ─    the tester
 //!   sweep, the grader)         ◀─ output ──    the solution
 //! ```
 //!
-//! - [`process`] starts a worker, reads what it sends, and ends it. [`loops`] keeps an endless loop cheap.
-//! - [`pinned`] and [`clock`] keep rebuilds and suspensions from affecting a verdict.
-//! - [`worker`] is the other end of that connection.
-//! - The commands of `grade` order seeds, and get a record of each ([`labrecord::Order`]). `cargo test` lets a test
-//!   choose its seeds, and gets [events](event), which add up to its [`outcome`].
-//! - [`report`] lays a failure out for the [`terminal`].
-//! - [`arguments`] reads the command line of a test program.
-//! - Out of scope: which tests run, and in which order (`labmain`, `grade`), and the runs themselves (`labrun`).
+//! - [`process`] spawns a worker, reads its messages, and terminates it. [`loops`] limits the time lost to infinite loops.
+//! - [`pinned`] and [`clock`] keep a rebuilt binary or a suspended process from affecting a verdict.
+//! - [`worker`] implements the worker's side of the connection.
+//! - The `grade` commands request specific seeds ([`labrecord::Order`]) and receive one record per seed. Under
+//!   `cargo test`, the test chooses its own seeds and sends [events](event), which are combined into an [`outcome`].
+//! - [`report`] formats a failure for the [`terminal`].
+//! - [`arguments`] parses a test binary's command line.
+//! - Out of scope: selecting and ordering tests (`labmain`, `grade`), and executing their runs (`labrun`).
 
 #![expect(missing_docs, clippy::missing_errors_doc, reason = "only the harness and `grade` use it")]
 #![expect(clippy::disallowed_methods, reason = "threads and wall time, outside the simulation")]

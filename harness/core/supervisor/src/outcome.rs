@@ -86,8 +86,7 @@ impl Outcome {
             && let Some(line) = self.printed.trim_end().lines().next_back()
         {
             let line = words::clip(line, 400);
-            record.report.as_mut()?.observed =
-                format!("{how}. The last line that it printed:\n{line}");
+            record.report.as_mut()?.observed = format!("{how}. Last line of output:\n{line}");
         }
         let which = format!("LAB_SEED={seed}");
         Some(Failed { record, which, place: None, replay: None, pending: None })
@@ -116,8 +115,8 @@ pub enum Culprit {
 pub fn without_result(blank: Record, how: &str, culprit: Culprit, rerun: &str) -> Record {
     let hint = match culprit {
         Culprit::Solution => {
-            "check for code that ends or stalls the whole process: exit, abort, an endless recursion, or a \
-             panic in a destructor"
+            "check for code that ends or stalls the whole process: exit, abort, infinite \
+             recursion, or a panic in a destructor"
         }
         Culprit::Environment => {
             "this is a harness error, not a verdict on your code. Check that the machine has free memory, and \
@@ -126,7 +125,7 @@ pub fn without_result(blank: Record, how: &str, culprit: Culprit, rerun: &str) -
     };
     let report = Report {
         title: "the process ended during a run".to_owned(),
-        expected: "each run goes on until the tester has a verdict".to_owned(),
+        expected: "the process runs until the tester reaches a verdict".to_owned(),
         observed: how.to_owned(),
         hint: hint.to_owned(),
         rerun: rerun.to_owned(),

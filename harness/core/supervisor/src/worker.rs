@@ -40,7 +40,7 @@ pub struct Link {
 
 /// Returns the connection of this process. The first call reads the job from standard input.
 pub fn connect() -> Result<&'static Link, String> {
-    let named = |error| format!("LAB_SUPERVISOR=stdin: no order came: {error}");
+    let named = |error| format!("LAB_SUPERVISOR=stdin: cannot read the job: {error}");
     LINK.get_or_init(|| Link::open().map_err(named)).as_ref().map_err(Clone::clone)
 }
 

@@ -1,10 +1,10 @@
-//! The attribute `#[test]` of `labmain`. A procedural macro needs a crate of its own.
+//! Provides `labmain`'s `#[test]` attribute. Procedural macros must live in a separate crate.
 
 use proc_macro::TokenStream;
 use quote::quote;
 use syn::{Attribute, Expr, ItemFn, Meta, MetaNameValue, parse_macro_input, parse_quote};
 
-/// Marks a function as a test, as Rust's own attribute does. It understands `#[ignore]` and `#[should_panic]`.
+/// Marks a function as a test, like the built-in attribute. Supports `#[ignore]` and `#[should_panic]`.
 #[proc_macro_attribute]
 pub fn test(_arguments: TokenStream, item: TokenStream) -> TokenStream {
     let function = parse_macro_input!(item as ItemFn);

@@ -22,7 +22,7 @@ use crate::session::Conclusion;
 use crate::{Result, scoring};
 
 const NO_TESTS: &str =
-    "this lab's program has no tests. Its main.rs needs `#[macro_use] extern crate labmain;`";
+    "this lab's test binary has no tests: add `#[macro_use] extern crate labmain;` to its main.rs";
 
 /// Runs all programs that the filters select, and returns `true` if they pass. `run_own` runs the tests of this one.
 pub(crate) fn run(
@@ -160,7 +160,7 @@ impl Workspace {
         }
         if !left_out.is_empty() {
             err(&fit(&format!(
-                "Not run, since they still have a `todo!`: Labs {}\n",
+                "Not run, because they still contain a `todo!`: Labs {}\n",
                 left_out.join(", ")
             )));
         }

@@ -47,7 +47,7 @@ fn a_unit_test_is_found_by_its_name() {
 fn the_folder_of_a_crate_passes_graded_tests_on() {
     assert_eq!(route("raft", &[], "initial_election"), "tests --test=lab");
     assert_eq!(route("raft", &[], "persist::tests"), "");
-    assert!(route("raft", &[], "no_such").starts_with("no test has `no_such`"));
+    assert!(route("raft", &[], "no_such").starts_with("no test matches `no_such`"));
     assert_eq!(route("kvsrv", &[], "raft_3A::re_election"), "tests --test=lab");
     assert_eq!(route("kvsrv", &[], "a_doctest"), "");
     assert_eq!(route("kvsrv", &[], ""), "");
@@ -76,13 +76,13 @@ fn a_program_without_tests_stands_for_all_labs() {
 #[test]
 fn a_filter_that_matches_nothing_is_named() {
     for (line, words) in [
-        ("3a", "no test has `3a` in its name: did you mean `3A`?"),
+        ("3a", "no test matches `3a`: did you mean `3A`?"),
         ("3A 2a", "did you mean `2A`?"),
         ("Raft_3B::Basic", "did you mean `raft_3B::basic`?"),
         ("3A::re_electoin", "did you mean `3A::re_election`?"),
         (
             "re_election --exact",
-            "no test is called `re_election`: did you mean `raft_3A::re_election`?",
+            "no test named `re_election`: did you mean `raft_3A::re_election`?",
         ),
         ("raft_3 --exact", "remove --exact"),
         ("3E", "the parts are 1A, 1B, 2A"),

@@ -66,7 +66,8 @@ impl Workspace {
         let mut programs = Vec::new();
         if arguments.filters.is_empty() && is_in_a_crate {
             err(&fit(
-                "note: only the crate's own tests run here. For graded ones, name a part: `cargo test PART`\n",
+                "note: running only the crate's own tests. To run graded tests, use `cargo test \
+                 PART`\n",
             ));
         } else if arguments.filters.is_empty() {
             self.mention_unit_tests();
@@ -166,7 +167,7 @@ impl Workspace {
         folders.dedup();
         if !folders.is_empty() {
             err(&fit(&format!(
-                "note: the unit tests run with `cargo test -p {}`\n",
+                "note: run the unit tests with `cargo test -p {}`\n",
                 folders.join(" -p ")
             )));
         }
@@ -176,10 +177,10 @@ impl Workspace {
     pub(super) fn no_match(&self, filter: &str, tests: &[String]) -> String {
         match tests.iter().filter(|test| test.contains(filter)).collect::<Vec<_>>()[..] {
             [] => {}
-            [test] => return format!("no test is called `{filter}`: did you mean `{test}`?"),
+            [test] => return format!("no test named `{filter}`: did you mean `{test}`?"),
             _ => {
                 return format!(
-                    "no test is called `{filter}`: remove --exact to run all tests that match it"
+                    "no test named `{filter}`: remove --exact to run all tests that match it"
                 );
             }
         }
@@ -196,13 +197,13 @@ impl Workspace {
             self.labs.iter().flat_map(|lab| &lab.parts).map(String::as_str).collect();
         let advice = match nearest(filter, &parts, tests) {
             Some(meant) => format!("did you mean `{meant}`?"),
-            None if parts.is_empty() => "--list prints the names".to_owned(),
+            None if parts.is_empty() => "use --list to list the tests".to_owned(),
             None => format!(
-                "the parts are {}, and `cargo test PART -- --list` prints the names in one",
+                "the parts are {}; list a part's tests with `cargo test PART -- --list`",
                 parts.join(", ")
             ),
         };
-        format!("no test has `{filter}` in its name: {advice}")
+        format!("no test matches `{filter}`: {advice}")
     }
 }
 

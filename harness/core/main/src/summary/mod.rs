@@ -60,7 +60,7 @@ pub(crate) fn print(
     err(&list::of(&failures));
 
     let mut failed = failed.clone();
-    terminal::progress("shrinking and recording the failed run (Ctrl-C skips that)");
+    terminal::progress("shrinking and recording the failed run (Ctrl-C to skip)");
     let mut printed = outcome.printed.clone();
     supervisor.explain(&outcome.name, &mut failed, &mut printed);
     rejected::blame(&scoring.warning, &mut failed.record);

@@ -11,7 +11,7 @@ use labscan::{Warning, scanner};
 pub(crate) fn text(warning: &Warning, parts: &[&str]) -> String {
     let mut text = warning.text.clone();
     if !parts.is_empty() && env::var_os("RUST_LOG").is_some() && env::var_os("LAB_LOG").is_none() {
-        text += "note: RUST_LOG has no effect here. LAB_LOG=all prints the lines of `log` and `tracing`.\n";
+        text += "note: RUST_LOG has no effect here. Use LAB_LOG=all to see `log` and `tracing` output.\n";
     }
     text
 }

@@ -2,9 +2,8 @@
 //! Each follows "check".
 
 /// For a server that campaigns although it has a leader.
-pub const HEEDS_LEADER: &str = "what resets the election timer (5.2): any request \
-    from the current leader, even one that is rejected, and whoever got this \
-    server's vote; and a candidate that receives one becomes a follower";
+pub const HEEDS_LEADER: &str = "what resets the election timer (5.2): any request from the current leader, even a \
+    rejected one, and no matter whom this server voted for. A candidate that receives one becomes a follower";
 
 /// For a new leader that is silent.
 pub const FIRST_HEARTBEAT: &str = "what a server does each time it wins an election (5.2): it \
@@ -13,9 +12,8 @@ pub const FIRST_HEARTBEAT: &str = "what a server does each time it wins an elect
 
 /// For a leader that lacks a majority.
 #[doc(hidden)]
-pub const COUNTED_VOTES: &str = "which votes a candidate counts (5.2): those of a majority \
-    of all servers, each once, and only if they were granted for the term in which it is still a \
-    candidate";
+pub const COUNTED_VOTES: &str = "which votes a candidate counts (5.2): it needs a majority of all servers. Count each \
+    vote once, and only while still a candidate in the term for which it was granted";
 
 /// For a snapshot that is delivered out of order.
 #[doc(hidden)]

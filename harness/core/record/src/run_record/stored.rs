@@ -71,7 +71,7 @@ impl TryFrom<Stored> for RunRecord {
                 at_home: stored.at_home,
             }),
             Some(other) => Err(format!(
-                "a record of version {other}, but this release writes version {VERSION}"
+                "unsupported record version {other}: this release writes version {VERSION}"
             )),
         }
     }

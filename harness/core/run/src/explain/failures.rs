@@ -25,8 +25,8 @@ pub(crate) fn unforeseen(end: &sim::Failure, report: &sim::Summary, test: &Test)
             .expected("every lock that a task waits for is eventually released")
             .observed(format!("{}, {} {message}", at(when), of(task)))
             .hint(
-                "these lines: never take a lock that you hold, and take several locks in the same \
-                 order everywhere",
+                "these lines: never take a lock that you already hold, and always take multiple \
+                 locks in the same order",
             )
             .always(),
         FailureKind::Deadlock => Failure::new(Verdict::Deadlock, "deadlock")
@@ -35,14 +35,11 @@ pub(crate) fn unforeseen(end: &sim::Failure, report: &sim::Summary, test: &Test)
             .hint("what should wake each of these tasks, and which locks they hold while they wait")
             .always(),
         FailureKind::Livelock => Failure::new(Verdict::Stuck, "a loop polls without waiting")
-            .expected(
-                "a task that waits for something sleeps, or waits on a condition variable or \
-                 channel",
-            )
+            .expected("a waiting task sleeps, or blocks on a condition variable or channel")
             .observed(format!("{}, {} {message}", at(when), of(task)))
             .hint(
-                "the loop around that line: time passes only while tasks wait, so what it polls \
-                 for never happens",
+                "the loop around that line: virtual time advances only while tasks wait, so what \
+                 it polls for never happens",
             ),
         FailureKind::TimeLimit => out_of_time(end, report, test),
         FailureKind::Stuck => stuck(end, None),
@@ -55,21 +52,21 @@ pub(crate) fn unforeseen(end: &sim::Failure, report: &sim::Summary, test: &Test)
         FailureKind::TooManyTasks => Failure::budget(labrecord::TOO_MANY_TASKS)
             .expected("tasks end when their work is done, even while the network is down")
             .observed(format!("{}: {message}", at(when)))
-            .hint("why these tasks do not end"),
+            .hint("why these tasks never exit"),
     }
 }
 
 /// Returns the failure for a run that the watchdog has ended.
 pub(crate) fn stuck(end: &sim::Failure, stall: Option<Stall>) -> Failure {
     let stuck = Failure::new(Verdict::Stuck, labrecord::STUCK_TASK)
-        .expected("tasks block only in labrt calls, and no loop runs forever without one");
+        .expected("tasks block only in labrt calls, and never loop forever without calling labrt");
     let failure = match stall {
         Some(Stall::OutOfMemory) => Failure::new(Verdict::Stuck, labrecord::TOO_MUCH_MEMORY)
             .expected("no task allocates hundreds of megabytes within a few steps")
             .hint("how that size is computed, or which loop keeps allocating"),
         Some(Stall::Blocked) => stuck.hint(labrecord::BLOCKED_HINT),
         None => stuck
-            .hint("what the task has done since then: time passes only while it waits in labrt"),
+            .hint("what the task has done since then: time advances only while it waits in labrt"),
     };
     failure.observed(format!("{} {}", of(end.task.as_ref()), end.message))
 }
@@ -84,7 +81,7 @@ fn out_of_time(end: &sim::Failure, report: &sim::Summary, test: &Test) -> Failur
     match &report.blocking_lock {
         Some((until, lock)) if waits_with_lock && *until + RECENTLY > end.at => {
             Failure::liveness(labrecord::LOCKED_WAIT)
-                .expected(format!("{limit}, so no task keeps a lock from others for long"))
+                .expected(format!("{limit}, so no task holds a contended lock for long"))
                 .observed(format!("{running}\n{lock}"))
                 .hint(labrecord::LOCKS_HINT)
         }
@@ -101,7 +98,7 @@ pub(crate) fn reserved_call(end: &sim::Failure) -> Failure {
         end.place.as_deref().unwrap_or("where your code names that function without calling it");
     Failure::new(Verdict::Panic, RESERVED_CALL)
         .servers(task.and_then(|task| server(&task.node)))
-        .expected("a solution uses only the interface of its lab")
+        .expected("a solution uses only its lab's API")
         .observed(format!("{}, {}: the solution's code {}", of(task), at(end.at), end.message))
         .hint(hint)
         .always()
@@ -210,7 +207,7 @@ pub(crate) const NONDETERMINISTIC: &str = "one seed gave two different runs";
 
 pub(crate) fn nondeterministic(message: &str) -> Failure {
     Failure::new(Verdict::Nondeterministic, NONDETERMINISTIC)
-        .expected("all time, randomness and concurrency of a server come from labrt")
+        .expected("servers use labrt for all time, randomness and concurrency")
         .observed(message)
         .hint(
             "for std's clock, threads and HashMap (labrt has its own), other sources of \

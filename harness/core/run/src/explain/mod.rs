@@ -64,9 +64,9 @@ impl TestCase {
         let lint =
             if self.test.is_lab() { &format!("; `{MAKE} lint` finds most of them") } else { "" };
         let advice = format!(
-            "the same seed gave another run, so `rerun` may pass. Look for std's HashMap, HashSet, \
-             clock or threads, other randomness, and statics{lint}. This shows the first \
-             step that differs:"
+            "the same seed produced a different run, so `rerun` may pass. Look for std's \
+             HashMap, HashSet, clock or threads, other randomness, and statics{lint}. To find \
+             the first step that differs:"
         );
         DoesNotRepeat::new(advice, command)
     }
@@ -157,7 +157,8 @@ impl TestCase {
         } else {
             let view = if self.test.is_lab() { "view() and " } else { "" };
             record.warnings.push(format!(
-                "the run changes when it is observed: check that {view}log lines have no effects"
+                "the run changes when it is observed: check that {view}log lines have no side \
+                 effects"
             ));
         }
 

@@ -30,7 +30,11 @@ pub(super) fn print(test: &str, measures: &Measures, rerun: impl Fn() -> String)
                 warn(&flaw, remark, &(command_line("rerun", &rerun()) + "\n"));
             }
             Note::GradedElsewhere(flaw) => {
-                warn(&flaw, &format!("This costs no points in {test}, which is not about it."), "");
+                warn(
+                    &flaw,
+                    &format!("This costs no points in {test}, which tests something else."),
+                    "",
+                );
             }
             Note::NotChecked(_) => say(&line(&text), Some(&text)),
             // Once for each test, so that no pass seems to prove more than it does.

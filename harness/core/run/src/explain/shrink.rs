@@ -24,8 +24,8 @@ use crate::settings::{Seeds, Settings, variables};
 /// The allowance if the user has chosen neither one nor a seed, so that failing costs little more than passing.
 const HURRIED: Duration = Duration::from_secs(1);
 
-const NOT_SHRUNK: &str = "the run is not shrunk, since the story also fails without any fault. Either the bug needs \
-    none, or the story expects the effect of one";
+const NOT_SHRUNK: &str = "the run was not shrunk, because the scenario also fails without any \
+    fault. Either the bug needs no faults, or the scenario relies on a fault's effect";
 
 /// The result of shrinking.
 pub(crate) struct Smaller {
@@ -78,7 +78,7 @@ pub(crate) fn shrink(
     }
     if !is_minimal {
         record.warnings.push(
-            "shrinking stopped before it found a smaller run; `rerun` has no limit".to_owned(),
+            "shrinking stopped before it found a smaller run; `rerun` has no time limit".to_owned(),
         );
     }
     None
@@ -259,7 +259,8 @@ impl Search<'_> {
         let (faults, commands) = (faults.len() + messages.len(), commands.len());
         let runs = self.runs;
         worker::progress(&format!(
-            "shrinking, run {runs}: {faults} faults, {commands} commands left (Ctrl-C keeps these)"
+            "shrinking, run {runs}: {faults} faults, {commands} commands left (Ctrl-C to stop \
+             here)"
         ));
     }
 

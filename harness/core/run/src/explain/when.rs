@@ -30,7 +30,7 @@ pub(crate) fn samples(case: &TestCase, seed: Seed, options: &RunOptions, run: &R
     if !run.is_worth_analysing() || !allowance.affords(FEWEST, run) {
         return Vec::new();
     }
-    worker::progress("finding when the run was lost (LAB_WHEN=no skips that)");
+    worker::progress("finding when the failure became likely (LAB_WHEN=no to skip)");
     let fails = |at, branch: u32| {
         let fork = Some(Fork { at: Duration::from_micros(at), branch: branch.into() });
         let continued = case.run(seed, &RunOptions { fork, ..options.repeating(run) });

@@ -115,7 +115,9 @@ fn create(path: &Path) -> io::Result<File> {
         File::open(path)?.take(HEADING.len() as u64).read_to_end(&mut start)?;
     }
     if !HEADING.as_bytes().starts_with(&start) && !path.starts_with("/dev") {
-        return Err(io::Error::other("it exists, and is not a log: move it, or name another file"));
+        return Err(io::Error::other(
+            "the file exists and is not a log: move it, or choose another path",
+        ));
     }
     File::create(path)
 }

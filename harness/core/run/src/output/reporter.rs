@@ -17,8 +17,8 @@ use parking_lot::Mutex;
 use crate::run::name;
 use crate::settings::{Settings, variables};
 
-const STUCK_UNDER_LIBTEST: &str = "The remaining tests are not run, since the stuck task may block them. With the \
-    `main` of the crate labmain, each test gets a process of its own.\n";
+const STUCK_UNDER_LIBTEST: &str = "The remaining tests are not run, because the stuck task may \
+    block them. Use `labmain::main` to run each test in a separate process.\n";
 
 /// The story ends when this is dropped.
 pub(crate) enum Reporter {

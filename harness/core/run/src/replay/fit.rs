@@ -20,8 +20,8 @@ impl Replay {
         let void = run.failure.take_if(|failure| self.causes(failure)).map(|failure| {
             run.signature = None;
             format!(
-                "the story ended early ({}). That does not count, because the file leaves out steps that the \
-                 story relies on; LAB_SEED={} runs all of it",
+                "the scenario ended early ({}). This is not a failure, because the replay file \
+                 omits steps that the scenario relies on; LAB_SEED={} runs the full scenario",
                 failure.title, self.seed
             )
         });
@@ -66,9 +66,9 @@ impl Replay {
         let differences: Vec<String> = differences.collect();
         if let Some(first) = differences.first() {
             return Some(format!(
-                "the file no longer fits this run: {first} ({} of its {} events differ). The test or your \
-                 code has changed, so this run cannot show whether the failure is fixed; try many seeds \
-                 with LAB_RUNS",
+                "the replay file no longer matches this run: {first} ({} of its {} events \
+                 differ). The test or your code has changed, so this run cannot show whether the \
+                 failure is fixed; try many seeds with LAB_RUNS",
                 differences.len(),
                 listed.len(),
             ));
@@ -78,9 +78,9 @@ impl Replay {
         }
         let can_tell = !listed.is_empty() && listed.iter().all(|event| event.then.is_some());
         let events = if can_tell {
-            "although all its events happened as it describes"
+            "although all its events happened as recorded"
         } else {
-            "but it has too few details to tell whether the test's story is still the same"
+            "but the file has too few details to tell whether the scenario has changed"
         };
         Some(format!("the failure in the file ({}) did not recur, {events}", self.fails))
     }

@@ -69,13 +69,13 @@ impl FromStr for Replay {
         for Line { number, text, key, value, .. } in lines(text) {
             if text.len() > MAX_LINE {
                 return Err(format!(
-                    "line {number} has more than {MAX_LINE} bytes: {}",
+                    "line {number} is longer than {MAX_LINE} bytes: {}",
                     excerpt(text)
                 ));
             }
             replay.set(&key, &value).ok_or_else(|| {
                 let text = excerpt(text);
-                format!("line {number} is not understood: {text}: {}", what_is_accepted(&key))
+                format!("cannot parse line {number}: {text}: {}", what_is_accepted(&key))
             })?;
             if let Some(first) = values.insert(key.clone(), value.clone())
                 && first != value
@@ -83,12 +83,13 @@ impl FromStr for Replay {
             {
                 let first = excerpt(&first);
                 return Err(format!(
-                    "line {number} has a second {key}, after {first}: a file describes one run"
+                    "line {number} has a second {key}, after {first}: a replay file describes \
+                     only one run"
                 ));
             }
         }
         match ["version", "test", "seed"].into_iter().find(|key| !values.contains_key(*key)) {
-            Some(key) => Err(format!("there is no line that begins with `{key}`")),
+            Some(key) => Err(format!("missing `{key}` line")),
             None => Ok(replay),
         }
     }
@@ -151,15 +152,13 @@ impl Line<'_> {
 /// Returns what a line that begins with this key may contain.
 fn what_is_accepted(key: &str) -> &'static str {
     match key {
-        "version" => "this tester reads versions 1 to 3",
-        "seed" => "a seed is a number, such as 0x5eed",
-        "fault" => "a fault is `all`, or a verb and a number, such as `crash 17`",
-        "command" => "a command is `all`, or a verb and a number, such as `agree 3`",
-        "message" => {
-            "a message is `all`, or a link, a kind and a number, such as `S1>S2 request 44`"
-        }
-        "choice" => "a choice is the number of a point and what happens there, such as `17 lose`",
-        _ => "a line begins with version, test, seed, fails, fault, command, message or choice",
+        "version" => "this tester supports versions 1 to 3",
+        "seed" => "expected a number, such as 0x5eed",
+        "fault" => "expected `all`, or a verb and a number, such as `crash 17`",
+        "command" => "expected `all`, or a verb and a number, such as `agree 3`",
+        "message" => "expected `all`, or a link, a kind and a number, such as `S1>S2 request 44`",
+        "choice" => "expected a choice point's number and its outcome, such as `17 lose`",
+        _ => "expected version, test, seed, fails, fault, command, message or choice",
     }
 }
 
@@ -231,9 +230,9 @@ impl Replay {
         }
         let _ = writeln!(
             text,
-            "#\n# Of {} faults, {} commands, and {} messages that were lost, late or repeated, these are\n\
-             # left. The others do not happen when this run is repeated, with\n\
-             #   LAB_REPLAY=FILE cargo test {} -- --exact",
+            "#\n# The original run had {} faults, {} commands, and {} lost, late or duplicated \
+             messages.\n# Only those listed here happen in a replay. To reproduce the failure, \
+             run:\n#   LAB_REPLAY=FILE cargo test {} -- --exact",
             all.faults.len(),
             all.commands.len(),
             all.messages.len(),
@@ -340,7 +339,7 @@ mod tests {
 
     #[test]
     fn an_error_quotes_little_of_a_long_line() {
-        for (length, why) in [(900, "is not understood"), (100_000, "has more than 1000 bytes")] {
+        for (length, why) in [(900, "cannot parse line"), (100_000, "is longer than 1000 bytes")] {
             let error = format!("seed {}", "x".repeat(length)).parse::<Replay>().unwrap_err();
             assert!(error.contains(why) && error.len() < 400, "{error}");
         }

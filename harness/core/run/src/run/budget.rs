@@ -128,30 +128,30 @@ fn too_much_traffic(usage: Usage, shares: &[Share], measures: &Measures) -> Fail
     let requests = measures.rpcs.load(Relaxed);
     Failure::budget(TOO_MUCH_TRAFFIC)
         .resource(Resource::Bytes)
-        .expected(format!("the messages of a run have at most {} MiB", TRAFFIC >> 20))
+        .expected(format!("a run sends at most {} MiB of messages", TRAFFIC >> 20))
         .observed(format!(
-            "{}, {requests} calls have exceeded that{}",
+            "{}, the limit was exceeded after {requests} calls{}",
             at(usage.elapsed),
             busiest(shares)
         ))
-        .hint("what these tasks send again and again")
+        .hint("what these tasks keep resending")
 }
 
 fn too_much_memory(usage: Usage, shares: &[Share]) -> Failure {
     let mebibytes = |share: &Share| u64::try_from(share.memory >> 20).unwrap_or(0);
-    let largest = list("the memory that was added last, by task", shares, mebibytes, "MiB");
+    let largest = list("recent memory growth, by task", shares, mebibytes, "MiB");
     Failure::budget(TOO_MUCH_MEMORY)
         .expected(format!(
-            "servers, clients and the tester together hold at most {} MiB",
+            "servers, clients and the tester together use at most {} MiB",
             MEMORY >> 20
         ))
-        .observed(format!("{}, they hold more{largest}", at(usage.elapsed)))
+        .observed(format!("{}, they exceeded the limit{largest}", at(usage.elapsed)))
         .hint("what keeps growing")
 }
 
 fn busiest(shares: &[Share]) -> String {
     let all: u64 = shares.iter().map(|share| share.steps).sum();
-    list("the last turns of tasks", shares, |share| 100 * share.steps / all, "%")
+    list("recent task switches, by task", shares, |share| 100 * share.steps / all, "%")
 }
 
 /// Lists the three largest shares, each on a line of its own.

@@ -17,47 +17,52 @@ use crate::test::Test;
 /// More than the ten seeds of `run`, since many bugs show on only a few seeds in a hundred.
 const RUNS: u64 = 100;
 
-/// The results of a story on many seeds. It is displayed as a total, and a line for each title.
+/// The results of running a scenario on many seeds, returned by [`Test::count_failures`].
+///
+/// The `Display` output is a total, followed by one line per failure title.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 #[must_use = "counting failures does not fail the test"]
 pub struct Tally {
     /// The number of seeds that were run.
     pub seeds: usize,
-    /// Those that have failed, in the order in which they were run.
+    /// The seeds that failed, in the order they ran.
     pub failed: Vec<FailedSeed>,
 }
 
-/// A seed on which a story fails.
+/// A seed on which a scenario failed, and the failure.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct FailedSeed {
-    /// With this as `LAB_SEED`, [`Test::run`] prints the whole report.
+    /// The seed. For a full report, set `LAB_SEED` to this value and use [`Test::run`].
     pub seed: Seed,
     /// What went wrong.
     pub failure: Failure,
 }
 
-/// # Stories that must fail
+/// # Scenarios that are expected to fail
 ///
-/// These run 100 seeds, unless [`default_runs`](Self::default_runs), `LAB_RUNS` or `LAB_SEED` says otherwise. They shrink
-/// nothing, and write no timeline or record. A stuck task ends them early, since it still occupies a core.
+/// These methods run 100 seeds, unless overridden by [`default_runs`](Self::default_runs), `LAB_RUNS` or `LAB_SEED`.
+/// They do not shrink failures or write timelines or records. They stop early if a task gets stuck, because that task
+/// continues to occupy a core.
 impl Test {
-    /// Runs the story until a seed fails with this title, and returns that seed. This shows that a story finds a known bug.
+    /// Runs the scenario until a seed fails with the given title, and returns that seed. Use this to verify that a
+    /// scenario detects a known bug.
     ///
-    /// Different panics share a title, such as `a server panicked`. So for a panic, a part of its message is also accepted.
+    /// Panics have generic titles, such as `a server panicked`, so `title` may also be a substring of the panic
+    /// message.
     ///
     /// # Panics
     ///
-    /// If no seed fails in this way; the message lists the other failures. Also if the title is empty, and whenever
-    /// [`count_failures`](Self::count_failures) does.
+    /// Panics if no seed produces the expected failure, listing the failures that did occur. Also panics if `title` is
+    /// empty, and in the same cases as [`count_failures`](Self::count_failures).
     #[track_caller]
     pub fn expect_failure(
         self,
         title: &str,
         story: impl Fn(&World) + Send + Sync + 'static,
     ) -> FailedSeed {
-        assert!(!title.trim().is_empty(), "state the title of the failure that you expect");
+        assert!(!title.trim().is_empty(), "the expected failure title must not be empty");
         let is_expected = |failure: &Failure| {
             failure.title == title
                 || failure.verdict == Verdict::Panic && failure.observed.contains(title)
@@ -69,11 +74,12 @@ impl Test {
         found
     }
 
-    /// Runs the story on every seed, and returns those that fail.
+    /// Runs the scenario on every seed and collects the failures.
     ///
     /// # Panics
     ///
-    /// If a `LAB_` variable is not understood, or needs [`run`](Self::run), as `LAB_REPLAY` does.
+    /// Panics if a `LAB_` variable is invalid or only works with [`run`](Self::run), such as `LAB_REPLAY`. Also panics
+    /// if the test is worth points.
     #[track_caller]
     pub fn count_failures(self, story: impl Fn(&World) + Send + Sync + 'static) -> Tally {
         self.tally_until(|_| false, story)
@@ -87,11 +93,11 @@ impl Test {
     ) -> Tally {
         assert!(
             self.method == Method::Seeds && self.points == 0,
-            "a graded test, an exploration or a hunt needs `run`"
+            "graded tests, explorations and hunts must use `run`"
         );
         let values = Values::from_env();
         for name in ["LAB_REPLAY", "LAB_STOP"] {
-            assert!(values.get(name).is_none(), "{name} needs a test that calls `run`");
+            assert!(values.get(name).is_none(), "{name} requires a test that calls `run`");
         }
         let case = TestCase {
             name: name_of_test::<F>(),

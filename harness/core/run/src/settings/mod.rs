@@ -15,32 +15,43 @@ use labworld::view::ViewUse;
 use self::variables::{Values, not_understood};
 use crate::method::Guide;
 
-/// How tests are run, as requested by the environment.
+/// The runner's configuration, parsed from the `LAB_` environment variables.
+///
+/// [`Test::run`](crate::Test::run) reads these variables itself, so most tests never use this type. Parsing rejects
+/// unknown `LAB_` names, invalid values and conflicting variables.
+///
+/// # Examples
+///
+/// ```ignore
+/// let settings = Settings::read([("LAB_RUNS".to_owned(), "50".to_owned())])?;
+/// assert_eq!(settings.seeds_of("raft_3A::re_election").count(), 50);
+/// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// The seeds of each test.
+    /// The seeds to run each test on.
     pub seeds: Seeds,
     /// The file to which records are appended (`LAB_RECORDS`).
     pub records: Option<PathBuf>,
     /// `true` if seeds come from a supervisor, and records go to it (`LAB_SUPERVISOR=stdin`).
     pub supervised: bool,
-    /// What is logged of each run.
+    /// The log configuration; `None` if logging is off.
     pub log: Option<LogSettings>,
-    /// A file that describes a single run to repeat (`LAB_REPLAY`).
+    /// A replay file that describes a single run to reproduce (`LAB_REPLAY`).
     pub replay: Option<PathBuf>,
-    /// Roughly how long a failing run may be shrunk, counted in simulated steps; `None` to skip shrinking (`LAB_SHRINK`).
+    /// The approximate time budget for shrinking a failing run, enforced by counting simulation steps; `None` disables
+    /// shrinking (`LAB_SHRINK`).
     pub shrink: Option<Duration>,
-    /// How long it may take to find out when a run was lost; `None` to skip that (`LAB_WHEN`).
+    /// The time budget for finding when a failure became likely; `None` disables this analysis (`LAB_WHEN`).
     pub when: Option<Duration>,
     /// The maximum number of runs of an exploration or a hunt; `None` for the test's own limit (`LAB_SEARCH`).
     pub search_runs: Option<u64>,
-    /// The maximum number of choices forced in such a run; `None` for the test's own limit (`LAB_DEVIATIONS`).
+    /// The maximum number of forced choices per explored run; `None` for the test's own limit (`LAB_DEVIATIONS`).
     pub deviations: Option<usize>,
-    /// How long a hunt lasts (`LAB_HUNT`).
+    /// The duration of a hunt, which fuzzes for rare bugs (`LAB_HUNT`).
     pub hunt: Option<Duration>,
     /// The folder in which hunts keep their corpus (`LAB_CORPUS`).
     pub corpus: Option<PathBuf>,
-    /// What guides a hunt (`LAB_GUIDE`).
+    /// The feedback that guides a hunt (`LAB_GUIDE`).
     pub guide: Guide,
     /// How the next task is picked (`LAB_SCHEDULE`).
     pub schedule: Schedule,
@@ -48,7 +59,7 @@ pub struct Settings {
     pub timelines: Timelines,
     /// `true` if each seed is run twice and compared (`LAB_CHECK=determinism`).
     pub check_determinism: bool,
-    /// A simulation, or OS threads and the wall clock (`LAB_CLOCK=real`).
+    /// Whether to run in the simulator, or on OS threads and the wall clock (`LAB_CLOCK=real`).
     pub engine: Engine,
     /// How the simulation implements tasks (`LAB_BACKEND=threads`).
     pub backend: Backend,
@@ -61,7 +72,7 @@ pub struct Settings {
 /// The seeds on which a test runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Seeds {
-    /// This one (`LAB_SEED`).
+    /// A single seed (`LAB_SEED`).
     One(Seed),
     /// This number of seeds, derived from the test's name (`LAB_RUNS`).
     Derived(u64),
@@ -70,7 +81,7 @@ pub enum Seeds {
 /// Which runs get a timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Timelines {
-    /// Those that fail.
+    /// Only failing runs.
     Failures,
     /// All runs (`LAB_TRACE=always`).
     Always,
@@ -111,15 +122,15 @@ fn check_conflicts(values: &Values) -> Result<(), String> {
     let is_real = values.get("LAB_CLOCK") == Some("real");
     let wants_spec = values.get("LAB_SPEC") == Some("yes");
     let is_set = |name| values.get(name).is_some();
-    conflict("LAB_CHECK", is_real, "no two runs on the wall clock are the same")?;
+    conflict("LAB_CHECK", is_real, "runs on the wall clock are never deterministic")?;
     conflict("LAB_SPEC", is_real && wants_spec, "only simulated runs are recorded")?;
-    conflict("LAB_STOP", is_real, "only virtual time can be stopped")?;
+    conflict("LAB_STOP", is_real, "stopping requires virtual time")?;
     conflict(
         "LAB_STOP",
         !is_set("LAB_SEED") && !is_set("LAB_REPLAY"),
-        "it needs LAB_SEED or LAB_REPLAY",
+        "requires LAB_SEED or LAB_REPLAY",
     )?;
-    conflict("LAB_SEED", is_set("LAB_REPLAY"), "the file in LAB_REPLAY has its own seed")?;
+    conflict("LAB_SEED", is_set("LAB_REPLAY"), "the LAB_REPLAY file already specifies a seed")?;
     conflict(
         "LAB_REPLAY",
         values.get("LAB_SUPERVISOR") == Some("stdin"),
@@ -134,16 +145,16 @@ pub fn runs_alone(settings: &Settings) -> bool {
 }
 
 impl Settings {
-    /// How long a failing run is shrunk by default, and how long it is sampled.
+    /// The default time budget for each of [`shrink`](Self::shrink) and [`when`](Self::when).
     pub const ANALYSIS: Duration = Duration::from_secs(10);
 
-    /// Reads the process's environment. The error is about the first variable whose value is not understood, or
-    /// whose name begins with `LAB_` and is unknown.
+    /// Reads the settings from the environment. Returns an error for the first `LAB_` variable that is unknown or
+    /// invalid.
     pub fn from_env() -> Result<Settings, String> {
         Settings::of(&Values::from_env())
     }
 
-    /// Like [`from_env`](Self::from_env), for these variables. An empty value counts as not set.
+    /// Like [`from_env`](Self::from_env), but reads the given name-value pairs. Empty values are treated as unset.
     pub fn read(variables: impl IntoIterator<Item = (String, String)>) -> Result<Settings, String> {
         Settings::of(&Values::new(variables))
     }

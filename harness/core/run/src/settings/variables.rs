@@ -57,7 +57,7 @@ pub const VARIABLES: &[Variable] = &[
     text("LAB_RUNS", "a number of seeds, 1 or more"),
     repeated(word("LAB_SCHEDULE", &["random", "pct", "pos"])),
     text("LAB_SEARCH", "a number of runs, 1 or more"),
-    text("LAB_SEED", "the seed of a run, in hexadecimal (0x5eed) or decimal (24301)"),
+    text("LAB_SEED", "a seed in hexadecimal (0x5eed) or decimal (24301)"),
     text("LAB_SHRINK", "`yes`, `no`, or a number of seconds"),
     word("LAB_SPEC", &["yes", "no"]),
     text("LAB_STOP", Stop::FORM),
@@ -80,7 +80,7 @@ impl Variable {
             Takes::Word([others @ .., last]) => format!("`{}` or `{last}`", others.join("`, `")),
             Takes::Word([]) => "nothing".to_owned(),
         };
-        not_understood(self.name, value, &format!("it takes {takes}"))
+        not_understood(self.name, value, &format!("expected {takes}"))
     }
 }
 
@@ -149,15 +149,17 @@ pub fn is_set(name: &str) -> bool {
 }
 
 pub(crate) fn not_understood(name: &str, value: &str, why: &str) -> String {
-    format!("{name}={value} is not understood: {why}")
+    format!("invalid {name} `{value}`: {why}")
 }
 
 fn unknown(name: &str, value: &str) -> String {
     let known: Vec<&str> = VARIABLES.iter().map(|variable| variable.name).collect();
     let distance = |known: &str| strsim::levenshtein(known, name);
     let advice = match known.iter().min_by_key(|known| distance(known)) {
-        Some(nearest) if distance(nearest) <= 2 => format!("did you mean {nearest}?"),
-        _ => format!("the tests read {}; if it is not meant for them, unset it", known.join(", ")),
+        Some(nearest) if distance(nearest) <= 2 => {
+            format!("unknown variable; did you mean {nearest}?")
+        }
+        _ => format!("unknown variable; unset it, or use one of {}", known.join(", ")),
     };
     not_understood(name, value, &advice)
 }

@@ -10,7 +10,7 @@ use super::{Kind, Objection, Source};
 use crate::forbidden::{DISK_METHODS, FILES, HARNESS, SETTINGS, has_forbidden_item};
 use crate::outline::{Ability, Code, End, Fact, Gate, Item, MAX_SEGMENTS, Path, Usage};
 
-const IN_FULL: &str = "Write the whole path in one place, and import each item by its name.";
+const IN_FULL: &str = "Write out the full path in one place, and import each item by name.";
 
 pub(super) struct Checks<'a> {
     pub(super) source: &'a Source<'a>,
@@ -115,7 +115,7 @@ impl Checks<'_> {
             self.forbidden_word(name);
             // Libraries hide the helpers of their macros under such names.
             if is_item && name.starts_with("__") && self.is_foreign(name) == Sure {
-                self.foreign(name, Sure, "Use only the documented items of a library.");
+                self.foreign(name, Sure, "Use only the library's documented API.");
             }
         }
         match &path.names[..] {
@@ -129,7 +129,7 @@ impl Checks<'_> {
                 );
             }
             names if names.len() == MAX_SEGMENTS => {
-                self.found(Kind::Unreadable, "a path of this length", Sure);
+                self.found(Kind::Unreadable, "a path that is too long", Sure);
             }
             [.., owner, method] if owner.starts_with("Path") => self.forbidden_method(method),
             _ => {}
@@ -192,8 +192,8 @@ impl Checks<'_> {
                 // A library of another lab, whose name is free in this one.
                 Rule::Unknown if !what.contains("::") => {}
                 Rule::Unknown => {
-                    let advice =
-                        "The scan does not know this item. If it only computes, you can keep it.";
+                    let advice = "The scan does not recognize this item. You can keep it if it is pure \
+                         computation.";
                     self.foreign(what, Unsure, advice);
                 }
                 Rule::Passage if path.end == End::Glob && self.rules.is_opaque(what) => {

@@ -95,12 +95,12 @@ impl Objection {
                 "Use safe Rust. To share data between tasks, put a `labrt::sync::Mutex` into an `Arc`."
             }
             Kind::Outside => {
-                "Declare each file of `src` with a plain `mod`, and write data as a `const`."
+                "Declare each file in `src` with a plain `mod`, and put data in a `const`."
             }
             Kind::Linking => "Write ordinary Rust functions, and import them with `use`.",
-            Kind::Foreign => "Take threads, time, locks and randomness from labrt.",
+            Kind::Foreign => "Use labrt for threads, time, locks and randomness.",
             Kind::Unreadable => {
-                "Fix what `cargo check` reports. If it reports nothing, write this more simply."
+                "Fix the errors from `cargo check`. If there are none, simplify this code."
             }
         };
         Objection {

@@ -25,7 +25,7 @@ use self::exits::Exits;
 use self::lines::Scribe;
 use crate::run::{RunOptions, TestCase};
 
-const DIFFERENT: &str = "This is not the run that failed: its repetition took different steps.";
+const DIFFERENT: &str = "This is not the run that failed: the rerun took different steps.";
 
 impl TestCase {
     /// Repeats the run that had this trace and this verdict, and returns its recording.

@@ -106,7 +106,7 @@ impl Corpus {
         let parse = |(n, line): (usize, &str)| {
             line.parse().map_err(|()| {
                 let line = labrecord::excerpt(line);
-                format!("{}: line {n} is not understood: {line}", file.display())
+                format!("{}: cannot parse line {n}: {line}", file.display())
             })
         };
         let inherited = (1..).zip(text.lines()).map(parse).collect::<Result<_, _>>()?;

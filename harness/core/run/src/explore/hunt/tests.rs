@@ -58,7 +58,7 @@ fn a_hunt_continues_from_its_corpus() {
     assert!(first.corpus.states()[0] > 8 && second.corpus.states() >= first.corpus.states());
 
     fs::write(&file, "0x1, 2 crash\n0x1, 2 explode\n").unwrap();
-    assert!(Corpus::read(&file).is_err_and(|error| error.contains("line 2 is not understood")));
+    assert!(Corpus::read(&file).is_err_and(|error| error.contains("cannot parse line 2")));
     fs::remove_file(file).unwrap();
 }
 

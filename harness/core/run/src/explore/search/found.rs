@@ -67,7 +67,7 @@ fn summary(walk: &Frontier, failed: Option<&Forced>, seconds: f64) -> String {
     let mut text = format!("{} runs, {} states, {seconds:.1} s; ", walk.runs(), walk.states());
     let _ = match (failed, walk.exhausted()) {
         (Some(forced), _) => {
-            write!(text, "one with {} forced choices failed", forced.len())
+            write!(text, "a run with {} forced choices failed", forced.len())
         }
         (None, None) => write!(text, "not exhausted"),
         (None, Some(all)) => write!(text, "exhausted up to {all} forced choices"),
