@@ -67,7 +67,7 @@ fn other_contents_of_the_same_length_are_a_difference() {
     };
     assert!(check(0).is_ok());
     let difference = check(3).err().unwrap().to_string();
-    assert!(difference.contains("a message of Note with the contents"), "{difference}");
+    assert!(difference.contains("a message for Note with content hash"), "{difference}");
 }
 
 /// A trait that is older than `ClientEnd::send` keeps its meaning.

@@ -109,7 +109,7 @@ fn backtrace() -> String {
     if wanted == "full" {
         return format!("\n{}", Backtrace::force_capture());
     }
-    let mut text = "\nstack backtrace, without the frames of the runtime:".to_owned();
+    let mut text = "\nstack backtrace (runtime frames omitted):".to_owned();
     for (function, place) in frames_of_lab_code(&Backtrace::force_capture()) {
         let _ = write!(text, "\n  {function}\n    at {place}");
     }
@@ -160,8 +160,8 @@ fn note(panic: Panic) -> Option<String> {
             kernel.task_mut(slot).unwinding = true;
             if let Some(place) = kernel.just_woken_at(slot).map(file_line) {
                 kernel.warnings.insert(format!(
-                    "the task that panicked had just waited on a condition variable, at {place}: unless that wait \
-                     is in a loop, its condition may be false"
+                    "the task that panicked had just waited on a condition variable at {place}: if that wait \
+                     is not in a loop, the condition may not hold"
                 ));
             }
         }

@@ -139,7 +139,7 @@ pub fn rng() -> NodeRng {
 }
 
 /// An alias for [`rng`], under the name that older versions of `rand` used.
-#[deprecated = "write `rng()`; its methods `gen` and `gen_range` are now `random` and `random_range`"]
+#[deprecated = "use `rng()` instead; `gen` and `gen_range` have been renamed to `random` and `random_range`"]
 pub fn thread_rng() -> NodeRng {
     rng()
 }

@@ -193,8 +193,8 @@ impl Scheduler {
         kernel::with(|kernel| {
             let who = kernel.task_info(slot);
             kernel.warnings.insert(format!(
-                "{who} could not be unwound: it waits in a destructor for a lock that another node holds, \
-                 or catches the unwinding again and again"
+                "{who} could not be unwound: either a destructor needs a lock held by another node, \
+                 or the task keeps catching the unwind"
             ));
             kernel.remove_task(slot);
         });

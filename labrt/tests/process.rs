@@ -27,8 +27,8 @@ fn the_task_whose_stack_overflows_is_named() {
     let text = errors_of("overflows");
     let expected = "[0.020003s] task #1 'deep' (S5, spawned at labrt/tests/process.rs:";
     assert!(text.contains(expected), "{text}");
-    assert!(text.contains(") overflowed its 256 KiB stack: is it an endless recursion?"), "{text}");
-    assert!(text.contains("That was raft_3A::deep with seed 0x5eed."), "{text}");
+    assert!(text.contains(") overflowed its 256 KiB stack: check for infinite"), "{text}");
+    assert!(text.contains("Aborting raft_3A::deep (seed 0x5eed)."), "{text}");
 }
 
 /// Runs an ignored test of this file, which must fail, and returns what it prints to stderr.

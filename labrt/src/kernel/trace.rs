@@ -39,7 +39,7 @@ impl Trace {
             TraceWhat::Event => "ran an event".to_owned(),
             TraceWhat::Mixed(n) => format!("noted {n:#x}"),
             TraceWhat::Message { method, hash } => {
-                format!("delivered a message of {method} with the contents {hash:#x} (a hash)")
+                format!("delivered a message for {method} with content hash {hash:#x}")
             }
             TraceWhat::Task { serial, from } => {
                 let task = &self.tasks[usize::try_from(serial).expect("tasks are in memory")];

@@ -327,7 +327,7 @@ pub(crate) fn run(
             at: virtual_time,
             task: None,
             message: format!(
-                "the run was not over after {}; {} tasks were alive",
+                "the run timed out after {}; {} tasks were still alive",
                 seconds(virtual_time),
                 run.live.load(SeqCst)
             ),
@@ -344,7 +344,7 @@ pub(crate) fn run(
     let left = run.live.load(SeqCst);
     if left > 0 {
         report.warnings.push(format!(
-            "{left} tasks did not end with the run: they make no labrt call, and are still running"
+            "{left} tasks outlived the run: they cannot be stopped until they call labrt"
         ));
     }
     let failure = run.failure.lock().take();
