@@ -78,12 +78,16 @@ impl KvCluster {
         let Sizes { state, snapshot, allows_long_logs } = *self.shared.sizes.lock();
         let ServiceKind::Kv { max_raft_state } = self.setup().service else { return };
         match max_raft_state {
-            None if snapshot.bytes > 0 => { let failure = snapshot
-                .too_large("a snapshot was taken although snapshots are disabled",
-                    "a snapshot of ")
-                .expected("no snapshot is saved if `max_raft_state` is `None`")
-                .hint("that no snapshot is taken if `max_raft_state` is `None`");
- self.world().demand(NO_NEEDLESS_SNAPSHOT, failure).unwrap_or_else(|it| it.raise()); }
+            None if snapshot.bytes > 0 => {
+                let failure = snapshot
+                    .too_large(
+                        "a snapshot was taken although snapshots are disabled",
+                        "a snapshot of ",
+                    )
+                    .expected("no snapshot is saved if `max_raft_state` is `None`")
+                    .hint("that no snapshot is taken if `max_raft_state` is `None`");
+                self.world().demand(NO_NEEDLESS_SNAPSHOT, failure).unwrap_or_else(|it| it.raise());
+            }
             Some(limit) if !allows_long_logs && state.bytes > TIMES_LIMIT * limit => state
                 .log_too_large()
                 .expected(format!(
