@@ -16,21 +16,24 @@ use crate::volume::{Action, Operation};
 /// The longest time for which a disk is full, in milliseconds.
 const LONGEST_FULL: u64 = 20;
 
-/// A way in which a disk can fail. `raftlab::test::set_disk_fault` turns it on.
+/// A kind of disk fault. All are off by default; enable one with `raftlab::test::set_disk_fault`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum DiskFault {
-    /// The disk fills up during a write, which is short if a part of it fits. For up to 20 ms, whatever needs more space
-    /// fails with [`ErrorKind::StorageFull`]: a new file, or a write beyond the furthest one in its file.
+    /// The disk fills up during a write, which becomes a short write if some of its data fits.
+    ///
+    /// For up to 20 ms, operations that need more space fail with [`ErrorKind::StorageFull`]:
+    /// creating a file, and writing past the highest offset written to a file so far.
     Full,
     /// Opening or reading a file, a directory or metadata fails with an I/O error.
     ReadError,
     /// Creating, writing, resizing, renaming or removing fails with an I/O error, and has no effect.
     WriteError,
-    /// A sync fails with an I/O error, and some or all of its writes never reach the disk. As on ext4, readers see them
-    /// until the next power loss, and a second sync succeeds without saving them.
+    /// A sync fails with an I/O error, and some or all of the pending writes never reach the disk.
+    /// As on ext4, they remain readable until the next power loss, and retrying the sync succeeds
+    /// without persisting them.
     FailedSync,
-    /// A read returns fewer bytes than it could, but at least one.
+    /// A read returns fewer bytes than are requested and available, but at least one.
     ShortRead,
     /// A write accepts only some of its bytes, but at least one.
     ShortWrite,

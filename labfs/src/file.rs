@@ -9,7 +9,7 @@ use crate::Metadata;
 use crate::open::{Open, Start};
 use crate::volume::Place;
 
-/// How a file is opened: see [`std::fs::OpenOptions`].
+/// Options for opening a file, like [`std::fs::OpenOptions`].
 #[derive(Debug, Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "as in std")]
 pub struct OpenOptions {
@@ -32,7 +32,7 @@ macro_rules! setters {
 }
 
 impl OpenOptions {
-    /// Creates options that are all `false`.
+    /// Creates a set of options with every flag set to `false`.
     pub fn new() -> OpenOptions {
         OpenOptions::default()
     }
@@ -71,9 +71,28 @@ impl OpenOptions {
     }
 }
 
-/// An open file. It remains the same file if it is renamed or removed.
+/// An open file, like [`std::fs::File`].
 ///
-/// Tasks can share it: `&File` reads, writes and seeks as well, and [`FileExt`] takes offsets.
+/// Written data is visible to readers immediately, but is not guaranteed to survive a power loss
+/// until [`sync_all`](Self::sync_all) succeeds. The handle keeps referring to the same file if that
+/// file is renamed or removed.
+///
+/// Tasks can share a handle: `&File` also implements `Read`, `Write` and `Seek`, and [`FileExt`]
+/// provides reads and writes at explicit offsets.
+///
+/// This example replaces a file atomically and durably:
+///
+/// ```
+/// use std::io::Write;
+///
+/// # labrt::sim::run(labrt::sim::Config::with_seed(1), || -> std::io::Result<()> {
+/// let mut file = labfs::File::create("state.tmp")?;
+/// file.write_all(b"42")?;
+/// file.sync_all()?; // persists the data
+/// labfs::rename("state.tmp", "state")?;
+/// labfs::File::open(".")?.sync_all()?; // persists the rename
+/// # Ok(()) }).result.unwrap().unwrap();
+/// ```
 #[derive(Debug)]
 pub struct File(Handle);
 
@@ -104,7 +123,8 @@ impl File {
         OpenOptions::new()
     }
 
-    /// Waits until what was written before this call would survive a [power loss](crate::Volume::lose_power).
+    /// Blocks until all data written before this call is durable, meaning that it will survive a
+    /// [power loss](crate::Volume::lose_power).
     pub fn sync_all(&self) -> io::Result<()> {
         match &self.0 {
             Handle::Real(file) => file.sync_all(),
@@ -112,12 +132,12 @@ impl File {
         }
     }
 
-    /// Like [`sync_all`](Self::sync_all), but may leave out the times of a real file.
+    /// Like [`sync_all`](Self::sync_all), but may not sync the timestamps of a real file.
     pub fn sync_data(&self) -> io::Result<()> {
         if let Handle::Real(file) = &self.0 { file.sync_data() } else { self.sync_all() }
     }
 
-    /// Cuts the file, or extends it with zeros.
+    /// Truncates the file to `size` bytes, or extends it with zeros.
     pub fn set_len(&self, size: u64) -> io::Result<()> {
         match &self.0 {
             Handle::Real(file) => file.set_len(size),
@@ -125,7 +145,7 @@ impl File {
         }
     }
 
-    /// Returns its kind and its size.
+    /// Returns the file's type and size.
     pub fn metadata(&self) -> io::Result<Metadata> {
         match &self.0 {
             Handle::Real(file) => Ok(Metadata::of(&file.metadata()?)),
@@ -134,21 +154,23 @@ impl File {
     }
 }
 
-/// Reads and writes at an offset, which leave the file's position alone, as in `std::os::unix::fs::FileExt`; and `try_clone`.
+/// Positional reads and writes, as in `std::os::unix::fs::FileExt`, plus `try_clone`.
 ///
-/// With a real file on Windows, they do move its position.
+/// These methods do not move the file's cursor, except for real files on Windows.
 pub trait FileExt {
-    /// Reads at an offset, and returns the number of bytes, which may be too few to fill the buffer.
+    /// Reads from `offset` and returns the number of bytes read, which may be less than the
+    /// buffer's length.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
 
-    /// Writes at an offset, and returns the number of bytes, which may not be all. As in Linux, a file that was opened for
-    /// appending ignores the offset.
+    /// Writes at `offset` and returns the number of bytes written, which may be less than
+    /// `bytes.len()`. As on Linux, the offset is ignored if the file was opened in append mode.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<usize>;
 
-    /// Returns a second handle to the open file. Both share one position.
+    /// Returns another handle to the same open file. The two handles share a cursor.
     fn try_clone(&self) -> io::Result<File>;
 
-    /// Fills the buffer from an offset on, or fails with [`ErrorKind::UnexpectedEof`].
+    /// Fills the buffer with the bytes starting at `offset`. Fails with
+    /// [`ErrorKind::UnexpectedEof`] if the file is too short.
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let mut done = 0;
         while done < buffer.len() {
@@ -161,7 +183,7 @@ pub trait FileExt {
         Ok(())
     }
 
-    /// Writes all bytes from an offset on.
+    /// Writes all of `bytes`, starting at `offset`.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let mut done = 0;
         while done < bytes.len() {

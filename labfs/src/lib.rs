@@ -1,44 +1,58 @@
-//! Files, with the names and errors of [`std::fs`] on Linux. In a simulation they are simulated; otherwise they are real.
+//! A simulated file system for testing crash recovery.
+//!
+//! The API and its errors follow [`std::fs`] on Linux. Outside a simulation, the same calls use the
+//! real file system.
 //!
 //! ```
 //! # labrt::sim::run(labrt::sim::Config::with_seed(1), || -> std::io::Result<()> {
-//! labfs::write("result.tmp", "42")?; // others may see a part of it
-//! labfs::rename("result.tmp", "result")?; // they see all of it, or nothing
+//! labfs::write("result.tmp", "42")?; // readers may see a partial file
+//! labfs::rename("result.tmp", "result")?; // readers see the whole file or no file
 //! assert_eq!(labfs::read_to_string("result")?, "42");
 //! # Ok(()) }).result.unwrap().unwrap();
 //! ```
 //!
-//! - Each node has a [`Volume`] of its own, which outlasts its crashes. A test can let several share one, as Lab 1 does.
-//! - Each operation takes some microseconds, in which other tasks run and the node may crash. A write lands in up to
-//!   three pieces, which readers can see, but two writes never mix. All other changes are atomic.
-//! - A crash keeps what has landed. A [power loss](Volume::lose_power) may keep only what was synced.
-//! - The disk has no errors, unless a test asks for a [`DiskFault`].
-//! - Changes are logged under the topic `file`, and so appear in the timeline.
-//! - Methods of [`Path`], such as `exists` and `is_file`, look at the real disk. Use [`exists`] and [`metadata`].
-//! - `/` is the working directory. As on ext4, a name has at most 255 bytes, and a file less than 16 TiB.
-//! - Out of scope: links, permissions, times, locks, and damage to data that was synced.
+//! Code under test uses [`File`] and the free functions. Tests use [`Volume`] to inspect files and
+//! to simulate power losses.
+//!
+//! - Each node has a separate [`Volume`], which survives crashes. A test can share one volume
+//!   between nodes, as Lab 1 does.
+//! - Each operation takes some microseconds of virtual time, during which other tasks run and the
+//!   node may crash.
+//! - A write is applied in up to three pieces, so readers can see a partial write, but two writes
+//!   never interleave. All other changes are atomic.
+//! - A crash keeps every piece that has been applied. A [power loss](Volume::lose_power) may
+//!   discard anything that was not synced.
+//! - Disk errors occur only if the test enables a [`DiskFault`].
+//! - Changes are logged under the `file` topic, so they appear in the timeline.
+//! - [`Path`] methods such as `exists` and `is_file` bypass the simulation and access the real
+//!   disk. Use [`exists`] and [`metadata`] instead.
+//! - The working directory is `/`. As on ext4, file names are limited to 255 bytes, and files must
+//!   be smaller than 16 TiB.
+//! - Out of scope: links, permissions, timestamps, file locks, and corruption of synced data.
 //!
 //! # What a power loss leaves
 //!
-//! | | labfs | POSIX promises | ext4, with its default options |
+//! | Operation | labfs | POSIX guarantee | ext4 with default options |
 //! | --- | --- | --- | --- |
-//! | a sync of a file | saves what was written before the sync began | the same | the same |
-//! | unsynced writes | any of them are kept, in any order, within a file and across files | nothing | any order |
-//! | one unsynced write | can be cut at any byte, and can lose its beginning or its middle. No byte outside it changes | nothing | can be cut between sectors |
-//! | the same, with [atomic sectors](Volume::assume_atomic_sectors) | is cut only between sectors. A sector that keeps it also keeps the earlier writes | nothing | the same as labfs, if the device writes sectors atomically |
-//! | an unsynced append | the file can grow without the data, fully or to a multiple of 4,096, and then holds zeros, or [garbage](DiskFault::Garbage) on request | nothing | the same, with zeros (seen) |
-//! | an unsynced `set_len` or truncation | is kept or lost. A lost truncation can leave the old size, with zeros between the cut and the next multiple of 4,096 | nothing | the same as labfs (seen) |
-//! | a rename | is kept or lost as a whole, and does not save the file's data | atomic only while the system runs | atomic, but the file can be empty, or hold only zeros even if it replaces another (seen) |
-//! | unsynced names, by default | are lost from some point on. A sync of a file saves its creation, and a sync of any directory all names | nothing | about the same as labfs |
-//! | unsynced names, [strictly](Volume::require_directory_syncs) | any are lost, though changes of one name keep their order. Only a sync of its own directory saves a name; for a rename, that of the new name | nothing; Linux's `fsync(2)` asks for a sync of the directory | more lenient |
-//! | a [failed sync](DiskFault::FailedSync), on request | its writes stay readable, but may never be saved, even if the next sync succeeds | nothing about those writes | the same as labfs |
+//! | File sync | Persists everything written before the sync began. | Same as labfs. | Same as labfs. |
+//! | Several unsynced writes | Any subset may survive, regardless of order, within a file and across files. | None. | May be persisted in any order. |
+//! | One unsynced write | May be torn at any byte, and may lose its beginning or middle. Bytes outside the write never change. | None. | May be torn at sector boundaries. |
+//! | One unsynced write, with [atomic sectors](Volume::assume_atomic_sectors) | Is torn only at sector boundaries. If it survives in a sector, so do earlier writes to that sector. | None. | Same as labfs, if the device writes sectors atomically. |
+//! | Unsynced append | The file may grow, to its full size or to a multiple of 4,096 bytes, while the data is lost. The gap contains zeros, or [garbage](DiskFault::Garbage) if enabled. | None. | Same as labfs, with zeros (observed). |
+//! | Unsynced `set_len` or truncation | May be kept or lost. A lost truncation may leave the old size, but with zeros from the truncation point to the next multiple of 4,096 bytes. | None. | Same as labfs (observed). |
+//! | Rename | Is kept or lost atomically, and does not persist the file's data. | Atomic only while the system stays up. | Atomic, but the file may be empty, or contain only zeros even if it replaced another file (observed). |
+//! | Unsynced directory changes, by default | All changes after some point are lost. Syncing a file persists its creation, and syncing any directory persists all directory changes. | None. | Roughly the same as labfs. |
+//! | Unsynced directory changes, in [strict mode](Volume::require_directory_syncs) | Any subset may be lost, but changes to the same name stay in order. An entry is durable only after its own directory is synced (for a rename, the destination directory). | None. Linux's `fsync(2)` says to sync the directory. | More lenient than labfs. |
+//! | [Failed sync](DiskFault::FailedSync), if enabled | The affected writes stay readable but may never be persisted, even if the next sync succeeds. | None for those writes. | Same as labfs. |
 //!
-//! The seed favours what recovery code tends to overlook, such as a cut within the first bytes of a long write.
+//! The random choices are biased towards cases that recovery code tends to overlook, such as a long
+//! write that is torn within its first few bytes.
 //!
-//! The states marked *seen* were left by Linux 7.3 on a loop device, with blocks of 4,096 bytes and the default options, which
-//! include `data=ordered`, `delalloc`, `dioread_nolock` and `auto_da_alloc`. `tests/ext4.rs` repeats that experiment. The rest of
-//! the column rests on the kernel's documentation, on Pillai et al., *All File Systems Are Not Created Equal* (OSDI 2014),
-//! and on Rebello et al., *Can Applications Recover from fsync Failures?* (ATC 2020).
+//! The outcomes marked *observed* occurred on Linux 7.3, on a loop device with 4,096-byte blocks
+//! and the default options, which include `data=ordered`, `delalloc`, `dioread_nolock` and
+//! `auto_da_alloc`. `tests/ext4.rs` reproduces that experiment. The rest of the ext4 column is
+//! based on the kernel documentation, on Pillai et al., *All File Systems Are Not Created Equal*
+//! (OSDI 2014), and on Rebello et al., *Can Applications Recover from fsync Failures?* (ATC 2020).
 
 #![expect(clippy::missing_errors_doc, reason = "the errors are those of std::fs")]
 
@@ -67,7 +81,7 @@ use tree::Tree;
 use volume::Place;
 pub use volume::{Action, Operation, Volume};
 
-/// What is known of a file or a directory.
+/// The type and size of a file or directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Metadata {
     /// `None` for a directory.
@@ -96,7 +110,7 @@ impl Metadata {
     }
 }
 
-/// An entry of a directory.
+/// A directory entry, as returned by [`read_dir`].
 #[derive(Debug, Clone)]
 pub struct DirEntry(PathBuf);
 
@@ -112,7 +126,7 @@ impl DirEntry {
     }
 }
 
-/// The entries of a directory.
+/// An iterator over the entries of a directory.
 pub type ReadDir = vec::IntoIter<io::Result<DirEntry>>;
 
 /// Returns the contents of a file.
@@ -148,7 +162,7 @@ pub fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u64> {
     target.write_all(&bytes).map(|()| bytes.len() as u64)
 }
 
-/// Renames a file or a directory atomically, and replaces what had the new name.
+/// Atomically renames a file or directory, replacing `to` if it exists.
 pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     let (from, to) = (from.as_ref(), to.as_ref());
     match Place::here()? {
@@ -175,17 +189,17 @@ fn rename_real(from: &Path, to: &Path) -> io::Result<()> {
     }
 }
 
-/// Removes a file. It can still be used where it is open.
+/// Removes a file. Handles that are already open remain usable.
 pub fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
     on_path(Action::Remove, path.as_ref(), fs::remove_file, Tree::remove_file)
 }
 
-/// Creates a directory in one that exists.
+/// Creates a directory. Its parent must already exist.
 pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
     on_path(Action::Create, path.as_ref(), fs::create_dir, Tree::create_dir)
 }
 
-/// Creates a directory and those above it, unless they exist.
+/// Creates a directory and any missing parents. Succeeds if the directory already exists.
 pub fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     let path = path.as_ref();
     if let Place::Real(root) = Place::here()? {
@@ -208,7 +222,7 @@ pub fn remove_dir(path: impl AsRef<Path>) -> io::Result<()> {
     on_path(Action::Remove, path.as_ref(), fs::remove_dir, Tree::remove_dir)
 }
 
-/// Removes a directory and all that is in it, one entry at a time.
+/// Removes a directory and its contents, one entry at a time.
 pub fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     // Here, `metadata` would follow a link out of the directory.
     if let Place::Real(root) = Place::here()? {
@@ -221,7 +235,7 @@ pub fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     remove_dir(path)
 }
 
-/// Returns the entries of a directory, by name.
+/// Returns the entries of a directory, sorted by name.
 pub fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
     let path = path.as_ref();
     let real = |path| fs::read_dir(path)?.map(|entry| Ok(entry?.file_name())).collect();
@@ -230,13 +244,13 @@ pub fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
     Ok(names.iter().map(|name| Ok(DirEntry(path.join(name)))).collect::<Vec<_>>().into_iter())
 }
 
-/// Returns the kind and the size of what is at a path.
+/// Returns the type and size of the file or directory at `path`.
 pub fn metadata(path: impl AsRef<Path>) -> io::Result<Metadata> {
     let real = |path| Ok(Metadata::of(&fs::metadata(path)?));
     on_path(Action::Read, path.as_ref(), real, |tree, path| Ok(tree.get(path)?.metadata()))
 }
 
-/// Returns `true` if a file or a directory is at a path.
+/// Returns `true` if a file or directory exists at `path`.
 pub fn exists(path: impl AsRef<Path>) -> io::Result<bool> {
     match metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),

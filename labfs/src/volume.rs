@@ -18,17 +18,17 @@ use crate::journal::Rule;
 use crate::path::{Walk, shown};
 use crate::power::BLOCK;
 
-/// The kinds of operations.
+/// The kind of a file system [`Operation`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Action {
     /// Opens a file without changing it.
     Open,
-    /// Creates a directory, or opens a file that it may create or truncate.
+    /// Creates a directory, or opens a file with options that may create or truncate it.
     Create,
     /// Reads a file, a directory or metadata.
     Read,
-    /// Writes one piece.
+    /// Applies one piece of a write. A write has up to three pieces.
     Write,
     /// Sets the length of a file.
     Resize,
@@ -40,15 +40,15 @@ pub enum Action {
     Remove,
 }
 
-/// One atomic step on a volume.
+/// One atomic step on a volume, as passed to hooks such as [`Volume::before_operations`].
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct Operation<'a> {
-    /// What it does.
+    /// The kind of operation.
     pub action: Action,
-    /// The path, as its caller has written it.
+    /// The path, exactly as the caller passed it.
     pub path: &'a Path,
-    /// The new name, in a rename.
+    /// The destination, if this is a rename.
     pub to: Option<&'a Path>,
 }
 
@@ -63,7 +63,7 @@ impl Operation<'_> {
     }
 }
 
-/// Formats it as `renames a to b`.
+/// Formats the operation for logs, as in `renames a to b`.
 impl fmt::Display for Operation<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verb = match self.action {
@@ -81,10 +81,15 @@ impl fmt::Display for Operation<'_> {
     }
 }
 
-/// A test's handle to a file system. Clones refer to the same one.
+/// A node's file system, as seen by a test.
 ///
-/// On the real engine it is a temporary directory, which has no faults and calls no hooks. A node without a volume uses
-/// the paths of its process there.
+/// Use it to inspect files, to hook into file operations, and to simulate power losses. A volume is
+/// tied to the node's name, so a restarted node sees the same files. Clones refer to the same
+/// volume.
+///
+/// On the real engine (real threads and the wall clock), a volume is a temporary directory, with no
+/// faults or hooks. A node that has not been given a volume there resolves paths as the process
+/// does.
 #[derive(Clone)]
 pub struct Volume(Place);
 
@@ -104,57 +109,65 @@ struct Mounts {
 }
 
 fn mounts() -> Arc<Mounts> {
-    sim::local().expect("a volume is used in a run")
+    sim::local().expect("a `Volume` can only be used inside a run")
 }
 
 impl Volume {
-    /// Returns the volume of the node with this name, which need not exist yet.
+    /// Returns the volume of the named node. The node does not have to exist yet.
     ///
     /// # Panics
     ///
-    /// Outside a run, or if the real engine cannot create a directory.
+    /// Panics if called outside a run, or if the real engine cannot create a temporary directory.
     #[track_caller]
     pub fn of(node: &str) -> Volume {
         labrt::harness_only!("Volume::of");
         Volume(Place::of(node))
     }
 
-    /// From now on, on every volume of this run, a name is durable only once its own directory is synced. A test should
-    /// call this first, unless its code may rely on ext4: see [the table](crate#what-a-power-loss-leaves).
+    /// Enables strict mode on every volume in this run: a directory entry is durable only after its
+    /// own directory is synced.
+    ///
+    /// Call this at the start of a test, unless the code under test is allowed to rely on ext4's
+    /// behaviour. See [what a power loss leaves](crate#what-a-power-loss-leaves).
     ///
     /// # Panics
     ///
-    /// Outside a run.
+    /// Panics if called outside a run.
     #[track_caller]
     pub fn require_directory_syncs() {
         labrt::harness_only!("Volume::require_directory_syncs");
         mounts().guarantees.lock().names = Rule::Strict;
     }
 
-    /// From now on, on every volume of this run, crashes and power losses tear writes only between sectors of `size`
-    /// bytes, counted from the start of the file. Call this first if your design relies on that; 512 is the usual size.
+    /// Makes sector writes atomic on every volume in this run.
     ///
-    /// A file can still grow without its data, and a write that returns a short count can still end at any byte.
+    /// Crashes and power losses then tear writes only at file offsets that are multiples of `size`.
+    /// Call this at the start of a test if your design relies on atomic sectors. The usual size is
+    /// 512 bytes.
+    ///
+    /// A file can still grow while the appended data is lost, and a short write can still end at
+    /// any byte.
     ///
     /// # Panics
     ///
-    /// Outside a run, or unless `size` is a power of two of at most 4,096.
+    /// Panics if called outside a run, if `size` is not a power of two, or if it exceeds 4,096.
     #[track_caller]
     pub fn assume_atomic_sectors(size: u64) {
         labrt::harness_only!("Volume::assume_atomic_sectors");
         assert!(
             size.is_power_of_two() && size <= BLOCK,
-            "the size of a sector is a power of two of at most {BLOCK}, not {size}"
+            "invalid sector size {size}: expected a power of two of at most {BLOCK}"
         );
         mounts().guarantees.lock().sector = size;
     }
 
-    /// Makes this the volume of another node as well.
+    /// Shares this volume with another node, so that both see the same files.
     pub fn share_with(&self, node: &str) {
         mounts().places.lock().insert(node.into(), self.0.clone());
     }
 
-    /// Adds a temporary folder, under the names `/tmp` and [`std::env::temp_dir`]. It is outside the working directory.
+    /// Adds a temporary directory outside the working directory. It is available as both `/tmp` and
+    /// [`std::env::temp_dir`].
     pub fn add_temporary_folder(&self) {
         if let Place::Simulated(disk) = &self.0 {
             disk.tree.lock().has_temporary_folder = true;
@@ -174,7 +187,7 @@ impl Volume {
         }
     }
 
-    /// Returns the contents of a file at this instant. This takes no time, and calls no hook.
+    /// Returns the current contents of a file, without advancing virtual time or calling hooks.
     pub fn peek(&self, path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
         match &self.0 {
             Place::Simulated(disk) => {
@@ -184,12 +197,14 @@ impl Volume {
         }
     }
 
-    /// Calls `hook` before each operation, in the task that performs it. It may sleep, or crash the node.
+    /// Registers a hook that runs before each operation, in the task that performs the operation.
+    /// The hook may sleep, or crash the node.
     pub fn before_operations(&self, hook: impl Fn(Operation<'_>) + Send + Sync + 'static) {
         self.add_hook(When::Before, Arc::new(hook));
     }
 
-    /// Calls `hook` at the instant at which an operation has succeeded, in the task that has performed it.
+    /// Registers a hook that runs immediately after each successful operation, in the task that
+    /// performed the operation.
     pub fn after_operations(&self, hook: impl Fn(Operation<'_>) + Send + Sync + 'static) {
         self.add_hook(When::After, Arc::new(hook));
     }
@@ -210,9 +225,11 @@ impl Volume {
         files.chain(tree.journal.unsynced_since).min()
     }
 
-    /// Forgets some of what has not been synced, as the seed decides, and describes each loss. Crash its nodes first.
+    /// Simulates a power loss by discarding some unsynced changes, and returns a description of
+    /// each loss. Crash the nodes that use this volume first.
     ///
-    /// [The table](crate#what-a-power-loss-leaves) says what can be lost.
+    /// The seed determines which changes are lost. See [what a power loss
+    /// leaves](crate#what-a-power-loss-leaves) for the possible outcomes.
     pub fn lose_power(&self) -> Vec<String> {
         self.lose_power_with(&|_| true)
     }
@@ -249,7 +266,7 @@ impl Place {
         }
         // A destructor that runs after its simulation must not remove real files.
         if HAS_SIMULATED.get() {
-            return Err(io::Error::other("the simulation is over, or is being observed"));
+            return Err(io::Error::other("cannot use files after a simulation or in an observer"));
         }
         let mounted =
             |mounts: Arc<Mounts>| mounts.places.lock().get(&Node::current().name()).cloned();

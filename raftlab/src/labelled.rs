@@ -1,10 +1,12 @@
-//! Labels for messages whose bytes mean nothing to a reader.
+//! Human-readable labels for opaque messages.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A part of a request or a reply, with a label for reports, logs and timelines. Use it for a library's own packets.
+/// A value in a request or reply, with a label to show in reports, logs and timelines.
 ///
-/// Only the value is sent, so a label changes no run. Its first 64 bytes are shown.
+/// Use this when a library encodes its own packets, which would otherwise appear as raw bytes. Only
+/// the value is sent, so adding a label does not affect the run. Output shows the first 64 bytes of
+/// the label.
 ///
 /// ```
 /// use raftlab::net::{Labelled, Peer, Rpc};
@@ -23,20 +25,20 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// ```
 #[derive(Debug, Clone)]
 pub struct Labelled<T> {
-    /// What the receiver gets.
+    /// The value that is sent to the receiver.
     pub value: T,
     /// `None` at the receiver.
     label: Option<String>,
 }
 
 impl<T> Labelled<T> {
-    /// Gives a value a label.
+    /// Attaches a label to a value.
     pub fn new(label: impl Into<String>, value: T) -> Labelled<T> {
         Labelled { value, label: Some(label.into()) }
     }
 }
 
-/// A format for people, such as JSON, gets `{label: value}`, which cannot be read back.
+/// Human-readable formats such as JSON produce `{label: value}`, which cannot be deserialized.
 impl<T: Serialize> Serialize for Labelled<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match &self.label {

@@ -1,7 +1,7 @@
 #![cfg_attr(feature = "test", doc = include_str!("../README.md"))]
 #![cfg_attr(
     not(feature = "test"),
-    doc = "What servers use. The feature `test` adds the tester and the manual."
+    doc = "The API for server code. Enable the `test` feature for the test API and the manual."
 )]
 
 mod labelled;
@@ -12,14 +12,14 @@ pub use labrt::node::exit;
 pub use labrt::{channel, collections, sync, thread, time};
 pub use {labfs as fs, labgob as codec, serde, tracing};
 
-/// Calls and one-way messages between nodes.
+/// RPCs and one-way messages between nodes.
 pub mod net {
     pub use labrpc::{ClientEnd as Peer, NoReply, Rpc, Service};
 
     pub use crate::labelled::Labelled;
 }
 
-/// Random numbers that the seed decides.
+/// Random numbers derived from the run's seed.
 pub mod rand {
     pub use ::rand::RngExt;
     pub use ::rand::seq::{IndexedRandom, SliceRandom};

@@ -1,4 +1,4 @@
-//! Records what clients see, and checks it against a model.
+//! Records client operations and checks them against a model.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -12,9 +12,48 @@ use linearize::model::{self, Model, Verdict};
 use linearize::{Budget, check_model};
 use parking_lot::Mutex;
 
-/// The operations of all clients, which must be linearizable by a [`Model`]. Clones refer to the same history.
+/// A record of client operations that is checked for linearizability against a [`Model`].
 ///
-/// It is checked when the story ends. The report names the first operation that fits no order, and the timeline opens there.
+/// Wrap each client operation in [`perform`](Self::perform), which records its call and its return.
+/// Clones share the same history, so each client task can have one.
+///
+/// The history is checked automatically when the scenario ends. If it is not linearizable, the
+/// report names the first operation that cannot be linearized, and the timeline opens at that
+/// operation.
+///
+/// ```
+/// use raftlab::test::{History, Model, scenario};
+///
+/// /// A counter whose only operation adds a number and returns the sum.
+/// struct Counter;
+///
+/// impl Model for Counter {
+///     type Op = u64;
+///     type Output = u64;
+///     type State = u64;
+///
+///     fn initial(&self) -> u64 {
+///         0
+///     }
+///
+///     fn step(&self, count: &u64, add: &u64, output: Option<&u64>) -> Option<u64> {
+///         let sum = count + add;
+///         output.is_none_or(|output| *output == sum).then_some(sum)
+///     }
+/// }
+///
+/// scenario("a counter adds up").run(|world| {
+///     let history = History::new(world, Counter);
+///     let client = world.client();
+///     let mut count = 0;
+///     for add in [2, 3] {
+///         history.perform(&client, add, |add| {
+///             count += add; // a real test would call a server here
+///             Some(count)
+///         });
+///     }
+/// });
+/// ```
 pub struct History<M: Model>(Arc<Shared<M>>);
 
 struct Shared<M: Model> {
@@ -35,7 +74,7 @@ where
         + Sync
         + 'static,
 {
-    /// Creates an empty history in a world.
+    /// Creates an empty history that is checked when the world's scenario ends.
     pub fn new(world: &World, model: M) -> History<M> {
         let history = History(Arc::new(Shared { model, history: Mutex::default() }));
         let [ended, failing, drawn] = [(); 3].map(|()| history.clone());
@@ -45,8 +84,12 @@ where
         history
     }
 
-    /// Lets a client perform an operation, and returns its result. If `action` returns `None`, the outcome is unknown:
-    /// the operation may take effect at any later time, or never. Shrinking may leave it out, which also gives `None`.
+    /// Runs `action` on the client's node, records it as the operation `op`, and returns its
+    /// result.
+    ///
+    /// `action` should return `None` if the outcome is unknown, for example after a timeout. The
+    /// checker then allows the operation to take effect at any later time, or never. This method
+    /// also returns `None` if shrinking omits the operation.
     pub fn perform(
         &self,
         client: &Client,
@@ -62,7 +105,8 @@ where
         recorded.flatten()
     }
 
-    /// Fails the run unless the operations so far are linearizable. It also fails if the check cannot decide.
+    /// Checks the operations recorded so far, and fails the run if they are not linearizable or if
+    /// the check is inconclusive.
     pub fn check(&self) {
         if let Some(failure) = self.failure(Budget::default()) {
             failure.raise();
@@ -76,14 +120,14 @@ where
             Verdict::NotLinearizable(found) => Failure::safety("what clients saw is not linearizable")
                 .expected("each operation takes effect at one instant between its call and its return, as in the model")
                 .observed(format!(
-                    "{}, which fits no order. One order of the earlier operations leads to the state {}",
+                    "{}, which cannot be linearized. One valid order of the earlier operations ends in the state {}",
                     describe(&history[found.operation]),
                     shown(&found.state)
                 ))
                 .always(),
             Verdict::Unknown { used_up, .. } => Failure::undecided_history()
-                .observed(format!("it ran out of {used_up} for {} operations", history.operations().len()))
-                .hint("whether fewer operations can overlap or stay unknown; and `Model::key` and `Model::is_read_only`")
+                .observed(format!("the checker ran out of {used_up} on {} operations", history.operations().len()))
+                .hint("whether you can reduce overlapping or unanswered operations, or implement `Model::key` and `Model::is_read_only`")
                 .with_history(history.operations().iter().map(|it| describe(it) + "\n").collect()),
         })
     }

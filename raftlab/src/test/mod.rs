@@ -1,5 +1,7 @@
-//! The tester. A test is a *story*: it starts servers in a [`World`], injects faults, and states what it expects, with
-//! `assert!`, a [`Failure`] or a [`History`].
+//! The API for writing simulation tests.
+//!
+//! A test is a *scenario*: a closure that starts servers in a [`World`], injects faults, and checks
+//! the outcome with `assert!`, a [`Failure`] or a [`History`].
 //!
 //! ```
 //! use raftlab::net::Service;
@@ -12,7 +14,15 @@
 //! });
 //! ```
 //!
-//! [The first page](crate#faults) lists every fault that a story can inject.
+//! - [`scenario`] creates a [`Test`], which runs the closure once for each seed.
+//! - [`start`] starts a [`Group`] of servers, which you can crash, pause and partition.
+//! - [`lose_power`] and [`set_disk_fault`] inject storage faults.
+//! - A [`Client`] performs operations, and a [`History`] checks that they are linearizable.
+//!
+//! A failing run can be *shrunk*: the harness reruns it with some faults and operations omitted, to
+//! find a smaller run that still fails.
+//!
+//! The [fault reference](crate#faults) lists every fault that a scenario can inject.
 
 mod history;
 
@@ -30,7 +40,10 @@ pub use linearize::model::Model;
 pub use self::history::History;
 use crate::net::{Peer, Service};
 
-/// Creates a test with this title. [`Test::run`] runs its story on ten seeds, or as the `LAB_` variables say.
+/// Creates a test with the given title.
+///
+/// Pass the scenario to [`Test::run`], which runs it on ten seeds unless the `LAB_` environment
+/// variables say otherwise.
 #[track_caller]
 pub fn scenario(title: &'static str) -> Test {
     static ADVICE: Once = Once::new();
@@ -45,10 +58,13 @@ pub fn scenario(title: &'static str) -> Test {
     Test::new("", title)
 }
 
-/// Starts the servers `S0`, `S1`, ... At each start of one, `boot` gets its number and a handle to every server, and returns
-/// its handlers. The tasks that it spawns end with a crash; its [files](crate::fs) stay.
+/// Starts a group of servers named `S0`, `S1`, and so on.
 ///
-/// For several groups, or to look into a running server, use [`World::start_group`].
+/// `boot` is called each time a server starts or restarts. It receives the server's index and a
+/// handle to every server, and returns the server's RPC handlers. A crash kills the tasks that the
+/// server has spawned, but keeps its [files](crate::fs).
+///
+/// To start several groups, or to inspect a running server, use [`World::start_group`].
 pub fn start(
     world: &World,
     servers: usize,
@@ -61,7 +77,8 @@ pub fn start(
     })
 }
 
-/// Crashes a server, lets its files [lose what was not synced](Volume::lose_power), and starts and connects it again.
+/// Simulates a power loss: crashes the server, [discards some of its unsynced
+/// data](Volume::lose_power), then restarts and reconnects it.
 pub fn lose_power(servers: &Group, server: ServerId) {
     servers.crash(server);
     // Unless shrinking has left the crash out.
@@ -91,15 +108,18 @@ pub fn lose_power(servers: &Group, server: ServerId) {
     servers.bring_up(server);
 }
 
-/// From now on, a server's disk has this fault with this probability, at each operation that it can hit. A probability of 0
-/// ends it. Each occurrence is a fault of its own, which shrinking can leave out, and which a report quotes.
+/// Enables a fault on a server's disk.
+///
+/// From now on, the fault occurs with the given probability in each operation to which it applies.
+/// A probability of 0 disables it. Each occurrence counts as a separate fault, which reports list
+/// and shrinking can omit.
 ///
 /// # Panics
 ///
-/// If the probability is not between 0 and 1.
+/// Panics if the probability is not between 0 and 1.
 #[track_caller]
 pub fn set_disk_fault(servers: &Group, server: ServerId, fault: DiskFault, probability: f64) {
-    assert!((0.0..=1.0).contains(&probability), "a probability is from 0 to 1, not {probability}");
+    assert!((0.0..=1.0).contains(&probability), "probability {probability} is not in 0.0..=1.0");
     let kind = match fault {
         DiskFault::Full => StoryFault::FULL_DISK,
         DiskFault::ReadError => StoryFault::READ_ERROR,
