@@ -41,7 +41,7 @@ fn check_file(file: &Path) -> Result<(), String> {
             Err(format!("not linearizable\n{}", violation.explain(&history)))
         }
         CheckResult::Unknown(undecided) => {
-            Err(format!("unknown: its budget of {} is used up", undecided.used_up))
+            Err(format!("unknown: the checker ran out of {}", undecided.used_up))
         }
     }
 }

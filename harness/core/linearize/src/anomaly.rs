@@ -2,22 +2,23 @@
 
 use crate::kv::KvOp;
 
-/// A write that an answer lacks, or contains twice. `W` identifies the write.
+/// A write that is missing from, or duplicated in, the result of a get. `W` identifies the write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Anomaly<W> {
-    /// The answer lacks this write, but contains later ones.
+    /// The result lacks this write, but contains later ones.
     Missing(W),
-    /// The answer contains this write twice.
+    /// The result contains this write twice.
     Twice(W),
 }
 
-/// Returns the first anomaly of `answer`, which a get of `key` returned, given the writes in the order in which a
-/// correct service executes them.
+/// Finds the first missing or duplicated write in `answer`, the value that a get of `key` returned.
 ///
-/// Returns `None` if the answer was the value at some time: it may be stale, but has no other anomaly. Also returns
-/// `None` if it does not begin like any value, or continues in a way that no write explains.
+/// `executed` lists the operations in the order in which a correct service executes them. Gets, and
+/// operations on other keys, are ignored.
 ///
-/// `executed` may contain all gets, puts and appends; gets and operations on other keys are ignored.
+/// Returns `None` if the key held `answer` at some point, even if the read was stale. Also returns
+/// `None` if the start of `answer` matches none of the key's values, or if it continues with text
+/// that no write explains.
 ///
 /// ```
 /// use linearize::{Anomaly, KvOp, anomaly};

@@ -1,23 +1,27 @@
 //! What a search may use.
 
-/// Limits for the search. They count steps, comparisons and bytes, not time, so that the verdict is the same on every
-/// machine. Keys whose answers identify the writes need no search, and are decided with any budget.
+/// Resource limits for the search.
+///
+/// The limits count steps, comparisons and bytes rather than time, so the verdict is the same on
+/// every machine. If the values read from a key identify the writes that produced them, that key
+/// needs no search and can be checked with any budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
-    /// Steps of the search, over all keys. A step tries one operation in one state, which takes about
-    /// 100 ns to 1 µs.
+    /// The maximum number of search steps, across all keys. A step tries one operation in one
+    /// state, and takes about 100 ns to 1 µs.
     pub steps: u64,
-    /// Comparisons of values, and of visited positions (one for each 64 bits of a set of operations), over all keys.
-    /// A single step may need many. Each takes a few nanoseconds.
+    /// The maximum number of comparisons of values and of cached search positions, across all keys.
+    /// Comparing two sets of operations counts once per 64 bits. A single step may need many
+    /// comparisons, each of which takes a few nanoseconds.
     pub work: u64,
-    /// Memory for the positions visited, in bytes, over all keys.
+    /// The maximum size of the cache of search positions, in bytes, across all keys.
     pub bytes: u64,
 }
 
 impl Budget {
     pub(crate) const NOTHING: Self = Self { steps: 0, work: 0, bytes: 0 };
 
-    /// Creates a budget of `steps` steps, and the default amount of everything else.
+    /// Creates a budget with the given step limit, and defaults for the other limits.
     pub fn of_steps(steps: u64) -> Self {
         Self { steps, ..Self::default() }
     }
@@ -50,8 +54,8 @@ impl Budget {
 }
 
 impl Default for Budget {
-    /// Creates a budget of two million steps, which take a few seconds at most and are hundreds of times
-    /// what the history of a correct server needs. The memory is half of what a graded run has.
+    /// Creates a budget of two million steps. That takes a few seconds at most, and is hundreds of
+    /// times what a correct server's history needs. The memory limit is half that of a graded run.
     fn default() -> Self {
         Self { steps: 2_000_000, work: 1_000_000_000, bytes: 512 << 20 }
     }

@@ -15,11 +15,13 @@ use crate::verdict::{CheckResult, Orders, Proof, Undecided};
 /// Steps that the search of each key gets in the first round; the number doubles in each further round.
 const FIRST_SLICE: u64 = 256;
 
-/// Looks for an order of the operations in which each takes effect between its call and its return, and
-/// gives the recorded answer.
+/// Checks whether a key/value history is linearizable.
 ///
-/// The result depends only on the arguments. The keys are searched in turns of growing length, so
-/// that a violation in one is found even if another is too hard; the first one found is reported.
+/// It searches for an order in which each operation takes effect between its call and its return,
+/// and produces its recorded result.
+///
+/// The check is deterministic. Keys are searched round-robin, with more steps in each round, so a
+/// hard key cannot hide a violation in another. The first violation found is reported.
 pub fn check(history: &History, budget: Budget) -> CheckResult {
     let mut running = Vec::new();
     let mut orders = Orders::new();

@@ -14,7 +14,8 @@ const SHOWN: usize = 72;
 const LISTED: usize = 8;
 
 impl Violation {
-    /// Explains in sentences why the history is not linearizable. `history` must be the one that was checked.
+    /// Returns a human-readable explanation of the violation. `history` must be the history that
+    /// was checked.
     pub fn explain(&self, history: &History) -> String {
         let culprit = &history[self.operation];
         let mut text = format!(
@@ -54,7 +55,7 @@ impl Violation {
         let operations = if count == 1 { "operation" } else { "operations" };
         let _ = write!(
             text,
-            "  {all} that returned before can be explained by an order of {count} {operations} that leaves {key} at {value}{answer}."
+            "  {all} that returned earlier can be explained by an order of {count} {operations} that leaves {key} at {value}{answer}."
         );
         text
     }

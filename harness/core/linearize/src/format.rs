@@ -1,6 +1,7 @@
-//! Histories as text. A test that fails because of its history writes it to a file in this format.
+//! A text format for histories. A test that fails its linearizability check saves the history in
+//! this format.
 //!
-//! There is one line for each event, in the order in which the events happened:
+//! Each line is one event, and the lines are in the order in which the events happened:
 //!
 //! ```text
 //! # process, invoke|ok, operation, value [, time]
@@ -11,20 +12,27 @@
 //! C2, invoke, append, x !, 0.0025s
 //! ```
 //!
-//! - *process*: the client's name, any word. A process executes one operation at a time.
-//! - `invoke`: the operation is called. The value is the key, and what is put or appended.
-//! - `ok`: it returned. The value is the answer to a `get`, and does not matter otherwise. An operation without
-//!   such a line may take effect at any time after its call, or never.
-//! - `fail`, in place of `ok`: it is known to have had no effect, and is left out of the history.
-//! - `info`, in place of `ok`: the process no longer waits for it. This means the same as no line.
-//! - *operation*: `get`, `put` or `append`.
-//! - *time*: a number and `s`, `ms`, `us` or `ns`. It is only for display: the order of the lines alone decides the
-//!   order of events.
+//! - *process* is the client's name, which can be any word. A process executes one operation at a
+//!   time.
+//! - *operation* is `get`, `put` or `append`.
+//! - *time* is a number followed by `s`, `ms`, `us` or `ns`. It is used only for display, and does
+//!   not affect the order of events.
 //!
-//! Spaces around fields do not matter. Words are separated by spaces; a word with spaces, commas or
-//! quotes in it, or an empty one, is written as a JSON string. Empty lines, and lines that begin with `#`, are
-//! skipped. After a comment that contains `invoke|ok|fail|info`, as in files of the first release, the answer `?`
-//! without quotes stands for one that is not known.
+//! | Event | Meaning |
+//! | --- | --- |
+//! | `invoke` | The operation was called. *value* is the key, followed by the text to put or append. |
+//! | `ok` | The operation returned. *value* is the result of a `get`, and is ignored otherwise. |
+//! | `fail` | The operation is known to have had no effect, and is dropped from the history. |
+//! | `info` | The process stopped waiting. The operation may take effect at any time after its call, or never. |
+//!
+//! An operation that has only an `invoke` line is treated as if it had ended with `info`.
+//!
+//! Spaces around fields are ignored, and words within a field are separated by spaces. Write a word
+//! as a JSON string if it is empty or contains spaces, commas or quotes. Blank lines and lines that
+//! start with `#` are skipped.
+//!
+//! Files from the first release start with a comment that contains `invoke|ok|fail|info`. After
+//! such a comment, an unquoted `?` means that the result is unknown.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,21 +41,21 @@ use std::time::Duration;
 use crate::history::{History, Moment, OpId};
 use crate::kv::{KvOp, KvOutput};
 
-/// An invalid line of a history.
+/// An error in a history file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {message}")]
 pub struct ParseError {
-    /// Number of the line, from 1.
+    /// The line number, starting at 1.
     pub line: u32,
-    /// What is wrong with it.
+    /// A description of the problem.
     pub message: String,
 }
 
-/// Reads a history in the format described in the [module](self).
+/// Parses a history in the [text format](self).
 ///
 /// # Errors
 ///
-/// For the first line that is invalid, or that cannot follow those before it.
+/// Returns an error for the first line that is malformed or inconsistent with earlier lines.
 pub fn parse(text: &str) -> Result<History, ParseError> {
     let mut reader = Reader::default();
     for (line, content) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
@@ -112,7 +120,7 @@ impl Reader {
         let time = match rest {
             [] | [_] => default_time,
             [_, time] => parse_time(time)?,
-            _ => return Err("expected one time at the end".into()),
+            _ => return Err("too many fields: only a time may follow the value".into()),
         };
 
         let (process, name) = (process.text.as_str(), name.text.to_lowercase());
@@ -127,7 +135,7 @@ impl Reader {
                     }
                     ("get", [word]) => KvOutput::value(word.text.as_str()),
                     ("get", _) => {
-                        return Err("a get answers with one value; the empty one is \"\"".into());
+                        return Err("get must return one value; if empty, write \"\"".into());
                     }
                     _ => KvOutput::Done,
                 };
@@ -182,9 +190,9 @@ fn operation(name: &str, arguments: &[Word]) -> Result<KvOp, String> {
         ("get", [key]) => Ok(KvOp::get(key.text.as_str())),
         ("put", [key, value]) => Ok(KvOp::put(key.text.as_str(), value.text.as_str())),
         ("append", [key, value]) => Ok(KvOp::append(key.text.as_str(), value.text.as_str())),
-        ("get", _) => Err("a get is called with a key".into()),
-        ("put" | "append", _) => Err(format!("{name} is called with a key and a value")),
-        _ => Err(format!("the operations are get, put and append, not {name:?}")),
+        ("get", _) => Err("get requires exactly one key".into()),
+        ("put" | "append", _) => Err(format!("{name} requires a key and a value")),
+        _ => Err(format!("expected get, put or append, not {name:?}")),
     }
 }
 
@@ -210,7 +218,7 @@ fn fields(line: &str) -> Result<Vec<Vec<Word>>, String> {
     while let Some(first) = rest.chars().next() {
         count += 1;
         if count > MAX_WORDS {
-            return Err(format!("it has more than {MAX_WORDS} words and commas"));
+            return Err(format!("too long: more than {MAX_WORDS} words and commas"));
         }
         let words = fields.last_mut().expect("never empty");
         if first == ',' {
@@ -219,7 +227,7 @@ fn fields(line: &str) -> Result<Vec<Vec<Word>>, String> {
         } else if first == '"' {
             let mut strings = serde_json::Deserializer::from_str(rest).into_iter::<String>();
             let Some(Ok(text)) = strings.next() else {
-                return Err(format!("this is not a JSON string: {rest}"));
+                return Err(format!("invalid JSON string: {rest}"));
             };
             rest = &rest[strings.byte_offset()..];
             words.push(Word { text, is_quoted: true });
@@ -249,7 +257,7 @@ fn parse_time(words: &[Word]) -> Result<Duration, String> {
         .ok_or_else(|| format!("expected a time such as 1.25s, not {text:?}"))
 }
 
-/// Writes a history so that [`parse`] reads the same one back, with times to the nanosecond.
+/// Formats a history as text that [`parse`] reads back unchanged, with nanosecond timestamps.
 pub fn write(history: &History) -> String {
     let mut lines = vec![String::new(); 2 * history.len()];
     for (_, operation) in history.operations() {

@@ -12,11 +12,11 @@ use crate::kv::{KvOp, KvOutput};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OpId(pub usize);
 
-/// When something happened.
+/// The position and time of a call or return.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
-    /// Place among all calls and returns of the history, from 0. This, and not the time, decides the
-    /// order of events.
+    /// The zero-based position among all calls and returns in the history. The checker orders
+    /// events by this field, not by `time`.
     pub place: u64,
     /// Time since the history began; only for display.
     pub time: Duration,
@@ -31,7 +31,7 @@ impl Moment {
     }
 }
 
-/// One operation of one client.
+/// A recorded client operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation {
     /// The client that called it.
@@ -40,12 +40,12 @@ pub struct Operation {
     pub op: KvOp,
     /// When it was called. It takes effect after this.
     pub called: Moment,
-    /// How it ended.
+    /// Whether it returned, and with what result.
     pub outcome: Completion,
 }
 
 impl Operation {
-    /// Returns the moment at which the operation returned, and its answer, or `None` if it has not returned.
+    /// Returns when the operation returned and its result, or `None` if it is still pending.
     pub fn returned(&self) -> Option<(Moment, &KvOutput)> {
         match &self.outcome {
             Completion::Returned { at, output } => Some((*at, output)),
@@ -54,23 +54,38 @@ impl Operation {
     }
 }
 
-/// How an operation ended.
+/// Whether an operation has returned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Completion {
-    /// It returned, and took effect before that.
+    /// The operation returned, so it took effect between its call and `at`.
     Returned {
         /// When it returned.
         at: Moment,
-        /// The answer.
+        /// The result that the client received.
         output: KvOutput,
     },
-    /// It has not returned: it may take effect at any time after its call, or never.
+    /// The operation is pending. It may take effect at any time after its call, or never.
     Open,
 }
 
-/// All operations of all clients, and the order of their calls and returns.
+/// A record of all clients' operations on a key/value store, and the input to
+/// [`check`](crate::check).
 ///
-/// Calls and returns must be recorded in the order in which they happened.
+/// Calls and returns must be recorded in the order in which they happened, because timestamps are
+/// used only for display. Each operation returns at most once. To record from several tasks, use a
+/// [`Recorder`].
+///
+/// ```
+/// use linearize::{Budget, History, KvOp, KvOutput, check};
+/// use std::time::Duration;
+///
+/// let ms = Duration::from_millis;
+/// let mut history = History::default();
+/// history.call("C1", ms(1), KvOp::put("x", "a")); // never returns, but may take effect
+/// let read = history.call("C2", ms(2), KvOp::get("x"));
+/// history.returned(read, ms(3), KvOutput::value("a"));
+/// assert!(check(&history, Budget::default()).is_linearizable());
+/// ```
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct History {
     operations: Vec<Operation>,
@@ -91,7 +106,7 @@ impl History {
     ///
     /// # Panics
     ///
-    /// If the operation has already returned.
+    /// Panics if the operation has already returned.
     #[track_caller]
     pub fn returned(&mut self, id: OpId, time: Duration, output: KvOutput) {
         let at = Moment::next(&mut self.events, time);
@@ -124,9 +139,11 @@ impl Index<OpId> for History {
     }
 }
 
-/// A handle with which many clients write one history. Clones are cheap, and share the history.
+/// A handle that lets concurrent clients record into one [`History`]. Clones are cheap, and share
+/// the history.
 ///
-/// The caller passes the time, so any clock can be used. The [crate's example](crate) uses a recorder.
+/// The caller supplies the timestamps, so any clock works. See the [crate documentation](crate) for
+/// an example.
 #[derive(Debug, Clone, Default)]
 pub struct Recorder {
     // Held only briefly, and never across anything that waits, so it is safe in a simulation as well.
@@ -144,7 +161,7 @@ impl Recorder {
     ///
     /// # Panics
     ///
-    /// If the operation has already returned.
+    /// Panics if the operation has already returned.
     pub fn returned(&self, id: OpId, time: Duration, output: KvOutput) {
         self.history.lock().returned(id, time, output);
     }

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use crate::text::{Chain, Piece, Text};
 
-/// An operation of a key/value store in which every key has the value "" at first.
+/// An operation on a key/value store. Every key initially holds the empty string.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KvOp {
     /// Reads the value of a key.
     Get(Arc<str>),
     /// Replaces the value of a key.
     Put(Arc<str>, Text),
-    /// Extends the value of a key.
+    /// Appends to the value of a key.
     Append(Arc<str>, Text),
 }
 
@@ -27,7 +27,7 @@ impl KvOp {
         Self::Put(key.into(), value.into())
     }
 
-    /// Creates an operation that extends the value of `key`.
+    /// Creates an operation that appends to the value of `key`.
     pub fn append(key: impl Into<Arc<str>>, value: impl Into<Text>) -> Self {
         Self::Append(key.into(), value.into())
     }
@@ -49,17 +49,17 @@ impl Display for KvOp {
     }
 }
 
-/// The answer to a [`KvOp`].
+/// The result of a [`KvOp`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KvOutput {
-    /// The answer to a get.
+    /// The value returned by a get.
     Value(Text),
-    /// The answer to a put or an append, which carries no value.
+    /// The result of a put or append, which returns no value.
     Done,
 }
 
 impl KvOutput {
-    /// Creates the answer to a get.
+    /// Creates the result of a get.
     pub fn value(value: impl Into<Text>) -> Self {
         Self::Value(value.into())
     }

@@ -1,5 +1,5 @@
-//! A linearizability checker: determines whether the answers that concurrent clients got can be explained by
-//! executing one operation at a time.
+//! A linearizability checker: determines whether the results that concurrent clients observed could
+//! have come from executing their operations one at a time.
 //!
 //! ```text
 //!                     ┌────── append x "b" ──────┐                    (C1)
@@ -9,9 +9,10 @@
 //!            get x → "a"          get x → "a"      append x "b"
 //! ```
 //!
-//! In a linearizable history, each operation appears to take effect at one instant between its call and
-//! its return (Herlihy and Wing 1990). [`check`] looks for an order of these instants. It returns that
-//! order, or else an operation that cannot fit in any order, and the operations that it contradicts.
+//! In a linearizable history, each operation appears to take effect at one instant between its call
+//! and its return (Herlihy and Wing 1990). [`check`] searches for such an order, called a
+//! *linearization*. If there is none, it returns an operation that cannot be linearized, along with
+//! the operations that it contradicts.
 //!
 //! ```
 //! use linearize::{Budget, KvOp, KvOutput, Recorder, CheckResult, check};
@@ -37,39 +38,44 @@
 //!     r#"C3: get x → "" cannot fit: called at 0.004 s, returned at 0.005 s.
 //!   It contradicts one operation, whatever the others did:
 //!   - C2: get x → "new", which had returned at 0.003 s, before the call at 0.004 s.
-//!   Everything that returned before can be explained by an order of 2 operations that leaves x at "new"; the answer was ""."#
+//!   Everything that returned earlier can be explained by an order of 2 operations that leaves x at "new"; the answer was ""."#
 //! );
 //! ```
 //!
-//! - [`KvOp`] and [`KvOutput`] are the operations of a key/value store, and their answers.
-//! - [`History`] is what the clients saw, and a [`Recorder`] lets many clients write one together. A
-//!   history may contain operations that never returned.
-//! - [`check`] searches within a [`Budget`] of steps and memory, and returns one of the three variants of
-//!   [`CheckResult`]. One of them is "unknown", which is not a pass.
-//! - [`anomaly`] names a write that an incorrect answer lacks, or contains twice.
-//! - [`format`](mod@format) reads and writes histories as text, and documents the format.
-//!   `cargo run --release -p linearize --example check FILE` checks such a history.
-//! - [`check_model`] checks a history of any other object, against a [`model`] of your own.
+//! - [`KvOp`] and [`KvOutput`] are the operations of a key/value store and their results.
+//! - A [`History`] lists the clients' calls and returns, and may include operations that never
+//!   returned. A [`Recorder`] lets concurrent clients share one history.
+//! - [`check`] searches within a [`Budget`] of steps and memory, and returns a [`CheckResult`]. If
+//!   the budget runs out, the result is "unknown", which must not be treated as a pass.
+//! - [`anomaly`] identifies a write that is missing from, or duplicated in, an incorrect result.
+//! - [`format`](mod@format) reads and writes histories as text, and documents the format. To check
+//!   such a file, run `cargo run --release -p linearize --example check FILE`.
+//! - [`check_model`] checks any other kind of object, against a [`model`] that you provide.
 //! - Out of scope: clocks and networks.
 //!
-//! # How it checks
+//! # Algorithm
 //!
-//! If the writes to a key are unique, so that each answer can be cut into them in only one way (`cutter`), then
-//! `blocks` decides the key in O(n log n), however many operations overlap or never return. It decides many other keys
-//! as well. `blame` reduces a violation to a few operations, and has the search check these again.
+//! Each key is checked independently. If the values written to a key are unique, so that every
+//! value read can be split into writes in only one way (the `cutter` module), then `blocks` checks
+//! the key in O(n log n), no matter how many operations overlap or never return. This fast path
+//! also handles many other keys. `blame` reduces a violation to a few operations, and verifies them
+//! with the general search.
 //!
-//! The other keys are searched separately, in turns, so that a violation in one is found even if another is hard. For
-//! each key, the algorithm of Wing and Gong tries the operations that may come next, and Lowe's cache keeps it
-//! from visiting a position (the set of operations done, and the value) twice. Five things are added:
+//! The remaining keys are searched round-robin, so that a hard key cannot hide a violation in
+//! another. The search uses Wing and Gong's algorithm, which tries each operation that could come
+//! next, with Lowe's cache to avoid revisiting a *position* (the set of operations placed so far,
+//! and the resulting value). It adds five optimizations:
 //!
-//! - Before the search, `survey` may recognize that the length of an answer is impossible.
-//! - Gets that fit are placed immediately; no alternative is tried, since postponing one never helps.
-//! - Operations that never returned are tried last, since most histories can be explained without them. A position
-//!   is skipped if it differs from a visited one only in that *more* of them were used. So histories with many such
-//!   operations remain easy.
-//! - Equal operations are tried in only one order, since exchanging them makes no difference.
-//! - `forecast` looks at the remaining operations, to recognize early that a value is a dead end, or that two
-//!   values are equivalent; so histories with many appends to one key remain easy as well.
+//! - Before the search, `survey` looks for results whose length is impossible.
+//! - A get that matches the current value is placed immediately, without backtracking, because
+//!   postponing it never helps.
+//! - Operations that never returned are tried last, because most histories can be linearized
+//!   without them. A position is skipped if it differs from a visited one only by using *more* of
+//!   them. This keeps the search fast when there are many such operations.
+//! - Identical operations are tried in only one order, because swapping them makes no difference.
+//! - `forecast` looks ahead at the remaining operations, to detect early that a value is a dead end
+//!   or that two values are equivalent. This keeps the search fast when there are many appends to
+//!   one key.
 
 mod anomaly;
 mod blame;

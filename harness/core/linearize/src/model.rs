@@ -1,7 +1,9 @@
-//! Checks a history against a model of your own: a queue, a register, a store with versions.
+//! Linearizability checking for any kind of object, such as a queue, a register or a versioned
+//! store.
 //!
-//! A [`Model`] describes the object as if it executed one operation at a time. [`check_model`](crate::check_model)
-//! searches for an order of the operations that the model accepts.
+//! A [`Model`] describes how the object behaves when it executes one operation at a time.
+//! [`check_model`](crate::check_model) searches for an order of the recorded operations that the
+//! model accepts.
 //!
 //! ```
 //! use linearize::model::{History, Model, Verdict};
@@ -40,9 +42,9 @@
 //! assert_eq!((found.operation, found.state), (first, 0));
 //! ```
 //!
-//! The search takes exponential time in the number of overlapping operations, at worst.
-//! [`Model::key`] and [`Model::is_read_only`] avoid most of that. For get, put and append,
-//! [`check`](crate::check) is much faster.
+//! In the worst case, the search time is exponential in the number of overlapping operations.
+//! Implementing [`Model::key`] and [`Model::is_read_only`] avoids most of that cost. For a store
+//! with only get, put and append, [`check`](crate::check) is much faster.
 
 use std::collections::BTreeMap;
 use std::hash::Hash;
@@ -52,7 +54,13 @@ use std::time::Duration;
 
 use crate::history::{Moment, OpId};
 
-/// The sequential specification of an object.
+/// The sequential specification of an object: how it behaves when operations run one at a time.
+///
+/// The checker starts from the [`initial`](Self::initial) state, and calls [`step`](Self::step) to
+/// try operations in different orders. It backtracks and caches states, so `step` must be a pure
+/// function. The other two methods are optional, and speed up the search.
+///
+/// See the [module documentation](crate::model) for an example.
 pub trait Model {
     /// An operation with its arguments.
     type Op;
@@ -64,8 +72,10 @@ pub trait Model {
     /// Returns the state before the first operation.
     fn initial(&self) -> Self::State;
 
-    /// Returns the state after `op`, or `None` if `op` cannot return `output` in `state`. `output`
-    /// is `None` if the operation never returned, and then any answer is correct.
+    /// Applies `op` to `state` and returns the new state, or `None` if `op` could not have returned
+    /// `output` in that state.
+    ///
+    /// `output` is `None` if the operation never returned. The model should then accept any result.
     fn step(
         &self,
         state: &Self::State,
@@ -73,21 +83,26 @@ pub trait Model {
         output: Option<&Self::Output>,
     ) -> Option<Self::State>;
 
-    /// Returns the part of the object that `op` uses. Each key has a state of its own, and is
-    /// checked separately. By default the object has one part.
+    /// Returns the key of the independent part of the object that `op` accesses.
+    ///
+    /// Each key has a separate state and is checked separately. By default, all operations share
+    /// one key.
     fn key<'a>(&self, _op: &'a Self::Op) -> &'a str {
         ""
     }
 
-    /// Returns `true` if an `op` that returns `output` changes neither `state` nor any state that
-    /// can follow it. The search places such an operation as soon as it fits, and tries no
-    /// alternative. `false` is always safe; a wrong `true` can refute a linearizable history.
+    /// Returns `true` if `op`, when it returns `output`, changes neither `state` nor any state
+    /// reachable from it.
+    ///
+    /// The search places such an operation as soon as the model accepts it, without backtracking.
+    /// Returning `false` is always safe. Incorrectly returning `true` can make the checker reject a
+    /// linearizable history.
     fn is_read_only(&self, _state: &Self::State, _op: &Self::Op, _output: &Self::Output) -> bool {
         false
     }
 }
 
-/// One operation of one client.
+/// A recorded client operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation<Op, Output> {
     /// The client that called it.
@@ -96,12 +111,13 @@ pub struct Operation<Op, Output> {
     pub op: Op,
     /// When it was called. It takes effect after this.
     pub called: Moment,
-    /// `None` if it has not returned: then it may take effect at any time after its call, or never.
+    /// The return, or `None` if the operation is still pending. A pending operation may take effect
+    /// at any time after its call, or never.
     pub returned: Option<Return<Output>>,
 }
 
 impl<Op, Output> Operation<Op, Output> {
-    /// Returns the answer, or `None` if the operation has not returned.
+    /// Returns the operation's result, or `None` if it has not returned.
     pub fn output(&self) -> Option<&Output> {
         self.returned.as_ref().map(|returned| &returned.output)
     }
@@ -112,16 +128,17 @@ impl<Op, Output> Operation<Op, Output> {
     }
 }
 
-/// The end of an operation.
+/// The return time and result of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Return<Output> {
     /// When it returned. It took effect before this.
     pub at: Moment,
-    /// The answer.
+    /// The result that the client received.
     pub output: Output,
 }
 
-/// All operations of all clients. Record calls and returns in the order in which they happen.
+/// A record of all clients' operations. Calls and returns must be recorded in the order in which
+/// they happen.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct History<Op, Output> {
     operations: Vec<Operation<Op, Output>>,
@@ -147,7 +164,7 @@ impl<Op, Output> History<Op, Output> {
     ///
     /// # Panics
     ///
-    /// If the operation has already returned.
+    /// Panics if the operation has already returned.
     #[track_caller]
     pub fn returned(&mut self, id: OpId, time: Duration, output: Output) {
         let at = Moment::next(&mut self.events, time);
@@ -171,18 +188,19 @@ impl<Op, Output> Index<OpId> for History<Op, Output> {
 
 /// The result of [`check_model`](crate::check_model).
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[must_use = "a history that was not found to be linearizable has to fail its test"]
+#[must_use = "the test should fail unless the history is linearizable"]
 pub enum Verdict<State> {
-    /// For each key, an order that explains every answer. It contains all operations that
-    /// returned, and any others that it needs.
+    /// The history is linearizable. Holds a linearization for each key, which includes every
+    /// operation that returned and any pending operations needed to explain the results.
     Linearizable(BTreeMap<Arc<str>, Vec<OpId>>),
-    /// No order explains the answers.
+    /// The history is not linearizable.
     NotLinearizable(Counterexample<State>),
-    /// The budget was used up for this key, and no other key has a violation. Not a pass.
+    /// The budget ran out for at least one key, and no violation was found in the others. Do not
+    /// treat this as a pass.
     Unknown {
-        /// The first key that was not decided.
+        /// The first key whose check was inconclusive.
         key: Arc<str>,
-        /// The part of the budget that was used up: "steps", "comparisons" or "memory".
+        /// The resource that ran out: "steps", "comparisons" or "memory".
         used_up: &'static str,
     },
 }
@@ -194,16 +212,17 @@ impl<State> Verdict<State> {
     }
 }
 
-/// Where every order of the operations on one key gets stuck.
+/// Evidence that the operations on one key are not linearizable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Counterexample<State> {
     /// The key whose operations have no valid order.
     pub key: Arc<str>,
-    /// The first operation, in the order of returns, that no order explains together with all that
-    /// returned before it. Operations that overlap it count with the answers that they got later.
+    /// The first operation, in return order, that cannot be linearized together with those that
+    /// returned before it. Overlapping operations are checked against the results that they
+    /// eventually returned.
     pub operation: OpId,
-    /// An order that explains all operations that returned before `operation`.
+    /// A linearization of all operations that returned before `operation`.
     pub prefix: Vec<OpId>,
-    /// The state after `prefix`, in which `operation` cannot give its answer.
+    /// The state after `prefix`. In this state, `operation` cannot return its recorded result.
     pub state: State,
 }

@@ -11,12 +11,12 @@ use crate::history::OpId;
 use crate::list::{List, in_order};
 use crate::model::{Counterexample, History, Model, Operation, Verdict};
 
-/// Looks for an order of the operations in which each takes effect between its call and its
-/// return, and gives the answer that `model` allows. See [`model`](crate::model) for an example.
+/// Checks whether a history is linearizable with respect to `model`. See [`model`](crate::model)
+/// for an example.
 ///
-/// Each key has the whole `budget`, so a violation in one is found even if another is too hard. The
-/// budget's bytes do not include what a state owns on the heap. Of several violations, the one
-/// whose operation returned first is reported.
+/// Each key gets the full `budget`, so a hard key cannot hide a violation in another. The memory
+/// limit does not count heap memory owned by the model's states. If there are several violations,
+/// the one whose operation returned first is reported.
 pub fn check_model<M: Model>(
     model: &M,
     history: &History<M::Op, M::Output>,

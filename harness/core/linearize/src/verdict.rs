@@ -5,19 +5,19 @@ use std::sync::Arc;
 
 use crate::history::OpId;
 
-/// For each key, the operations that took effect, in an order that explains every answer. It contains all operations
-/// that returned, and any others that it uses to explain answers.
+/// A linearization for each key. It includes every operation that returned, and any pending
+/// operations used to explain the results.
 pub type Orders = BTreeMap<Arc<str>, Vec<OpId>>;
 
 /// The result of [`check`](crate::check).
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[must_use = "a history that was not found to be linearizable has to fail its test"]
+#[must_use = "the test should fail unless the history is linearizable"]
 pub enum CheckResult {
     /// The history is linearizable, with a proof.
     Linearizable(Proof),
     /// The history is not linearizable.
     NotLinearizable(Box<Violation>),
-    /// The budget was used up before either was known. Not a pass.
+    /// The budget ran out before the check finished. Do not treat this as a pass.
     Unknown(Undecided),
 }
 
@@ -28,48 +28,50 @@ impl CheckResult {
     }
 }
 
-/// Why a history is linearizable.
+/// Evidence that a history is linearizable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proof {
-    /// The orders of all keys.
+    /// A linearization for each key.
     pub orders: Orders,
-    /// Steps of the search.
+    /// The number of search steps taken.
     pub steps: u64,
 }
 
-/// Why a history is not linearizable.
+/// Evidence that a history is not linearizable. [`explain`](Self::explain) formats it for a report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// The key whose operations have no valid order. Keys that were still undecided are not searched any further.
+    /// The key whose operations are not linearizable. The check stops at the first violation, so
+    /// other keys may remain unchecked.
     pub key: Arc<str>,
-    /// The operation that cannot fit: until it returned, everything could be explained.
+    /// The operation that cannot be linearized. The history was linearizable until it returned.
     pub operation: OpId,
-    /// Operations that `operation` contradicts, in the order of their calls. Whatever all others
-    /// did or did not do, these and `operation` cannot have happened as recorded. Empty if
-    /// `operation` is impossible by itself.
+    /// The operations that `operation` contradicts, in call order. These and `operation` cannot all
+    /// have happened as recorded, regardless of what the other operations did. Empty if `operation`
+    /// is impossible by itself.
     pub contradicts: Vec<OpId>,
-    /// Operations in an order that explains every return before that of `operation`: a linearization
-    /// of the longest prefix of the history that has one.
+    /// A linearization of the longest linearizable prefix of the history. It covers every operation
+    /// that returned before `operation`.
     pub prefix: Vec<OpId>,
-    /// `true` if `prefix` is known to be the longest. False only if the explanation took too many steps;
-    /// then `operation` cannot fit either, but may not be the first such operation.
+    /// Whether `prefix` is known to be the longest. This is `false` only if the explanation reached
+    /// its step limit. In that case `operation` is still a violation, but may not be the earliest
+    /// one.
     pub is_longest: bool,
-    /// The orders of the keys that were found to be linearizable before this.
+    /// Linearizations of the keys that passed before the violation was found.
     pub others: Orders,
-    /// Steps until the violation was found.
+    /// The number of search steps taken to find the violation.
     pub steps: u64,
-    /// Steps that the explanation took. The limit is the number of steps of the search, or 100,000 plus 64 for each
-    /// operation, whichever is larger, but never more than 200,000.
+    /// The number of steps spent on explaining the violation. The limit is the larger of the
+    /// search's step count and 100,000 plus 64 per operation, capped at 200,000.
     pub blame_steps: u64,
 }
 
-/// What is known about a history when the budget is used up.
+/// The partial result of a check whose budget ran out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Undecided {
-    /// The orders of the keys that are linearizable.
+    /// Linearizations of the keys that passed.
     pub others: Orders,
-    /// Steps of the search.
+    /// The number of search steps taken.
     pub steps: u64,
-    /// The part of the budget that was used up: "steps", "comparisons" or "memory".
+    /// The resource that ran out: "steps", "comparisons" or "memory".
     pub used_up: &'static str,
 }

@@ -47,13 +47,13 @@ fn bad_lines_are_named() {
         ("C1, call, get, x", r#"line 1: expected invoke, ok, fail or info, not "call""#),
         ("C1, ok, get, x", "line 1: process C1 has no operation in progress"),
         ("C1, invoke, get, x\nC1, ok, put,", "line 2: process C1 called get x, not put"),
-        ("C1, invoke, take, x", r#"line 1: the operations are get, put and append, not "take""#),
-        ("C1, invoke, put, x", "line 1: put is called with a key and a value"),
+        ("C1, invoke, take, x", r#"line 1: expected get, put or append, not "take""#),
+        ("C1, invoke, put, x", "line 1: put requires a key and a value"),
         (
             "C1, invoke, get, x\nC1, ok, get, a b",
-            r#"line 2: a get answers with one value; the empty one is """#,
+            r#"line 2: get must return one value; if empty, write """#,
         ),
-        ("C1, invoke, put, x \"a", "line 1: this is not a JSON string: \"a"),
+        ("C1, invoke, put, x \"a", "line 1: invalid JSON string: \"a"),
         ("C1, invoke, get, x, 1", r#"line 1: expected a time such as 1.25s, not "1""#),
     ] {
         assert_eq!(format::parse(text).unwrap_err().to_string(), expected);
