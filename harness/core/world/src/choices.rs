@@ -1,14 +1,17 @@
-//! The faults, commands and message faults of a run. Each has a name that means the same in every run
-//! of the seed, so that a run can be repeated with some of them left out.
+//! Stable names for a run's faults, commands and messages, so that shrinking can rerun a seed with
+//! some of them omitted.
 //!
-//! A message is named by its number on its link, and its faults depend on that number alone. A fault or a
-//! command is named by its number among those of its kind: `crash 17` is the seventeenth time that the
-//! story crashes a server. If a fault is left out, the story goes on as if it had happened. Later it
-//! restarts the server that never crashed, which does nothing. So all later faults keep their names. The
-//! actions that end faults are never left out.
+//! A message is identified by its sequence number on its link, and the faults that affect it depend
+//! only on that number. Faults and commands are numbered by kind: `crash 17` is the seventeenth
+//! time that the scenario crashes a server.
 //!
-//! Fewer faults are not always easier: a client that is kept away from the leader waits forever if the partition that
-//! would depose it is left out. Such a run ends [without a verdict](crate::World::rely_on_all_faults).
+//! When a fault is omitted, the scenario continues as if it had happened, so later faults keep
+//! their numbers. For example, it still restarts a server whose crash was omitted, and the restart
+//! does nothing. Actions that end a fault are never omitted.
+//!
+//! Omitting a fault can make a correct solution fail. For example, a client that cannot reach the
+//! leader waits forever without the partition that would have deposed that leader. Such a run ends
+//! [without a verdict](crate::World::rely_on_all_faults).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -30,22 +33,23 @@ use crate::world::World;
 #[doc(hidden)]
 pub const FAULT_IS_MISSING: &str = "the story needs a fault that was left out";
 
-/// Virtual time charged for a command that is left out, so that a story that keeps retrying comes to an end.
+/// The virtual time that an omitted command takes, so that a scenario's retry loops still
+/// terminate.
 pub const LEFT_OUT: Duration = Duration::from_micros(100);
 
 /// Shrinking does not try to shorten briefer waits of a story, most of which only poll.
 const LONG_WAIT: Duration = Duration::from_millis(200);
 
-/// The `n`-th time, counted from 1, that a story does something: `crash 17`.
+/// Identifies one fault or command in a scenario, such as `crash 17`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Step {
-    /// What it does.
+    /// The kind of fault or command.
     pub verb: Verb,
-    /// How many times it has done so, including this one.
+    /// Its sequence number among the steps of that kind, starting at 1.
     pub n: u64,
 }
 
-/// The kinds of faults and commands, each of which can be left out of a story.
+/// The kinds of faults and commands that shrinking can omit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verb {
@@ -59,7 +63,7 @@ pub enum Verb {
     Disconnect,
     /// The network is partitioned.
     Partition,
-    /// The network's conditions change. (If this is left out, the network is reliable.)
+    /// The network conditions change. If this step is omitted, the network is reliable.
     #[serde(alias = "hardships")]
     Conditions,
     /// Replies on one link are held back.
@@ -70,11 +74,12 @@ pub enum Verb {
     Deafen,
     /// A service stops receiving from its apply channel.
     Stall,
-    /// A server is given a command.
+    /// A command is submitted to a server.
     Start,
-    /// A command is given to the leader, and to later ones if necessary, until enough servers have applied it.
+    /// A command is submitted to the leader, and retried with later leaders if necessary, until
+    /// enough servers have applied it.
     Agree,
-    /// An operation of a client.
+    /// A client performs an operation.
     Operation,
     /// One link, or every link from or to a server, works in one direction only.
     OneWay,
@@ -213,16 +218,17 @@ impl FromStr for Step {
     }
 }
 
-/// The part of a run that is kept. `None` stands for all faults, commands or messages.
+/// The faults, commands and message faults to keep in a run. A field that is `None` keeps
+/// everything of that kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subset {
-    /// Faults that happen.
+    /// The faults to inject.
     pub faults: Option<BTreeSet<Step>>,
-    /// Commands and operations that are given.
+    /// The commands and client operations to submit.
     pub commands: Option<BTreeSet<Step>>,
     /// Messages that random faults may affect.
     pub messages: Option<BTreeSet<MessageId>>,
-    /// The choices that are forced, in systematic exploration.
+    /// The choices forced by systematic exploration.
     pub forced: Forced,
 }
 
@@ -232,23 +238,23 @@ impl Subset {
         Subset { faults: None, commands: None, messages: None, forced: Forced::new() };
 }
 
-/// Events of one kind, in order: the name of each, when it happened, and what it was.
+/// A chronological list of events of one kind, as `(name, time, description)`.
 pub type Events<T> = Vec<(T, Duration, String)>;
 
-/// What happened in a run.
+/// The faults, commands and choice points that occurred in a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Happened<Id = Position> {
-    /// Faults.
+    /// Faults that were injected.
     pub faults: Events<Step>,
-    /// Commands that a server accepted, and operations of clients.
+    /// Commands that a server accepted, and client operations.
     pub commands: Events<Step>,
     /// Messages that were lost, duplicated, late or held back.
     pub messages: Events<MessageId>,
-    /// Points at which choices were available, in systematic exploration. These are always recorded.
+    /// The choice points reached during systematic exploration. These are always recorded.
     pub points: Vec<Point<Id>>,
 }
 
-/// Decides what happens in a run, and remembers what did happen if the run is recorded.
+/// Decides which faults and commands a run includes, and optionally records those that occurred.
 pub struct Choices {
     pub(crate) kept: Subset,
     /// `true` if what happens is recorded. Then [`message`](Self::message) must be called for every event of the
@@ -268,17 +274,18 @@ struct Progress {
 }
 
 impl Choices {
-    /// Creates the choices of a run of which this part is kept.
+    /// Creates the choices for a run that includes only `kept`. `record` enables recording.
     pub fn new(kept: Subset, record: bool) -> Choices {
         Choices { kept, record, progress: Mutex::default() }
     }
 
-    /// Forgets what has happened, for a second run.
+    /// Clears the counters and recorded events, for a second run.
     pub fn reset(&self) {
         *self.progress.lock() = Progress::default();
     }
 
-    /// Counts a fault, and returns `false` if it is left out. `about` describes it for a replay file.
+    /// Numbers the next fault of this kind, and returns whether to inject it. `about` describes it
+    /// for the replay file.
     pub fn fault(&self, verb: Verb, about: impl FnOnce() -> String) -> bool {
         let mut progress = self.progress.lock();
         let step = progress.next(verb);
@@ -330,14 +337,15 @@ impl Choices {
         self.progress.lock().full_waits.clone()
     }
 
-    /// Returns the name of this command, for [`given`](Self::given), or `None` if it is left out.
+    /// Numbers the next command of this kind. Returns the step to pass to [`given`](Self::given),
+    /// or `None` if the command is omitted.
     pub fn command(&self, verb: Verb) -> Option<Step> {
         let step = self.progress.lock().next(verb);
         let happens = self.kept.commands.as_ref().is_none_or(|kept| kept.contains(&step));
         happens.then_some(step)
     }
 
-    /// Records that a command was given. `about` describes it for a replay file.
+    /// Records that a command was submitted. `about` describes it for the replay file.
     pub fn given(&self, step: Step, about: impl FnOnce() -> String) {
         if self.record {
             let entry = (step, sim::elapsed(), about());
@@ -377,15 +385,15 @@ impl Choices {
         self.progress.lock().happened.points.push(point);
     }
 
-    /// Returns what has happened, if the run was recorded.
+    /// Removes and returns the events recorded so far.
     pub fn happened(&self) -> Happened {
         std::mem::take(&mut self.progress.lock().happened)
     }
 }
 
 impl World {
-    /// Ends the run without a verdict if shrinking has left out a fault. A story calls this where a correct solution
-    /// could otherwise fail.
+    /// Ends the run without a verdict if shrinking has omitted a fault. Call this wherever a
+    /// missing fault could make a correct solution fail.
     pub fn rely_on_all_faults(&self) {
         if !self.all_faults_applied() {
             self.fail(Failure::new(Verdict::Tester, FAULT_IS_MISSING));

@@ -1,10 +1,14 @@
-//! A simulated world for the tests of any protocol. `labrun` runs such a test on many seeds, and explains its failures.
+//! Simulated servers, clients and faults for testing any distributed protocol.
+//!
+//! A test is a *scenario*: a function that starts servers in a [`World`], injects faults and checks
+//! the outcome. `labrun` runs a scenario on many seeds and reports its failures. It can also
+//! *shrink* a failing run, by rerunning it with some faults and operations omitted.
 //!
 //! ```text
-//!   a story ──▶ World ──┬─▶ Group: servers S0, S1, ..., their disks and links ──▶ Program boots a server
-//!                       │      crash, restart, partition, pause, ...              Monitor hears of each fault
-//!                       ├─▶ Client: operations with deadlines
-//!                       └─▶ Choices: which faults happen when a run is shrunk
+//!   scenario ──▶ World ──┬─▶ Group: servers, disks and links ──▶ Program boots a server
+//!                        │   crash, restart, partition, ...      Monitor observes faults
+//!                        ├─▶ Client: operations with deadlines
+//!                        └─▶ Choices: which faults are kept when a run is shrunk
 //! ```
 //!
 //! ```ignore
@@ -17,11 +21,14 @@
 //! }
 //! ```
 //!
-//! - [`World`] has the network and its conditions, random numbers, and what a report says about a run.
-//! - [`Group`] has the faults of servers and links; [`Client`] performs operations.
-//! - [`Failure`] is what a check found, and a [`Premise`] what must happen for a pass to count.
-//! - [`choices`] and [`forced`] name the faults of a run, and [`recording`] keeps its events for a timeline.
-//! - Out of scope: any protocol. `labtester` adds Raft's rules to a group.
+//! - [`World`] owns the network, provides random numbers, and collects data for the report.
+//! - [`Group`] is a set of servers, with methods that inject server and link faults.
+//! - [`Client`] performs operations and enforces their deadlines.
+//! - [`Failure`] describes a failed check.
+//! - [`Premise`] is a coverage condition: something that must happen for a pass to count.
+//! - [`choices`] and [`forced`] give faults stable names, and [`recording`] captures events for the
+//!   timeline.
+//! - Out of scope: protocol-specific checks. `labtester` adds Raft's checks to a group.
 
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 

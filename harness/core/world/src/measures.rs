@@ -12,28 +12,30 @@ use parking_lot::Mutex;
 use crate::note::Note;
 use crate::premise::Premise;
 
-/// The measurements of a run. They outlive the run, even if it fails.
+/// The counters and notes collected during a run. They remain available after the run ends, even if
+/// it fails.
 #[derive(Debug, Default)]
 pub struct Measures {
-    /// Servers, in all groups.
+    /// The number of servers, across all groups.
     pub servers: AtomicUsize,
     /// Requests sent.
     pub rpcs: AtomicU64,
     /// Bytes of requests sent and replies delivered.
     pub bytes: AtomicU64,
-    /// The work that was done: operations of clients, unless the story counts something else.
+    /// The amount of work done. This counts client operations, unless the scenario counts something
+    /// else.
     pub commands: AtomicU64,
-    /// Operations of clients.
+    /// Client operations started.
     pub operations: AtomicU64,
     /// How many times a server was started.
     pub lives: AtomicU64,
     /// Warnings for the report, which are printed even if the run passes.
     pub remarks: Mutex<Vec<String>>,
-    /// For each budget, what was spent and the limit, from the check that came closest to the limit.
+    /// The usage and limit of each budget, taken from the check that came closest to the limit.
     pub budgets: Mutex<BTreeMap<String, (u64, u64)>>,
-    /// Notes of the story, for the report.
+    /// Notes that the scenario adds to the report.
     pub notes: Mutex<Vec<String>>,
-    /// The environment that the seed has chosen, if it chooses one.
+    /// The environment chosen by the seed, if any.
     pub environment: Mutex<Option<String>>,
     /// Those of `notes` that are printed even if the run passes.
     noted: Mutex<Vec<Note>>,
@@ -43,9 +45,10 @@ pub struct Measures {
     skipped: Mutex<Duration>,
 }
 
-/// Counters of situations that a story keeps itself.
+/// A set of named counters that a scenario maintains itself. Register it with
+/// [`Measures::include`].
 pub trait Counts: Debug + Send + Sync {
-    /// Returns how often each situation has occurred so far.
+    /// Returns the name and current value of each counter.
     fn counts(&self) -> Vec<(String, u64)>;
 }
 
@@ -108,12 +111,13 @@ impl Measures {
         self.witnessed.lock().contains(&premise)
     }
 
-    /// Counts occurrences of a situation.
+    /// Adds `times` to the counter named `situation`.
     pub fn count(&self, situation: &str, times: u64) {
         *self.counts.lock().entry(situation.to_owned()).or_default() += times;
     }
 
-    /// Adds these counters to the [`situations`](Self::situations), unless they have been added before.
+    /// Includes these counters in [`situations`](Self::situations). Including them again has no
+    /// effect.
     pub fn include(&self, counters: Arc<dyn Counts>) {
         let mut known = self.counters.lock();
         if !known.iter().any(|known| Arc::ptr_eq(known, &counters)) {
@@ -121,7 +125,8 @@ impl Measures {
         }
     }
 
-    /// Returns how often each situation has occurred. Records contain this, and `grade sweep` adds it up.
+    /// Returns all named counters. They are saved in the run's record, and `grade sweep` sums them
+    /// across runs.
     pub fn situations(&self) -> BTreeMap<String, u64> {
         let mut all = self.counts.lock().clone();
         for (situation, times) in self.counters.lock().iter().flat_map(|counters| counters.counts())

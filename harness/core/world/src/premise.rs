@@ -2,12 +2,16 @@
 
 use crate::report::Failure;
 
-/// Something that the solution under test must be seen to do, such as answer a read. Checks only forbid wrong answers,
-/// so without premises a solution that does nothing would pass them.
+/// A coverage condition: something that must happen during a test for a pass to count, such as a
+/// read being answered.
 ///
-/// A test declares its premises with its points, and whatever sees one happen calls
-/// [`World::witness`](crate::World::witness). If a story ends without one, it is played again with other random choices,
-/// and the test fails only if that does not help. So every correct solution must meet a premise in most runs.
+/// Checks only rule out incorrect behaviour, so without coverage conditions a solution that does
+/// nothing would pass.
+///
+/// A test declares its conditions along with its points, and the code that observes one calls
+/// [`World::witness`](crate::World::witness). If a scenario ends with a condition unmet, it is
+/// rerun with different random choices, and the test fails only if the reruns miss the condition
+/// too. Choose conditions that every correct solution meets in most runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Premise {
     what: &'static str,
@@ -15,12 +19,14 @@ pub struct Premise {
 }
 
 impl Premise {
-    /// Creates a premise. `what` is a clause in the present tense: `a follower installs a snapshot`.
+    /// Creates a coverage condition. `what` is a present-tense clause, such as
+    /// `a follower installs a snapshot`.
     pub const fn that(what: &'static str) -> Premise {
         Premise { what, hint: "" }
     }
 
-    /// Like [`that`](Self::that), for a premise that only one mistake can prevent. `hint` completes "check".
+    /// Like [`that`](Self::that), but with a hint, which the report prints after the word "check".
+    /// Use this if only one kind of bug can leave the condition unmet.
     pub const fn new(what: &'static str, hint: &'static str) -> Premise {
         Premise { what, hint }
     }

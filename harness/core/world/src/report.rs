@@ -1,4 +1,5 @@
-//! What a check found, as typed data. [`Report`] has the five lines that are printed.
+//! Structured test failures. A check raises a [`Failure`], which is printed as a five-line
+//! [`Report`].
 
 use std::fmt;
 use std::panic;
@@ -7,39 +8,51 @@ use labdisk::ServerId;
 use labrecord::model::{Resource, Subject};
 pub use labrecord::{Report, Verdict};
 
-/// What a check found, without the command that repeats the run.
+/// A failed check: what was expected, what was observed, and where to look.
 ///
-/// A check inside the simulation calls [`raise`](Self::raise): the failure travels, typed, as the
-/// payload of a panic that prints nothing, and ends the run.
+/// Create one with [`safety`](Self::safety), [`liveness`](Self::liveness) or
+/// [`budget`](Self::budget), add details, and call [`raise`](Self::raise) inside the simulation.
+/// That ends the run with a silent panic whose payload is the failure. The test runner adds the
+/// command that reproduces the run.
+///
+/// ```ignore
+/// Failure::safety("a write was lost")
+///     .expected("an acknowledged write survives a crash")
+///     .observed(format!("S1 returned {value} after restarting"))
+///     .hint("that the write is synced before the reply is sent")
+///     .raise();
+/// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use = "a failure has no effect until it is raised"]
 pub struct Failure {
     /// The kind of rule that was broken.
     pub verdict: Verdict,
-    /// The failure in a few words. These are the same for every failure of a kind, so that failures can be
-    /// counted by title.
+    /// A short summary. Failures are counted by title, so all failures of one kind must use the
+    /// same title.
     pub title: String,
-    /// The rule, with its place in the paper or the deadline.
+    /// The rule that was broken, with its deadline or a reference to the paper.
     pub expected: String,
     /// What was seen, with servers, terms, indexes and times.
     pub observed: String,
-    /// What to check, as a clause after "check": a rule, not a fix. After a panic, its place.
+    /// What to check, phrased to follow the word "check". It should name a rule rather than give a
+    /// fix. For a panic, this is the source location.
     pub hint: String,
-    /// The servers, term and index that the failure is about, for the analysis of the run.
+    /// The servers, term and index involved, which guide the analysis of the run.
     pub subject: Box<Subject>,
-    /// `true` if the rule holds in every run, whatever the story is. Then anything may be left out when the run
-    /// is shrunk; otherwise only faults, since the rule is no harder to keep without them.
+    /// `true` if the rule is an invariant that holds in any scenario, so that shrinking may omit
+    /// anything. Otherwise shrinking omits only faults, since that does not make the rule harder to
+    /// satisfy.
     pub always: bool,
     /// Details that are too long for a terminal.
     pub attachment: Option<Box<Attachment>>,
 }
 
-/// A file that goes with a failure.
+/// A file attached to a failure report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attachment {
-    /// What the file is, in a word.
+    /// A one-word description of the file.
     pub what: &'static str,
-    /// The extension of its name, without the dot.
+    /// The file extension, without the dot.
     pub ending: &'static str,
     /// The contents of the file.
     pub text: String,
@@ -61,13 +74,13 @@ impl Failure {
         }
     }
 
-    /// Creates a failure for something that must never happen.
+    /// Creates a safety failure: something happened that must never happen.
     #[cold]
     pub fn safety(title: &str) -> Failure {
         Failure::new(Verdict::Safety, title)
     }
 
-    /// Creates a failure for something that did not happen in time.
+    /// Creates a liveness failure: something did not happen in time.
     #[cold]
     pub fn liveness(title: &str) -> Failure {
         Failure::new(Verdict::Liveness, title)
@@ -107,13 +120,14 @@ impl Failure {
         self
     }
 
-    /// Sets what the servers used too much of.
+    /// Sets the resource whose budget the servers exceeded.
     pub fn resource(mut self, resource: Resource) -> Failure {
         self.subject.resource = Some(resource);
         self
     }
 
-    /// Names a client or a [track](labrecord::model::Run::track) that the failure is about. The report quotes its life.
+    /// Names a client or [track](labrecord::model::Run::track) involved in the failure, so that the
+    /// report shows its history.
     #[cold]
     pub fn about(self, name: &str) -> Failure {
         // This struct cannot get a further field, so the name goes straight to the recording, which alone needs it.
@@ -133,12 +147,13 @@ impl Failure {
         Failure { observed: observed.to_string(), ..self }
     }
 
-    /// States that the rule holds in every run, whatever the story is.
+    /// Marks the broken rule as an invariant that holds in any scenario. Shrinking may then omit
+    /// operations and shorten waits, as well as omit faults.
     pub fn always(self) -> Failure {
         Failure { always: true, ..self }
     }
 
-    /// Adds a file.
+    /// Attaches a file to the report.
     pub fn attach(self, attachment: Attachment) -> Failure {
         Failure { attachment: Some(Box::new(attachment)), ..self }
     }
@@ -149,8 +164,10 @@ impl Failure {
         self.always().attach(Attachment { what: "history", ending: "txt", text })
     }
 
-    /// Sets where to look. A report prints this unchanged, so set it only if what was observed points there: a hint at
-    /// correct code is worse than none.
+    /// Sets a hint about where to look for the bug.
+    ///
+    /// The report prints the hint as given, so set one only if the evidence supports it. A hint
+    /// that points at correct code is worse than none.
     #[inline(never)]
     pub fn hint(self, hint: impl Into<String>) -> Failure {
         Failure { hint: hint.into(), ..self }
@@ -161,12 +178,12 @@ impl Failure {
         panic::resume_unwind(Box::new(self))
     }
 
-    /// Returns `true` if it makes sense to repeat the run, to draw or to shrink it.
+    /// Returns `true` if the run can be reproduced in order to record a timeline or shrink it.
     pub fn repeats(&self) -> bool {
         !matches!(self.verdict, Verdict::Stuck | Verdict::Nondeterministic)
     }
 
-    /// Returns the report of this failure. `rerun` is the shell command that repeats the run.
+    /// Builds the report for this failure. `rerun` is the shell command that reproduces the run.
     pub fn report(&self, rerun: String) -> Report {
         let Failure { title, expected, observed, mut hint, .. } = self.clone();
         let is_place = matches!(self.verdict, Verdict::Panic | Verdict::Tester);

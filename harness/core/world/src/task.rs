@@ -4,13 +4,14 @@ use labrt::sim::TaskInfo;
 use labrt::thread::Builder;
 use labrt::time::{self, Duration, Instant};
 
-/// Starts a task of the tester, on the caller's node.
+/// Spawns a tester task on the caller's node.
 pub fn start(name: &str, task: impl FnOnce() + Send + 'static) {
     let started = Builder::new().name(format!("tester: {name}")).spawn(task);
     drop(started.expect("a simulation can start a task"));
 }
 
-/// Returns `true` if this task was started by [`start`]. The name proves nothing: a student's task may have the same.
+/// Returns `true` if the task was spawned by [`start`]. This ignores the task's name, which a
+/// student's task could also use.
 pub fn is_testers(task: &TaskInfo) -> bool {
     task.spawned_at.file() == file!()
 }

@@ -1,21 +1,21 @@
-//! The format of times and lists of servers in reports and logs.
+//! Formatting of times and server lists for reports and logs.
 
 use std::fmt::{self, Display};
 
 use labdisk::ServerId;
 use labrt::time::Duration;
 
-/// Formats a moment of the run: `at 1.840 s`.
+/// Formats a time since the start of the run: `at 1.840 s`.
 pub fn at(moment: Duration) -> impl Display {
     fmt::from_fn(move |f| write!(f, "at {} s", seconds(moment)))
 }
 
-/// Formats a moment of the run in seconds: `1.840`.
+/// Formats a time in seconds, without the unit: `1.840`.
 pub fn seconds(moment: Duration) -> String {
     format!("{}.{:03}", moment.as_secs(), moment.subsec_millis())
 }
 
-/// Formats a length of time: `5 s`, `500 ms`.
+/// Formats a duration: `5 s`, `500 ms`.
 pub fn span(length: Duration) -> String {
     let millis = length.as_millis();
     if millis.is_multiple_of(1000) {

@@ -19,13 +19,31 @@ use crate::recording::{Checking, Recording, Tape};
 use crate::report::Failure;
 use crate::{fault, topic};
 
-/// The network of the tests that are called unreliable. As in the Go tests, one message in ten is lost, and
-/// requests take up to 26 ms. In addition, one request in twenty arrives a second time, and one in fifty
-/// arrives after its caller has given up, both up to 5 s later. Real networks do that, so receivers must tolerate it.
+/// The network conditions used by the "unreliable" tests.
+///
+/// As in the Go tests, 10% of messages are lost and requests take up to 26 ms. In addition, 5% of
+/// requests are delivered twice and 2% arrive after the caller has given up, in both cases up to 5
+/// s later. Real networks do this too, so receivers must tolerate it.
 pub const UNRELIABLE: Conditions =
     Conditions::unreliable().with_duplicates(0.05).with_late_requests(0.02);
 
-/// The servers and clients of one run, and the network between them. Clones are handles to the same world.
+/// The servers, clients and network of one run.
+///
+/// The test runner creates a new world for each run and passes it to the scenario. A new world has
+/// no servers or clients, and a reliable network. Add servers with
+/// [`start_group`](Self::start_group) and clients with [`client`](Self::client). Take random
+/// numbers from [`dice`](Self::dice), so that the seed reproduces the run. Clones refer to the same
+/// world.
+///
+/// ```ignore
+/// let servers = world.start_group("", 3, program);
+/// world.set_conditions(UNRELIABLE);
+/// servers.crash(ServerId(0)); // suspends client deadlines
+/// world.sleep(Duration::from_secs(1));
+/// servers.restart(ServerId(0));
+/// servers.connect(ServerId(0));
+/// world.settle(); // client deadlines apply again
+/// ```
 #[derive(Clone)]
 pub struct World {
     pub(crate) shared: Arc<Shared>,
@@ -55,7 +73,7 @@ struct Weather {
 }
 
 impl World {
-    /// Creates a world without servers, whose network is reliable. Must be called in a run.
+    /// Creates a world with no servers and a reliable network. Must be called inside a run.
     pub fn new(
         measures: Arc<Measures>,
         choices: Arc<Choices>,
@@ -92,7 +110,7 @@ impl World {
         World { shared: Arc::new(shared) }
     }
 
-    /// Plays a story, and then does what [`at_end`](Self::at_end) has asked for.
+    /// Runs a scenario, followed by the callbacks registered with [`at_end`](Self::at_end).
     pub fn play(&self, story: impl FnOnce(&World)) {
         /// Drops the callbacks even if the story fails. They own the world, which would never be freed.
         struct Cleanup<'a>(&'a Shared);
@@ -113,13 +131,16 @@ impl World {
         }
     }
 
-    /// Calls `ending` when the story has come to its end without a failure, after those that were added earlier.
+    /// Registers a callback that runs if the scenario finishes without a failure. Callbacks run in
+    /// registration order.
     pub fn at_end(&self, ending: impl FnOnce() + Send + 'static) {
         self.shared.endings.lock().push(Box::new(ending));
     }
 
-    /// Starts and connects a group of servers. They are called `S0`, `S1`, ... if `name` is empty, and otherwise
-    /// `NAME.S0`, ... In a world with several groups, each needs a name.
+    /// Starts a group of servers and connects them to each other.
+    ///
+    /// The servers are named `S0`, `S1`, ... if `name` is empty, and `NAME.S0`, `NAME.S1`, ...
+    /// otherwise. If a world has several groups, each needs a unique name.
     pub fn start_group(&self, name: &str, servers: usize, program: impl Program) -> Group {
         let tape = self.tape(name, servers);
         let monitor: Arc<dyn Monitor> = match &tape {
@@ -141,37 +162,39 @@ impl World {
         &self.shared.network
     }
 
-    /// Returns what decides which faults and commands happen.
+    /// Returns the [`Choices`] that decide which faults and commands this run includes.
     pub fn choices(&self) -> &Arc<Choices> {
         &self.shared.choices
     }
 
-    /// Returns the counters of the run.
+    /// Returns the run's counters.
     pub fn measures(&self) -> &Arc<Measures> {
         &self.shared.measures
     }
 
-    /// Counts an occurrence of a situation, for the record of the run.
+    /// Increments the counter named `situation`, which is saved in the run's record.
     pub fn count(&self, situation: &str) {
         self.shared.measures.count(situation, 1);
     }
 
-    /// Lets virtual time pass. Shrinking may shorten that, if the broken rule holds in [every run](Failure::always).
+    /// Sleeps in virtual time. Shrinking may shorten the sleep if the failure is marked with
+    /// [`Failure::always`].
     pub fn sleep(&self, length: Duration) {
         time::sleep(self.choices().wait(length));
     }
 
-    /// Returns whether time is virtual. On the wall clock, long waits take too long.
+    /// Returns `true` if time is virtual. Use this to avoid long waits when running on the wall
+    /// clock.
     pub fn time_is_free(&self) -> bool {
         sim::active()
     }
 
-    /// Returns a random number generator that depends on the seed and this name.
+    /// Returns a random number generator derived from the run's seed and `name`.
     pub fn dice(&self, name: &str) -> rand::Rng {
         rand::stream(&format!("test/{name}")).rng()
     }
 
-    /// Returns this world's only value of a type. The first call creates it.
+    /// Returns this world's shared instance of `T`, calling `create` on first use.
     pub fn singleton<T: Any + Send + Sync>(&self, create: impl FnOnce() -> Arc<T>) -> Arc<T> {
         let downcast = |value: &Arc<dyn Any + Send + Sync>| Arc::clone(value).downcast().ok();
         let known = self.shared.singletons.lock().iter().find_map(downcast);
@@ -183,9 +206,9 @@ impl World {
     }
 }
 
-/// The conditions of the network.
+/// # Network conditions
 impl World {
-    /// Changes the conditions of the network.
+    /// Sets the conditions, such as message loss and delay, for the whole network.
     pub fn set_conditions(&self, conditions: Conditions) {
         let before = self.shared.weather.lock().conditions;
         self.begin_with(conditions);
@@ -195,7 +218,8 @@ impl World {
         }
     }
 
-    /// Like [`set_conditions`](Self::set_conditions), for those with which a run begins: no change is logged.
+    /// Sets the initial network conditions. Unlike [`set_conditions`](Self::set_conditions), this
+    /// does not log a change.
     pub fn begin_with(&self, conditions: Conditions) {
         let is_reliable = conditions == Conditions::reliable();
         let happens =
@@ -208,13 +232,13 @@ impl World {
         self.apply_conditions();
     }
 
-    /// Returns `false` while messages may be lost or late on the whole network.
+    /// Returns `false` while the network-wide conditions allow lost or late messages.
     pub fn is_reliable(&self) -> bool {
         self.shared.weather.lock().is_reliable
     }
 
-    /// Sets whether calls over a dead link take seconds to fail. This exposes servers that call their peers one after
-    /// the other.
+    /// Sets whether calls over a disconnected link take seconds to fail. This exposes servers that
+    /// call their peers sequentially.
     pub fn set_long_delays(&self, has_long_delays: bool) {
         self.shared.weather.lock().has_long_delays = has_long_delays;
         self.apply_conditions();
@@ -232,27 +256,31 @@ impl World {
     }
 }
 
-/// What a story expects.
+/// # Expectations
 impl World {
-    /// Returns whether all faults of the story really happened. If not, a run is being repeated without some of
-    /// them, and the story must not expect what only they cause.
+    /// Returns `true` if every fault that the scenario has requested was injected.
+    ///
+    /// Shrinking omits some faults. When this returns `false`, the scenario must not expect
+    /// outcomes that depend on them.
     pub fn all_faults_applied(&self) -> bool {
         self.choices().all_faults_applied()
     }
 
-    /// Ends the run with a failure that presupposes all faults so far. Does nothing if shrinking has left one out.
+    /// Fails the run, unless shrinking has omitted a fault. Use this for checks that are valid only
+    /// if every fault so far was injected.
     pub fn fail_given_the_faults(&self, failure: Failure) {
         if self.all_faults_applied() {
             failure.raise()
         }
     }
 
-    /// Records that a premise has happened. This is not a step of the run.
+    /// Records that a coverage condition was met. This does not affect scheduling.
     pub fn witness(&self, premise: Premise) {
         self.measures().witness(premise);
     }
 
-    /// Reports that the test has not checked its claim, unless something that it relies on has happened.
+    /// Reports a skipped check if `happened` is `false`. `what` describes the event that the check
+    /// depends on.
     #[deprecated = "declare a `Premise` with `worth`, and call `witness`"]
     pub fn note_premise(&self, happened: bool, what: &str) {
         if !happened && self.all_faults_applied() {
@@ -260,32 +288,37 @@ impl World {
         }
     }
 
-    /// Reports that a check could not be made. `what` names it, and says why.
+    /// Reports that a check was skipped. `what` should name the check and give the reason.
     pub fn not_checked(&self, what: &str) {
         self.measures().note(Note::NotChecked(what.to_owned()));
     }
 }
 
-/// The timeline. Only the repetition of a run is recorded, so none of this may be a step of the run.
+/// # Timeline recording
+///
+/// A timeline is recorded by rerunning a seed. The rerun must match the original run, so recording
+/// must not affect scheduling.
 impl World {
     /// Returns `true` if this run is recorded.
     pub fn is_recorded(&self) -> bool {
         self.shared.recording.is_some()
     }
 
-    /// Shows that the story waits for something, until the result is dropped.
+    /// Shows in the timeline that the scenario is waiting for `what`, until the returned guard is
+    /// dropped.
     pub fn check(&self, what: &str) -> Option<Checking> {
         Some(self.shared.recording.as_ref()?.main().check(what))
     }
 
-    /// If this run is recorded, calls `add` after its end, even if it fails, to add what only the story knows.
+    /// Registers a callback that adds scenario-specific data to the timeline. It runs after a
+    /// recorded run ends, even if the run fails.
     pub fn record(&self, add: impl FnOnce(&mut Run) + Send + 'static) {
         if let Some(recording) = &self.shared.recording {
             recording.after_all(add);
         }
     }
 
-    /// Returns the tape for a new group, if this run is recorded.
+    /// Returns the event recorder for a new group, or `None` if this run is not being recorded.
     pub fn tape(&self, group: &str, servers: usize) -> Option<Tape> {
         let recording = self.shared.recording.as_ref()?;
         if recording.main().has_begun() {

@@ -15,8 +15,8 @@ use crate::task;
 use crate::text::{at, span};
 use crate::world::World;
 
-/// The limit for an operation with all servers up and connected, including elections and a network that
-/// loses every tenth message.
+/// The default timeout for an operation while all servers are up and connected. It allows for
+/// elections and for 10% message loss.
 pub const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The limit for the first operation of a clerk, which knows no leader yet. It is enough for a clerk that tries
@@ -76,11 +76,11 @@ impl Deadlines {
     /// Ends an operation. Returns a failure if it took too long.
     pub(super) fn end(&mut self, number: u64) -> Option<Overdue> {
         let operation = self.under_way.remove(&number)?;
-        self.judge(&operation, "it ended")
+        self.judge(&operation, "it returned")
     }
 
     fn overdue(&self) -> Option<Overdue> {
-        self.under_way.values().find_map(|operation| self.judge(operation, "it has not ended"))
+        self.under_way.values().find_map(|operation| self.judge(operation, "it was still pending"))
     }
 
     fn judge(&self, operation: &UnderWay, how: &str) -> Option<Overdue> {
@@ -118,28 +118,31 @@ impl World {
         self.fail(overdue.failure)
     }
 
-    /// Ends all faults, as far as clients are concerned: operations must end in time from now on, until the next crash
-    /// or partition. A run begins like this.
+    /// Starts enforcing client deadlines again, until the next crash or partition.
+    ///
+    /// Call this once the scenario has ended its faults; it does not end any faults itself.
+    /// Deadlines are also enforced at the start of a run.
     pub fn settle(&self) {
         self.shared.clients.deadlines.lock().calm = Some(Instant::now());
     }
 
-    /// Suspends the time limit of operations until [`settle`](Self::settle).
+    /// Suspends client deadlines until [`settle`](Self::settle) is called.
     pub fn disturb(&self) {
         self.shared.clients.deadlines.lock().calm = None;
     }
 
-    /// Sets the limit for operations while there are no faults, in place of [`PATIENCE`].
+    /// Sets the timeout for operations while there are no faults. The default is [`PATIENCE`].
     pub fn set_patience(&self, limit: Duration) {
         self.shared.clients.deadlines.lock().limit = limit;
     }
 
-    /// Sets what a report says to check if an operation takes too long.
+    /// Sets the hint that the report shows when an operation misses its deadline.
     pub fn set_deadline_hint(&self, hint: &'static str) {
         self.shared.clients.deadlines.lock().hint = hint;
     }
 
-    /// Lets every operation take two minutes, as in the Go tests. The test's own time limit must allow for that.
+    /// Gives every operation a two-minute timeout, to match the Go tests. The test's overall time
+    /// limit must allow for this.
     pub fn use_deadlines_of_go(&self) {
         self.shared.clients.deadlines.lock().as_in_go = true;
     }
@@ -149,8 +152,11 @@ impl World {
         self.shared.clients.deadlines.lock().as_in_go
     }
 
-    /// Starts a task that looks for operations that never end, unless it runs already. (Others are checked when they
-    /// end.) The first [`client`](Self::client) calls this; it must not be called on the node of a server.
+    /// Starts the watchdog task that detects operations that never return, unless it is already
+    /// running. Operations that do return are checked on completion.
+    ///
+    /// Creating the first [`client`](Self::client) calls this automatically. It must not be called
+    /// from a server's node.
     pub fn watch_deadlines(&self) {
         if std::mem::replace(&mut self.shared.clients.deadlines.lock().is_watched, true) {
             return;

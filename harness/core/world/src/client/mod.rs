@@ -49,7 +49,8 @@ impl Clients {
 }
 
 impl World {
-    /// Creates a client on a new node, `C0`, `C1`, ..., which reaches all servers.
+    /// Creates a client on a new node that can reach all servers. Clients are named `C0`, `C1`, and
+    /// so on.
     pub fn client(&self) -> Client {
         self.watch_deadlines();
         let nodes = &self.shared.clients.nodes;
@@ -68,7 +69,7 @@ impl World {
         }
     }
 
-    /// Returns the number of clients so far.
+    /// Returns the number of clients created so far.
     pub fn clients(&self) -> usize {
         self.shared.clients.nodes.lock().len()
     }
@@ -97,13 +98,16 @@ impl World {
         }
     }
 
-    /// Adds a check that comes first in [`fail`](Self::fail), such as that of linearizability: a client that waits
-    /// without success often waits for something that was lost.
+    /// Registers a check that [`fail`](Self::fail) runs first, to look for a root cause.
+    ///
+    /// For example, a client that times out is often waiting for data that was lost, which a
+    /// linearizability check would reveal.
     pub fn before_failing(&self, check: impl Fn() + Send + Sync + 'static) {
         self.shared.clients.checks.lock().push(Arc::new(check));
     }
 
-    /// Ends the run with this failure, unless a check of [`before_failing`](Self::before_failing) finds a deeper one.
+    /// Fails the run with `failure`, unless a check registered with
+    /// [`before_failing`](Self::before_failing) fails first.
     pub fn fail(&self, failure: Failure) -> ! {
         let checks = self.shared.clients.checks.lock().clone();
         for check in checks {
@@ -115,7 +119,7 @@ impl World {
     /// Adds the servers of a new group, which clients that are disconnected do not reach.
     pub(crate) fn add_servers(&self, names: &[String]) {
         let is_taken = self.shared.servers.lock().contains(&names[0]);
-        assert!(!is_taken, "there is a server {} already: each group needs its own name", names[0]);
+        assert!(!is_taken, "server {} already exists: each group needs a unique name", names[0]);
         self.shared.servers.lock().extend_from_slice(names);
         let disconnected = self.shared.clients.disconnected.lock().clone();
         for client in disconnected {
@@ -131,7 +135,20 @@ impl World {
     }
 }
 
-/// A client, on a node of its own. Clones are handles to the same client.
+/// A simulated client, which runs on a separate node.
+///
+/// Create one with [`World::client`]. Wrap each request in [`operation`](Self::operation), so that
+/// it is logged, has a deadline, and can be omitted by shrinking. Use [`begin`](Self::begin) to run
+/// clients concurrently. Clones refer to the same client.
+///
+/// By default, the run fails if an operation takes longer than [`PATIENCE`]. A crash or partition
+/// suspends that deadline until [`World::settle`] is called.
+///
+/// ```ignore
+/// let client = world.client();
+/// let server = client.end("S0");
+/// let reply = client.operation("a read", || server.call(&Read));
+/// ```
 #[derive(Clone)]
 pub struct Client {
     world: World,
@@ -159,34 +176,37 @@ impl Client {
         &self.node
     }
 
-    /// Returns a client end to the server with this name.
+    /// Returns a handle for calling the named server from this client.
     pub fn end(&self, server: &str) -> ClientEnd {
         self.world.network().client_end(&self.node, server)
     }
 
-    /// Calls a function on the client's node, even if the story's own task makes the call.
+    /// Runs `action` on the client's node, even when called from the scenario's main task.
     pub fn run<T>(&self, action: impl FnOnce() -> T) -> T {
         self.node.run(action).expect("nobody kills a client's node")
     }
 
-    /// Gives the next operation the time that a first one gets, because the client has a new clerk.
+    /// Gives the next operation the same timeout as a client's first operation. Call this after
+    /// replacing the client's clerk, which has to find the leader again.
     pub fn begin_anew(&self) {
         self.is_new.store(true, Ordering::Relaxed);
     }
 
-    /// Keeps all operations of this client when a run is shrunk, for a story that relies on them.
+    /// Prevents shrinking from omitting this client's operations. Use this if the scenario depends
+    /// on them.
     #[must_use]
     pub fn unshrinkable(self) -> Client {
         Client { is_shrinkable: false, ..self }
     }
 
-    /// Limits the time of each operation, even during faults.
+    /// Sets a timeout for each operation that applies even during faults.
     #[must_use]
     pub fn with_promise(self, promise: Duration) -> Client {
         Client { promise: Some(promise), ..self }
     }
 
-    /// Lets the client reach these servers of a group, and no others of it.
+    /// Restricts the client to the given servers within `group`. Its links to other groups are
+    /// unaffected.
     pub fn reach(&self, group: &Group, servers: &[ServerId]) {
         self.is_confined.store(servers.len() < group.len(), Ordering::Relaxed);
         for server in group.servers() {
@@ -203,7 +223,7 @@ impl Client {
         }
     }
 
-    /// Lets the client reach all servers.
+    /// Restores the client's links to all servers.
     pub fn connect(&self) {
         let was_cut_off = self.world.shared.clients.disconnected.lock().remove(&self.name);
         if self.is_confined.swap(false, Ordering::Relaxed) || was_cut_off {
@@ -219,8 +239,10 @@ impl Client {
         }
     }
 
-    /// Performs an operation on the client's node. It must end in time: see [`World::settle`]. `what` describes it in
-    /// reports. Returns `None` if shrinking has left it out.
+    /// Runs `action` on the client's node as one operation, which reports describe as `what`.
+    ///
+    /// The run fails if the operation misses its deadline; see [`World::settle`]. Returns `None` if
+    /// shrinking omits the operation.
     pub fn operation<T>(&self, what: impl Into<String>, action: impl FnOnce() -> T) -> Option<T> {
         let what = what.into();
         let world = &self.world;
@@ -255,7 +277,7 @@ impl Client {
         Some(result)
     }
 
-    /// Calls a function in a task of its own, on the client's node.
+    /// Spawns a task that runs `action` on the client's node, and returns a handle to the task.
     pub fn begin<T: Send + 'static>(
         &self,
         action: impl FnOnce() -> T + Send + 'static,
@@ -266,7 +288,7 @@ impl Client {
     }
 }
 
-/// Operations that a client performs in a task of its own.
+/// A handle to a client task started by [`Client::begin`].
 pub struct Begun<T> {
     client: Client,
     task: JoinHandle<T>,
@@ -288,12 +310,14 @@ impl<T> Begun<T> {
         self.client.done.load(Ordering::Relaxed)
     }
 
-    /// Waits for the end of the task, and returns its result. Each operation has its own time limit.
+    /// Waits for the task to finish and returns its result. The wait has no timeout, but each
+    /// operation's deadline still applies.
     pub fn wait(self) -> T {
         self.task.join().expect("whatever goes wrong in a client's task ends the run")
     }
 
-    /// Waits for the end of the task, which must come within `limit` of `since`.
+    /// Waits for the task to finish and returns its result. Fails the run if the task is still
+    /// running at `since + limit`.
     pub fn expect_done_within(self, limit: Duration, since: Instant, what: &str) -> T {
         self.expect_within(limit, since, what, "")
     }

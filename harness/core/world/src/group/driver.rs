@@ -1,4 +1,4 @@
-//! Random faults that recur until a phase of the story is over.
+//! Injects random faults repeatedly during a phase of a scenario.
 
 use std::fmt;
 use std::sync::Arc;
@@ -28,12 +28,12 @@ impl fmt::Display for Every {
     }
 }
 
-/// Returns a random time with this mean.
+/// Returns a random duration between 0.3 and 1.7 times `mean`.
 pub fn around(mean: Duration, dice: &mut Rng) -> Duration {
     mean.mul_f64(dice.random_range(0.3..1.7))
 }
 
-/// Returns a random time of at most this length.
+/// Returns a random duration of at most `length`.
 pub fn up_to(length: Duration, dice: &mut Rng) -> Duration {
     length.mul_f64(dice.random())
 }
@@ -42,15 +42,18 @@ pub fn up_to(length: Duration, dice: &mut Rng) -> Duration {
 pub struct Split {
     /// The side of each server: 0 or 1.
     pub sides: Vec<usize>,
-    /// The target, if the partition was aimed at it. Then it is alone, or with a few others.
+    /// The target server, if the partition was chosen to isolate it, either alone or with a few
+    /// others.
     pub cut_off: Option<ServerId>,
 }
 
 /// The share of crashes after which the server restarts immediately, while messages to it are still under way.
 const IMMEDIATE_RESTARTS: f64 = 0.3;
 
-/// Injects random faults into a group. A method that repeats a fault blocks until the phase is over, so it needs a task
-/// of its own: see [`Phase::start`].
+/// Injects random faults into a group.
+///
+/// The methods that repeat a fault block until the phase ends, so run each in a separate task with
+/// [`Phase::start`].
 #[derive(Clone)]
 pub struct Driver {
     group: Group,
@@ -59,7 +62,8 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// Creates a driver. `target` returns the server whose faults matter most at that moment, such as a leader.
+    /// Creates a driver. `target` returns the server that faults should currently focus on, such as
+    /// the leader.
     pub fn new(
         group: &Group,
         phase: &Phase,
@@ -68,7 +72,8 @@ impl Driver {
         Driver { group: group.clone(), phase: phase.clone(), target: Arc::new(target) }
     }
 
-    /// Repeats a fault. `begin` returns what ends it, or `None` if there is nothing to end.
+    /// Repeats a fault until the phase ends. `begin` injects the fault and returns a closure that
+    /// undoes it, or `None` if there is nothing to undo.
     pub fn repeat<End: FnOnce()>(
         &self,
         every: Every,
@@ -90,8 +95,11 @@ impl Driver {
         (self.target)().filter(|_| is_aimed).unwrap_or(anybody)
     }
 
-    /// Returns a partition that is aimed at the target with probability `aim`, and otherwise random. If it is aimed,
-    /// the side of the target has at most `largest` servers, but at least the target.
+    /// Chooses a partition, which isolates the target with probability `aim` and is random
+    /// otherwise.
+    ///
+    /// When the target is isolated, its side has at most `largest` servers, but always includes the
+    /// target itself.
     pub fn split(&self, aim: f64, largest: usize, dice: &mut Rng) -> Split {
         let all = self.group.len();
         let mut sides: Vec<usize> = (0..all).map(|_| dice.random_range(0..2)).collect();
@@ -108,7 +116,8 @@ impl Driver {
         Split { sides, cut_off }
     }
 
-    /// Keeps partitioning the group, and healing it. An aimed partition leaves the target in a minority.
+    /// Repeatedly partitions and heals the group. With probability `aim`, a partition is chosen to
+    /// put the target in a minority.
     pub fn partitions(&self, every: Every, aim: f64, dice: &mut Rng) {
         let minority = self.group.len() - Quorum::of_all(self.group.len()).needed();
         self.repeat(every, dice, |dice| {
@@ -118,7 +127,7 @@ impl Driver {
         });
     }
 
-    /// Keeps crashing one server, and restarting it.
+    /// Repeatedly crashes and restarts one server, chosen each time by [`victim`](Self::victim).
     pub fn crashes(&self, every: Every, aim: f64, dice: &mut Rng) {
         self.repeat(every, dice, |dice| {
             let victim = Some(self.victim(aim, dice)).filter(|victim| self.group.is_up(*victim))?;

@@ -9,7 +9,8 @@ use crate::topic;
 
 /// # Partitions
 impl Group {
-    /// Links a server with every connected one on its side of the network, both ways.
+    /// Connects a server, in both directions, to every connected server on its side of any
+    /// partition.
     pub fn connect(&self, server: ServerId) {
         {
             let mut servers = self.shared.servers.lock();
@@ -35,9 +36,11 @@ impl Group {
         }
     }
 
-    /// Partitions the network: `side_of` returns the side on which each server is from now on. Links between
-    /// servers on different sides go down, those between connected servers on one side come up.
-    /// Clients reach all servers as before, and their deadlines are suspended.
+    /// Partitions the network. `side_of` assigns each server to a side.
+    ///
+    /// Links between different sides go down, and links between connected servers on the same side
+    /// come up. Client links are unaffected, but client deadlines are suspended until
+    /// [`World::settle`](crate::World::settle).
     pub fn partition(&self, side_of: impl Fn(ServerId) -> usize) {
         let mut sides: Vec<usize> = self.servers().map(side_of).collect();
         if Fault::Partition.is_dead() {
@@ -89,7 +92,8 @@ impl Group {
         self.partition(|_| 0);
     }
 
-    /// Cuts every link from and to a server. It keeps running, and the test can still call it.
+    /// Disconnects a server from the other servers in its group. It keeps running, and the test can
+    /// still call it.
     pub fn disconnect(&self, server: ServerId) {
         let happens =
             self.world().choices().fault(Verb::Disconnect, || self.name_of(server).to_owned());

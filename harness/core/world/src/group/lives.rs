@@ -52,7 +52,7 @@ impl Lives {
     fn begin(&self, server: ServerId, node: &Node) {
         let latest = self.latest.lock()[server.0].replace(node.clone());
         let has_ended = latest.is_none_or(|node| !node.is_alive());
-        assert!(has_ended, "{server} is started while it runs");
+        assert!(has_ended, "cannot start {server}: it is already running");
         self.begun.fetch_add(1, Ordering::Relaxed);
     }
 }
@@ -87,8 +87,10 @@ impl Life {
 
 /// # Crashes and restarts
 impl Group {
-    /// Crashes a server: its links go down, its tasks stop wherever they are, and what it has not saved is
-    /// lost. Does nothing to a server that is down. The deadlines of clients are suspended.
+    /// Crashes a server: its links go down, its tasks stop wherever they are, and its unsaved state
+    /// is lost. A server that is already down is unaffected.
+    ///
+    /// Client deadlines are suspended until [`World::settle`](crate::World::settle).
     pub fn crash(&self, server: ServerId) {
         self.world().disturb();
         let Shared { running, skipped_crashes, .. } = &*self.shared;
@@ -148,8 +150,8 @@ impl Group {
         }
     }
 
-    /// Starts a server again from what it saved, after crashing it if it is up. It is not connected
-    /// until [`connect`](Self::connect).
+    /// Restarts a server from its saved state, crashing it first if it is up. It stays disconnected
+    /// until you call [`connect`](Self::connect).
     pub fn restart(&self, server: ServerId) {
         self.restart_as(server, Verb::Restart);
     }
@@ -167,7 +169,7 @@ impl Group {
         self.revive(server);
     }
 
-    /// Starts a server again if it is down, unless another task is starting it at this moment.
+    /// Restarts a server if it is down and no other task is already restarting it.
     pub fn restart_if_down(&self, server: ServerId) {
         if self.shared.skipped_crashes.has(server) {
             self.restart(server);
@@ -214,13 +216,13 @@ impl Group {
         true
     }
 
-    /// Returns `true` if a server has ended by [`exit`](labrt::node::exit). It answers no more, but counts as up until it is
-    /// crashed or restarted.
+    /// Returns `true` if a server has called [`exit`](labrt::node::exit). Such a server no longer
+    /// responds, but counts as up until it is crashed or restarted.
     pub fn has_exited(&self, server: ServerId) -> bool {
         self.node_if_up(server).is_some_and(|node| !node.is_alive())
     }
 
-    /// Returns how many times servers have been started again.
+    /// Returns the total number of restarts in this group.
     pub fn restarts(&self) -> u64 {
         self.shared.lives.begun.load(Ordering::Relaxed) - self.len() as u64
     }
@@ -257,31 +259,32 @@ impl Group {
         true
     }
 
-    /// Returns what the [`Program`](super::Program) has started for a server, which must be a `T`; `None` if the server
-    /// is down.
+    /// Returns the server object that the [`Program`](super::Program) created, or `None` if the
+    /// server is down. Panics if the object is not a `T`.
     #[inline]
     pub fn running<T: Running>(&self, server: ServerId) -> Option<Arc<T>> {
         let running: Arc<dyn Any + Send + Sync> =
             self.shared.servers.lock()[server.0].life.as_ref()?.running.clone();
-        Some(running.downcast().expect("the program starts servers of this type"))
+        Some(running.downcast().expect("`T` must be the server type that the program returns"))
     }
 
-    /// Returns what this server has saved: its next life starts from this if it crashes now.
+    /// Returns the server's disk, which holds the state that it would restart from if it crashed
+    /// now.
     pub fn persister(&self, server: ServerId) -> Arc<Persister> {
         Arc::clone(&self.shared.servers.lock()[server.0].persister)
     }
 
-    /// Returns the [`persister`](Self::persister) of every server, at one instant.
+    /// Returns every server's [`persister`](Self::persister), all taken at the same instant.
     pub fn persisters(&self) -> Vec<Arc<Persister>> {
         self.shared.servers.lock().iter().map(|server| Arc::clone(&server.persister)).collect()
     }
 
-    /// Returns the node of this server, which must be up.
+    /// Returns the server's node. Panics if the server is down.
     pub fn node(&self, server: ServerId) -> Node {
-        self.node_if_up(server).expect("the test relies on its being up")
+        self.node_if_up(server).expect("cannot get the node of a server that is down")
     }
 
-    /// Returns the node of this server, unless it is down.
+    /// Returns the server's node, or `None` if the server is down.
     pub fn node_if_up(&self, server: ServerId) -> Option<Node> {
         Some(self.shared.servers.lock()[server.0].life.as_ref()?.node.clone())
     }

@@ -1,4 +1,4 @@
-//! A group of servers that run the same program, and the faults that can happen to them.
+//! Groups of servers that run the same program, and fault injection for them.
 
 mod conditions;
 pub mod driver;
@@ -30,21 +30,22 @@ pub use self::standing::ServerSet;
 use crate::report::Failure;
 use crate::world::World;
 
-/// What a server starts with.
+/// The environment passed to a server each time it starts.
 pub struct Env {
-    /// Its id in the group.
+    /// The server's id within its group.
     pub me: ServerId,
-    /// The node on which this life runs.
+    /// The node that this incarnation runs on. Each restart creates a new node.
     pub node: Node,
-    /// Client ends to all servers of the group, including this one.
+    /// Handles for calling every server in the group, including this one.
     pub peers: Vec<ClientEnd>,
-    /// Its disk, with what earlier lives have saved.
+    /// The server's disk, which holds whatever was saved before the last crash.
     pub persister: Arc<Persister>,
 }
 
-/// The code of a group's servers. Any closure from [`Env`] to [`Running`] is one.
+/// The code that a group's servers run. It is implemented for closures that take an [`Env`] and
+/// return a [`Running`] server.
 pub trait Program: Send + Sync + 'static {
-    /// Starts a server. Runs on the server's node, so the tasks that it spawns end with a crash.
+    /// Starts a server. This runs on the server's node, so a crash kills any tasks that it spawns.
     fn boot(&self, env: Env) -> Arc<dyn Running>;
 }
 
@@ -54,53 +55,75 @@ impl<F: Fn(Env) -> Arc<dyn Running> + Send + Sync + 'static> Program for F {
     }
 }
 
-/// A server, from a start to the next crash.
+/// One incarnation of a server, which lasts from a start to the next crash.
 pub trait Running: Any + Send + Sync {
-    /// Returns the handlers of its RPCs.
+    /// Returns the server's RPC handlers.
     fn service(&self) -> Service;
 
-    /// Called just before a crash. The server is gone afterwards, whatever this does.
+    /// Called just before a crash. The server is stopped afterwards, regardless of what this method
+    /// does.
     fn kill(&self) {}
 }
 
-/// A server that a test reaches only through the network.
+/// A plain service is enough for a server that the test accesses only over the network.
 impl Running for Service {
     fn service(&self) -> Service {
         self.clone()
     }
 }
 
-/// Hears what happens to the servers of a group. By default, each method does nothing.
+/// Callbacks for server and link events in a group. Every method does nothing by default.
 #[expect(unused_variables, reason = "the names are documentation")]
 pub trait Monitor: Send + Sync {
-    /// A server is about to start, on this node and from this disk.
+    /// Called before a server starts, with the node and disk that it will use.
     fn starts(&self, server: ServerId, node: &Node, persister: &Persister) {}
-    /// A server has started, and is about to receive requests.
+    /// Called after a server has started, before it receives requests.
     fn runs(&self, server: ServerId, running: &Arc<dyn Running>) {}
-    /// A server is up, and may be crashed again.
+    /// Called once a server is up and can be crashed again.
     fn is_up(&self, server: ServerId) {}
-    /// A server is cut off from its links and its disk, and its tasks are about to stop.
+    /// Called during a crash, after the server is cut off from the network and its disk, and before
+    /// its tasks stop.
     fn crashes(&self, server: ServerId) {}
-    /// A server's `kill` is about to be called, without a crash.
+    /// Called before a server's `kill` method is invoked without a crash.
     fn killed(&self, server: ServerId) {}
-    /// A server is about to be paused.
+    /// Called before a server is paused.
     fn paused(&self, server: ServerId) {}
-    /// A paused server is about to continue.
+    /// Called before a paused server resumes.
     fn resumed(&self, server: ServerId) {}
-    /// A link is about to go up or down.
+    /// Called before a link goes up or down.
     fn link(&self, from: ServerId, to: ServerId, up: bool) {}
 }
 
 impl Monitor for () {}
 
-/// Servers S0, S1, ... in a [`World`]. Clones are handles to the same group, so faults can come from several tasks.
+/// A set of servers that run the same program, with methods for injecting faults.
 ///
-/// A server is *up* until it is crashed, and *connected* until it is disconnected. Links are up between connected
-/// servers. A restarted server is not connected until the test connects it. Clients reach every server that is up.
+/// Create one with [`World::start_group`]. Clones refer to the same group, so several tasks can
+/// inject faults.
 ///
-/// When a failing run is repeated without some of its faults ([`crate::choices`]), the story must not
-/// notice: [`is_up`](Self::is_up), [`connected`](Self::connected) and similar methods return what the
-/// story believes. Expectations use the actual state, such as [`reachable`](Self::reachable).
+/// - A server is *up* until it is crashed, and *connected* until it is disconnected or crashed.
+/// - Two servers can communicate if both are connected and no partition separates them.
+/// - A restarted server stays disconnected until the test connects it.
+/// - By default, clients can reach every server that is up, even a disconnected one.
+///
+/// ```ignore
+/// let server = ServerId(0);
+/// group.crash(server);
+/// group.restart(server);
+/// assert!(group.is_up(server) && !group.is_connected(server));
+/// group.connect(server);
+///
+/// let pause = group.pause(server); // lasts until the guard is dropped
+/// group.world().sleep(Duration::from_secs(1));
+/// drop(pause);
+/// ```
+///
+/// # Shrinking
+///
+/// Shrinking reruns a scenario with some faults omitted (see [`crate::choices`]). To keep the
+/// scenario on the same path, [`is_up`](Self::is_up), [`connected`](Self::connected) and similar
+/// methods answer as if every fault had been injected. Checks should use methods that return the
+/// actual state, such as [`reachable`](Self::reachable).
 #[derive(Clone)]
 pub struct Group {
     shared: Arc<Shared>,
@@ -136,8 +159,10 @@ struct Server {
 
 /// # Servers and their names
 impl Group {
-    /// Creates a group whose servers do not run until [`start`](Self::start). This is for a kit that has a monitor of
-    /// its own; a story calls [`World::start_group`].
+    /// Creates a group whose servers do not run until [`start`](Self::start) is called.
+    ///
+    /// This is for protocol-specific testers that supply a custom [`Monitor`]. Scenarios should use
+    /// [`World::start_group`].
     pub fn new(
         world: &World,
         name: &str,
@@ -145,8 +170,8 @@ impl Group {
         program: Box<dyn Program>,
         monitor: Arc<dyn Monitor>,
     ) -> Group {
-        assert!((1..=ServerSet::MOST).contains(&servers), "a group has 1 to 64 servers");
-        assert!(!name.contains(['.', ' ', '>']), "a group cannot be called {name:?}");
+        assert!((1..=ServerSet::MOST).contains(&servers), "a group must have 1 to 64 servers");
+        assert!(!name.contains(['.', ' ', '>']), "group name {name:?} contains '.', ' ' or '>'");
         let dot = if name.is_empty() { "" } else { "." };
         let names: Vec<String> = (0..servers).map(|n| format!("{name}{dot}S{n}")).collect();
         world.add_servers(&names);
@@ -196,7 +221,7 @@ impl Group {
         }
     }
 
-    /// Returns the world of this group.
+    /// Returns the world that this group belongs to.
     #[inline]
     pub fn world(&self) -> &World {
         &self.shared.world
@@ -224,7 +249,7 @@ impl Group {
         self.shared.names.len()
     }
 
-    /// Returns the server that comes `steps` after this one, where S0 follows the last server.
+    /// Returns the server `steps` positions after `server`, wrapping around to S0.
     pub fn after(&self, server: ServerId, steps: usize) -> ServerId {
         ServerId((server.0 + steps) % self.len())
     }

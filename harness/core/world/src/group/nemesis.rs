@@ -23,16 +23,20 @@ use crate::names::server;
 use crate::task;
 use crate::token::{Hold, Token};
 
-/// Crashes servers until it is dropped.
-#[must_use = "it ends when it is dropped"]
+/// A guard that keeps crashing servers at critical moments until it is dropped. See
+/// [`Group::crash_after_replies_to`] and [`Group::crash_at_saves`].
+#[must_use = "dropping this stops the crashes"]
 pub struct Nemesis {
     _active: Hold,
 }
 
 /// # Crashes at critical moments
 impl Group {
-    /// Crashes servers with this probability just after they have answered a request for which `strikes` returns `true`.
-    /// They restart immediately, and are connected again. `what` names these requests.
+    /// Crashes a server, with the given probability, just after one of its replies is delivered.
+    /// The server restarts and reconnects immediately.
+    ///
+    /// Only replies for which `strikes` returns `true` can trigger a crash. `what` is a name for
+    /// the matching requests.
     pub fn crash_after_replies_to(
         &self,
         what: &str,
@@ -53,8 +57,8 @@ impl Group {
         nemesis
     }
 
-    /// Crashes servers with this probability just after they have saved something, before they do anything else.
-    /// They restart immediately, and are connected again.
+    /// Crashes a server, with the given probability, just after it saves and before it can do
+    /// anything else. The server restarts and reconnects immediately.
     pub fn crash_at_saves(&self, probability: f64) -> Nemesis {
         let active = Token::default();
         let nemesis = Nemesis { _active: active.hold() };
@@ -135,8 +139,8 @@ impl Group {
     }
 }
 
-/// Crashes the server to which the running task belongs, at this line. Calls `then` immediately afterwards,
-/// with `true` if the server did crash.
+/// Crashes the calling task's server at the point of the call. `then` runs immediately afterwards,
+/// and receives `true` if the server did crash.
 pub fn crash_here(then: impl FnOnce(bool) + Send + 'static) {
     let node = Node::current();
     let crashed = node.clone();

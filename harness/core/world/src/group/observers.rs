@@ -37,8 +37,8 @@ impl Observers {
 
 /// # Watching messages
 impl Group {
-    /// Like [`Network::observe`](labrpc::Network::observe), for the messages from and to this group. Its servers are
-    /// called `S0`, `S1`, ... in them, whatever the group's name is.
+    /// Like [`Network::observe`](labrpc::Network::observe), but for messages to and from this
+    /// group. Events name the group's servers `S0`, `S1`, ..., without the group prefix.
     pub fn observe_messages(&self, observer: impl Fn(&NetEvent<'_>) + Send + Sync + 'static) {
         let network = self.world().network();
         if self.name().is_empty() {

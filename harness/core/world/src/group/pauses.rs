@@ -8,7 +8,7 @@ use crate::choices::Verb;
 use crate::fault::Fault;
 use crate::topic;
 
-/// A pause of a server, which ends when this is dropped.
+/// A guard that keeps a server paused. Dropping it resumes the server.
 #[must_use = "dropping this resumes the server"]
 pub struct Pause {
     group: Group,
@@ -19,8 +19,10 @@ pub struct Pause {
 
 /// # Pauses
 impl Group {
-    /// Pauses all tasks of a server. Its timers still expire, and fire as soon as it resumes. Meanwhile the story must
-    /// not call it.
+    /// Pauses all of a server's tasks until the returned guard is dropped.
+    ///
+    /// Timers that expire during the pause fire as soon as the server resumes. The scenario must
+    /// not call into a paused server.
     pub fn pause(&self, server: ServerId) -> Pause {
         let about = || self.name_of(server).to_owned();
         let node =

@@ -6,12 +6,13 @@ use labdisk::ServerId;
 
 use super::Group;
 
-/// A set of servers. It is atomic, because reading it must not be a step of the run.
+/// A set of servers. It uses an atomic rather than a lock, so that reading it does not affect
+/// scheduling.
 #[derive(Default)]
 pub struct ServerSet(AtomicU64);
 
 impl ServerSet {
-    /// The number of servers that a set, and so a group, can have.
+    /// The maximum number of servers in a set, and therefore in a group.
     pub const MOST: usize = u64::BITS as usize;
 
     /// Returns whether the server is in the set.
@@ -40,7 +41,7 @@ pub(super) struct Belief {
     pub(super) connected: bool,
 }
 
-/// # The state of the servers
+/// # Server state
 impl Group {
     /// Returns the servers that are connected.
     pub fn connected(&self) -> Vec<ServerId> {
@@ -63,24 +64,27 @@ impl Group {
         self.shared.servers.lock().iter().filter(|server| server.belief.up).count()
     }
 
-    /// Returns the servers that are really connected, whatever the story believes.
+    /// Returns the servers that are actually connected. This differs from
+    /// [`connected`](Self::connected) only when shrinking omits a fault.
     pub fn reachable(&self) -> Vec<ServerId> {
         let servers = self.shared.servers.lock();
         self.servers().filter(|server| servers[server.0].connected).collect()
     }
 
-    /// Returns whether this server is really connected.
+    /// Returns whether the server is actually connected; see [`reachable`](Self::reachable).
     pub fn is_reachable(&self, server: ServerId) -> bool {
         self.shared.servers.lock()[server.0].connected
     }
 
-    /// Returns whether this server really runs. This is not a step of the run.
+    /// Returns whether the server is actually running, which includes the case that shrinking
+    /// omitted its crash. This does not affect scheduling.
     #[inline]
     pub fn is_running(&self, server: ServerId) -> bool {
         self.shared.running.has(server)
     }
 
-    /// Returns whether this server is [paused](Self::pause), so that a call of it would block.
+    /// Returns whether the server is [paused](Self::pause), in which case calling into it would
+    /// block.
     #[inline]
     pub fn is_paused(&self, server: ServerId) -> bool {
         self.shared.paused.has(server)
