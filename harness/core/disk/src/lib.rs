@@ -1,4 +1,9 @@
-//! What every server has, whatever its protocol: an id among its peers, and a disk that survives its crashes.
+//! Server ids and persistent storage, for servers of any protocol.
+//!
+//! - [`ServerId`] identifies a server among its peers.
+//! - [`Persister`] is a simulated disk that saves atomically and survives crashes.
+//! - [`harness`] lets the harness observe saves and pass a disk on to a restarted server.
+//! - Out of scope: files, directories and torn writes, which `labfs` simulates.
 
 pub mod harness;
 mod persister;
@@ -9,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use persister::{Persister, SnapshotWrite};
 
-/// The index of a server among the peers, which all servers list in the same order.
+/// A server's index in the list of peers. The list has the same order on every server.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]

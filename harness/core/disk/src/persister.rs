@@ -11,14 +11,15 @@ use parking_lot::Mutex;
 
 use crate::harness::Write;
 
-/// A simulated disk, which keeps a server's Raft state and snapshot across crashes.
+/// A simulated disk that keeps a server's Raft state and snapshot across crashes.
 ///
-/// Both are byte strings, initially empty, that only the server interprets. Saves are atomic: a crash
-/// happens before or after a save, never in between.
+/// Both are byte strings, initially empty, that only the server interprets. Saves are atomic: a
+/// crash never leaves a partial save.
 ///
-/// The code of a crashed server may keep running for a moment. The tester therefore gives the restarted
-/// server a [`copy`](crate::harness::Disk::copy), which seals the original: later saves to the original have
-/// no effect. Nor have those of a destructor that runs because its server is killed.
+/// A crashed server's code may keep running for a moment. The tester therefore gives the restarted
+/// server a [`copy`](crate::harness::Disk::copy) of the disk and *seals* the original, which
+/// ignores any later saves. Saves from destructors that run while a server is being killed are also
+/// ignored.
 ///
 /// ```
 /// use labdisk::{Persister, SnapshotWrite};
@@ -31,9 +32,10 @@ use crate::harness::Write;
 /// assert_eq!(disk.read_snapshot(), b"state at 9");
 /// ```
 ///
-/// [`save`](Self::save) and the methods that read are all that the labs need. With many megabytes on a real disk,
+/// The labs need only [`save`](Self::save) and the read methods.
 /// [`save_appended`](Self::save_appended), [`save_shared`](Self::save_shared) and
-/// [`prepare_snapshot`](Self::prepare_snapshot) keep saves short.
+/// [`prepare_snapshot`](Self::prepare_snapshot) are optimizations for storing many megabytes on a
+/// real disk.
 #[derive(Default)]
 pub struct Persister {
     pub(crate) saved: Mutex<Saved>,
@@ -94,14 +96,18 @@ impl Persister {
         self.save_whole(raft_state, snapshot);
     }
 
-    /// Like [`save`](Self::save), but shares the snapshot with the caller. Saving the same one again costs nothing.
+    /// Like [`save`](Self::save), but shares the snapshot's buffer with the caller. Passing the
+    /// same snapshot again does not rewrite it.
     #[track_caller]
     pub fn save_shared(&self, raft_state: Vec<u8>, snapshot: &Bytes) {
         self.save_whole(raft_state, Some(snapshot.clone().into()));
     }
 
-    /// Replaces the first `replaced` bytes of the Raft state with `head`, and appends `tail`, atomically. Unlike
-    /// [`save`](Self::save), this takes no longer if the log between the two is long.
+    /// Atomically replaces the first `replaced` bytes of the Raft state with `head`, and appends
+    /// `tail`.
+    ///
+    /// Unlike [`save`](Self::save), this does not slow down as the log between `head` and `tail`
+    /// grows.
     ///
     /// # Panics
     ///
@@ -115,7 +121,7 @@ impl Persister {
         };
         // A server that has crashed still counts the saves that had no effect.
         let is_valid = replaced <= size || is_closed;
-        assert!(is_valid, "cannot replace {replaced} bytes of a Raft state of {size}");
+        assert!(is_valid, "cannot replace {replaced} bytes of a {size}-byte Raft state");
         self.write(Write::Appended { replaced, head, tail });
         self.finish_save(|saved| {
             let state = Arc::make_mut(&mut saved.raft_state);
@@ -128,8 +134,11 @@ impl Persister {
         });
     }
 
-    /// Writes a snapshot in advance, so that [`save_shared`](Self::save_shared) takes little time for it. This changes
-    /// nothing that can be read, also after a crash. It may block for long, so call it without holding a lock.
+    /// Writes a snapshot ahead of time, so that a later [`save_shared`](Self::save_shared) with the
+    /// same snapshot is fast.
+    ///
+    /// Preparing a snapshot does not change what reads return, even after a crash. The call may
+    /// block for a long time, so do not hold a lock during it.
     pub fn prepare_snapshot(&self, snapshot: &Bytes) {
         self.write(Write::Prepared(&snapshot.clone().into()));
     }
@@ -203,10 +212,10 @@ impl Persister {
         Bytes::from(Arc::clone(&self.saved.lock().snapshot))
     }
 
-    /// Returns the size of the Raft state in bytes, without the snapshot.
+    /// Returns the size of the Raft state in bytes, excluding the snapshot.
     ///
-    /// The tests count every byte. `raftd` counts fewer when the snapshot is large, so that a service with a fixed
-    /// limit then takes snapshots less often.
+    /// In tests, the size is exact. Under `raftd`, it is under-reported when the snapshot is large,
+    /// so that a service with a fixed threshold takes large snapshots less often.
     pub fn raft_state_size(&self) -> usize {
         let saved = self.saved.lock();
         let size = saved.raft_state.len();

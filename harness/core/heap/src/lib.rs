@@ -1,6 +1,9 @@
-//! Counts the memory of each simulated run, so that a run which needs too much fails, and not the machine.
+//! A global allocator that tracks the memory usage of each simulated run.
 //!
-//! A test program asks for this with `use labheap as _;`. No library does, because a program has only one allocator.
+//! It lets the harness fail a run that allocates too much, before the machine runs out of memory.
+//!
+//! A test binary installs the allocator with `use labheap as _;`. Libraries must leave that choice
+//! to the binary, because a program can have only one global allocator.
 
 #![expect(unsafe_code, reason = "an allocator cannot be written without it")]
 

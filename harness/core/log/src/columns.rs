@@ -3,7 +3,8 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// Lays out lines: each begins in the column of its server, and may extend over the following ones.
+/// A log layout with one column per server. Each line starts in its server's column, and may extend
+/// into the columns to the right.
 #[derive(Debug, Clone, Copy)]
 pub struct Columns {
     /// The number of servers.
@@ -19,7 +20,8 @@ impl Columns {
     /// Characters for the text of the last server.
     const TEXT: usize = 68;
 
-    /// Formats a message of this node. If the node is not a server, the message begins with `==`.
+    /// Formats a message from `node`. If the node is not a server, the message is prefixed with
+    /// `==`.
     pub fn lay_out(self, at: Duration, topic: &str, node: &str, text: &str) -> String {
         let seconds = format!("{}.{:06}", at.as_secs(), at.subsec_micros());
         let label = abbreviated(topic);

@@ -1,4 +1,8 @@
-//! The log of simulated and of real servers: which lines are printed, and how they are laid out.
+//! Log filtering and formatting, shared by simulated and real servers.
+//!
+//! - [`lines`] receives `tracing` events and `log` records, and turns them into text.
+//! - [`Topics`] is the `LAB_LOG` filter, which selects lines by topic, level and server.
+//! - [`Columns`] formats the lines with one column per server.
 
 mod columns;
 pub mod lines;

@@ -4,13 +4,13 @@ use std::str::FromStr;
 
 use tracing::Level;
 
-/// Which lines of the log are printed: those of certain topics, of certain servers, or both.
+/// A log filter that selects lines by topic, by server, or both.
 ///
-/// `vote,fault@S1,@S2` selects all lines about votes, faults that concern S1, and all lines that concern
-/// S2. Names are case-insensitive, and `all` stands for every topic.
+/// For example, `vote,fault@S1,@S2` selects all lines about votes, the faults that involve S1, and
+/// all lines that involve S2. Names are case-insensitive, and `all` matches every topic.
 ///
-/// A line without a target has its module path as its topic. As in `RUST_LOG`, `raft` also selects `raft::election`,
-/// `debug` selects lines by level, and `raft=debug` does both.
+/// A line's topic is its target, which defaults to its module path. As in `RUST_LOG`, `raft` also
+/// matches `raft::election`, `debug` filters by level, and `raft=debug` does both.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topics(Vec<Wanted>);
 
@@ -23,12 +23,13 @@ impl Topics {
         Topics(vec![(None, None)])
     }
 
-    /// Returns `true` if some lines of this topic may be printed.
+    /// Returns `true` if the filter can match any line with this topic.
     pub fn may_include(&self, topic: &str) -> bool {
         selects(self, topic, None, None)
     }
 
-    /// Returns `true` if a line of this topic that concerns these nodes (servers or clients) is printed.
+    /// Returns `true` if the filter matches a line that has this topic and involves these nodes
+    /// (servers or clients).
     pub fn include(&self, topic: &str, nodes: &[&str]) -> bool {
         selects(self, topic, None, Some(nodes))
     }

@@ -1,22 +1,34 @@
-//! Shows a recorded run of any protocol: as one page for the browser, and as the lines that a report quotes.
+//! Renders a recorded run as an HTML timeline, and selects the events that a failure report quotes.
+//! It works with any protocol.
 //!
 //! ```text
 //!   recorder ──▶ Run ──▶ page: one HTML file, opens from disk ──▶ run_of_file ──▶ Run
 //! ```
 //!
-//! - [`page`](page()) draws a [`labrecord::model::Run`]; [`page_with`] adds an analysis, or a run to compare with.
-//! - `happened` selects the steps that concern a failure, for its report and its page.
-//! - [`run_of_file`] reads a run back.
-//! - [`risk`] finds the moments at which a failure became likely.
+//! - [`page`](page()) renders a [`labrecord::model::Run`]. [`page_with`] adds an analysis, or a
+//!   second run for comparison.
+//! - `happened` selects the events that are relevant to a failure, for both the report and the
+//!   page.
+//! - [`run_of_file`] loads a saved run.
+//! - [`risk`] finds the points in a run at which its failure became likely.
+//! - Out of scope: recording runs, and protocol-specific rules. Raft's rules are in the `timeline`
+//!   crate.
 //!
-//! Out of scope: recording a run, and the rules of a protocol. Those of Raft are in the crate `timeline`.
+//! # Working on the page
 //!
-//! The page's sources are in `page/`, and need no build step. `cargo run -p timeline -- old.html --html new.html` draws an
-//! old run with them. Terms are ordered by lightness, so that colour-blind readers see the order as well.
+//! The HTML, CSS and JavaScript are in `page/`, and need no build step. To try a change, render an
+//! existing run again with `cargo run -p timeline -- old.html --html new.html`. Term colours are
+//! ordered by lightness, so that colour-blind readers can also see their order.
 //!
-//! `make browser-tests` checks that no labels overlap, that nine servers fit into 1400 × 900 pixels, and that all controls
-//! work by keyboard and screen reader. A run of 10,000 messages must be drawn in 300 ms of CPU time or, on a slow machine,
-//! in four times that of a tiny run. `PICTURES=folder` saves screenshots, and `PAINT=9` only measures, nine times.
+//! `make browser-tests` checks that:
+//!
+//! - labels do not overlap, and nine servers fit in 1400 × 900 pixels;
+//! - every control works with a keyboard and a screen reader;
+//! - a run with 10,000 messages renders in 300 ms of CPU time or, on a slow machine, in four times
+//!   as long as a tiny run.
+//!
+//! Add `PICTURES=folder` to save screenshots, or `PAINT=9` to run only the rendering benchmark,
+//! nine times.
 
 #[doc(hidden)]
 pub mod happened;

@@ -1,8 +1,9 @@
-//! When a run was lost: the probability of its failure, over its time.
+//! Estimates how the probability of a failure changed over the course of a run.
 //!
-//! A [`Sample`] repeats the run up to an instant, and continues it several times with other random choices. Where the
-//! share of failures jumps, the run made a choice that the failure depends on. That may be well before its effect: a
-//! timeout is chosen when the timer is set, and the fate of a message when it is sent.
+//! Each [`Sample`] replays the run up to some instant, then continues it several times with
+//! different random choices. A jump in the failure rate marks a choice that the failure depends on.
+//! The choice may come well before its effect: a timeout is chosen when the timer is set, and a
+//! message's loss or delay when it is sent.
 
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -16,7 +17,10 @@ const RESOLUTION: Micros = 1000;
 /// Samples divide a run into at least this many intervals.
 const INTERVALS: u64 = 15;
 
-/// Samples a run that failed at `end`: jumps first, by bisection, then the rest. `measure` returns `None` when time is up.
+/// Samples a run that failed at time `end`.
+///
+/// It first locates jumps in the failure rate by bisection, then samples the rest of the run.
+/// `measure` takes one sample, or returns `None` when there is no time left.
 pub fn sample(end: Micros, mut measure: impl FnMut(Micros) -> Option<Sample>) -> Vec<Sample> {
     let Some(first) = measure(0) else { return Vec::new() };
     let mut samples = vec![first, Sample { at: end, runs: 1, failures: 1 }];

@@ -5,14 +5,15 @@ use serde::Serialize;
 
 use crate::happened::{self, Protocol};
 
-/// One step on the path to the verdict.
+/// One step in the explanation of a failure.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Step {
     /// When it happened.
     pub at: Micros,
-    /// The server, or the client, as an index into the run's peers; beyond them if the step has no lane.
+    /// The server or client, as an index into the run's peers. The index is out of range if the
+    /// step has no lane in the timeline.
     pub server: usize,
-    /// The event of the run, if the step is one.
+    /// The corresponding event in the run, if there is one.
     pub event: Option<usize>,
     /// The call whose message the step is about, if there is one.
     pub call: Option<usize>,
