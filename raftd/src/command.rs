@@ -20,7 +20,8 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use crate::remote::Server;
 use crate::solution;
 
-/// Your Raft and your key/value service, with real processes, sockets and disks. Redis clients can GET, SET and APPEND.
+/// Run your Raft and key/value service on real processes, sockets and disks. Redis clients can use
+/// GET, SET and APPEND.
 #[derive(Parser)]
 #[command(name = "raftd", version)]
 enum Command {
@@ -28,20 +29,20 @@ enum Command {
     Cluster {
         #[command(flatten)]
         size: Size,
-        /// The folder for settings, logs and data.
+        /// Directory for configuration files, logs and data.
         #[arg(long, default_value = "target/cluster")]
         data: PathBuf,
-        /// The first server's port for clients; 0 for any free ports.
+        /// Client port of the first server; 0 picks free ports.
         #[arg(long, default_value_t = 6380)]
         port: u16,
-        /// Serve a page that shows the cluster and injects faults.
+        /// Serve a web page for watching the cluster and injecting faults.
         #[arg(long)]
         page: bool,
     },
-    /// Run one server as a TOML file says.
+    /// Run a single server from a TOML configuration file.
     ///
-    /// A server without data uses the extensions of Lab 6 if the solution has them. Later it does as it did before.
-    /// All servers of a cluster must do the same.
+    /// On its first start, a server enables the Lab 6 extensions if the solution implements them.
+    /// It keeps the same mode when it restarts. All servers in a cluster must use the same mode.
     Serve {
         file: PathBuf,
         #[command(flatten)]
@@ -57,22 +58,23 @@ enum Command {
     Put(Write),
     /// Append to the value of a key.
     Append(Write),
-    /// List, add and remove the servers of a running cluster (needs Lab 6).
+    /// List, add or remove servers in a running cluster (requires Lab 6).
     Member {
         #[command(subcommand)]
         action: Member,
         #[command(flatten)]
         server: Server,
     },
-    /// Create the certificates for a cluster on several machines.
+    /// Generate TLS certificates for a cluster that spans several machines.
     Certs {
-        /// The folder to write.
+        /// Output directory.
         folder: PathBuf,
-        /// The IP address or name of each server, in order. List further hosts for servers that may be added later.
+        /// IP address or host name of each server, in order. Include any servers that you may add
+        /// later.
         #[arg(required = true)]
         hosts: Vec<String>,
     },
-    /// One run of `cargo test real`. It deletes the data in its folder.
+    /// Execute one run of `cargo test real`, deleting any existing data in its directory.
     #[command(hide = true)]
     Test {
         #[command(flatten)]
@@ -90,10 +92,10 @@ enum Command {
 
 #[derive(Args)]
 struct Size {
-    /// The number of servers.
+    /// Number of servers.
     #[arg(short = 'n', long, default_value_t = 3, value_parser = value_parser!(u8).range(1..=9))]
     servers: u8,
-    /// The limit of the saved Raft state in bytes; 0 for no snapshots.
+    /// Size limit for the persisted Raft state, in bytes; 0 disables snapshots.
     #[arg(long, default_value_t = Config::MAX_RAFT_STATE)]
     max_raft_state: usize,
 }
@@ -102,7 +104,10 @@ impl Size {
     fn options(&self, folder: PathBuf) -> Result<Options> {
         Ok(Options {
             // In the sandbox of `grade`, only the relative path is accessible.
-            program: std::env::args_os().next().context("this program has no name")?.into(),
+            program: std::env::args_os()
+                .next()
+                .context("cannot determine the path of this executable")?
+                .into(),
             folder,
             servers: self.servers.into(),
             max_raft_state: self.max_raft_state,
@@ -124,13 +129,14 @@ struct Write {
 #[derive(Args)]
 #[group(multiple = false)]
 struct Mode {
-    /// Use the extensions of Lab 6 from now on. Restart each server of an older cluster with this; it cannot be undone.
+    /// Enable the Lab 6 extensions. To upgrade an existing cluster, restart each server with this
+    /// flag. This cannot be undone.
     #[arg(long)]
     extensions: bool,
-    /// Begin without the extensions, like the servers of an older cluster.
+    /// Start without the Lab 6 extensions, to match a cluster that does not use them.
     #[arg(long)]
     no_extensions: bool,
-    /// Begin as a new server, which waits for `raftd member add`.
+    /// Start as a new server and wait to be added with `raftd member add`.
     #[arg(long)]
     join: bool,
 }
@@ -148,16 +154,17 @@ impl Mode {
 
 #[derive(Subcommand)]
 enum Member {
-    /// Print the members, as the leader knows them.
+    /// Print the leader's list of members.
     List,
-    /// Add a server that runs with `--join`. It votes once it has caught up.
+    /// Add a server that was started with `--join`. It becomes a voter once it has caught up.
     Add {
-        /// Its `me`, which no other server of this cluster has had.
+        /// The new server's number (`me` in its configuration file). No other server in this
+        /// cluster may ever have used it.
         number: usize,
-        /// Where it listens for other servers.
+        /// Address on which the new server listens for its peers.
         address: Address,
     },
-    /// Remove a server, which may be down. It does not stop by itself.
+    /// Remove a server, even if it is down. This does not stop its process.
     Remove { number: usize },
 }
 
@@ -212,7 +219,7 @@ fn cluster(options: Options, with_page: bool) -> Result<()> {
             println!("{error}");
             ensure!(
                 cluster.servers().any(|server| cluster.pid(server).is_some()),
-                "no server is left"
+                "all servers have exited"
             );
         }
         let server = |n| {

@@ -1,5 +1,7 @@
-//! The lab's key/value service as a program. `labhost` runs a server, and `labreal` a cluster of them; only this crate
-//! is compiled again when `raft` or `kvraft` changes.
+//! `raftd` runs the lab's key/value service on real processes, sockets and disks.
+//!
+//! This crate contains the command line and links in the solution. `labhost` runs a single server,
+//! and `labreal` runs a local cluster. Neither needs recompiling when `raft` or `kvraft` changes.
 
 #![cfg_attr(unix, expect(clippy::print_stdout, reason = "a program"))]
 

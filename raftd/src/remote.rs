@@ -1,4 +1,4 @@
-//! The program as a client.
+//! Client commands: sends a request to a running server.
 
 use std::ffi::OsString;
 use std::io::{self, Write as _};
@@ -13,10 +13,10 @@ use labhost::{Address, resp};
 
 #[derive(Args)]
 pub(crate) struct Server {
-    /// The host name or IP address of any server, and its port for clients.
+    /// Client address of any server in the cluster, as HOST:PORT.
     #[arg(long, global = true, default_value = "127.0.0.1:6380")]
     server: Address,
-    /// The folder that `raftd certs` has written, if the cluster uses it.
+    /// Certificate directory created by `raftd certs`, if the cluster uses TLS.
     #[arg(long, global = true)]
     certs: Option<PathBuf>,
 }
@@ -33,17 +33,20 @@ impl Server {
         // If this fails, nothing can have taken effect.
         resp::call(&mut connection, &["PING"]).with_context(|| {
             let question = if tls.is_some() {
-                "are the certificates its own"
+                "that the certificates belong to this cluster"
             } else {
-                "does it need `--certs`"
+                "whether the server requires `--certs`"
             };
-            format!("{} does not answer; is that a port for clients, and {question}?", self.server)
+            format!(
+                "no response from {}; check that this is a client port, and {question}",
+                self.server
+            )
         })?;
 
         let words: Vec<&[u8]> = command.iter().map(|word| word.as_bytes()).collect();
         let sent = connection.get_mut().send(&resp::encode_command(&words));
         let reply = sent.and_then(|()| resp::read_reply(&mut connection));
-        let reply = reply.context("no result; the command may still take effect")?;
+        let reply = reply.context("no reply received; the command may still take effect")?;
         let mut bytes =
             reply.map_err(|refusal| anyhow!("{}", refusal.trim_start_matches("ERR ")))?;
         bytes.push(b'\n');

@@ -1,7 +1,8 @@
-//! Connects what the crates `raft` and `kvraft` have beyond Lab 4, if anything, to `labhost`.
+//! Connects the optional Lab 6 features of `raft` and `kvraft` to `labhost`.
 //!
-//! Every type has the traits below, and an item of the same name in `impl KvServer` or `impl Clerk` takes precedence.
-//! So this compiles with any solution. To run your Lab 6 for real, write the items of [`Server`] in your service.
+//! The traits below provide fallbacks, so that this module compiles with any solution. An item of
+//! the same name in `impl KvServer` or `impl Clerk` takes precedence. To run your Lab 6 solution in
+//! `raftd`, add the items listed in [`Server`] to your `impl KvServer`.
 
 #![allow(unused_imports, dead_code, reason = "a solution may have all of the items itself")]
 
@@ -15,13 +16,14 @@ use raft::Raft;
 use raftapi::{ApplyMsg, LogIndex, Persister, RaftView, ServerId, Term};
 use raftext::{Applied, Change, ExtendedView, Extension, Extensions as _, Options, Refused};
 
-/// What `KvServer` needs to run on a Raft with the extensions of Lab 6.
+/// The items that `KvServer` needs in order to use the Lab 6 extensions.
 trait Server: Sized {
-    /// `true` if the two functions are written.
+    /// Set this to `true` once both functions are implemented.
     const TAKES_RAFT: bool = false;
 
-    /// Like `KvServer::new`, but calls `start_raft` with the apply channel in place of `Raft::new`. An empty command
-    /// stands for an entry of Raft's own: it counts as applied, and does nothing else.
+    /// Like `KvServer::new`, but passes the apply channel to `start_raft` instead of calling
+    /// `Raft::new`. An empty command represents one of Raft's internal entries: count it as
+    /// applied, and otherwise ignore it.
     fn with_raft(
         start_raft: impl FnOnce(Sender<ApplyMsg>) -> Raft,
         persister: Arc<Persister>,
@@ -31,8 +33,8 @@ trait Server: Sized {
         todo!("add `KvServer::with_raft`")
     }
 
-    /// Returns the value of a key once the entry at `index` is applied. With `None`, for instance because that takes
-    /// long, `raftd` asks a clerk.
+    /// Returns the value of a key once the entry at `index` has been applied. If this returns
+    /// `None`, for example because the wait is too long, `raftd` reads through a clerk instead.
     fn read_at_index(&self, index: LogIndex, key: &str) -> Option<String> {
         let _ = (index, key);
         None
@@ -41,15 +43,17 @@ trait Server: Sized {
 
 impl Server for KvServer {}
 
-/// What `Clerk` needs for transactions, and for pipelined writes to share a save. [`Server`] works without it.
+/// The items that `Clerk` needs to support transactions and to persist pipelined writes together.
+/// [`Server`] works without them.
 trait Batches {
-    /// `true` if the function is written.
+    /// Set this to `true` once `execute_batch` is implemented.
     const TAKES_BATCHES: bool = false;
 
-    /// Executes operations in order, as one: each is `"get"`, `"put"` or `"append"`, a key, and a value.
+    /// Executes the operations atomically and in order. Each is a tuple of `"get"`, `"put"` or
+    /// `"append"`, a key and a value.
     ///
-    /// The result of a get is the value, or `None` if the results before it are too large already. That of an append
-    /// is the new number of characters, in decimal, and that of a put is `None`.
+    /// A get returns the value, or `None` if the earlier results are already too large. An append
+    /// returns the new length in characters, in decimal. A put returns `None`.
     fn execute_batch(&mut self, batch: Vec<(&str, String, String)>) -> Vec<Option<String>> {
         drop(batch);
         todo!("add `Clerk::execute_batch`")
@@ -71,7 +75,7 @@ macro_rules! of_raft {
         // Method calls find this only if the bound above does not hold.
         trait Other: Sized {
             fn get(self) -> fn $($signature)* {
-                panic!("`Raft::{}` has another signature than in Lab 6", stringify!($name))
+                panic!("`Raft::{}` does not have the signature that Lab 6 specifies", stringify!($name))
             }
         }
         impl<F> Other for Item<F> {}

@@ -43,7 +43,10 @@ impl Inputs {
             piece = read_piece(&mut reader)?;
         }
         if !is_utf_8 {
-            eprintln!("wordcount: {} is not UTF-8; each invalid byte ends a word", file.display());
+            eprintln!(
+                "wordcount: {} is not UTF-8; treating invalid bytes as word separators",
+                file.display()
+            );
         }
         Ok(())
     }

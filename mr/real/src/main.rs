@@ -1,4 +1,7 @@
-//! Counts words with the lab's MapReduce. This process is the coordinator, and starts a copy of itself for each worker.
+//! Runs a word count with the Lab 1 MapReduce solution, on real processes and files.
+//!
+//! The main process is the coordinator. It starts each worker as a child process of the same
+//! executable.
 
 #![expect(clippy::print_stdout, reason = "a program")]
 
@@ -26,25 +29,26 @@ use crate::wire::Address;
 /// The exit code after an error or a panic. A worker that ends in another way has been killed.
 const FAILED: i32 = 2;
 
-/// Count the words of text files with your coordinator and workers, as real processes. Try killing a worker.
+/// Count the words in text files, running your coordinator and workers as real processes. Try
+/// killing a worker during the job.
 #[derive(Parser)]
 struct Options {
-    /// The files: one map task each, or several for a large one.
+    /// Input files. Each becomes one map task, or several if it is large.
     #[arg(required_unless_present = "worker")]
     files: Vec<PathBuf>,
-    /// A new or empty folder for the results [default: target/wordcount/NUMBER].
+    /// Output directory, which must be new or empty [default: target/wordcount/NUMBER].
     #[arg(long)]
     out: Option<PathBuf>,
-    /// The number of workers. One that is killed is replaced.
+    /// Number of workers. Killed workers are replaced.
     #[arg(long, default_value = "3")]
     workers: NonZeroUsize,
-    /// The number of reduce tasks.
+    /// Number of reduce tasks.
     #[arg(long, default_value = "10")]
     reduces: NonZeroUsize,
-    /// Let each map take this much longer, so that there is time to kill its worker.
+    /// Delay each map task, to give you time to kill its worker.
     #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..9))]
     slow: u64,
-    /// Be a worker of the coordinator at this port.
+    /// Run as a worker for the coordinator on this port.
     #[arg(long, hide = true)]
     worker: Option<u16>,
 }
@@ -92,7 +96,10 @@ fn coordinate(options: &Options) -> Result<()> {
     let start = || -> Result<Child> {
         let arguments = [format!("--worker={port}"), format!("--slow={}", options.slow)];
         let worker = Command::new(&program).args(arguments).stdin(Stdio::piped()).spawn()?;
-        writeln!(worker.stdin.as_ref().context("a worker has no input")?, "{secret}")?;
+        writeln!(
+            worker.stdin.as_ref().context("cannot open the worker's standard input")?,
+            "{secret}"
+        )?;
         Ok(worker)
     };
     let mut workers = (0..options.workers.get()).map(|_| start()).collect::<Result<Vec<_>>>()?;
@@ -102,20 +109,23 @@ fn coordinate(options: &Options) -> Result<()> {
             let Some(status) = worker.try_wait()?.filter(|status| !status.success()) else {
                 continue;
             };
-            ensure!(status.code() != Some(FAILED), "worker {} has failed", worker.id());
-            println!("worker {} is gone ({status}); starting another", worker.id());
+            ensure!(status.code() != Some(FAILED), "worker {} failed", worker.id());
+            println!("worker {} exited ({status}); starting another", worker.id());
             *worker = start()?;
         }
     }
 
     let outputs = (0..options.reduces.get()).flat_map(|n| fs::read_to_string(output_name(n)));
     let words: usize = outputs.map(|text| text.lines().count()).sum();
-    println!("{words} different words are counted in {}", out.join("mr-out-*").display());
+    println!(
+        "{words} different words counted; the results are in {}",
+        out.join("mr-out-*").display()
+    );
     Ok(())
 }
 
 fn work(port: u16, slow: u64) -> Result<()> {
-    let secret = io::stdin().lines().next().context("the coordinator is gone")??.parse()?;
+    let secret = io::stdin().lines().next().context("the coordinator has exited")??.parse()?;
     // The input closes when the coordinator ends, in whichever way.
     thread::spawn(|| exit(io::read_to_string(io::stdin()).map(drop).map_err(Into::into)));
     let coordinator =
@@ -142,7 +152,9 @@ impl App for Announced {
     }
 
     fn reduce(&self, _word: &str, counts: &[String]) -> String {
-        let parse = |count: &String| count.parse::<u64>().expect("a reduce gets what maps return");
+        let parse = |count: &String| {
+            count.parse::<u64>().expect("reduce should only receive values that map returned")
+        };
         counts.iter().map(parse).sum::<u64>().to_string()
     }
 }

@@ -63,7 +63,7 @@ fn the_counts_of_odd_files_are_those_of_tr_and_uniq() {
     let job = r#"echo piped | "$0" large empty binary text /dev/stdin --out=out"#;
     let (printed, messages) = shell(&folder, job);
     assert!(printed.contains(" maps input-2\n"), "the large file has three pieces: {printed}");
-    assert!(messages.ends_with("binary is not UTF-8; each invalid byte ends a word\n"));
+    assert!(messages.ends_with("binary is not UTF-8; treating invalid bytes as word separators\n"));
     assert!(!folder.join("out/input-0").exists());
 
     let other = r"echo piped | cat large empty binary text - | tr -cs A-Za-z '[\n*]' | sort | uniq -c |

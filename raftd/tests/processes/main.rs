@@ -197,7 +197,7 @@ fn the_settings_limit_idle_clients_and_messages() {
     silent.set_nonblocking(true).unwrap();
     assert_eq!(eventually(|| silent.read(&mut [0]).ok()), 0);
     let log = || fs::read_to_string(cluster.path(0, ".log")).unwrap();
-    eventually(|| log().find("more than 5 bytes"));
+    eventually(|| log().find("limit of 5 bytes"));
 }
 
 #[test]

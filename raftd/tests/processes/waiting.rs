@@ -71,7 +71,7 @@ fn a_server_that_has_lost_its_data_stops_and_says_what_to_do() {
     for _ in 0..2 {
         cluster.revive(1).unwrap();
         let last_words = eventually(|| cluster.ensure_running().err()).to_string();
-        assert!(last_words.contains("S0 has known S1 with other data"), "{last_words}");
+        assert!(last_words.contains("S0 reports that S1 previously ran"), "{last_words}");
         assert!(last_words.contains("raftd member remove 1"), "{last_words}");
     }
 }

@@ -67,7 +67,8 @@ impl Cluster {
             let (folder, size) = (options.folder.display(), size.trim());
             ensure!(
                 size.is_empty() || size == options.servers.to_string(),
-                "{folder} has the data of a cluster of {size}: use `-n {size}`, or another folder"
+                "{folder} contains data for a {size}-server cluster: use `-n {size}` or a \
+                 different directory"
             );
         }
         folder::ensure_unedited(&options.folder, options.servers)?;
@@ -82,7 +83,10 @@ impl Cluster {
     /// Like [`start_empty`](Self::start_empty), but the last `spares` of the servers are not members. They wait for
     /// `MEMBER ADD` with their [`peer_address`](Self::peer_address), which needs Lab 6.
     pub fn start_with_spares(options: Options, spares: usize) -> Result<Cluster> {
-        ensure!(spares < options.servers, "a cluster needs a server that is not spare");
+        ensure!(
+            spares < options.servers,
+            "a cluster needs at least one server that is not a spare"
+        );
         let cluster = Cluster::prepare(options, spares)?;
         for server in cluster.servers() {
             File::create(cluster.path(server, ".log"))?;
@@ -139,7 +143,7 @@ impl Cluster {
 
     fn port(&self, offset: usize) -> Result<SocketAddr> {
         let port = self.options.port.map_or(0, |port| usize::from(port) + offset);
-        Ok(loopback(port.try_into().context("the port is too high")?))
+        Ok(loopback(port.try_into().context("the port number is too high")?))
     }
 
     /// Returns an address at which all other servers can reach this one, also after it restarts. Faults of links
@@ -181,7 +185,9 @@ impl Cluster {
             .process_group(0)
             .spawn()
             .with_context(|| self.options.program.display().to_string())?;
-        let mut events = BufReader::new(child.stdout.take().context("a server has no output")?);
+        let mut events = BufReader::new(
+            child.stdout.take().context("cannot read the server's standard output")?,
+        );
         let state = self.state.clone();
         let listener = thread::spawn(move || {
             // Other lines were printed by the lab's code.
@@ -235,7 +241,7 @@ impl Cluster {
         let (status, log) = (child.wait()?, fs::read(self.path(server, ".log"))?);
         let log = String::from_utf8_lossy(&log);
         let end =
-            format!("S{server} has ended ({status}): {}", log.lines().last().unwrap_or_default());
+            format!("S{server} exited ({status}): {}", log.lines().last().unwrap_or_default());
         self.state.lock().ended(status, &end);
         Ok(end)
     }

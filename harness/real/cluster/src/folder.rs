@@ -14,7 +14,10 @@ pub(crate) fn ensure_usable(folder: &Path, servers: usize) -> Result<()> {
     let of_server = |server| ["", ".log", ".toml"].map(|ending| format!("S{server}{ending}"));
     let files = (0..servers).flat_map(of_server).chain(["size".to_owned()]);
     match files.map(|file| folder.join(file)).find(|file| file.exists()) {
-        Some(file) => bail!("{} is not from `raftd cluster`: use another folder", file.display()),
+        Some(file) => bail!(
+            "{} was not created by `raftd cluster`: use a different directory",
+            file.display()
+        ),
         None => Ok(()),
     }
 }
@@ -26,7 +29,8 @@ pub(crate) fn ensure_unedited(folder: &Path, servers: usize) -> Result<()> {
             && present != written
         {
             bail!(
-                "{} was edited, and would be overwritten: move it away, or run it with `raftd serve`",
+                "{} was edited and would be overwritten: move it elsewhere, or run it with \
+                 `raftd serve`",
                 file.display()
             );
         }

@@ -1,4 +1,5 @@
-//! A cluster of `raftd` processes on this machine, with real faults.
+//! Runs a local cluster of `raftd` processes and injects real faults into it. This crate implements
+//! `raftd cluster` and the runs of `cargo test real`.
 //!
 //! ```text
 //!  trial or page ──▶ Cluster ──signals──▶ S0 ──▶ proxy ──▶ S1 ...
@@ -6,10 +7,10 @@
 //!                       └──── events ─────┘   status, applied commands, panics
 //! ```
 //!
-//! - [`Cluster`] starts, kills and pauses servers. A proxy on each link loses and delays messages.
-//! - [`trial`] follows a schedule of faults and commands, and checks the result.
-//! - [`page`] shows a cluster in a browser, with buttons for faults.
-//! - Out of scope: what happens inside a process (`labhost`), and drawing schedules (`labstress`).
+//! - [`Cluster`] starts, kills and pauses servers. A proxy on each link drops and delays messages.
+//! - [`trial`] runs a schedule of faults and client commands, and checks the result.
+//! - [`page`] serves a web page that shows the cluster and has buttons to inject faults.
+//! - Out of scope: the server process itself (`labhost`), and generating schedules (`labstress`).
 
 #![cfg(unix)]
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]

@@ -73,8 +73,8 @@ impl State {
         let signal = status.signal().and_then(|signal| Signal::try_from(signal).ok());
         if matches!(signal, Some(SIGABRT | SIGBUS | SIGILL | SIGSEGV | SIGXCPU | SIGXFSZ)) {
             let hint = match signal {
-                Some(SIGXCPU) => "for a loop that never waits: the server has used up its CPU time",
-                Some(SIGXFSZ) => "what the server keeps writing: a file has reached its limit",
+                Some(SIGXCPU) => "for a busy loop: the server exceeded its CPU time limit",
+                Some(SIGXFSZ) => "what the server keeps writing: a file reached its size limit",
                 _ => "",
             };
             let failure = Failure::new(Verdict::Panic, "a server aborted")
@@ -108,12 +108,14 @@ impl State {
                 }
                 Failure::safety("different commands were applied at one index")
                     .expected("all servers apply the same commands (Raft 5.4.3)")
-                    .observed(format!("at i{index}, S{me} contradicts what S{first} had applied"))
+                    .observed(format!(
+                        "at i{index}, S{me} applied a different command than S{first}"
+                    ))
             }
             Event::Panicked(message) => Failure::new(Verdict::Panic, "a server panicked")
                 .expected("no panic")
                 .observed(format!("S{me}: {message}"))
-                .hint("the place that the message names"),
+                .hint("the source location in the panic message"),
         };
         self.failure.get_or_insert(failure);
     }

@@ -181,9 +181,10 @@ impl Trial<'_> {
             CheckResult::Linearizable(_) if in_time => return Ok(None),
             CheckResult::Linearizable(_) => Failure::liveness("the service did not recover")
                 .expected(format!(
-                    "with all servers up and connected, an answer within {PATIENCE:?}"
+                    "the service responds within {PATIENCE:?} once all servers are up and \
+                     connected"
                 ))
-                .observed(format!("clients still waited at {:.1?}", self.began.elapsed())),
+                .observed(format!("clients were still waiting at {:.1?}", self.began.elapsed())),
             CheckResult::NotLinearizable(violation) => {
                 Failure::safety("what clients saw is not linearizable")
                     .expected("each operation takes effect once, between its call and its return")

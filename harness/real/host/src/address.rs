@@ -63,7 +63,7 @@ impl Address {
 
     /// Returns its IP addresses, those of IPv4 first, so that a server and its callers try the same one.
     fn look_up(&self) -> Result<Vec<SocketAddr>> {
-        let found = self.0.to_socket_addrs().with_context(|| format!("cannot look up {self}"))?;
+        let found = self.0.to_socket_addrs().with_context(|| format!("cannot resolve {self}"))?;
         let mut found: Vec<SocketAddr> = found.collect();
         found.sort_by_key(SocketAddr::is_ipv6);
         Ok(found)
@@ -84,9 +84,7 @@ impl FromStr for Address {
             .split_once(':')
             .is_some_and(|(host, port)| is_name(host) && port.parse::<u16>().is_ok());
         if !has_name && text.parse::<SocketAddr>().is_err() {
-            bail!(
-                "expected a host name or an IP address, and a port, as in `localhost:6380`, not `{text}`"
-            );
+            bail!("invalid address `{text}`: expected a host and a port, such as `localhost:6380`");
         }
         Ok(Address(text.to_owned()))
     }

@@ -16,31 +16,33 @@ use crate::Address;
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config<A = SocketAddr> {
-    /// The name of the cluster. Servers with another name are refused.
+    /// The cluster's name. Connections from servers with a different cluster name are rejected.
     pub cluster: String,
-    /// The addresses at which this server reaches all servers, in the same order everywhere.
+    /// The address of every server, as seen from this one. All servers must use the same order.
     pub servers: Vec<A>,
     /// This server's position in `servers`.
     pub me: usize,
-    /// Where it listens for other servers. Default: its address in `servers`.
+    /// The address to listen on for peers. Default: this server's address in `servers`.
     #[serde(default, deserialize_with = "own_address")]
     pub listen: Option<SocketAddr>,
-    /// Where it listens for clients. Default: `127.0.0.1:6380`.
+    /// The address to listen on for clients. Default: `127.0.0.1:6380`.
     #[serde(default, deserialize_with = "own_address")]
     pub clients: Option<SocketAddr>,
-    /// Where it serves `/metrics`, if at all.
+    /// The address on which to serve `/metrics`. Default: disabled.
     #[serde(default, deserialize_with = "own_address")]
     pub metrics: Option<SocketAddr>,
-    /// The folder of its saved state.
+    /// The directory for persistent state.
     pub data: PathBuf,
-    /// The folder that `raftd certs` has written. Without it, all addresses must be loopback addresses.
+    /// The certificate directory created by `raftd certs`. If unset, only loopback addresses are
+    /// allowed.
     pub certs: Option<PathBuf>,
-    /// The limit of the saved Raft state in bytes; 0 for no snapshots. Default: [`Config::MAX_RAFT_STATE`].
-    /// A part of the snapshot's size is added to it, so that large snapshots are rare.
+    /// The size limit for the persisted Raft state, in bytes; 0 disables snapshots. Default:
+    /// [`Config::MAX_RAFT_STATE`]. The limit grows by a fraction of the snapshot's size, so that
+    /// large snapshots are taken less often.
     pub max_raft_state: Option<usize>,
-    /// How long a call waits for a silent server, in milliseconds. Default: 2,000.
+    /// How long an RPC waits for an unresponsive server, in milliseconds. Default: 2,000.
     pub call_timeout_ms: Option<NonZeroU64>,
-    /// How long a client may be silent before it is disconnected, in milliseconds. Default: an hour.
+    /// The idle timeout for client connections, in milliseconds. Default: one hour.
     pub client_timeout_ms: Option<NonZeroU64>,
     /// The size limit of a request or a reply, and so of a snapshot, in bytes. It must be below 4 GiB, and the same on
     /// all servers. Default: 256 MiB.
@@ -48,7 +50,7 @@ pub struct Config<A = SocketAddr> {
     /// If set, the server prints [`Event`](crate::Event)s, and stops when its standard input is closed.
     #[serde(default)]
     pub supervised: bool,
-    /// If set, it prints an event for every command that it applies.
+    /// If set, the server prints an event for every command that it applies.
     #[serde(default)]
     pub report_applied: bool,
 }

@@ -123,13 +123,13 @@ fn execute_batch(clerk: &mut BatchClerk, ops: Vec<Op>) -> Vec<Reply> {
     let batch: Vec<_> = words.collect();
     let names: Vec<&str> = batch.iter().map(|(name, ..)| *name).collect();
     let results = clerk(batch);
-    assert!(results.len() == names.len(), "`execute_batch` returns a result for each operation");
+    assert!(results.len() == names.len(), "`execute_batch` must return one result per operation");
     let reply = |(name, result): (&str, Option<String>)| match (name, result) {
         ("get", Some(value)) => value_reply(value),
         ("get", None) => Reply::error("the results of this transaction are too large"),
         ("append", length) => {
             let length = length.and_then(|length| length.parse().ok());
-            Reply::Integer(length.expect("`execute_batch` returns a length for an append"))
+            Reply::Integer(length.expect("`execute_batch` must return a length for an append"))
         }
         _ => Reply::OK,
     };

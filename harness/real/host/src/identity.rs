@@ -52,7 +52,7 @@ impl Identity {
     ) -> Result<Identity> {
         let path = folder.join(FILE);
         let saved = if is_unused { None } else { read(&path)? };
-        let id = getrandom::u64().map_err(|error| anyhow!("no random numbers: {error}"))?;
+        let id = getrandom::u64().map_err(|error| anyhow!("cannot get random numbers: {error}"))?;
         // Data without an identity is from before Lab 6, and so are the other servers, for all we know.
         let extended = is_unused && can_extend && start != Start::Plain;
         let joined = is_unused && start == Start::Join;
@@ -60,12 +60,14 @@ impl Identity {
         let mut record = saved.clone().unwrap_or(new);
         match start {
             Start::AsBefore => {}
-            Start::Plain => ensure!(!record.extended, "the data needs the extensions of Lab 6"),
+            Start::Plain => {
+                ensure!(!record.extended, "this data directory requires the Lab 6 extensions")
+            }
             Start::Extended => record.extended = true,
-            Start::Join => ensure!(record.joined, "`--join` needs an empty folder for its data"),
+            Start::Join => ensure!(record.joined, "`--join` requires an empty data directory"),
         }
         if (record.extended || record.joined) && !can_extend {
-            bail!("this needs the extensions of Lab 6, and the program was built without them");
+            bail!("the Lab 6 extensions are required, but raftd was built without them");
         }
         if saved.as_ref() != Some(&record) {
             write(folder, &record).with_context(|| path.display().to_string())?;
@@ -106,7 +108,8 @@ impl Identity {
         let mut log = io::stderr().lock();
         let _ = writeln!(
             log,
-            "raftd: S{witness} has known S{me} with other data than {folder}. {advice}"
+            "raftd: S{witness} reports that S{me} previously ran with different data than is \
+             in {folder}. {advice}"
         );
         std::process::exit(2)
     }
@@ -115,9 +118,10 @@ impl Identity {
 /// Tells an operator what to do about a server that has lost its data.
 pub(crate) fn advice(server: usize) -> String {
     format!(
-        "S{server} cannot return without its data, and the others go on if they are a majority. To replace it \
-         (this needs Lab 6): run `raftd member remove {server}`, start a server with a new number N and an empty \
-         folder by `raftd serve --join`, and run `raftd member add N ADDRESS`"
+        "S{server} cannot rejoin without its data. The other servers keep working if they \
+         form a majority. To replace it (requires Lab 6): run `raftd member remove {server}`, \
+         start `raftd serve --join` with a new server number N and an empty data directory, \
+         then run `raftd member add N ADDRESS`"
     )
 }
 
@@ -131,8 +135,13 @@ fn read(path: &Path) -> Result<Option<Record>> {
 }
 
 fn parse(bytes: &[u8]) -> Result<Record> {
-    let record: Record = serde_json::from_slice(bytes).context("damaged, or of another version")?;
-    ensure!(record.version == VERSION, "it has version {}, not {VERSION}", record.version);
+    let record: Record =
+        serde_json::from_slice(bytes).context("damaged, or written by a different version")?;
+    ensure!(
+        record.version == VERSION,
+        "unsupported format version {}: expected {VERSION}",
+        record.version
+    );
     Ok(record)
 }
 

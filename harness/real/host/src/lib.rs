@@ -1,4 +1,5 @@
-//! Runs one server of the lab in a process, with TCP for its network and a file for its disk.
+//! Runs one key/value server as a real process, which communicates over TCP and persists its state
+//! to a file. This crate implements `raftd serve`.
 //!
 //! ```text
 //!  redis-cli ──resp──▶ Clerk ──▶ KvServer ──▶ Raft ──▶ Persister ──disk──▶ data/state
@@ -6,13 +7,17 @@
 //!                        └──────────┴── wire ──┴──▶ the other servers
 //! ```
 //!
-//! `Clerk`, `KvServer` and `Raft` are the lab's, unchanged. They run on labrt's real engine.
+//! `Clerk`, `KvServer` and `Raft` come unmodified from the lab solution. They run on the real
+//! engine of `labrt` instead of the simulator.
 //!
-//! - [`serve`] puts the parts together as a [`Config`] says, and reports [`Event`]s to its supervisor.
-//! - [`wire`] carries labrpc's calls in [`frame`]s, over the connections of [`net`], with or without [`tls`].
-//! - [`disk`] makes saves durable.
-//! - [`resp`] is the protocol of clients, and [`http`] that of metrics.
-//! - [`extended`] is what a solution with Lab 6 adds: reads outside the log, batches, and changes of membership.
+//! - [`serve`] starts a server from a [`Config`], and reports [`Event`]s to the supervising
+//!   process.
+//! - [`wire`] sends `labrpc` calls as [`frame`]s over [`net`] connections, optionally using
+//!   [`tls`].
+//! - [`disk`] durably stores what Raft saves.
+//! - [`resp`] implements the Redis protocol for clients, and [`http`] serves the metrics.
+//! - [`extended`] supports Lab 6 solutions: reads that bypass the log, batches and membership
+//!   changes.
 //! - Out of scope: starting processes and injecting faults (`labreal`).
 
 #![cfg(unix)]

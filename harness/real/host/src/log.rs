@@ -22,8 +22,9 @@ struct Printer {
 pub(crate) fn install(me: usize, servers: usize) -> Result<()> {
     let topics = std::env::var("LAB_LOG").ok().filter(|topics| !topics.is_empty());
     let topics = topics.map(|topics| topics.parse()).transpose();
-    let topics =
-        topics.map_err(|()| anyhow!("LAB_LOG takes topics, as in `vote,log`; or `all`"))?;
+    let topics = topics.map_err(|()| {
+        anyhow!("invalid LAB_LOG: expected `all` or a list of topics, such as `vote,log`")
+    })?;
     let printer =
         Printer { topics, node: format!("S{me}"), columns: Columns { servers, width: 240 } };
     if printer.topics.is_some() {

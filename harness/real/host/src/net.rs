@@ -162,7 +162,7 @@ pub(crate) fn listen_or_refuse(
         let _ = started.send(());
         accept();
     }));
-    has_started.recv().with_context(|| format!("no thread is left to listen on {address}"))?;
+    has_started.recv().with_context(|| format!("cannot start a thread to listen on {address}"))?;
     Ok(address)
 }
 

@@ -63,7 +63,7 @@ where
     net::raise_file_limit();
     tune_allocator();
     // Clerks draw their ids from this seed, so no two processes may have the same.
-    let seed = getrandom::u64().map_err(|error| anyhow!("no random numbers: {error}"))?;
+    let seed = getrandom::u64().map_err(|error| anyhow!("cannot get random numbers: {error}"))?;
     let engine =
         sim::Config { engine: Engine::Real, stack_size: 1 << 20, ..sim::Config::with_seed(seed) };
     let name = format!("S{}", config.me);

@@ -163,7 +163,7 @@ impl Peer {
         let (size, limit) = (method.len() + 1 + request.len(), self.member.max_message);
         if size > limit {
             let advice = "raise `max_message` on all servers";
-            return Err(invalid(format!("{method} has more than {limit} bytes: {advice}")));
+            return Err(invalid(format!("{method} exceeds the limit of {limit} bytes: {advice}")));
         }
         let (mut connection, last) = self.take(give_up)?;
         let timeout = self.timeout + Duration::from_secs((size / BYTES_PER_SECOND) as u64);
@@ -171,7 +171,7 @@ impl Peer {
         let (number, mut reply) = (last + 1, Vec::new());
         frame::send(connection.get_mut(), number, &[method.as_bytes(), &[0], request])?;
         if frame::read(&mut connection, self.member.max_message, &mut reply)? != number {
-            return Err(invalid("a reply belongs to another call"));
+            return Err(invalid("received a reply to a different call"));
         }
         self.idle.lock().push((connection, number, Instant::now()));
         Ok(reply)

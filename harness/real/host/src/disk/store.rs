@@ -85,7 +85,10 @@ impl<F: Files> Store<F> {
     pub(super) fn open(files: F, owner: &str) -> Result<(Store<F>, Vec<u8>, Vec<u8>)> {
         let opened = match files.open() {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                bail!(Damaged("the file is missing, but the folder was in use".to_owned()))
+                bail!(Damaged(
+                    "the file is missing, although this data directory has been used before"
+                        .to_owned()
+                ))
             }
             opened => opened?,
         };
@@ -136,7 +139,9 @@ impl<F: Files> Store<F> {
                 let kept = replaced..current.state_size;
                 // Such a change could not be applied at the next start.
                 if replaced > current.state_size {
-                    return Err(frame::invalid("the Raft replaces more bytes than it has saved"));
+                    return Err(frame::invalid(
+                        "Raft tried to replace more bytes than it has saved",
+                    ));
                 }
                 current.state = None;
                 current.state_size = head.len() + kept.len() + tail.len();
@@ -277,7 +282,9 @@ pub(super) fn mark(file: &[u8]) -> Option<u64> {
 fn recover(file: &[u8], owner: &str) -> Result<Contents> {
     if !file.starts_with(FORMAT) {
         let found = file[..file.len().min(FORMAT.len())].escape_ascii();
-        bail!(Damaged(format!("damaged, or of another version: it begins with \"{found}\"")));
+        bail!(Damaged(format!(
+            "damaged, or written by a different version: the file begins with \"{found}\""
+        )));
     }
     let mut contents = Contents::default();
     let mut rest = file.get(START..).unwrap_or_default();
@@ -316,8 +323,8 @@ fn recover(file: &[u8], owner: &str) -> Result<Contents> {
 
 fn damage(part: &str, error: &io::Error) -> Damaged {
     let how = match error.kind() {
-        ErrorKind::UnexpectedEof => "the file ends too early",
-        _ => "its bytes are not those that were saved",
+        ErrorKind::UnexpectedEof => "the file is truncated",
+        _ => "its contents differ from what was saved",
     };
     Damaged(format!("{part} is damaged: {how}"))
 }
