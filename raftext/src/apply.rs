@@ -3,24 +3,25 @@ use raftapi::{ApplyMsg, EntryId, LogIndex};
 
 use crate::Configuration;
 
-/// A message from Raft to its service, if the log may have entries that are not commands.
+/// A message from Raft to its service, for logs that may contain entries other than commands.
 ///
-/// Every entry has an index, and is delivered, in log order and without gaps, as [`ApplyMsg`]
-/// describes. So the indexes of commands are no longer consecutive. The service may pass any
-/// delivered index to `snapshot`, and the `RaftView` of such a server lists all entries.
+/// Every entry, whether or not it is a command, has an index and is delivered in log order without
+/// gaps, as described for [`ApplyMsg`]. Command indexes are therefore no longer consecutive. The
+/// service may pass any delivered index to `snapshot`, and the server's `RaftView` lists entries of
+/// every kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Applied {
     /// A command or a snapshot, as in Lab 3. A service that needs the configuration keeps it in
     /// its snapshots, like its other state.
     Message(ApplyMsg),
-    /// A committed entry without effect, such as a new leader appends (§6.4).
+    /// A committed no-op entry, such as the one that a new leader appends (§6.4).
     Noop(EntryId),
-    /// A committed entry that changes the configuration, and the whole configuration after it.
+    /// A committed configuration change, with the complete resulting configuration.
     Configuration(EntryId, Configuration),
 }
 
 impl Applied {
-    /// Returns the index up to which the service has applied the log after this message.
+    /// Returns the service's last applied index once it has processed this message.
     pub fn index(&self) -> LogIndex {
         match self {
             Applied::Message(
@@ -37,21 +38,22 @@ impl From<ApplyMsg> for Applied {
     }
 }
 
-/// The apply channel of either constructor, so that one applier serves both.
+/// Wraps the apply channel passed to either `Raft::new` or `Raft::with_options`, so that the same
+/// applier code works with both.
 ///
-/// Change the type of your `Sender<ApplyMsg>` to this one, and convert it with `into()` in
-/// `Raft::new`. Your calls of `send` stay as they are.
+/// Replace your `Sender<ApplyMsg>` field with an `ApplySender`, and convert the channel with
+/// `into()` in `Raft::new`. Your calls to `send` do not need to change.
 #[derive(Debug, Clone)]
 pub enum ApplySender {
-    /// The channel of `Raft::new`, whose log has only commands.
+    /// The channel passed to `Raft::new`. Such a server's log contains only commands.
     Commands(Sender<ApplyMsg>),
-    /// The channel of `Raft::with_options`.
+    /// The channel passed to `Raft::with_options`.
     Entries(Sender<Applied>),
 }
 
-/// The error of [`ApplySender::send`]: the service has dropped its end of the channel.
+/// The error returned by [`ApplySender::send`] when the service has dropped its receiver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the service no longer receives")]
+#[error("the service has closed the apply channel")]
 pub struct ServiceGone;
 
 impl ApplySender {
@@ -59,11 +61,11 @@ impl ApplySender {
     ///
     /// # Errors
     ///
-    /// [`ServiceGone`] if nothing receives from the channel any more.
+    /// Returns [`ServiceGone`] if the receiver has been dropped.
     ///
     /// # Panics
     ///
-    /// Panics if the channel is that of `Raft::new`, and the message is a no-op or a configuration.
+    /// Panics if a no-op or a configuration is sent on a channel that was passed to `Raft::new`.
     #[track_caller]
     pub fn send(&self, message: impl Into<Applied>) -> Result<(), ServiceGone> {
         match (self, message.into()) {
@@ -78,7 +80,10 @@ impl ApplySender {
 
 #[track_caller]
 fn not_a_command(entry: &Applied) -> ! {
-    panic!("a server that `Raft::new` created has only commands in its log, but applies {entry:?}")
+    panic!(
+        "a server created with `Raft::new` must have only commands in its log, but it applied \
+         {entry:?}"
+    )
 }
 
 impl From<Sender<ApplyMsg>> for ApplySender {

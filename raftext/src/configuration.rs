@@ -4,20 +4,21 @@ use std::fmt;
 use raftapi::ServerId;
 use serde::{Deserialize, Serialize};
 
-/// The servers that form a cluster (§4). All other peers are spare, or have been removed.
+/// The members of a cluster (§4). Any other peer is either a spare, which has not been added yet,
+/// or has been removed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Configuration {
-    /// The servers whose majority elects a leader and commits an entry; C<sub>new</sub> during
-    /// joint consensus.
+    /// The voting members. Electing a leader or committing an entry requires a majority of them.
+    /// During joint consensus, this is C<sub>new</sub>.
     pub voters: BTreeSet<ServerId>,
     /// C<sub>old</sub> during joint consensus, when a majority of these servers is needed as well
     /// (§4.3). Otherwise empty.
     pub old_voters: BTreeSet<ServerId>,
-    /// The servers that receive the log, but count towards no majority and start no election
-    /// (§4.2.1). None of them is in the other two sets.
+    /// The non-voting members (§4.2.1). Learners receive the log, but do not count towards a
+    /// majority or start elections. A learner is never in `voters` or `old_voters`.
     pub learners: BTreeSet<ServerId>,
-    /// Where a real network finds the members. Raft only carries these along, and may forget the
-    /// address of a server that has left. The tests do not look at them.
+    /// The members' addresses on a real network. Raft only passes them along, and may drop the
+    /// address of a server that has left. The tests ignore them.
     pub addresses: BTreeMap<ServerId, String>,
 }
 
@@ -48,7 +49,8 @@ impl Configuration {
     }
 }
 
-/// Writes `{S0, S1}`, or with all sets `{S0, S1} to {S1, S2} with learners {S3}`.
+/// Formats as `{S0, S1}`, or as `{S0, S1} to {S1, S2} with learners {S3}` for a joint configuration
+/// with learners.
 impl fmt::Display for Configuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_joint() {
@@ -67,23 +69,24 @@ fn braced(servers: &BTreeSet<ServerId>) -> String {
     format!("{{{}}}", names.join(", "))
 }
 
-/// A request for another [`Configuration`]. Asking for what is already so is not an error, and
-/// need not append anything, so a caller may repeat a request whose outcome it does not know.
+/// A request to change the [`Configuration`].
+///
+/// Requesting a change that is already in effect is not an error, and need not append an entry. A
+/// caller can therefore safely retry a request whose outcome is unknown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// Makes a peer a learner. A server that is a member already keeps its role. A server that was
-    /// removed may be added again, but only with the disk that it had.
+    /// Adds a peer as a learner. A server that is already a member keeps its role. A removed server
+    /// may be added again, but only with its persistent state intact.
     AddLearner {
         /// The new member. Invalid if it is not among the peers.
         server: ServerId,
-        /// For [`Configuration::addresses`].
+        /// The address to store in [`Configuration::addresses`].
         address: String,
     },
     /// Removes a learner from the cluster. Invalid for a voter.
     RemoveLearner(ServerId),
-    /// Makes exactly these servers the voters. Learners among them are promoted, and voters that
-    /// are not among them leave the cluster. Invalid if the set is empty, or one of its servers is
-    /// not a member.
+    /// Replaces the set of voters. Learners in the set are promoted, and current voters outside it
+    /// leave the cluster. Invalid if the set is empty or contains a server that is not a member.
     SetVoters(BTreeSet<ServerId>),
 }
 

@@ -1,28 +1,29 @@
 use raftapi::{NotLeader, ServerId};
 
-/// Why a server did not do what it was asked. The request has had no effect.
+/// The reason why a server refused a request. A refused request has no effect.
 ///
-/// The tests distinguish only [`Refused::OneAtATime`] from the others.
+/// The tests treat all variants alike, except for [`Refused::OneAtATime`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refused {
     /// This server does not believe that it is the leader.
     #[error(transparent)]
     NotLeader(#[from] NotLeader),
-    /// A transfer or a change is in progress, or the leader has not committed an entry of its
-    /// term yet. Ask again later.
+    /// A leadership transfer or a membership change is in progress, or the leader has not yet
+    /// committed an entry from its current term. Retry later.
     #[error("the leader is busy with an election, a transfer or another change; try again")]
     Busy,
-    /// No majority has confirmed the leader in time. Ask again, perhaps another server.
+    /// Leadership was not confirmed by a majority in time. Retry, possibly on another server.
     #[error("no majority has confirmed the leader in time")]
     Unconfirmed,
-    /// This learner cannot become a voter before it has caught up. Ask again later.
+    /// This learner cannot become a voter until it has caught up. Retry later.
     #[error("{0} has not caught up with the leader")]
     Lagging(ServerId),
-    /// This Raft adds or removes only one voter in a change (§4.1). Ask for smaller changes.
+    /// This implementation adds or removes only one voter at a time (§4.1). Split the request into
+    /// smaller changes.
     #[error("only one voter can be added or removed at a time")]
     OneAtATime,
-    /// The request makes no sense in the leader's configuration, for this reason.
+    /// The request is invalid in the leader's configuration. The string gives the reason.
     #[error("{0}")]
     Invalid(&'static str),
 }

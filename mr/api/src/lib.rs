@@ -1,13 +1,22 @@
-//! What a MapReduce worker runs, and where its results go. Sections are those of the paper by Dean and Ghemawat (OSDI 2004).
+//! The Lab 1 interface: the applications that a MapReduce worker runs, and the layout of their
+//! output.
+//!
+//! A worker calls the map and reduce functions of an [`App`], such as [`WordCount`] or [`Indexer`].
+//! [`partition`] assigns each key to a reduce task, and [`output_name`] names that task's output
+//! file.
+//!
+//! Section numbers refer to the MapReduce paper by Dean and Ghemawat (OSDI 2004).
 
 use std::collections::BTreeSet;
 
-/// The two functions of a job (section 2). The same arguments always give the same result.
+/// A job's map and reduce functions (section 2). Both are deterministic: the same arguments always
+/// give the same result.
 pub trait App: Send + Sync {
-    /// Returns the keys and values of one input file. Both may be empty or have spaces, but no tabs or line breaks.
+    /// Returns the key/value pairs for one input file. Keys and values may be empty or contain
+    /// spaces, but never contain tabs or line breaks.
     fn map(&self, file: &str, contents: &str) -> Vec<(String, String)>;
 
-    /// Combines all values of one key, which may come in any order.
+    /// Combines all the values for one key. The values may be in any order.
     fn reduce(&self, key: &str, values: &[String]) -> String;
 }
 
@@ -25,7 +34,8 @@ pub fn partition(key: &str, reduces: usize) -> usize {
     (hash & 0x7fff_ffff) as usize % reduces
 }
 
-/// Returns the name of the output file of a reduce task. It has a line `key value` for each of its keys.
+/// Returns the name of a reduce task's output file. The file contains one `key value` line for each
+/// of the task's keys.
 pub fn output_name(reduce: usize) -> String {
     format!("mr-out-{reduce}")
 }

@@ -4,14 +4,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ConfigNum, GroupId, SHARDS, Shard};
 
-/// An assignment of all shards to groups.
+/// A configuration: the current groups, and the assignment of shards to them.
+///
+/// Every shard has exactly one owner. [`Config::first`] creates the initial configuration, and
+/// [`Config::join`] and [`Config::leave`] derive the next one, rebalancing so that the groups'
+/// shard counts differ by at most 1. [`Config::moves_to`] lists the shards that change owner. See
+/// the [crate documentation](crate) for an example.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Config {
     /// One more than the number of the configuration that this one replaces.
     pub num: ConfigNum,
     /// The owner of each shard. Every owner is among the `groups`.
     pub owners: [GroupId; SHARDS],
-    /// The names of each group's servers. A group may own no shard.
+    /// The names of each group's servers. A group does not necessarily own any shards.
     pub groups: BTreeMap<GroupId, Vec<String>>,
 }
 
@@ -20,9 +25,9 @@ pub struct Config {
 pub struct Move {
     /// The shard that moves.
     pub shard: Shard,
-    /// Its owner in the old configuration. The new one may no longer list this group.
+    /// The shard's owner in the old configuration. This group might not be listed in the new one.
     pub from: GroupId,
-    /// Its owner in the new configuration.
+    /// The shard's owner in the new configuration.
     pub to: GroupId,
 }
 
@@ -32,7 +37,8 @@ pub struct Move {
 pub struct DecodeError(#[from] serde_json::Error);
 
 impl Config {
-    /// Returns the first configuration, in which [`GroupId::FIRST`] with these servers owns all shards.
+    /// Returns the first configuration, in which [`GroupId::FIRST`] consists of `servers` and owns
+    /// all shards.
     pub fn first(servers: Vec<String>) -> Config {
         Config {
             num: ConfigNum::FIRST,
@@ -65,7 +71,7 @@ impl Config {
         servers
     }
 
-    /// Returns the moves that lead from this configuration to `new`, in the order of their shards.
+    /// Returns the moves needed to get from this configuration to `new`, ordered by shard.
     pub fn moves_to(&self, new: &Config) -> Vec<Move> {
         Shard::all()
             .map(|shard| Move { shard, from: self.owner(shard), to: new.owner(shard) })
@@ -132,17 +138,17 @@ impl Config {
         groups.min_by_key(|&group| order(self.load(group))).expect("there is a group")
     }
 
-    /// Encodes this configuration as JSON. Equal configurations have equal texts.
+    /// Encodes this configuration as JSON. Equal configurations produce identical strings.
     #[expect(clippy::missing_panics_doc, reason = "numbers and strings can always be encoded")]
     pub fn encode(&self) -> String {
         serde_json::to_string(self).expect("a configuration consists of numbers and strings")
     }
 
-    /// Decodes what [`encode`](Self::encode) returned.
+    /// Decodes a string produced by [`encode`](Self::encode).
     ///
     /// # Errors
     ///
-    /// [`DecodeError`] if the text is anything else.
+    /// Returns [`DecodeError`] if `text` is not an encoded configuration.
     pub fn decode(text: &str) -> Result<Config, DecodeError> {
         Ok(serde_json::from_str(text)?)
     }

@@ -31,8 +31,8 @@ impl fmt::Display for Shard {
     }
 }
 
-/// Identifies a group: a fixed set of servers that share one Raft log. A group that has left may
-/// join again, with what its servers had saved.
+/// Identifies a replica group: a fixed set of servers that share one Raft log. A group that has
+/// left may rejoin later, with the state that its servers had persisted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GroupId(pub u64);
 
@@ -47,7 +47,7 @@ impl fmt::Display for GroupId {
     }
 }
 
-/// The number of a configuration. Each change adds 1.
+/// A configuration's sequence number, which increases by 1 with each change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ConfigNum(pub u64);
 

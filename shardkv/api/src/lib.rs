@@ -26,9 +26,10 @@
 //! assert!(Config::decode("").is_err());
 //! ```
 //!
-//! - [`Shard`], [`GroupId`] and [`ConfigNum`] are the three kinds of numbers.
+//! - [`Shard`], [`GroupId`] and [`ConfigNum`] identify a shard, a replica group and a
+//!   configuration.
 //! - [`Config`] assigns the shards to groups, and balances them when a group joins or leaves.
-//! - Out of scope: RPCs, and how a shard gets from one group to another. That is the lab.
+//! - Out of scope: RPCs, and moving shards between groups. You implement those in Lab 5.
 
 mod config;
 mod id;
