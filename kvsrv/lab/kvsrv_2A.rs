@@ -85,7 +85,7 @@ fn mem_put_many_clients_reliable() {
         let with_more = memory_after(world, &service, FEW + MORE);
         if with_more > with_few + MORE * BYTES_EACH {
             Failure::budget("the server's memory grows with the number of clerks")
-                .expected(format!("a further clerk costs the server at most {BYTES_EACH} bytes"))
+                .expected(format!("the server uses at most {BYTES_EACH} bytes for each additional clerk"))
                 .observed(format!(
                     "each clerk overwrote the same key once. The server held {with_few} bytes after \
                      {FEW} clerks, and {with_more} bytes after {}",

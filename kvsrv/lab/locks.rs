@@ -267,7 +267,7 @@ impl State {
         let waiter = in_doubt.or(self.waiters().next()).expect("a client waits");
         let mut lines = vec![
             format!(
-                "{} called acquire of lock {name:?} {}, and still waits {}",
+                "{} tried to acquire lock {name:?} {}, and was still waiting {}",
                 waiter.client,
                 at(waiter.began),
                 at(sim::elapsed())
@@ -285,7 +285,7 @@ impl State {
 
         let hint = match (in_doubt, held) {
             _ if self.releases.last().is_some_and(|release| release.changed_nothing(history)) => {
-                "that release writes to the lock's key, at the version that the key has then"
+                "that release writes to the lock's key, using the key's current version"
             }
             (Some(_), _) => {
                 "what acquire does after Maybe: the put may have taken the lock, and then the client \
@@ -294,7 +294,7 @@ impl State {
             _ if self.releases.last().is_some_and(|release| release.ended_in_doubt(history)) => {
                 "what release does after Maybe: the put may not have taken effect"
             }
-            (None, Some(_)) => "that each name has a key of its own",
+            (None, Some(_)) => "that each lock name uses a separate key",
             (None, None) => "",
         };
         Failure::liveness("nobody acquires a lock that no client holds")
@@ -330,8 +330,8 @@ impl State {
             "what release does after Maybe: its put has freed the lock, and another client may hold \
              it by now"
         } else if first.ended_in_doubt(history) || second.ended_in_doubt(history) {
-            "what acquire does after Maybe: another client's put may have won, and only a value that \
-             is unique to this handle shows whose did"
+            "what acquire does after Maybe: another client's put may have won, so each handle \
+             needs a unique value to tell who holds the lock"
         } else {
             ""
         };

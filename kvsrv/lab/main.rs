@@ -1,9 +1,10 @@
 //! The graded tests of Lab 2, one module for each part.
 //!
 //! - `service.rs` starts the server and its clients; `kvcheck` checks what the clients see.
-//! - `locks.rs` checks who holds each lock, and `handover.rs` ends each test of locks; `gate.rs` holds a client up.
-//! - `premises.rs` has what must happen for a pass to count.
-//! - `faults.rs` loses chosen messages, and makes up the faults of generated runs.
+//! - `locks.rs` checks who holds each lock, `handover.rs` runs the final step of each lock test,
+//!   and `gate.rs` pauses a client.
+//! - `premises.rs` lists the coverage conditions: what must happen for a pass to count.
+//! - `faults.rs` drops selected messages, and chooses the faults for generated runs.
 
 #![expect(non_snake_case, reason = "`cargo test 2A` finds a part by its module's name")]
 

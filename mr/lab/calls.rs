@@ -54,10 +54,17 @@ pub(crate) fn repeated(first: &Call, second: &Call) -> Failure {
         return split(first, second);
     }
     Failure::safety("work is done twice by healthy workers")
-        .expected("a task is handed out again only if it is unfinished after 10 s; each file and key has one call")
+        .expected(
+            "a task is reassigned only if it is unfinished after 10 s; otherwise each file is \
+             mapped once and each key reduced once",
+        )
         .observed(format!(
             "for {}, {} called {first} {}, and {} did so {}",
-            first.task, first.worker, at(first.began), second.worker, at(second.began)
+            first.task,
+            first.worker,
+            at(first.began),
+            second.worker,
+            at(second.began)
         ))
         .about(&first.task)
         .servers([first.worker, second.worker])

@@ -3,11 +3,13 @@
 //! - `plan.rs` describes a job: its inputs, its application, its workers and its faults.
 //! - `job.rs` runs it, and checks the rules that hold in every test.
 //! - `output.rs` compares the output with that of a sequential run.
-//! - `calls.rs` keeps the calls of `map` and `reduce`, and what they show; `journal.rs` and `files.rs` keep facts for reports.
+//! - `calls.rs` records and checks the calls to `map` and `reduce`. `journal.rs` and `files.rs`
+//!   collect details for failure reports.
 //! - `faults.rs` crashes, stalls and delays workers.
-//! - `paths.rs` tries an input that is in a folder.
+//! - `paths.rs` tests an input file whose path includes a directory.
 //!
-//! The tests see only those calls, the output files, and that some file or message is used. So they assume no design.
+//! The tests do not assume a particular design. They observe only the calls to `map` and `reduce`,
+//! the output files, and the fact that a file is accessed or a message is sent.
 
 #![expect(non_snake_case, reason = "`cargo test 1A` finds a part by its module's name")]
 

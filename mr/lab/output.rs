@@ -64,9 +64,11 @@ impl Expected {
             };
             let remark = match &flaw {
                 Flaw::Doubled(input) => {
-                    format!(". The file is as if the pairs of {input} were there twice")
+                    format!(". The file looks as if the pairs from {input} were counted twice")
                 }
-                Flaw::Omitted(input) => format!(". The file is as if {input} had no pairs"),
+                Flaw::Omitted(input) => {
+                    format!(". The file looks as if the pairs from {input} were left out")
+                }
                 _ => String::new(),
             };
             Some(Difference { text: format!("{file} {problem}{remark}"), flaw, file })
@@ -111,7 +113,7 @@ impl Expected {
         }
         let quoted = |line: &str| format!("{:?}", clip(line, 100));
         let Some((key, wanted)) = missing.first() else {
-            return Some(format!("has a line too many: {}", quoted(extra.first()?)));
+            return Some(format!("has an extra line: {}", quoted(extra.first()?)));
         };
         let instead = missing.iter().find_map(|(key, wanted)| {
             Some((extra.iter().find(|line| line.starts_with(&format!("{key} ")))?, wanted))

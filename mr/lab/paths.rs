@@ -27,9 +27,11 @@ pub(crate) fn expect_whole_name() {
     let given = sim::run_aside(config, first_name).result.ok().flatten();
     if let Some(given) = given.filter(|given| given != INPUT) {
         Failure::safety("map got another name than its input has")
-            .expected("`map` gets the name that `Coordinator::new` got")
-            .observed(format!("in a further job, of the one input {INPUT:?}, `map` got {given:?}"))
-            .hint("where the worker calls `map`: the folder is a part of the name")
+            .expected("`map` receives the file name exactly as it was passed to `Coordinator::new`")
+            .observed(format!(
+                "in an additional job with the single input {INPUT:?}, `map` received {given:?}"
+            ))
+            .hint("the name that the worker passes to `map`: it must include the directory")
             .always()
             .raise();
     }

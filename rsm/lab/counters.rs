@@ -27,8 +27,8 @@ use crate::servers::{self, Server, Shape};
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The hint for a call of `submit` that outlasts its server's leadership.
-pub(crate) const AFTER_STEPPING_DOWN: &str =
-    "how submit learns that its server no longer leads: nothing may ever be applied at its index";
+pub(crate) const AFTER_STEPPING_DOWN: &str = "how submit detects that its server lost leadership: it is possible that no entry is ever \
+     applied at its index";
 
 /// The hint for a call of `submit` that misses its output.
 const MISSED_OUTPUT: &str = "what happens if the entry is applied before submit has begun to wait \
@@ -286,7 +286,8 @@ impl Counters {
             .servers([server])
             .expected(format!("submit returns within {} {when}", span(limit)))
             .observed(format!(
-                "operation {} was submitted to {server} {}, and still waits {}. {server} {fate}",
+                "operation {} was submitted to {server} {}, and was still waiting {}. \
+                 {server} {fate}",
                 submit.op.0,
                 at(submitted),
                 at(sim::elapsed())
@@ -340,7 +341,7 @@ impl Counters {
                     at(killed),
                     at(looked)
                 ))
-                .hint("that kill calls the kill of Raft")
+                .hint("that the server's kill also kills its Raft")
                 .raise();
         }
     }
@@ -364,7 +365,7 @@ impl Counters {
                 span(PATIENCE)
             ))
             .observed(format!(
-                "the leader's counter reached {count}, but that of {server} is {own}, {}",
+                "the leader's counter reached {count}, but {server}'s counter is {own}, {}",
                 at(sim::elapsed())
             ))
     }

@@ -89,11 +89,11 @@ fn expect_speed(service: &Service) {
     if took > MEAN * PUTS {
         Failure::budget("operations are slow")
             .expected(format!(
-                "{PUTS} puts one after the other take at most {} each, on average",
+                "{PUTS} sequential puts take at most {} each, on average",
                 span(MEAN)
             ))
             .observed(format!(
-                "those of {} took {} each",
+                "the puts by {} took {} each",
                 client.client().name(),
                 span(took / PUTS)
             ))

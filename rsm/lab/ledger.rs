@@ -117,7 +117,8 @@ impl Counter {
         let (history, hint) = if self.lacks_snapshot {
             (
                 ". It has restarted, and has not restored its snapshot",
-                "that new restores the snapshot in the persister, before anything can be applied",
+                "that the constructor restores the persisted snapshot before any entry can be \
+                 applied",
             )
         } else if self.has_restored {
             (". It has restored a snapshot before", "")
@@ -153,7 +154,7 @@ impl StateMachine for Counter {
                     "the state machine gets exactly the operations that were passed to submit",
                 )
                 .observed(format!("{} executed {op:?}, {}", self.server, at(sim::elapsed())))
-                .hint("that a command is decoded as the type as which it was encoded")
+                .hint("that commands are encoded and decoded with the same type")
                 .raise()
         };
         if self.count == ledger.order.len() && record.count.is_none() {
@@ -193,17 +194,18 @@ impl StateMachine for Counter {
             Failure::safety("restore got bytes that are no snapshot")
                 .servers([self.server])
                 .expected(
-                    "restore gets exactly the bytes that the snapshot of a state machine returned",
+                    "restore receives exactly the bytes that a state machine's snapshot \
+                     method returned",
                 )
                 .observed(format!(
-                    "{} restored {} other bytes, {}",
+                    "{} restored {} bytes that match no snapshot, {}",
                     self.server,
                     snapshot.len(),
                     at(sim::elapsed())
                 ))
                 .hint(
-                    "that an empty snapshot in the persister means that there is none, and what \
-                     is added to a snapshot's bytes",
+                    "that an empty snapshot in the persister is treated as no snapshot, and \
+                     whether anything is added to a snapshot's bytes",
                 )
                 .always()
                 .raise()
@@ -278,7 +280,8 @@ impl Ledger {
             .hint(if other.server == record.server {
                 ""
             } else {
-                "how submit recognizes its entry: another leader may put its own at that index"
+                "how submit recognizes its entry: another leader may put a different entry at \
+                 that index"
             })
             .always()
             .raise()

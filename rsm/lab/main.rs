@@ -3,9 +3,11 @@
 //! - `servers.rs` starts a cluster, whose Rafts are checked as in Lab 3.
 //! - `counters.rs` replicates a counter with `rsm`, and `ledger.rs` checks what it executes.
 //! - `service.rs` runs `kvrsm` and its clients; `kvcheck` checks what the clients see.
-//! - `premises.rs` lists what must happen in the tests; `ledger.rs` and `evidence.rs` see most of it.
-//! - `generated.rs` makes up the settings and faults of generated runs; `scenes.rs` and `visitors.rs` play those of Lab 4.
-//! - `slow_restore.rs` holds up an apply loop.
+//! - `premises.rs` lists the coverage conditions: what must happen for a pass to count. `ledger.rs`
+//!   and `evidence.rs` detect most of them.
+//! - `generated.rs` chooses the settings and faults for generated runs. `scenes.rs` and
+//!   `visitors.rs` inject the Lab 4 faults.
+//! - `slow_restore.rs` stalls an apply loop.
 
 #![expect(non_snake_case, reason = "`cargo test 4C` finds a part by its module's name")]
 

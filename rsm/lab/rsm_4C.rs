@@ -126,7 +126,7 @@ fn expect_none_executed(counters: &Counters, submits: &[Submit]) {
         .servers([record.server])
         .expected("an operation is executed only once a majority has stored it (Raft 5.3)")
         .observed(format!(
-            "{} executed one that was submitted {}, while it was disconnected",
+            "{} executed an operation that was submitted {}, while it was disconnected",
             record.server,
             at(record.submitted)
         ))

@@ -1,5 +1,5 @@
-//! The graded tests of Lab 5, one module for each part. The crate `shardcheck` has what their
-//! stories are written with, and `solution.rs` connects it to the crates under test.
+//! The graded tests of Lab 5, one module for each part. They use the tester in the `shardcheck`
+//! crate, which `solution.rs` connects to the crates under test.
 
 #![expect(non_snake_case, reason = "`cargo test 5A` finds a part by its module's name")]
 

@@ -98,7 +98,8 @@ fn delete_basic() {
         if kept + received > before + 2 * VALUE {
             let failure = Failure::budget("snapshots are too large after a move")
                 .about("shard 0")
-                .expected("after a join, two snapshots together are about as large as the one before")
+                .expected("after a join, the two groups' snapshots add up to about the size of the \
+                     original snapshot")
                 .observed(format!(
                     "G1's snapshot had {before} bytes, with a value of {VALUE} in each shard. After \
                      shard 0 and five others have moved to G2, it has {kept} bytes, and G2's has {received}"
@@ -229,7 +230,10 @@ fn expect_quick_reads(
         service.begin_read(clerk, shard).expect_end();
         if began.elapsed() > limit {
             let failure = Failure::liveness("shards that do not move are served slowly")
-                .expected(format!("{count} gets take at most {limit:?}, if their groups are up and their shards stay"))
+                .expected(format!(
+                    "{count} gets take at most {limit:?} if their groups are up and their \
+                     shards are not moving"
+                ))
                 .observed(format!(
                     "{}'s get in {shard} ended {:.1?} after its first one began",
                     clerk.client().name(),

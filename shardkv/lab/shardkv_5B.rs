@@ -35,8 +35,8 @@ fn changes_wait(
                 .about(change.controller())
                 .expected("a change is published, and returns, only when all its shards have moved")
                 .observed(format!(
-                    "{}'s change to {} moves shard 0 and others between G1 and G2. G1 has been down \
-                     since before it began, but {outage:?} later {how}",
+                    "{}'s change to {} moves shard 0 and others between G1 and G2. G1 has \
+                     been down since before the change began, but {outage:?} later {how}",
                     change.controller(),
                     new.num
                 ))

@@ -16,9 +16,11 @@ use crate::drawing;
 use crate::mistake::{self, Mistake};
 use crate::model::{Answer, History, Op, Operation, Output, Traffic, VersionedStore, describe};
 
-/// The clients of one service, who share a history. Clones are handles to the same clients.
+/// The clients of one service, which record their operations in a shared history. Clones are
+/// handles to the same clients.
 ///
-/// The history is checked when the story ends, and before a client's missed deadline is reported.
+/// The history is checked for linearizability when the scenario ends, and also before reporting
+/// that a client missed a deadline.
 #[derive(Clone)]
 pub struct Clients {
     world: World,
@@ -35,12 +37,13 @@ type Amend = dyn Fn(Failure, &History, &Mistake) -> Failure + Send + Sync;
 type OnAcknowledged = dyn Fn(&Operation) + Send + Sync;
 
 impl Clients {
-    /// Begins the history of a replicated service.
+    /// Starts an empty history for a replicated service.
     pub fn new(world: &World) -> Clients {
         Clients::start(world, true)
     }
 
-    /// Begins the history of a service on one server. Its hints speak of no log and no leader.
+    /// Starts an empty history for a single-server service. Failure hints do not mention logs or
+    /// leaders.
     pub fn of_one_server(world: &World) -> Clients {
         Clients::start(world, false)
     }
@@ -84,7 +87,7 @@ impl Clients {
         self.history.lock().clone()
     }
 
-    /// Lets `amend` add to the report of a violation what only the lab knows.
+    /// Registers a callback that adds lab-specific details to the report of a violation.
     ///
     /// # Panics
     ///
@@ -171,8 +174,8 @@ fn count(traffic: &Mutex<BTreeMap<String, Traffic>>, event: &NetEvent<'_>) {
     }
 }
 
-/// A clerk whose operations are recorded, and must end in time. Clones are handles to the same
-/// client, which runs one operation at a time.
+/// Wraps a clerk to record its operations and enforce their deadlines. Clones are handles to the
+/// same client, which runs one operation at a time.
 ///
 /// If shrinking leaves an operation out, a get returns `None`, and a put returns `Maybe`.
 #[derive(Clone)]
@@ -195,7 +198,7 @@ impl KvClient {
         KvClient { client: change(self.client), ..self }
     }
 
-    /// Runs operations in a task of their own, on the client's node.
+    /// Runs operations in a separate task on the client's node.
     pub fn begin<T: Send + 'static>(
         &self,
         action: impl FnOnce(&KvClient) -> T + Send + 'static,
@@ -291,7 +294,7 @@ fn unfounded(answer: &Answer, accepts_any_maybe: bool) -> Option<Failure> {
     let Traffic { requests, replies, .. } = answer.traffic;
     if requests > 0 && replies == 0 {
         let failure = Failure::safety("an operation returned without any reply")
-            .expected("a clerk sends a request until it is answered, however long that takes")
+            .expected("a clerk retries a request until it gets a reply, however long that takes")
             .hint("what the clerk does when a call gets no reply, even many times in a row");
         return Some(failure);
     }

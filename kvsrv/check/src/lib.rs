@@ -1,17 +1,18 @@
-//! Clients that record their operations on a key/value service with versions, and check that they
-//! are linearizable. The tests of every such service use them, replicated or not.
+//! Test clients that record their operations on a versioned key/value service, and check that the
+//! history is linearizable. They are used to test both single-server and replicated services.
 //!
 //! ```text
-//!  story ──get, put──▶ KvClient ──▶ the service's clerk ──▶ network
+//!   test ──get, put──▶ KvClient ──▶ the service's clerk ──▶ network
 //!                         │ call, return, number of requests
 //!                         ▼
 //!                      History ──▶ VersionedStore ──▶ Mistake ──▶ report, timeline
 //! ```
 //!
-//! - [`Clients`] creates the clients of a run, and checks their history when the story ends.
+//! - [`Clients`] creates a run's clients, and checks their history when the scenario ends.
 //! - [`KvClient`] is a [`KvClerk`](kvapi::KvClerk) whose operations are recorded and have deadlines.
-//! - [`Load`] keeps clients busy with puts that race each other.
-//! - [`VersionedStore`] is the model, and a [`Mistake`] is how a history contradicts it.
+//! - [`Load`] generates a workload of competing puts.
+//! - [`VersionedStore`] is the sequential model, and a [`Mistake`] describes how a history violates
+//!   it.
 //! - Out of scope: servers, faults, and any particular clerk.
 
 mod clients;

@@ -17,11 +17,12 @@ const NEVER_REACHED: Version = Version(1 << 40);
 /// A loop of gets and puts: a client reads a key, and puts a new value at the version that it read.
 #[derive(Debug, Clone)]
 pub struct Load {
-    /// The keys, of which each round uses one at random.
+    /// The keys to use. Each round picks one at random.
     pub keys: Vec<String>,
     /// The longest pause between a get and its put, and after the put. Half of the pauses are zero.
     pub longest_pause: Duration,
-    /// The share of puts with an odd value, and the share with a version other than the one read.
+    /// The probability that a put uses an unusual value, and also the probability that it uses a
+    /// version other than the one read.
     pub oddness: f64,
 }
 
@@ -32,7 +33,7 @@ impl Load {
         Load { keys, longest_pause: Duration::ZERO, oddness: 0.0 }
     }
 
-    /// Creates a load of odd keys, values and versions, for a generated run.
+    /// Creates a load with unusual keys, values and versions, for a generated run.
     pub fn generate(dice: &mut Rng, longest_pause: Duration) -> Load {
         let count = dice.random_range(1..=3);
         let keys = ODD_STRINGS.sample(dice, count).map(|&key| key.to_owned()).collect();

@@ -32,16 +32,16 @@ pub enum Kind {
     Other,
 }
 
-/// A violation, as a report and the timeline show it.
+/// A linearizability violation, as shown in the failure report and the timeline.
 #[derive(Debug)]
 pub struct Mistake {
     /// What kind of mistake it is.
     pub kind: Kind,
-    /// The first operation that fits no order.
+    /// The first operation that cannot be linearized.
     pub culprit: OpId,
     /// An operation that the culprit contradicts, if a single one shows the mistake.
     pub witness: Option<OpId>,
-    /// A sentence that says why they do not fit.
+    /// A sentence that explains the contradiction.
     pub reason: String,
 }
 
@@ -67,18 +67,20 @@ impl Kind {
                  one, the result is Maybe"
             }
             Kind::WronglyRejected | Kind::WronglyAccepted => {
-                "a put takes effect, and returns Ok, exactly if the key is at its version; an \
-                 absent key is at v0"
+                "a put takes effect and returns Ok if and only if its version matches the \
+                 key's; an absent key is at v0"
             }
             Kind::Fork => "of all puts at one version of a key, at most one takes effect",
-            Kind::Stale => "an operation sees the effect of every operation that returned before",
+            Kind::Stale => {
+                "an operation sees the effect of every operation that returned before it began"
+            }
             Kind::MaybeUnsent => {
-                "a clerk resends until it has an answer, so even after Maybe the key has left the \
-                 put's version"
+                "a clerk retries until it gets a reply, so even after Maybe the key is no \
+                 longer at the put's version"
             }
             Kind::WrongError => {
-                "a put at another version returns NoKey if the key is absent, and WrongVersion if \
-                 it exists"
+                "a put with the wrong version returns NoKey if the key is absent, and \
+                 WrongVersion if it exists"
             }
             Kind::Invented => {
                 "a get returns the value of the latest put that took effect, and that put's \
@@ -99,10 +101,12 @@ impl Kind {
                  WrongVersion"
             }
             (Kind::RejectedAfterResend, true) => {
-                "which attempts the clerk counts: one without a reply may have taken effect, and so \
-                 may one that a server gave up when it lost its leadership"
+                "when the clerk returns Maybe: an attempt may have taken effect if it got no \
+                 reply, or if the server abandoned it on losing leadership"
             }
-            (Kind::WrongError, _) => "the order of the cases in a put: absent key, other version",
+            (Kind::WrongError, _) => {
+                "that a put tests for an absent key before it tests for a version mismatch"
+            }
             // Any other may be a mistake of the clerk, the server, or its snapshots.
             _ => "",
         }
@@ -142,7 +146,7 @@ impl<'a> Case<'a> {
                 {
                     "The version is too high for that put, as if it had been executed twice."
                 }
-                Some(_) => "That put has the value, but could not give it this version.",
+                Some(_) => "That put has the same value, but cannot have produced this version.",
                 None => "No put on this key had that value by then.",
             };
             return Some(self.mistake(Kind::Invented, witness, reason));
@@ -190,7 +194,8 @@ impl<'a> Case<'a> {
             let is_at_seen = other.op.put.as_ref().is_some_and(|put| put.version == seen);
             is_at_seen && output(other) == Some(&Output::Put(Err(PutError::Maybe)))
         })?;
-        let reason = format!("Whether that put won or lost, the key cannot be {state} after it.");
+        let reason =
+            format!("Whether or not that put took effect, the key cannot be {state} after it.");
         Some(self.mistake(Kind::MaybeUnsent, Some(id), &reason))
     }
 
@@ -212,8 +217,8 @@ impl<'a> Case<'a> {
             version => format!("at ({}, {version})", Quoted(&entry.value)),
         };
         let mut reason = format!(
-            "The operations before it leave the key {state}, where the result is {correct}. No \
-             other order fits either."
+            "The earlier operations leave the key {state}, so the result should be {correct}. \
+             No other order fits either."
         );
         let is_source = |(_, other): &(OpId, &Operation)| written(other).as_ref() == Some(entry);
         if kind == Kind::WronglyRejected && rejection(self.culprit) == Kind::RejectedAfterResend {
@@ -221,7 +226,7 @@ impl<'a> Case<'a> {
         }
         let source = self.others().rfind(is_source);
         if source.is_some_and(|(_, put)| output(put) == Some(&Output::Put(Err(PutError::Maybe)))) {
-            reason += " A put that returns Maybe has won, unless another had by then.";
+            reason += " A put that returns Maybe took effect, unless another put got there first.";
         }
         self.mistake(kind, source.map(|(id, _)| id), &reason)
     }

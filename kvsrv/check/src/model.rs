@@ -42,12 +42,12 @@ pub struct Traffic {
     pub duplicated: bool,
 }
 
-/// The end of an operation.
+/// The outcome of a completed operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
     /// What the clerk returned.
     pub output: Output,
-    /// How it got there.
+    /// The network traffic that the operation caused.
     pub traffic: Traffic,
 }
 
@@ -64,7 +64,7 @@ impl Answer {
     }
 }
 
-/// The model of a store with versions. Its state is the entry of one key.
+/// The sequential model of a versioned store. Its state is the value and version of one key.
 ///
 /// A put that returns [`PutError::Maybe`] is executed once during its call, like any other, and
 /// only its result is unknown. Further copies of it, however late, find a newer version. This

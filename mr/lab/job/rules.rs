@@ -39,7 +39,10 @@ impl Job {
             failure = failure.about(input);
         }
         let failure = failure
-            .expected("the output is that of a sequential run, from when `done` is true or a worker exits")
+            .expected(
+                "the output matches a sequential run from the moment `done` returns true or a \
+                 worker exits",
+            )
             .observed(format!("{event} {}; then {text}", at(sim::elapsed())))
             .servers(self.hit_and(server));
         // The other workers may still finish the job.
@@ -66,8 +69,11 @@ impl Job {
                 failure = failure.about(ATTEMPTS);
             }
             failure
-                .expected("a worker that no fault has hit finds the files that it needs, and finds them whole")
-                .observed(format!("{worker} returned an error {}: {error}. {last}", at(sim::elapsed())))
+                .expected("the files that a healthy worker needs exist and are complete")
+                .observed(format!(
+                    "{worker} returned an error {}: {error}. {last}",
+                    at(sim::elapsed())
+                ))
                 .servers(self.hit_and(worker))
                 .raise();
         }

@@ -30,7 +30,7 @@ use crate::traffic::{Counts, Traffic};
 use crate::transfers::Transfer;
 use crate::{explanations, tracks};
 
-/// No election timeout may be longer than this: the unit in which stories wait.
+/// The longest election timeout that a solution may use. Scenarios wait in multiples of this.
 pub const TIMEOUT: Duration = Duration::from_millis(1300);
 
 /// How long after a request has left a waiting story looks at the servers. No message is that fast.
@@ -58,8 +58,12 @@ pub(crate) enum Snapshots {
     ByFaults,
 }
 
-/// A [`Cluster`], to which it dereferences, of servers that `Raft::with_options` has created. Clones
-/// are handles to the same cluster.
+/// A cluster of servers created with `Raft::with_options`.
+///
+/// It dereferences to [`Cluster`] for the Lab 3 operations, and adds methods for leadership
+/// transfers, reads and membership changes. Methods named `expect_*` fail the run if their check
+/// does not hold. Clones are handles to the same cluster. See the [crate documentation](crate) for
+/// an example.
 #[derive(Clone)]
 pub struct ExtCluster {
     cluster: Cluster,
@@ -116,7 +120,7 @@ struct Requests {
     sent: Condvar,
 }
 
-/// Something that is done repeatedly, until this is dropped.
+/// A guard for a repeating action. Dropping it stops the action.
 #[must_use = "it ends when it is dropped"]
 pub struct Repeated {
     _goes_on: Hold,
@@ -225,7 +229,7 @@ impl ExtCluster {
         self.shared.latest_life(server).filter(|life| life.node == node)
     }
 
-    /// Stops checking how soon servers do things, because the story pauses them or changes clocks.
+    /// Disables the timing checks, for scenarios that pause servers or change their clocks.
     pub fn relax_deadlines(&self) {
         self.shared.relaxes_deadlines.store(true, Ordering::Relaxed);
     }
@@ -252,8 +256,8 @@ impl ExtCluster {
                     at(sim::elapsed())
                 ))
                 .hint(
-                    "that it only begins its work, and waits neither for another server nor for \
-                     the service",
+                    "that the method only starts the work, without waiting for another server \
+                     or for the service",
                 )
                 .raise();
         }
@@ -261,8 +265,8 @@ impl ExtCluster {
         self.is_running(server).then_some(answer)
     }
 
-    /// Waits until `found` returns something, at most for `patience`. It is called right after any
-    /// server has sent a request, so a story can act before the request arrives.
+    /// Waits up to `patience` for `found` to return a value. `found` is called right after any
+    /// server sends a request, so a scenario can act before the request arrives.
     pub fn wait_for<T>(
         &self,
         patience: Duration,

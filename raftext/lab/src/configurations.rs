@@ -222,7 +222,8 @@ impl Configurations {
         }
         Err(Failure::safety("a configuration is invalid")
             .expected(
-                "a configuration has a voter, only peers as members, and no learner that votes",
+                "a configuration has at least one voter, all its members are peers, and no \
+                 server is both a learner and a voter",
             )
             .observed(step)
             .hint(
@@ -279,7 +280,8 @@ impl Configurations {
                      next (dissertation 4.1, 4.3)",
                 )
                 .observed(format!(
-                    "{step}. A majority of the old is {left}, and one of the new is {right}"
+                    "{step}. {left} is a majority of the old configuration, and {right} of \
+                     the new one"
                 ))
                 .hint(
                     "that a change adds or removes one voter, or else passes through a joint \

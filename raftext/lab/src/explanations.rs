@@ -11,12 +11,12 @@ use crate::configurations::{Configurations, Request, describe};
 /// How many of the last requests a report lists.
 const SHOWN: usize = 4;
 
-const OWN_TERM_FIRST: &str = "that a leader begins a change only after it has committed an entry \
-    of its own term: until then, another log may hold a change that can still be committed (the \
-    correction of 2015 to dissertation 4.1)";
+const OWN_TERM_FIRST: &str = "that a leader begins a change only after it has committed an \
+     entry of its own term: until then, another log may hold a change that can still be \
+     committed (the 2015 correction to dissertation 4.1)";
 
-const ONE_AT_A_TIME: &str = "that a leader begins a change only when the previous one is \
-    committed, and is not joint";
+const ONE_AT_A_TIME: &str = "that a leader begins a change only when the previous \
+     configuration is committed and is not joint";
 
 /// Adds the last changes of the voters to a disagreement between servers.
 pub(crate) fn add_changes(shared: &Shared, failure: Failure) -> Failure {

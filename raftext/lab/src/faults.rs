@@ -19,7 +19,7 @@ pub(crate) const LONGEST_CALL: Duration = Duration::from_secs(7);
 /// A message that is held back can be released this long after it was sent.
 pub(crate) const IN_TRANSIT: Duration = Duration::from_millis(11);
 
-/// Clocks that are wrong until this is dropped.
+/// A guard for clock drift. Dropping it restores the normal clock rates.
 #[must_use = "dropping this corrects the clocks"]
 pub struct Drift {
     cluster: ExtCluster,
@@ -44,7 +44,7 @@ impl ExtCluster {
         self.group().split_off(side);
     }
 
-    /// Links these servers with each other, and no other server with any.
+    /// Connects these servers to each other, and isolates every other server.
     pub fn link_only(&self, group: &[ServerId]) {
         self.partition(|server| if group.contains(&server) { 0 } else { 1 + server.0 });
     }

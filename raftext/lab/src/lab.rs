@@ -15,7 +15,8 @@ use crate::tenure::TENURE;
 /// The limit on the virtual time of a run, most of which stories spend waiting for timeouts.
 const TIME_LIMIT: Duration = Duration::from_mins(10);
 
-/// A test of Lab 6, before it runs.
+/// A builder for a Lab 6 test. Configure the cluster and the points, then pass the scenario to
+/// [`run`](Self::run).
 #[derive(Debug, Clone, Copy)]
 #[must_use = "a test does nothing before `run`"]
 pub struct Lab {
@@ -34,8 +35,9 @@ enum ChosenBy {
     Hunt,
 }
 
-/// Creates a test of this part (`6A`) with this title: worth no points, with three servers that all
-/// vote, and without leases or snapshots. Calls over a dead link fail within a tenth of a second.
+/// Creates a test with the given part (such as `6A`) and title. By default, it is worth no points
+/// and has three servers, all voters, without leases or snapshots. Calls over a dead link fail
+/// within 100 ms.
 #[track_caller]
 pub const fn lab(part: &'static str, title: &'static str) -> Lab {
     let test = Test::new(part, title).solution(&["raft"]).guarded().kit(&labrunner::RAFT);
@@ -48,17 +50,17 @@ pub const fn lab(part: &'static str, title: &'static str) -> Lab {
 }
 
 impl Lab {
-    /// Sets the points for passing, and the [premises](crate::premises) that must happen for a pass
-    /// to count. Panics if there is none.
+    /// Sets the points for passing, and the [coverage conditions](crate::premises) that must be met
+    /// for a pass to count. Panics if `premises` is empty.
     ///
-    /// After the story of such a test, all faults end. Each kind of request that it has made must
-    /// then succeed, and the other servers must go on without the leader.
+    /// When the scenario ends, all faults are removed. Each kind of request that the scenario made
+    /// must then succeed, and the other servers must make progress without the leader.
     pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Lab {
         Lab { test: self.test.worth(points, premises), has_premises: true, ..self }
     }
 
     /// Sets the points for passing.
-    #[deprecated = "use `worth`, which also states the premises of the test"]
+    #[deprecated = "use `worth`, which also declares the test's coverage conditions"]
     pub const fn points(self, points: u32) -> Lab {
         #[expect(deprecated, reason = "so is this method")]
         let test = self.test.points(points);
@@ -85,22 +87,23 @@ impl Lab {
         Lab { plan: Plan { snapshots: Snapshots::Every(entries), ..self.plan }, ..self }
     }
 
-    /// Makes each seed stand for this many runs, whose own seeds choose their clusters. The story
-    /// must be [`play`](crate::generated::play) with the same part.
+    /// Expands each seed into `runs` runs, each with a derived seed that determines its cluster.
+    /// The scenario must be [`play`](crate::generated::play) with the same part.
     pub const fn generated(self, part: Part, runs: u64) -> Lab {
         Lab { test: self.test.runs_per_seed(runs), chosen_by: ChosenBy::Generator(part), ..self }
     }
 
-    /// Lets a hunt choose seeds and force choices. The story must be [`hunt`](crate::generated::hunt).
+    /// Lets a hunt choose seeds and force choices. The scenario must be
+    /// [`hunt`](crate::generated::hunt).
     pub const fn hunted(self) -> Lab {
         Lab { test: self.test.hunted(HuntTarget::Servers), chosen_by: ChosenBy::Hunt, ..self }
     }
 
-    /// Runs the story on every seed that the environment asks for, each time with a new cluster.
+    /// Runs the scenario on a fresh cluster for each seed that the environment selects.
     ///
     /// # Panics
     ///
-    /// If a run fails, after printing its report, or if a `LAB_` variable is not understood.
+    /// Panics if a run fails, after printing its report, or if a `LAB_` variable is invalid.
     pub fn run<F: Fn(&ExtCluster) + Send + Sync + 'static>(self, story: F) {
         self.run_as(name_of_test::<F>(), Box::new(story));
     }

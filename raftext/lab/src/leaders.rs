@@ -15,7 +15,8 @@ use crate::{ExtCluster, TIMEOUT};
 /// an election timeout, and then need two.
 pub(crate) const STEPS_DOWN: Duration = TIMEOUT.saturating_mul(3);
 
-/// Longer than a heartbeat interval, and than a call over a dead link takes to fail.
+/// An upper bound on both the heartbeat interval and the time that a call over a dead link takes to
+/// fail.
 pub const HEARTBEAT: Duration = Duration::from_millis(300);
 
 pub(crate) const DEPOSED: &str = "a working leader lost its leadership";
@@ -81,7 +82,8 @@ impl ExtCluster {
         }
     }
 
-    /// Checks that a leader keeps its role and its term for `length`. `situation` completes "while".
+    /// Checks that a leader keeps its role and its term for `length`. The failure report prints
+    /// `situation` after the word "while".
     pub fn expect_leader_stays(&self, leader: ServerId, length: Duration, situation: &str) {
         self.expect_to_stay(leader, length, situation, "");
     }
@@ -112,15 +114,16 @@ impl ExtCluster {
             .servers([leader])
             .term(term)
             .expected(format!(
-                "a leader that a majority answers keeps its role and its term while {situation} \
-                 (dissertation 4.2.3, 9.6)"
+                "a leader that gets replies from a majority keeps its role and its term while \
+                 {situation} (dissertation 4.2.3, 9.6)"
             ))
             .observed(format!("{leader} led {term}; {now} the servers are: {states}"))
             .hint(hint)
             .raise();
     }
 
-    /// Checks that a leader accepts a command now. `when` is an adverbial, such as `after a restart`.
+    /// Checks that a leader accepts a command now. `when` is a phrase for the failure report, such
+    /// as `after a restart`.
     pub fn expect_to_accept(&self, leader: ServerId, when: &str, hint: &str) {
         if self.propose(leader).is_some() {
             return;
@@ -129,7 +132,7 @@ impl ExtCluster {
             .servers([leader])
             .expected(format!("the leader accepts commands {when} (dissertation 3.10)"))
             .observed(format!(
-                "{leader} refused one {}; the servers are: {}",
+                "{leader} refused a command {}; the servers are: {}",
                 at(sim::elapsed()),
                 self.describe_states()
             ))
@@ -137,8 +140,8 @@ impl ExtCluster {
             .raise();
     }
 
-    /// Checks that none of these servers is in a newer term than `term`. No majority may have been
-    /// willing to vote for one of them.
+    /// Checks that none of these servers has a term above `term`. Use this only if none of them can
+    /// have won a pre-vote.
     pub fn expect_terms_at_most(&self, term: Term, servers: &[ServerId]) {
         self.expect_no_term_after(term, servers, "");
     }
@@ -165,7 +168,7 @@ impl ExtCluster {
 
     /// Checks that a candidate does not lead while no other server has even reached its term.
     pub fn expect_no_leader_without_votes(&self, candidate: ServerId) {
-        let hint = "how a candidate tells a vote from a late reply to its request for pre-votes";
+        let hint = "how a candidate distinguishes a vote from a late pre-vote reply";
         self.expect_votes(candidate, hint);
     }
 
@@ -188,8 +191,8 @@ impl ExtCluster {
             .raise();
     }
 
-    /// Checks that a leader stops accepting commands in time. Only the servers on its `side`, which
-    /// are no majority of the voters, may answer it.
+    /// Checks that a leader stops accepting commands in time. The caller must ensure that only the
+    /// servers in `side` can reply to the leader, and that they are not a majority of the voters.
     pub fn expect_to_give_up(&self, leader: ServerId, side: &[ServerId]) {
         let _checking = self.recorder().check(&format!("{leader} stops accepting commands"));
         let since = sim::elapsed();
@@ -208,13 +211,14 @@ impl ExtCluster {
                     .servers([leader])
                     .term(id.term)
                     .expected(format!(
-                        "a leader that no majority of the voters answers steps down within {} \
-                         (dissertation 6.2)",
+                        "a leader steps down within {} unless a majority of the voters \
+                         replies to it (dissertation 6.2)",
                         span(STEPS_DOWN)
                     ))
                     .observed(format!(
-                        "the configuration is {configuration}; from the cut {since}, {leader} had \
-                         replies from {}, and it accepted a command as {id} {now}",
+                        "the configuration is {configuration}; after being cut off {since}, \
+                         {leader} had replies from {}, and it accepted a command as {id} \
+                         {now}",
                         list(&others)
                     ))
                     .hint(
@@ -228,8 +232,8 @@ impl ExtCluster {
         }
     }
 
-    /// Checks that some server applies a new command within 10 s. `situation` completes "while",
-    /// and must leave a majority of the voters connected with each other.
+    /// Checks that some server applies a new command within 10 s. A majority of the voters must be
+    /// connected to each other. The failure report prints `situation` after the word "while".
     pub fn expect_progress(&self, situation: &str, hint: &str) {
         self.expect_progress_within(AGREEMENT, situation, hint);
     }

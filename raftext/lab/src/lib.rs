@@ -1,7 +1,8 @@
-//! The vocabulary of Lab 6's tests: the tester of Raft ([`labtester`]), with what this lab adds.
+//! The tester for Lab 6. It extends the Raft tester ([`labtester`]) with operations and checks for
+//! pre-vote, leadership transfer, reads and membership changes.
 //!
 //! ```text
-//!   a story (tests/lab6) ─▶ ExtCluster ─▶ Cluster: faults, commands, and the rules of Lab 3
+//!    a test (tests/lab6) ─▶ ExtCluster ─▶ Cluster: faults, commands, and the rules of Lab 3
 //!                               │            ▲ every entry, as a command
 //!         transfers, reads,     ▼            │
 //!         changes ─────────▶ Raft::with_options ─▶ configurations ─▶ their own rules
@@ -16,14 +17,17 @@
 //! });
 //! ```
 //!
-//! - [`lab`] declares a test, and gives its story an [`ExtCluster`].
-//! - Its methods are in one file for each part: `leaders`, `transfers`, `reads` with `service`, and
-//!   `membership` with `configurations` and `majorities`. `faults` has what all parts use.
-//! - `tenure` checks in every story that no leader goes without a reason, given the `round_trips`.
-//! - A graded test names its [`premises`], and its story is followed by the `ending`.
-//! - `explanations` adds this lab's causes to the failures of Lab 3, and `tracks` draws members and
-//!   leases in the timeline.
-//! - [`generated`] has the runs that a seed makes up.
+//! - [`lab`] declares a test, and passes an [`ExtCluster`] to its scenario.
+//! - The cluster's methods are grouped by part: `leaders` (6A), `transfers` (6B), `reads` and
+//!   `service` (6C), and `membership`, `configurations` and `majorities` (6D). All parts use
+//!   `faults`.
+//! - `tenure` checks in every scenario that a leader steps down only for a valid reason, based on
+//!   the RPCs recorded by `round_trips`.
+//! - [`premises`] lists the coverage conditions: what a graded test must observe for a pass to
+//!   count. `ending` runs the final checks after each graded scenario.
+//! - `explanations` adds causes specific to Lab 6 to the Lab 3 failure reports, and `tracks` draws
+//!   membership and leases in the timeline.
+//! - [`generated`] builds random runs from a seed.
 //! - Out of scope: the names and contents of messages, and the internals of any Raft.
 
 mod cluster;

@@ -16,9 +16,9 @@ use crate::leaders::STEPS_DOWN;
 use crate::premises::NEW_VOTERS_DECIDE;
 use crate::{ExtCluster, HEARTBEAT, TIMEOUT};
 
-const WHO_CAMPAIGNS: &str = "which servers start an election when their timer expires or \
-    TimeoutNow arrives: neither a learner, even if its configuration is not committed yet, nor a \
-    spare server";
+const WHO_CAMPAIGNS: &str = "which servers start an election on a timeout or on TimeoutNow: \
+     spare servers must not, nor must a learner, even if its configuration is not committed \
+     yet";
 
 impl ExtCluster {
     /// Gives a server a command, and checks that it is not committed unless the servers on this
@@ -69,12 +69,12 @@ impl ExtCluster {
                 .servers([by])
                 .index(id.index)
                 .expected(
-                    "an entry is committed by a majority of the voters; during joint consensus, \
-                     by one of each set (dissertation 4.1, 4.3)",
+                    "committing an entry requires a majority of the voters; during joint \
+                     consensus, a majority of each set (dissertation 4.1, 4.3)",
                 )
                 .observed(format!(
-                    "{by} applied {entry} as {id} {}, which can only have reached {}: no majority \
-                     of {possible}",
+                    "{by} applied {entry} as {id} {}, which can only have reached {}: not a \
+                     majority of {possible}",
                     at(when),
                     list(side)
                 )),
@@ -107,8 +107,8 @@ impl ExtCluster {
                     .servers([leader])
                     .term(id.term)
                     .expected(format!(
-                        "servers that are too few to commit elect no leader, and keep none for \
-                         more than {} (dissertation 4.3, 6.2)",
+                        "a group of servers too small to commit does not elect a leader, or \
+                         keep one for more than {} (dissertation 4.3, 6.2)",
                         span(STEPS_DOWN)
                     ))
                     .observed(format!(
@@ -124,9 +124,9 @@ impl ExtCluster {
         }
     }
 
-    /// Checks that exactly the majorities of the latest configuration decide: the leader commits
-    /// nothing with a minority and all servers that do not vote, no other leader is elected among
-    /// these, and a bare majority makes progress alone. All servers must be up and connected.
+    /// Checks that a majority of the latest configuration is both necessary and sufficient. A
+    /// minority of the voters plus all non-voters must not commit anything or elect another leader,
+    /// and a bare majority must make progress alone. All servers must be up and connected.
     pub fn expect_majorities_to_decide(&self, leader: ServerId, dice: &mut Rng) {
         let (configuration, mut voters) = (self.configuration(), self.voters());
         let needed = quorums(&configuration).map(labtester::Quorum::needed).max().unwrap_or(1);
@@ -199,8 +199,8 @@ impl ExtCluster {
         );
     }
 
-    /// Checks for `length` that no server leaves `term`. Only servers without a vote may be able to
-    /// reach a majority.
+    /// Checks that no server moves past `term` for `length`. The caller must ensure that no voter
+    /// can reach a majority.
     pub fn expect_no_campaign(&self, term: Term, length: Duration) {
         let is_ahead = |server: &ServerId| self.term_of(*server) > term;
         let Some(server) = self.wait_for(length, || self.servers().find(is_ahead)) else { return };
@@ -239,7 +239,10 @@ impl ExtCluster {
         Failure::liveness("a server that is not a voter campaigns")
             .servers([learner])
             .term(term)
-            .expected("a learner starts no election, whatever arrives late (dissertation 4.2.1)")
+            .expected(
+                "a learner never starts an election, even when delayed messages arrive \
+                 (dissertation 4.2.1)",
+            )
             .observed(format!(
                 "{learner} has applied the configuration {}, and is the first server in {term} {}",
                 self.configuration(),
@@ -257,7 +260,7 @@ impl ExtCluster {
         Failure::safety("a server that is not a voter leads")
             .servers([leader])
             .term(term)
-            .expected("a learner or a spare server starts no election (dissertation 4.2.1)")
+            .expected("learners and spare servers never start an election (dissertation 4.2.1)")
             .observed(format!(
                 "{leader} leads {term} {}, but no leader was ever asked to make it a voter; the \
                  configuration is {}",

@@ -41,7 +41,7 @@ impl ExtCluster {
         self.configuration().voters.into_iter().collect()
     }
 
-    /// Returns these [voters](Self::voters) without one server.
+    /// Returns the [voters](Self::voters) other than `server`.
     pub fn other_voters(&self, server: ServerId) -> Vec<ServerId> {
         self.voters().into_iter().filter(|voter| *voter != server).collect()
     }
@@ -56,8 +56,8 @@ impl ExtCluster {
         is_accepted
     }
 
-    /// Asks a server for these voters, once; or for the first step to them, if it changes only one
-    /// voter at a time. Returns whether it accepted the request.
+    /// Asks a server once to change the voters to `voters`. If the solution changes only one voter
+    /// at a time, requests the first step instead. Returns whether the server accepted the request.
     pub fn change_voters(&self, server: ServerId, voters: &[ServerId]) -> bool {
         let change = Change::SetVoters(voters.iter().copied().collect());
         let asked = self.history().takes_single_steps;
@@ -129,7 +129,7 @@ impl ExtCluster {
     ///
     /// # Errors
     ///
-    /// What happened to the last request, as a clause, if that takes longer than `patience`.
+    /// If `patience` runs out, returns a clause that describes what happened to the last request.
     pub fn reconfigure(&self, target: &Configuration, patience: Duration) -> Result<(), String> {
         let Some(step) = self.choices().command(Verb::Agree) else { return Ok(()) };
         self.choices().given(step, || format!("the configuration {target}"));
@@ -207,7 +207,7 @@ impl ExtCluster {
             let (reached, states) = (self.configuration(), self.describe_states());
             Failure::liveness("a change of membership is not completed")
                 .expected(format!(
-                    "a change that is requested again and again is delivered within {}, if \
+                    "a change that the caller keeps retrying is delivered within {}, if \
                      majorities of the old and the new voters are connected (dissertation 4)",
                     span(PROGRESS)
                 ))
@@ -225,9 +225,10 @@ impl ExtCluster {
         }
     }
 
-    /// Checks that a voter knows the latest configuration. Only a leader shows that, so the voter is
-    /// made the leader, and asked for a small change and its reverse: no other difference may be
-    /// delivered. All members must be up and connected.
+    /// Checks that a voter knows the latest configuration. Only a leader reveals its configuration,
+    /// so this makes the voter the leader, then requests a small change and reverts it. The
+    /// delivered configurations must not differ in any other way. All members must be up and
+    /// connected.
     pub fn expect_to_know_the_members(&self, voter: ServerId) {
         let leader = self.expect_calm();
         if leader != voter && !self.try_transfer(leader, voter, 2 * SLOW_TRANSFER) {
@@ -273,8 +274,8 @@ impl ExtCluster {
             .servers([leader])
             .term(term)
             .expected(format!(
-                "a leader that is no longer a voter steps down within {} after that is committed \
-                 (dissertation 4.2.2)",
+                "a leader that is no longer a voter steps down within {} after its removal is \
+                 committed (dissertation 4.2.2)",
                 span(STEPS_DOWN)
             ))
             .observed(format!(

@@ -1,4 +1,5 @@
-//! What must happen in a test of this lab for a pass to count. See also [`labtester::premises`].
+//! The Lab 6 coverage conditions: what must happen in a test for a pass to count. See also
+//! [`labtester::premises`].
 
 pub use labtester::premises::{SNAPSHOT_INSTALLED, TWO_LEADERS_COMMIT};
 use labworld::Premise;

@@ -27,7 +27,8 @@ const READ_RETURNS: Duration = Duration::from_secs(10);
 /// Enough for a read that waits for two heartbeats, of at most 150 ms each.
 const PROMPTLY: Duration = Duration::from_millis(350);
 
-/// Less than any message takes, so a read that returns in this time has asked nobody.
+/// Shorter than any message delay, so a read that returns within this time cannot have consulted
+/// another server.
 pub const INSTANTLY: Duration = Duration::from_micros(100);
 
 impl ExtCluster {
@@ -83,8 +84,9 @@ impl ExtCluster {
         self.repeat("reads", interval, move |cluster| cluster.begin_read(server))
     }
 
-    /// Checks that a server returns a read index and applies it, without a further command. It may
-    /// refuse a few times. `situation` completes "while".
+    /// Checks that a server returns a read index and applies it, without any new command being
+    /// submitted. The server may refuse a few times first. The failure report prints `situation`
+    /// after the word "while".
     pub fn expect_read_succeeds(&self, server: ServerId, situation: &str) {
         self.expect_read(server, situation, "");
     }
@@ -132,15 +134,15 @@ impl ExtCluster {
         leader
     }
 
-    /// Reads at a server, again if it refuses. Returns what went wrong unless it has applied a read
-    /// index within `patience`.
+    /// Reads from a server, retrying if it refuses. Returns `None` if the server applies a read
+    /// index within `patience`, and a description of the problem otherwise.
     pub fn failed_read(&self, server: ServerId, patience: Duration) -> Option<String> {
         let deadline = sim::elapsed() + patience;
         while let Some(left) = deadline.checked_sub(sim::elapsed()) {
             match self.read_within(server, left) {
                 Ok(Some(index)) if self.wait_until_applied(server, index, left) => return None,
                 Ok(Some(index)) => {
-                    return Some(format!("it returned {index}, but had not applied that"));
+                    return Some(format!("it returned {index}, but had not applied that index"));
                 }
                 Ok(None) => self.sleep(HEARTBEAT / 6),
                 Err(StillWaits) => return Some("the call had not returned".to_owned()),
@@ -149,7 +151,7 @@ impl ExtCluster {
         Some("it had refused every call".to_owned())
     }
 
-    /// Checks that a read at a server that cannot confirm a leader returns at all.
+    /// Checks that a read does not block forever on a server that cannot confirm a leader.
     pub fn expect_read_to_return(&self, server: ServerId) {
         let _checking = self.recorder().check(&format!("a read at {server} returns"));
         let began = sim::elapsed();
@@ -205,7 +207,7 @@ impl ExtCluster {
         move || changes.load(Ordering::Relaxed)
     }
 
-    /// Names what to check if a read under a lease is stale from now on.
+    /// Sets the hint to show if a later lease read is stale.
     pub fn suspect(&self, hint: &'static str) {
         self.history().suspicion = Some(hint);
     }
@@ -232,7 +234,7 @@ pub(crate) fn never_returned(server: ServerId, began: Duration) -> Failure {
             span(READ_RETURNS)
         ))
         .observed(format!(
-            "{server} was asked {}, and the call still waits {}",
+            "{server} was asked {}, and the call was still waiting {}",
             at(began),
             at(sim::elapsed())
         ))

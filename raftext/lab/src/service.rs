@@ -32,8 +32,9 @@ pub struct Clients {
 }
 
 impl Clients {
-    /// Ends the clients, and checks what they saw. A history without answers proves nothing, so they
-    /// first go on until they are [served](CLIENTS_SERVED), at most for 10 s.
+    /// Stops the clients and checks that their history is linearizable. A history without replies
+    /// proves nothing, so the clients first keep running for up to 10 s until they are
+    /// [served](CLIENTS_SERVED).
     pub fn expect_linearizable(self) {
         poll(AGREEMENT, HEARTBEAT / 6, || self.are_served.load(Ordering::Relaxed));
         self.phase.end();

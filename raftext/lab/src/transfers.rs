@@ -54,7 +54,8 @@ impl ExtCluster {
         }
     }
 
-    /// Asks the leader for a transfer, a few times if it refuses. Returns whether it has accepted.
+    /// Asks the leader for a transfer, retrying a few times if it refuses. Returns whether it
+    /// accepted.
     pub fn begin_transfer(&self, leader: ServerId, target: ServerId) -> bool {
         for _ in 0..6 {
             if self.transfer(leader, target) {
@@ -65,8 +66,8 @@ impl ExtCluster {
         false
     }
 
-    /// Asks the leader for a transfer, again whenever it has given up, and returns whether `target`
-    /// leads within `patience`.
+    /// Asks the leader for a transfer, retrying whenever it abandons the attempt. Returns whether
+    /// `target` becomes the leader within `patience`.
     pub fn try_transfer(&self, leader: ServerId, target: ServerId, patience: Duration) -> bool {
         let deadline = sim::elapsed() + patience;
         while let Some(left) = deadline.checked_sub(sim::elapsed()).filter(|it| !it.is_zero()) {
@@ -91,7 +92,8 @@ impl ExtCluster {
             }
             self.expect_votes(
                 target,
-                "that TimeoutNow starts an election, and does not replace it",
+                "that TimeoutNow starts an election, rather than making the target the leader \
+                 directly",
             );
             return self.expect_progress_while(&format!("{target} leads after a transfer"));
         }
@@ -109,7 +111,7 @@ impl ExtCluster {
             .servers([leader, target])
             .term(if was_accepted { new_term.min(term.next()) } else { term })
             .expected(format!(
-                "in a majority that loses no message, the target of a transfer leads the next \
+                "if a majority is reliably connected, the target of a transfer leads the next \
                  term within {} (dissertation 3.10)",
                 span(patience)
             ))

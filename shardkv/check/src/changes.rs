@@ -32,8 +32,9 @@ impl Sharded {
 
     /// Returns what a controller's `query` returns, and checks that it is linearizable.
     ///
-    /// Numbers only grow, so three rules are enough: the result was proposed, it is the only one
-    /// with its number, and it is no older than any result before this call.
+    /// Configuration numbers only increase, so three checks suffice: the result was proposed, no
+    /// other result has the same number, and it is no older than any result returned before this
+    /// call.
     pub fn query_of(&self, operator: &Operator) -> Config {
         let known = self.journal.lock().published.last().map(|latest| latest.config.num);
         let began = sim::elapsed();
@@ -73,7 +74,7 @@ impl Sharded {
         config
     }
 
-    /// Carries out a change that nothing interrupts, and that has no rival.
+    /// Performs a configuration change without interruptions or competing proposals.
     pub fn change_to(&self, new: &Config) {
         self.begin_change(&self.controller(), new, None).expect_return();
         self.expect_published(new.num, "change_config_to has returned, and had no rival");
@@ -89,7 +90,8 @@ impl Sharded {
         self.journal.lock().current().leave(group)
     }
 
-    /// Returns the configuration after the latest known one, in which a member has got these shards.
+    /// Returns the configuration after the latest known one, with `shards` assigned to the existing
+    /// group `to`.
     pub fn with_moved(&self, shards: &[Shard], to: GroupId) -> Config {
         let mut config = self.journal.lock().current().clone();
         config.num = config.num.next();
@@ -122,8 +124,8 @@ impl Sharded {
         methods
     }
 
-    /// Delivers the requests with this method that controllers have sent so far once more, as a
-    /// slow network or a slow controller would: at most `most` of them, in a random order.
+    /// Replays up to `most` of the `method` requests that controllers have sent so far, in random
+    /// order. This simulates a slow network or a slow controller.
     pub fn resend_old_requests(&self, method: &str, most: usize) {
         let mut requests = self.wire.old_requests();
         requests.retain(|request| request.method == method);
@@ -131,7 +133,7 @@ impl Sharded {
         self.resend(requests.sample(&mut dice, most));
     }
 
-    /// Delivers all requests that controllers have sent to groups for one change once more.
+    /// Replays all the requests that controllers have sent to groups for one change.
     pub fn resend_change(&self, num: ConfigNum) {
         self.resend(self.wire.old_requests().iter().filter(|request| request.num == num));
     }

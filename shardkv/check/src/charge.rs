@@ -33,8 +33,8 @@ impl Sharded {
         self
     }
 
-    /// Returns the controller in charge, which is new if there was none. It has just queried the
-    /// configuration.
+    /// Returns the active controller, starting one if necessary. The controller has just queried
+    /// the configuration.
     pub fn controller(&self) -> Operator {
         let holder = self.controllers.charge.lock().holder.clone();
         let Some(holder) = holder else { return self.start_controller().0 };
@@ -42,8 +42,8 @@ impl Sharded {
         holder
     }
 
-    /// Returns the controller for a change that it may not survive. In 5B and 5C that is a new one,
-    /// so that none of its calls are left over from an earlier change.
+    /// Returns a controller that the test may kill during a change. In 5B and 5C this is a new
+    /// controller, so that it has no calls outstanding from an earlier change.
     pub fn controller_to_interrupt(&self) -> Operator {
         if self.has_recovery() { self.start_controller().0 } else { self.controller() }
     }

@@ -16,7 +16,7 @@ use crate::journal::{Awaited, Sighting, Visit};
 use crate::keys::ShardKeys;
 use crate::service::{Sharded, wait_until};
 
-/// A clerk that has been idle since it used a configuration, and may still believe in it.
+/// An idle clerk that may still have an outdated configuration cached.
 pub struct OldClerk {
     /// The clerk.
     pub clerk: KvClient,
@@ -24,7 +24,7 @@ pub struct OldClerk {
     pub config: Config,
 }
 
-/// Operations of one clerk, in a task of their own.
+/// A handle to one clerk's operations, which run in a separate task.
 #[must_use = "the operations must end"]
 pub struct Request {
     service: Sharded,
@@ -37,14 +37,16 @@ impl Request {
         self.task.has_ended()
     }
 
-    /// Waits for as long as the operations take if nothing is in their way. They need not end.
+    /// Waits long enough for the operations to finish if nothing blocks them, but does not require
+    /// them to finish.
     pub fn give_a_chance(&self) {
         let millis = if self.service.world.is_reliable() { 20 } else { 300 };
         wait_until(Duration::from_millis(millis), || self.has_ended());
     }
 
-    /// Checks that the operations end, although their clerk may ask an isolated leader first. That one
-    /// may keep a call waiting; but if it answers, the clerk must go on to another server.
+    /// Checks that the operations finish, even if the clerk tries an isolated leader first. That
+    /// leader is allowed to leave the call unanswered, but if it replies, the clerk must move on to
+    /// another server.
     pub fn expect_end_or_silence(&self) {
         /// More than it takes to ask each server of a group twice.
         const REPLIES: usize = 8;
@@ -187,8 +189,9 @@ impl Sharded {
         self.put(clerk, &key, "");
     }
 
-    /// Reads a key. Fails immediately if it is older than an earlier operation has seen it, while
-    /// the cause is still near. All else is checked with the whole history.
+    /// Reads a key. Fails immediately if the version is older than one that an earlier operation
+    /// saw, so that the failure is reported close to its cause. Other violations are found when the
+    /// full history is checked.
     pub fn get(&self, clerk: &KvClient, key: &str) -> Option<Versioned> {
         let before = self.journal.lock().latest_sighting(key).cloned();
         let (entry, visit) = self.visit(clerk, key, false, || clerk.get(key));

@@ -106,8 +106,9 @@ impl Sharded {
     /// Checks that no group of the configuration keeps a shard that it has given away. All changes
     /// must be complete.
     ///
-    /// It looks for the values of the tracers in new snapshots. That finds nothing in an encoding
-    /// that changes them, so it accuses no correct server; the test `delete_basic` compares sizes.
+    /// The check searches new snapshots for known marker values. If the snapshot encoding
+    /// transforms those values, the check finds nothing and passes, so it never fails a correct
+    /// server. The `delete_basic` test compares sizes instead.
     pub fn expect_moved_data_deleted(&self) {
         let config = self.query();
         for &group in config.groups.keys() {

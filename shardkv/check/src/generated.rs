@@ -1,4 +1,5 @@
-//! Runs that the seed makes up: changes that are interrupted anywhere, among all other faults.
+//! Runs generated from a seed: configuration changes are interrupted at arbitrary points, in
+//! combination with all the other faults.
 
 use std::time::Duration;
 

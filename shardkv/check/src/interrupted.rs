@@ -15,7 +15,8 @@ const MOST_CALLS: usize = 60;
 /// Longer than a controller that gives up is likely to wait for a group.
 const OUTAGE: Duration = Duration::from_secs(35);
 
-/// A change that has stopped in the middle, or was complete before it could.
+/// A configuration change whose controller was paused partway through, unless it finished before
+/// reaching the pause.
 #[must_use = "the change must be ended"]
 pub struct Interrupted {
     service: Sharded,
@@ -66,7 +67,8 @@ impl Interrupted {
         self.was_paused
     }
 
-    /// Checks that the shards which stay at the groups of the change can be read and written.
+    /// Checks that the groups involved in the change still serve reads and writes for shards that
+    /// are not moving.
     pub fn expect_others_served(&self) {
         let is_involved =
             |group: GroupId| self.moves.iter().any(|it| it.from == group || it.to == group);
@@ -76,10 +78,12 @@ impl Interrupted {
         self.service.verify_shards(others.collect());
     }
 
-    /// Lets old clerks use a moving shard at both of its groups, of which at most one may answer.
+    /// Uses clerks with outdated configurations to access a moving shard at both its old and its
+    /// new owner. At most one of the two may answer.
     ///
-    /// A clerk that remembers the new owner from an earlier stay writes first. The others then read
-    /// and write at the old owner, in turn.
+    /// The first write comes from a clerk that remembers the new owner from an earlier time when
+    /// that group owned the shard. The other clerks then take turns reading and writing at the old
+    /// owner.
     pub fn challenge(&mut self, step: Move, clerks: Vec<OldClerk>) {
         let (ahead, behind): (Vec<_>, Vec<_>) =
             clerks.into_iter().partition(|old| old.config.owner(step.shard) == step.to);
@@ -218,8 +222,9 @@ pub enum Meanwhile {
     OldRequests,
 }
 
-/// Moves two shards between two groups again and again, and pauses the controller one call later
-/// each time, until it gets through. `end` must complete each change, after the checks of the pause.
+/// Repeatedly moves two shards between two groups, pausing the controller one call later each time,
+/// until it finishes without being paused. `end` runs after the checks made during the pause, and
+/// must complete the change.
 pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMut(Interrupted)) {
     let groups = [GroupId(1), GroupId(2)];
     service.join(groups[1]);

@@ -1,30 +1,31 @@
-//! The tester of the sharded service: what the stories of Lab 5 are written with.
+//! The tester for the sharded key/value service. The Lab 5 tests are written against this API.
 //!
 //! ```text
-//!  a story ──▶ Sharded ──┬─▶ groups G1, G2, ...: each a Cluster, with Raft's own checks
+//!   a test ──▶ Sharded ──┬─▶ groups G1, G2, ...: each a Cluster, with Raft's own checks
 //!                        ├─▶ Operator: a controller that can be paused at any call, and killed
 //!                        ├─▶ clerks: writers on every shard, and some with old configurations
 //!                        └─▶ Journal: configurations, calls, faults ──▶ reports, and the picture
 //! ```
 //!
-//! It sees a solution only from outside: what clerks and `query` return, who calls whom, and what
-//! servers save. It knows no key of the store, no RPC and no order of steps. To test fencing, it
-//! keeps the bytes of each request that a controller has sent, and sends them again later.
+//! The tester treats a solution as a black box. It observes what clerks and `query` return, which
+//! nodes call each other, and what servers persist. It assumes nothing about the keys in the
+//! configuration store, the RPCs, or the order of steps in a change. To test fencing (the rejection
+//! of outdated requests), it records the bytes of each controller request and replays them later.
 //!
 //! In reading order:
 //!
 //! - [`Solution`] creates the student's servers, controllers and clerks.
-//! - [`Sharded`] is the service: `service.rs` has its groups, `changes.rs` its configurations, and
-//!   `clerks.rs` and `writers.rs` its clients, which use `keys.rs`.
-//! - `rules.rs` checks who serves a key, and `disks.rs` that moved data is deleted. [`premises`] has
-//!   what a solution must be seen to do.
-//! - [`Operator`] runs a controller, `wire.rs` and `store.rs` watch its calls, and `charge.rs`
-//!   chooses the one for the next change.
-//! - [`interrupted`] is a change that stops in the middle, and [`generated`] makes up whole runs,
-//!   with the late messages of `delays.rs`.
-//! - `journal.rs` remembers what happened. `explain.rs` turns it into reports, and `picture.rs`
-//!   into tracks of the timeline.
-//! - Out of scope: the student's crates, so that editing them does not recompile this one.
+//! - [`Sharded`] is the service under test. `service.rs` manages its groups, and `changes.rs` its
+//!   configurations. `clerks.rs` and `writers.rs` run its clients, with keys from `keys.rs`.
+//! - `rules.rs` checks which group serves a key, and `disks.rs` checks that moved data is deleted.
+//!   [`premises`] lists the coverage conditions: what a test must observe for a pass to count.
+//! - [`Operator`] runs a controller, while `wire.rs` and `store.rs` monitor its calls. `charge.rs`
+//!   chooses the controller for the next change.
+//! - [`interrupted`] stops a configuration change partway through. [`generated`] builds whole runs
+//!   from a seed, using `delays.rs` to delay messages.
+//! - `journal.rs` records events. `explain.rs` turns them into failure reports, and `picture.rs`
+//!   into timeline tracks.
+//! - This crate does not depend on the student's crates, so editing them does not recompile it.
 
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 

@@ -40,7 +40,7 @@ pub struct Operator {
     pub(crate) controller: Arc<dyn Controller>,
 }
 
-/// A call of `change_config_to` or `recover`, in a task of its own.
+/// A handle to a `change_config_to` or `recover` call, which runs in a separate task.
 #[must_use = "its controller must return, or be killed"]
 pub struct Job {
     service: Sharded,
@@ -59,8 +59,8 @@ impl Operator {
 }
 
 impl Sharded {
-    /// Creates a controller on a new node, and calls none of its methods. Most stories want
-    /// [`controller`](Self::controller) instead.
+    /// Creates a controller on a new node, without calling any of its methods. Most scenarios
+    /// should use [`controller`](Self::controller) instead.
     pub fn new_controller(&self) -> Operator {
         let client = self.world.client();
         let (service, name) = (self.clone(), client.name().to_owned());
@@ -238,10 +238,11 @@ impl Job {
         self.client.connect();
     }
 
-    /// Ends the controller wherever it is. Requests that it has sent may still arrive.
+    /// Kills the controller immediately. Requests that it has already sent may still arrive.
     ///
-    /// If shrinking leaves this out, the controller first gets time to return. It must not run beside
-    /// its successor, which part 5B does not require it to survive.
+    /// If shrinking removes this step, the controller is first given time to return. It must not
+    /// run concurrently with its successor, because part 5B does not require solutions to handle
+    /// that.
     pub fn kill(self) {
         let about = || format!("controller {}", self.controller());
         if !self.service.world.choices().story_fault(StoryFault::KILL_CLIENT, about) {

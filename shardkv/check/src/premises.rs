@@ -1,5 +1,5 @@
-//! What a sharded service must be seen to do. [`Sharded`] witnesses these by itself, and each test
-//! names the ones that it is about.
+//! The Lab 5 coverage conditions: what must happen in a test for a pass to count. [`Sharded`]
+//! detects them automatically, and each test lists the ones that it requires.
 
 use kvapi::PutError;
 use labrpc::MessageKind;
@@ -26,12 +26,12 @@ pub const NEW_LEADER: Premise = Premise::that("a group serves a key after it has
 pub const RESTARTED: Premise =
     Premise::that("a group serves a key after all its servers have restarted");
 
-/// The same, and each of its servers had a snapshot.
+/// Like [`RESTARTED`], but each of the group's servers had a snapshot.
 pub const RESTORED: Premise =
     Premise::that("a group serves a key after all its servers have restarted from snapshots");
 
-/// A clerk that did not know a value has got it from another group than the one it was written to, as
-/// in [`Sharded::verify`].
+/// A clerk has read a value that it had not seen before, from a different group than the one it was
+/// written to, as in [`Sharded::verify`].
 pub const MOVED: Premise = Premise::new("a key is read from a new owner", FOLLOW);
 
 /// Two operations of one clerk on one key have been answered by different groups.

@@ -22,11 +22,12 @@ use crate::solution::Solution;
 use crate::wire::Wire;
 use crate::{explain, picture};
 
-/// The unreliable network of the tests that MIT does not have. As in the Go tests, one message in ten
-/// is lost, and requests take up to 26 ms. In addition, one request in fifty arrives up to 5 s late.
+/// The unreliable network used by the tests that have no MIT counterpart. As in the Go tests, one
+/// message in ten is lost, and requests take up to 26 ms. In addition, one request in fifty arrives
+/// up to 5 s late.
 ///
-/// The network makes no second copies, so a clerk may trust a refusal. The tester itself repeats
-/// the requests of controllers: see [`Sharded::resend_old_requests`].
+/// The network does not duplicate messages, so a clerk can trust a rejection. The tester replays
+/// controller requests itself: see [`Sharded::resend_old_requests`].
 pub const UNRELIABLE: Conditions = Conditions::unreliable().with_late_requests(0.02);
 
 /// The number of servers in a group, and in the replicated store.
@@ -35,7 +36,7 @@ const SERVERS: usize = 3;
 /// The name of the group that stores the configurations.
 pub(crate) const STORE: &str = "store";
 
-/// The circumstances of a run.
+/// The network, store and snapshot settings for a run.
 #[derive(Debug, Clone, Copy)]
 #[must_use]
 pub struct Setting {
@@ -71,10 +72,14 @@ pub enum Store {
     Replicated,
 }
 
-/// A sharded service with its clients. Clones are handles to the same service.
+/// The sharded service under test: its configuration store, groups, controllers and clients. Clones
+/// are handles to the same service.
 ///
-/// Each method that waits has a deadline of its own, and must be called only when the groups that
-/// it needs are up.
+/// A typical scenario calls [`start`](Self::start), changes the configuration with methods such as
+/// [`join`](Self::join) and [`leave`](Self::leave), and ends with [`finish`](Self::finish).
+///
+/// Each blocking method enforces its own deadline, and must be called only when the groups that it
+/// needs are up.
 #[derive(Clone)]
 pub struct Sharded {
     pub(crate) world: World,
@@ -118,8 +123,8 @@ impl Sharded {
         service
     }
 
-    /// Like [`start`](Self::start), but demands no more than MIT's tests: it uses the single store
-    /// and this network, and accepts `Maybe` for any put that meets another version.
+    /// Like [`start`](Self::start), but only as strict as MIT's tests: it uses the single-server
+    /// store and the given network, and accepts `Maybe` for any put whose version does not match.
     pub fn start_as_mit(
         world: &World,
         solution: &'static Solution,
@@ -203,9 +208,9 @@ impl Sharded {
         }
     }
 
-    /// Ends a story, in which every change must be complete and the groups of the configuration up.
-    /// Checks that no key was lost, and that no server is indispensable.
-    /// The whole history is checked afterwards.
+    /// Ends a scenario. Every change must be complete, and all groups in the configuration must be
+    /// up. Checks that no key was lost, and that the service does not depend on any single server.
+    /// The full history is checked afterwards.
     pub fn finish(&self) {
         self.verify();
         self.read_the_rest();

@@ -8,7 +8,8 @@ use labtester::system::{KvServer, System};
 use labworld::Env;
 use shardapi::{Config, GroupId};
 
-/// How the parts of a solution are created. Each function is called on the node of what it creates.
+/// The constructors for a solution's components. Each is called on the node where the component
+/// will run.
 #[derive(Debug, Clone, Copy)]
 pub struct Solution {
     /// The Raft below the groups. The timeline boots it to read their disks.

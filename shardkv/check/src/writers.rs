@@ -21,8 +21,9 @@ const ROUND_TRIP: Duration = Duration::from_micros(1200);
 
 /// Clients that write and read until they are stopped.
 ///
-/// A put that is far from a freeze in the log finds no bug, and costs as much as any other. So
-/// writers are mostly idle, but whenever a controller calls a group, those with a moving shard race it.
+/// A put is only likely to expose a bug if it lands near the log entry that freezes its shard. To
+/// save time, writers are therefore mostly idle. Whenever a controller calls a group, the writers
+/// whose shards are moving race against that call.
 #[must_use = "writers must be stopped"]
 pub struct Writers {
     service: Sharded,

@@ -1,5 +1,5 @@
-//! The graded tests that are generated: many short runs, in each of which the seed chooses a
-//! setting and a few scenes.
+//! The generated graded tests. Each consists of many short runs, for which the seed chooses the
+//! cluster's settings and a few *scenes*: short sequences of faults and requests.
 //!
 //! ```text
 //!  seed ─▶ Setting ─▶ scenes, perhaps under the faults of Lab 3 ─▶ the faults end ─▶ ending
@@ -17,10 +17,12 @@
 //!                       random         faults and requests at any time
 //! ```
 //!
-//! A scene is not a script for one bug. It steers the cluster towards a kind of situation, and does
-//! nothing if the servers take another way. The rules of every run judge `coup`, `rivals`,
-//! `chain` and `random`. The others have expectations of their own, and so run without the faults of Lab 3.
-//! An `interruption` runs with these or without, and expects progress only without.
+//! A scene does not target one particular bug. It steers the cluster towards a kind of situation,
+//! and does nothing if the servers behave differently.
+//!
+//! `coup`, `rivals`, `chain` and `random` rely on the invariants that are checked in every run. The
+//! other scenes have additional expectations, so they run without the Lab 3 faults. The exception
+//! is `interruption`, which runs either way but expects progress only when those faults are off.
 
 mod chain;
 mod changes;

@@ -8,7 +8,8 @@ use rand::RngExt as _;
 
 use crate::cluster::{Plan, Snapshots};
 
-/// A kind of generated runs. Each uses what its part has taught, and what the parts before it have.
+/// Selects the kind of generated run. Each kind uses the features of its lab part and of the
+/// earlier parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     /// 6A: commands only.

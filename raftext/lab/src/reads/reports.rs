@@ -32,9 +32,8 @@ pub(super) fn unconfirmed(read: &Read) -> Failure {
     Failure::safety("a read was answered without confirmation")
         .servers([server])
         .expected(
-            "without max_clock_ratio, a server answers a read only after it has heard from other \
-             servers: it cannot know otherwise that they have not gone on without it (dissertation \
-             6.4)",
+            "without max_clock_ratio, a server must hear from other servers before it answers \
+             a read, since they may have made progress without it (dissertation 6.4)",
         )
         .observed(format!(
             "{server} was asked {}, and returned {index} {}; no message reached it in between",
@@ -152,9 +151,9 @@ const OWN_TERM: &str = "that a leader takes its commit index for a read only aft
     behind";
 const CONFIRMED: &str = "which replies confirm a read: those of a majority of the voters, in the \
     leader's term, to requests that were sent after the read arrived";
-const NO_LEASE: &str = "that a leader asks a majority before it answers; without max_clock_ratio, \
-    no earlier reply can stand in for that";
+const NO_LEASE: &str = "that a leader asks a majority before it answers; without \
+     max_clock_ratio, earlier replies do not count";
 const FOLLOWER: &str = "that a follower asks its leader for the index of each read";
-const AFTER_TRANSFER: &str = "that a leader uses no lease from a transfer until the end of its \
-    term, even if the transfer seems to have failed: TimeoutNow may still arrive, and voters do \
-    not wait for the lease then";
+const AFTER_TRANSFER: &str = "that a leader stops using its lease for the rest of its term \
+     once it starts a transfer, even if the transfer seems to have failed: TimeoutNow may \
+     still arrive, and voters then ignore the lease";

@@ -14,8 +14,9 @@ use crate::journal::{Journal, Sighting, Visit};
 
 const BY_THE_OWNER: &str = "a get or put returns the answer of the group that owns the key's shard";
 
-const ATTEMPTS: &str = "what becomes of an attempt that got no result from the old owner, but took \
-    effect there: either the clerk counts it and returns Maybe, or a table of duplicates moves with the shard";
+const ATTEMPTS: &str = "how you handle a put that took effect at the old owner but returned \
+     no result: either the clerk remembers the attempt and returns Maybe, or a duplicate \
+     table moves with the shard";
 
 /// Reports a get that found an older version than an operation that had returned before.
 pub(crate) fn went_back(
@@ -60,7 +61,7 @@ pub(crate) fn went_back(
         .about(&after.visit.client)
         .expected("an operation sees every write that returned before it, wherever its shard is")
         .observed(format!(
-            "{operation} {} showed {key:?} at {} ({}); then a get of {} {found} ({}).\n{}",
+            "{operation} {} showed {key:?} at {} ({}); then a get by {} {found} ({}).\n{}",
             before.visit.client,
             before.version,
             ending(journal, &before.visit),
@@ -83,8 +84,8 @@ fn is_by_former_owner(journal: &Journal, key: &str, visit: &Visit) -> bool {
 /// Says when an operation returned, and which group had replied last.
 fn ending(journal: &Journal, visit: &Visit) -> String {
     match journal.answered_by(visit) {
-        Some(group) => format!("{}, after a reply of {group}", at(visit.to)),
-        None => format!("{}, without a reply of any group", at(visit.to)),
+        Some(group) => format!("{}, after a reply from {group}", at(visit.to)),
+        None => format!("{}, without a reply from any group", at(visit.to)),
     }
 }
 
@@ -139,7 +140,7 @@ pub(crate) fn not_served_by_owner(
     Failure::safety(title)
         .expected(BY_THE_OWNER)
         .observed(format!(
-            "{} called {}({key:?}) {}, and it returned {}. None came from {}.\n{}",
+            "{} called {}({key:?}) {}, and it returned {}. No reply came from {}.\n{}",
             visit.client,
             if journal.awaited[&visit.client].is_put { "put" } else { "get" },
             at(visit.from),
@@ -218,6 +219,7 @@ pub(crate) fn no_snapshot(group: GroupId, limits: usize) -> Failure {
     Failure::budget("a server takes no new snapshot")
         .expected("every server takes a snapshot when its Raft state approaches max_raft_state")
         .observed(format!(
-            "after puts of {limits} times that size, and a pause, a server of {group} had saved no new one"
+            "after puts totalling {limits} times that size, and a pause, a server in {group} \
+             had not saved a new snapshot"
         ))
 }

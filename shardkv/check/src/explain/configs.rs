@@ -19,7 +19,7 @@ pub(crate) fn invented_config(controller: &str, config: &Config) -> Failure {
 
 pub(crate) fn old_config(controller: &str, got: ConfigNum, known: ConfigNum) -> Failure {
     Failure::safety("query returns an old configuration")
-        .expected("query returns no older configuration than one that returned before it")
+        .expected("query never returns an older configuration than an earlier query did")
         .observed(format!(
             "{controller} got {got} {}, after another query had shown that {known} was published",
             at(sim::elapsed()),
@@ -34,9 +34,9 @@ pub(crate) fn two_configs(journal: &Journal, first: &Config, second: &Config) ->
         format!("the proposal of {} ({})", proposal.map_or("", |it| &it.by), owners.join(" "))
     };
     Failure::safety("two configurations have the same number")
-        .expected("of all proposals for a number, exactly one is ever published")
+        .expected("exactly one proposal is ever published for each configuration number")
         .observed(format!(
-            "as the published {}, query returned {}, and {} {}",
+            "for {}, query first returned {}, but {} it returned {}",
             first.num,
             describe(first),
             at(sim::elapsed()),

@@ -81,8 +81,8 @@ pub(crate) fn stuck_controller(journal: &Journal, turn: usize, limit: Duration) 
     let hint = if called.is_empty() {
         BLOCKED
     } else if is_published && called.iter().any(Option::is_some) {
-        "that a controller which gets no result from a group looks whether its change has been \
-         published by another, and then returns"
+        "that a controller that gets no result from a group returns if another controller has \
+         already published its change"
     } else {
         ""
     };
