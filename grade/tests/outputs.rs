@@ -148,7 +148,7 @@ fn classroom50_is_recognized_by_its_variables() {
     assert_eq!(classroom50::identity(|_| None, time).unwrap(), None);
     let without = |name: &str| environment(name).filter(|_| name != "RELEASE_URL");
     let error = classroom50::identity(without, time).unwrap_err().to_string();
-    assert_eq!(error, "CLASSROOM is set, but not RELEASE_URL");
+    assert_eq!(error, "CLASSROOM is set, but RELEASE_URL is not");
 }
 
 #[test]

@@ -61,7 +61,7 @@ fn real_tests_earn_the_points_of_the_policy_or_are_refused() {
         ["--policy", &policy, "--out", &out, "--build", &build_folder(), "--secret", "fixed"];
     let arguments = [&["run", &correct, &forgetful, "--tests", "real::"][..], &options].concat();
     if graded(root(), &["confine"]).contains("false") {
-        return assert!(refused(root(), &arguments).contains("need the whole sandbox"));
+        return assert!(refused(root(), &arguments).contains("require the full sandbox"));
     }
     graded(root(), &arguments);
     let score = |name| read_grade(out.as_ref(), name).score();

@@ -74,7 +74,7 @@ fn a_class_of_four() {
     let printed = graded_with_findings(&workspace, &run("../policy.toml"));
     let [ada, bob, carl, dora] = ["ada", "bob", "carl", "dora"].map(|name| read_grade(&out, name));
     assert!((ada.score() - 50.0).abs() < 1e-9 && (bob.score() - 40.0).abs() < 1e-9, "{printed}");
-    assert_eq!(bob.tests[2].skipped.as_deref(), Some("kvraft/src was not handed in"));
+    assert_eq!(bob.tests[2].skipped.as_deref(), Some("kvraft/src was not submitted"));
     assert_eq!(carl.problem.unwrap().title(), "rejected");
     assert!(dora.problem.unwrap().text().contains("mismatched types"));
     assert!(
@@ -134,7 +134,8 @@ fn invalid_arguments_are_named() {
     let ada = toy.with_file_name("ada");
     workspace::write(&sources(&toy, &["raft"]), &ada).unwrap();
     let ada = ada.to_str().unwrap();
-    let inside = "/graded is inside the workspace: use a folder outside, or below its target/";
+    let inside =
+        "/graded is inside the workspace: use a folder outside the workspace, or under its target/";
     let single = "--gradescope, --junit and similar options need exactly one submission";
     let none = "/none: No such file or directory (os error 2)";
     for (arguments, said) in [
@@ -145,8 +146,8 @@ fn invalid_arguments_are_named() {
         (vec!["run", ada, "--out", "../x", "--policy", "../none"], none),
         (vec!["run", ada, "--out=.."], "/ada must not be inside --out or --build"),
         (vec!["run", ada, "--out=../x", "--build=../x"], "--out must not be inside --build"),
-        (vec!["run", ".", "--out=../x", "--build", ada], "it is not an earlier build"),
-        (vec!["sweep", "9Z"], "no graded test and no stress test matches `9Z`"),
+        (vec!["run", ".", "--out=../x", "--build", ada], "not an earlier build folder"),
+        (vec!["sweep", "9Z"], "no graded test or stress test matches `9Z`"),
         (vec!["sweep", "--runs", "0"], "--runs must be at least 1"),
         (vec!["sweep", "--root", "/"], "grade: / is not inside a raftlab workspace"),
         (vec!["merge", "../none"], none),
@@ -167,9 +168,9 @@ fn students_can_run_the_scan() {
     fs::write(place.join("raft/src/more.rs"), "\nstatic mut SHARED: u8 = 0;\n").unwrap();
     let output = command(&place, &["scan"]).output().unwrap();
     assert_eq!(output.status.code(), Some(1));
-    let said = "raft/src/more.rs:2: static (shared by all servers of a cluster): graders may reject it\n    \
+    let said = "raft/src/more.rs:2: static (shared by all servers of a cluster): the grader may reject it\n    \
         Keep such state in a struct, or use a `const`. For a unique id, use `labrt::rand::random()`.\n\
-        this can cost all points of Lab 3, Lab 4\n";
+        you could lose all points for Lab 3, Lab 4\n";
     assert_eq!(text(&output.stdout), said);
 
     let linted = command(&place, &["lint"]).output().unwrap();

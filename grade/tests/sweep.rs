@@ -124,8 +124,7 @@ fn a_signal_ends_a_sweep_with_the_results_so_far() {
     let said = text(&output.stderr);
     // A slow build also counts its crates.
     let said: Vec<&str> = said.lines().filter(|line| !line.ends_with(" compiled")).collect();
-    let phases =
-        ["building the tests (up to two minutes the first time)", "running seeds (1000000)"];
+    let phases = ["building the tests (a few minutes the first time)", "running seeds (1000000)"];
     assert_eq!(said, phases, "no progress bar where there is no terminal");
     let out = toy.join("out");
     let sweep = read(&out);
@@ -146,7 +145,7 @@ fn fresh_seeds_can_be_repeated() {
         (printed, read(&toy.join("out")).plan.fresh.unwrap())
     };
     let (printed, word) = fresh("--fresh");
-    assert!(printed.starts_with(&format!("fresh seeds; --fresh={word} repeats them\n")));
+    assert!(printed.starts_with(&format!("fresh seeds; --fresh={word} reproduces them\n")));
     assert_eq!(fresh(&format!("--fresh={word}")).1, word);
     assert_ne!(fresh("--fresh").1, word);
 }
@@ -155,7 +154,7 @@ fn fresh_seeds_can_be_repeated() {
 fn a_sweep_writes_into_no_file_that_has_something_else() {
     let toy = toy("sweep-files");
     fs::write(toy.join("notes"), "mine").unwrap();
-    for (option, said) in [("--out", "not the result of a sweep"), ("--log", "not the log")] {
+    for (option, said) in [("--out", "not a sweep result"), ("--log", "not a sweep log")] {
         assert!(refused(&toy, &["sweep", "elects", option, "notes"]).contains(said));
         assert_eq!(fs::read_to_string(toy.join("notes")).unwrap(), "mine");
     }

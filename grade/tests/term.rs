@@ -117,7 +117,7 @@ fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
         "elections",
         &[("foduya", true, "2026-10-03 09:00"), ("mteller", true, "2026-09-30 09:00")],
     );
-    assert!(course.run("elections", elections, 0).contains("`grade term` deducts late days"));
+    assert!(course.run("elections", elections, 0).contains("`grade term` to apply late"));
     assert!(course.read("graded/elections/students.csv").contains("5,2,\"before late days"));
     assert!(!course.0.join("graded/elections/canvas.csv").exists());
     assert!(course.grade(term, "graded", 0).contains("log         not graded yet"));
@@ -147,7 +147,7 @@ fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
     assert_eq!(course.read("graded/elections/foduya/grade.json"), finished);
     assert!(course.read("graded/elections/foduya/feedback/report.txt").contains("is 1 day late"));
     let said = course.run("log", "--roster=groups.csv --out=graded/elections", 2);
-    assert!(said.contains("it is of --assignment elections"), "{said}");
+    assert!(said.contains("that run used --assignment elections"), "{said}");
 
     course.hand_in(
         "service",
@@ -158,13 +158,13 @@ fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
     // The staff's Raft is for later labs. The tests of 3A need another seed.
     course.write("toy/grade.toml", &format!("reference = ['raft']{policy}[parts.3A]\nseeds = 3"));
     let said = course.run("service", "--roster=roster.csv --out=graded/service", 0);
-    assert!(said.contains("whose setting stays") && !said.contains("zvarga: building"), "{said}");
-    assert!(course.run("elections", elections, 2).contains("pass this folder as --regrade"));
+    assert!(said.contains("keeping the original") && !said.contains("zvarga: building"), "{said}");
+    assert!(course.run("elections", elections, 2).contains("pass this folder to --regrade"));
     course.run("elections", "--roster=roster.csv --regrade=graded/elections --out=graded/again", 0);
     let seed =
         |out: &str| common::read_grade(&course.0.join(out), "foduya").tests[0].records[0].seed;
     assert_eq!(seed("graded/elections"), seed("graded/again"));
-    assert!(course.grade(term, "graded", 2).contains("are both gradings of elections"));
+    assert!(course.grade(term, "graded", 2).contains("are both grading runs for elections"));
 
     course.grade(&format!("{term} elections=graded/again"), "graded", 0);
     assert_eq!(
@@ -211,7 +211,7 @@ fn an_assignment_must_be_one_of_the_course() {
     let workspace = toy("term-names");
     fs::write(workspace.join("grade.toml"), POLICY).unwrap();
     let said = refused(&workspace, &["run", ".", "--list", "--assignment=lag"]);
-    assert!(said.contains("no assignment `lag`: the policy has elections, log"), "{said}");
+    assert!(said.contains("unknown assignment `lag`: the policy defines elections, log"), "{said}");
     let said = refused(&workspace, &["run", ".", "--list", "--assignment=log", "--tests=3A"]);
-    assert!(said.contains("leave out --labs and --tests"), "{said}");
+    assert!(said.contains("omit --labs and --tests"), "{said}");
 }

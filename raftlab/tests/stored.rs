@@ -114,6 +114,6 @@ fn expect_failure(test: &str, replay: &str, failure: &str) -> io::Result<()> {
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(!output.status.success() && printed.contains(failure), "{printed}");
-    assert!(!printed.contains("no longer fits"), "{printed}");
+    assert!(!printed.contains("no longer matches"), "{printed}");
     Ok(())
 }

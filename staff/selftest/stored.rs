@@ -193,7 +193,7 @@ fn replay_files_keep_every_line_and_are_run() {
         let printed = crate::child::on_one_line(output);
         assert!(printed.contains("1 passed"), "{}:\n{printed}", file.display());
         assert!(
-            printed.contains("no longer fits") || printed.contains("did not recur"),
+            printed.contains("no longer matches") || printed.contains("did not recur"),
             "{printed}"
         );
     }

@@ -93,7 +93,7 @@ fn an_operation_that_does_not_end_is_reported() {
 
 #[test]
 fn a_minority_that_does_something_is_reported() {
-    let phrases = ["a put of C0 completed"];
+    let phrases = ["a put of C0 had already completed"];
     expect_report(LAB, "a minority completed an operation", &phrases, |kv| {
         let put = kv.client().begin(|client| client.put("x", "1"));
         kv.sleep(Duration::from_secs(2));
@@ -137,7 +137,7 @@ fn a_misplaced_append_is_reported() {
 #[test]
 fn a_snapshot_without_a_limit_is_reported() {
     let title = "a snapshot was taken although snapshots are disabled";
-    expect_report(LAB, title, &["S1 saved one of 8 bytes"], |kv| {
+    expect_report(LAB, title, &["S1 saved a snapshot of 8 bytes"], |kv| {
         kv.persister(ServerId(1)).save(Vec::new(), SnapshotWrite::Replace(b"snapshot".to_vec()));
         kv.client().get("x");
     });
@@ -154,7 +154,7 @@ fn a_log_above_the_limit_is_reported() {
 
 #[test]
 fn slow_operations_are_reported() {
-    let phrases = ["100 operations one after the other"];
+    let phrases = ["100 sequential operations"];
     expect_report(LAB, "operations are slow", &phrases, |kv| {
         kv.set_conditions(labrpc::Conditions {
             delay: labrpc::DelayRange::millis(6, 8),

@@ -58,7 +58,7 @@ fn bombs_are_refused_within_512_mib() {
             [&header(name.as_bytes(), kind, size, "")[..], &vec![b'a'; 2 << 20]].concat()
         };
         let huge = compress(format, &start("target/huge", EntryType::Regular, 6 << 30));
-        refused(&format!("huge.{format}"), &huge, "it unpacks to more than");
+        refused(&format!("huge.{format}"), &huge, "archive unpacks to more than");
         for kind in [EntryType::GNULongName, EntryType::XHeader] {
             let name = compress(format, &start("name", kind, 3 << 30));
             refused(&format!("name.{format}"), &name, "its headers are too large");
@@ -74,12 +74,12 @@ fn bombs_are_refused_within_512_mib() {
         refused(
             &format!("many.{format}"),
             &repeated("target/a", 4 * MIB, 1536),
-            "it unpacks to more than",
+            "archive unpacks to more than",
         );
         refused(
             &format!("sources.{format}"),
             &repeated("raft/src/a.rs", MIB, 6144),
-            "more than 64 MiB",
+            "exceed 64 MiB",
         );
     }
     let frames = compress("tar.gz", b"").repeat(300_001);
@@ -94,7 +94,7 @@ fn bombs_are_refused_within_512_mib() {
         "larger than 1048576 bytes",
     );
     let sources = (0..70).map(|n| file(format!("raft/src/a{n}.rs"), &zeros[..1 << 20])).collect();
-    refused("sources.zip", &pack("zip", &sources), "more than 64 MiB");
+    refused("sources.zip", &pack("zip", &sources), "exceed 64 MiB");
     let nested = (0..4).fold(pack("zip", &vec![file("raft/src/lib.rs", "")]), |inner, _| {
         pack("zip", &(0..16).map(|n| file(format!("{n}.zip"), &inner)).collect())
     });
@@ -103,7 +103,7 @@ fn bombs_are_refused_within_512_mib() {
         let mut sparse = File::create(folder.join("sparse")).unwrap();
         sparse.write_all(&pack(format, &vec![file("raft/src/lib.rs", "")])).unwrap();
         sparse.set_len(6 << 30).unwrap();
-        expect_refusal(&folder.join("sparse"), "it is larger than 4 GiB");
+        expect_refusal(&folder.join("sparse"), "archive is larger than 4 GiB");
     }
     fs::remove_dir_all(folder).unwrap();
 }

@@ -99,7 +99,7 @@ fn a_build_that_exceeds_its_limit_does_not_need_staff() {
     let course = Course::new("class-endless", "seeds = 1\nlimits.build_cpu_seconds = 3", 0);
     course.hand_in("eve", "#[allow(long_running_const_eval)] const X: &str = loop {}; X");
     course.run("--out=out", 0);
-    assert!(course.read("out/eve/feedback/report.txt").contains("exceeded its limit"));
+    assert!(course.read("out/eve/feedback/report.txt").contains("CPU time or memory limit"));
 }
 
 /// The scan finds nothing in these submissions.

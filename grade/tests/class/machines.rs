@@ -72,7 +72,7 @@ fn nothing_is_graded_if_the_sandbox_cannot_build() {
     let source = fs::read_to_string(&tests).unwrap() + r#"const _: &str = env!("OUTSIDE");"#;
     fs::write(tests, source).unwrap();
     let printed = ended(course.within(r#"OUTSIDE=1 exec "$@""#, "--out=out"), 2);
-    assert!(printed.contains("nothing can be built in the sandbox of this machine"), "{printed}");
+    assert!(printed.contains("cannot build in the sandbox on this machine"), "{printed}");
     assert!(!course.0.join("out/correct0").exists());
 }
 

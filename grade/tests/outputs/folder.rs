@@ -77,7 +77,7 @@ fn a_grading_does_not_start_if_a_foreign_file_is_in_the_way() {
         let file = folder.join("out").join(name);
         edit(&file);
         let error = refused(&folder, &run(&[]));
-        assert!(error.contains(&format!("{name} is in the way")), "{error}");
+        assert!(error.contains(&format!("{name} already exists")), "{error}");
         assert_eq!(
             workspace::read(&folder.join("out")).unwrap().keys().collect::<Vec<_>>(),
             [name]
@@ -85,7 +85,7 @@ fn a_grading_does_not_start_if_a_foreign_file_is_in_the_way() {
         fs::remove_file(file).unwrap();
     }
     edit(&folder.join("roster.csv"));
-    assert!(refused(&folder, &run(&["--junit=roster.csv"])).contains("roster.csv is in the way"));
+    assert!(refused(&folder, &run(&["--junit=roster.csv"])).contains("roster.csv already exists"));
 }
 
 #[test]

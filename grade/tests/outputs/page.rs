@@ -60,6 +60,6 @@ fn the_summary_fits_on_a_screen_and_counts_what_it_leaves_out() {
     let full = fs::read_to_string(folder.join("graded/summary.txt")).unwrap();
     let reasons = |summary: &str| summary.lines().filter(|line| line.contains("): ")).count();
     let others = reasons(&full) - (reasons(&printed) - 1);
-    assert!(printed.contains(&format!("\n{others} other reasons to look (")), "{printed}\n{full}");
+    assert!(printed.contains(&format!("\n{others} other things to review (")), "{printed}\n{full}");
     assert!(full.contains("\n5A, 5B, 5C: does not compile (1): "), "{full}");
 }

@@ -36,6 +36,6 @@ fn each_chosen_lab_is_compared_by_itself() {
     assert_eq!(pairs("--labs=3,5,6"), expected);
 
     fs::write(folder.join("page"), "my notes").unwrap();
-    assert!(refused(&folder, &similar("--labs=5")).contains("move them away"));
+    assert!(refused(&folder, &similar("--labs=5")).contains("move them elsewhere"));
     assert_eq!(fs::read_to_string(folder.join("page")).unwrap(), "my notes");
 }

@@ -71,8 +71,8 @@ fn copied_lines_of_the_solution_are_found() {
         files.get_mut("labrpc/src/end.rs").unwrap().extend_from_slice(&piece);
     });
     let said = refused(&staff, &HANDOUT);
-    assert!(said.contains("students would see:\n  labrpc/src/end.rs:"), "{said}");
-    assert!(said.contains(" is raft/src/election.rs:"), "{said}");
+    assert!(said.contains("would leak staff-only code:\n  labrpc/src/end.rs:"), "{said}");
+    assert!(said.contains(" matches raft/src/election.rs:"), "{said}");
     assert!(!staff.join("out").exists());
 }
 
@@ -80,7 +80,7 @@ fn copied_lines_of_the_solution_are_found() {
 fn a_skeleton_that_would_not_be_compiled_is_refused() {
     let staff = clone("no-mod", |files| plant(files, "raft/skeleton/votes.rs"));
     let said = refused(&staff, &HANDOUT);
-    assert!(said.ends_with("no `mod` names them:\n  raft/src/votes.rs\n"), "{said}");
+    assert!(said.ends_with("no `mod` declares them:\n  raft/src/votes.rs\n"), "{said}");
 }
 
 #[test]
@@ -88,6 +88,6 @@ fn a_folder_in_use_is_left_alone() {
     let used = scratch("in-use");
     fs::write(used.join("thesis.tex"), "two years of work").unwrap();
     let said = refused(root(), &["handout", "--no-build", "--out", used.to_str().unwrap()]);
-    assert!(said.contains("is in use"), "{said}");
+    assert!(said.contains("is not a handout"), "{said}");
     assert!(used.join("thesis.tex").exists());
 }

@@ -190,9 +190,9 @@ fn nothing_is_written_to_a_bad_place_or_without_git() {
     let learner = Learner::new("refused");
     let folder = learner.folder.to_str().unwrap();
     let said = refused(&learner.raftlab, &["learn", folder, "--labs=9"]);
-    assert!(said.contains("there is no lab `9`"), "{said}");
+    assert!(said.contains("unknown lab `9`"), "{said}");
     let output = command(&learner.raftlab, &["learn", folder]).env("PATH", "").output().unwrap();
-    assert!(text(&output.stderr).contains("git cannot be run: install it"));
+    assert!(text(&output.stderr).contains("failed to run git; install it"));
     assert!(!learner.folder.exists());
 
     workspace::write(&workspace::read(&learner.raftlab).unwrap(), &learner.folder).unwrap();
@@ -323,7 +323,7 @@ fn points_show_each_lab_that_compiles_and_the_next_step() {
     let said = with(r#"if test.contains("3B::slow") { "safety" } else { "pass" }"#);
     let table = "Lab 3     5 of  25    3A  5/5     3B  0/20\nLab 4     0 of  10    4A  0/10\ntotal     5 of  35";
     assert!(said.starts_with(table), "{said}");
-    assert!(said.contains("2 of 2 tests of part 3B fail; start with raft_3B::agrees"), "{said}");
+    assert!(said.contains("2 of 2 tests in part 3B fail; start with raft_3B::agrees"), "{said}");
     assert!(said.contains("rerun      LAB_SEED=0xa7d1647c cargo test raft_3B::agrees"), "{said}");
     assert!(
         said.ends_with(&format!(
@@ -334,7 +334,7 @@ fn points_show_each_lab_that_compiles_and_the_next_step() {
     );
 
     let reference = learner.raftlab.canonicalize().unwrap().join("raft/src");
-    let offer = format!("  {}\n  It also gives away 3B.\nnext: ", reference.display());
+    let offer = format!("  {}\n  It contains spoilers for 3B.\nnext: ", reference.display());
     assert!(said.contains("done: 3A. To compare") && said.contains(&offer), "{said}");
 
     fs::remove_dir_all(reference).unwrap();

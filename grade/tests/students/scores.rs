@@ -77,13 +77,13 @@ fn an_added_dependency_costs_points_only_if_the_code_needs_it() {
     ] {
         write(&tree, "raft", &format!("{RAFT}{code}"));
         let said = points(&tree);
-        assert!(said.contains(score) && said.contains("does not have `extra`"), "{code}: {said}");
+        assert!(said.contains(score) && said.contains("`extra` is unavailable"), "{code}: {said}");
         assert!(said.contains("Grading ignores your edits to raft/Cargo.toml"), "{said}");
     }
     assert!(refused(&tree, &["submit"]).contains("uses the crate `extra`"));
     let report = feedback(&tree);
     assert!(
-        report.contains("does not have a crate `extra`") && !report.contains("cargo add"),
+        report.contains("the crate `extra` is unavailable") && !report.contains("cargo add"),
         "{report}"
     );
 }

@@ -62,7 +62,7 @@ fn work_is_checked_and_packed() {
 
     write("raft/src/lib.rs", "pub const WORKS: bool = \"log\";\n");
     let said = refused(&tree, &["submit"]);
-    assert!(said.starts_with("grade: nothing was packed: does not compile"), "{said}");
+    assert!(said.starts_with("grade: no archive created: your work does not compile"), "{said}");
     assert!(said.contains("mismatched types"), "{said}");
 
     write("raft/src/lib.rs", "mod large;");
@@ -75,7 +75,7 @@ fn work_is_checked_and_packed() {
     assert!(refused(&tree, &["submit"]).contains("the limit is 1048576"));
 
     fs::remove_file(tree.join("raft/src/lib.rs")).unwrap();
-    assert!(refused(&tree, &["submit"]).contains("there is no raft/src/lib.rs in it"));
+    assert!(refused(&tree, &["submit"]).contains("raft/src/lib.rs not found"));
     assert!(packed().is_err());
 }
 

@@ -64,7 +64,7 @@ fn work_that_needs_the_students_own_raft_is_graded_on_it() {
     assert_eq!(scores(&added), "3A 5, 3B 20, 5A 7");
     let notice = "5A: does not compile with the staff's raft, graded on the student's\n\nshardkv/src/lib.rs:1";
     assert!(added.notice().starts_with(notice), "{}", added.notice());
-    assert!(alone.notice().contains("is built with the staff's raft"), "{}", alone.notice());
+    assert!(alone.notice().contains("reference solution for raft"), "{}", alone.notice());
     assert_eq!(scores(&rejected), "3A 0, 3B 0, 5A 7");
 }
 
@@ -101,7 +101,7 @@ fn a_course_can_start_after_a_supplied_crate() {
     let said = graded(&tree, &["submit"]);
     assert!(said.contains("shardkv 5A  1 of  1 pass") && !said.contains("3A"), "{said}");
     assert!(packed(&tree).keys().eq(["shardkv/src/lib.rs"]));
-    assert!(refused(&tree, &["use", "own"]).contains("no crate has two versions"));
+    assert!(refused(&tree, &["use", "own"]).contains("nothing to switch"));
 
     write(&tree, "raft", FAILS);
     let said = graded(&tree, &["submit"]);
@@ -123,10 +123,7 @@ fn a_student_can_switch_to_the_supplied_crate_and_back() {
     let due = "[assignments.raft]\nlabs = [3]\ndue = '2199-01-01T00:00:00Z'\npercent_per_day = 5";
     let (tree, warnings) =
         hand_out("beside", &format!("labs = [3, 4, 5]\nsupplied = ['raft']\n{due}"));
-    assert!(
-        warnings.contains("only after its deadline, which is still ahead (2199-"),
-        "{warnings}"
-    );
+    assert!(warnings.contains("only after that lab's deadline (2199-"), "{warnings}");
     write(&tree, "raft", &format!("// Mine.\n{FAILS}"));
     write(&tree, "shardkv", WORKS);
     let before = workspace::read(&tree).unwrap();
@@ -183,7 +180,7 @@ fn a_supplied_raft_gives_away_no_other_lab() {
         staff.get_mut("raft/src/log.rs").unwrap().extend(lines);
     };
     let error = real_tree(&scratch("supplied"), policy, copy).unwrap_err().to_string();
-    assert!(secrets.iter().all(|path| error.contains(&format!(" is {path}:"))), "{error}");
+    assert!(secrets.iter().all(|path| error.contains(&format!(" matches {path}:"))), "{error}");
 }
 
 /// Lab 5 passes on the supplied crates, and Lab 6 starts from the supplied Raft.

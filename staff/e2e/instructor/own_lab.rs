@@ -57,7 +57,7 @@ fn labs_from_released_templates_still_work() {
         let staff = &lab.staff;
         let forbidden = staff.append("counter/src/lib.rs", "static mut _SHARED: u8 = 0;");
         staff.ok("cargo test 7A").has("2 passed").has("fix this first").has("Grading");
-        staff.fails("cargo test 7A::no_such").has("no test has `7A::no_such`");
+        staff.fails("cargo test 7A::no_such").has("no test matches `7A::no_such`");
         staff.fails("cargo test 7A -- --exact").has("remove --exact");
         staff.fails("cargo test 7A -- --skip 7A").has("filtered out");
         drop(forbidden);

@@ -54,7 +54,7 @@ fn students_see_the_graders_score_in_both_modes() {
     home.fails(&in_handout("cargo test")).has("FAILED (optional)").has("Only optional tests fail");
     home.ok(&in_handout("cargo test 7A -- LAB_TESTS=mit")).has("Points: 10 of 10");
     home.ok(&in_handout("../grade points")).has("next: all graded tests pass");
-    home.fails(&in_handout("../grade sweep --runs 1")).has("optional, and cost no points");
+    home.fails(&in_handout("../grade sweep --runs 1")).has("optional and cost no points");
     home.ok(&in_handout("../grade sweep --runs 1 --mit"));
 
     let _io = home.append("lab7/counter/src/lib.rs", READS_A_FILE);

@@ -10,9 +10,9 @@ fn a_filter_that_runs_nothing_fails() {
     for (arguments, error) in [
         ("3a", "did you mean `3A`?"),
         ("--test lab 3a", "did you mean `3A`?"),
-        ("9Z", "no test has `9Z` in its name"),
-        ("kvsrv_2A", "no test has `kvsrv_2A` in its name"),
-        ("-- 3A no_such LAB_RUNS=1", "no test has `no_such`"),
+        ("9Z", "no test matches `9Z`"),
+        ("kvsrv_2A", "no test matches `kvsrv_2A`"),
+        ("-- 3A no_such LAB_RUNS=1", "no test matches `no_such`"),
         ("re_election -- --exact", "did you mean `raft_3A::re_election`?"),
         ("3A -- --exact", "remove --exact"),
         ("3A -- --skip 3A", "all tests matching `3A` were filtered out"),
@@ -29,7 +29,7 @@ fn a_filter_that_runs_nothing_fails() {
 fn a_graded_test_is_found_from_the_crates_folder() {
     let labs = my_labs();
     labs.join("raft").ok("cargo test initial_election").has("raft_3A::initial_election ... ok");
-    labs.join("raft").fails("cargo test no_such").has("no test has `no_such`");
+    labs.join("raft").fails("cargo test no_such").has("no test matches `no_such`");
 }
 
 #[test]

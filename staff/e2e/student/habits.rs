@@ -40,12 +40,12 @@ fn familiar_crates_work_and_others_get_advice() {
     let _call = on_request_vote(&labs, "habits::try_all().unwrap();");
     let _module = labs.append(ELECTION, FAMILIAR_CRATES);
     let output = labs.ok("LAB_LOG=all LAB_RUNS=1 cargo test 3A::initial_election");
-    output.has("hello from log").has("write `rng()`").lacks("fix this first").lacks("staff");
+    output.has("hello from log").has("use `rng()`").lacks("fix this first").lacks("staff");
 
     let _clock = labs.append("raft/src/lib.rs", "pub fn now() { std::time::Instant::now(); }");
     let _manifests = ["Cargo.lock", "raft/Cargo.toml"].map(|file| labs.append(file, ""));
     labs.ok("cargo add --offline --package raft log anyhow thiserror parking_lot");
     let output = labs.ok("RUST_LOG=debug cargo test 3A::initial_election");
     output.has("RUST_LOG has no effect").has("Use `labrt::time::Instant`");
-    output.has("grading does not have `parking_lot`").lacks("grading does not have `log`");
+    output.has("`parking_lot` is unavailable in grading").lacks("`log` is unavailable in grading");
 }

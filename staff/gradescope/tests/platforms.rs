@@ -316,6 +316,6 @@ fn a_package_replaces_only_an_unedited_one_and_keeps_nothing_of_it() {
     pack(0);
     course.expect(&format!("test -f pl/notes.txt; test ! -e {stale}"), 0);
 
-    assert!(course.pack("--out=pl/notes.txt", 1).contains("is in the way"));
+    assert!(course.pack("--out=pl/notes.txt", 1).contains("already exists"));
     course.expect("grep -q notes pl/notes.txt", 0);
 }

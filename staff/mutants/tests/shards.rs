@@ -112,7 +112,7 @@ fn invalid_and_empty_shards_are_errors() {
     for (arguments, message) in [
         ("run --jobs=0", "invalid value '0'"),
         ("run --shard=2", "expected a shard such as 3/8"),
-        ("run --shard=9/8", "there is no shard 9 of 8"),
+        ("run --shard=9/8", "shard 9/8 is out of range"),
         ("run --shard=6/6", "must not exceed 5"),
         ("truth --only=R0,R4 --shard=3/3", "must not exceed 2"),
         ("smoke --shard=1/2", "does not support --shard"),

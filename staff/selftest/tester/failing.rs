@@ -127,5 +127,5 @@ fn a_supervisor_that_is_not_there_is_an_error() {
     let test = ["raft_3A::initial_election", "--exact"];
     let output = run(GRADED.command().args(test).env("LAB_SUPERVISOR", "stdin"));
     let printed = String::from_utf8_lossy(&output.stderr);
-    assert!(printed.contains("LAB_SUPERVISOR=stdin: no order came: "), "{printed}");
+    assert!(printed.contains("LAB_SUPERVISOR=stdin: cannot read the job: "), "{printed}");
 }

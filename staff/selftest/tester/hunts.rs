@@ -58,14 +58,14 @@ fn fail_once() {
 #[test]
 fn a_hunt_fails_even_if_its_find_does_not_repeat() {
     let output = fails(lab("self", "once").hunted(), &[], |_| fail_once());
-    assert!(report(&output).contains("(only once), but passed when it was repeated"));
+    assert!(report(&output).contains("(only once), but passed when rerun"));
 }
 
 #[test]
 fn a_search_fails_even_if_its_find_does_not_repeat() {
     let lab = lab("self", "once").searched(Limits { runs: 1, deviations: 1 });
     let output = fails(lab, &[], |_| fail_once());
-    assert!(report(&output).contains("(only once), but passed when it was repeated"));
+    assert!(report(&output).contains("(only once), but passed when rerun"));
 }
 
 fn run(system: System, forced: Forced) -> Outcome<Vec<Point>> {

@@ -64,7 +64,7 @@ fn each_option_does_what_libtests_does() {
         ("--color always", "\x1b[32mok"),
         ("--ignored -Zunstable-options --format junit", "no &lt;luck&gt;"),
         ("--force-run-in-process", "ok. 3 passed"),
-        ("LAB_CLOCK=real", "needs_virtual_time ... ignored, it needs virtual time\n"),
+        ("LAB_CLOCK=real", "needs_virtual_time ... ignored, requires virtual time\n"),
     ] {
         let printed = printed(options);
         assert!(printed.contains(words), "{options}: {printed}");

@@ -62,5 +62,5 @@ fn records_of_earlier_releases_lose_nothing() {
 fn a_later_version_is_refused() {
     let line = lines("records-2.jsonl")[1].replace(r#""version":2"#, r#""version":3"#);
     let error = serde_json::from_str::<RunRecord>(&line).unwrap_err().to_string();
-    assert!(error.starts_with("a record of version 3, but"), "{error}");
+    assert!(error.starts_with("unsupported record version 3:"), "{error}");
 }

@@ -104,7 +104,7 @@ fn a_failing_run_is_reduced_and_can_be_replayed() {
     let refused = run(GRADED.command().args(other).env("LAB_REPLAY", file));
     let printed = String::from_utf8_lossy(&refused.stdout);
     let expected =
-        format!("LAB_REPLAY={file} is a run of {}: cargo test {0} -- --exact", replay.test);
+        format!("LAB_REPLAY={file} was recorded for {}: cargo test {0} -- --exact", replay.test);
     assert!(printed.contains(&expected), "{printed}");
 }
 
@@ -130,10 +130,10 @@ fn a_replay_says_if_its_run_is_not_the_one_in_the_file() {
         replayed("misfit.replay", text.as_bytes())
     };
     assert!(!with("fault all").contains("warning"));
-    assert!(with("fault all\nfails x").contains("did not recur, but it has too few details"));
+    assert!(with("fault all\nfails x").contains("did not recur, but the file has too few details"));
     assert!(
         with("fault all\nfault crash 99")
-            .contains("no longer fits this run: `crash 99` did not happen")
+            .contains("no longer matches this run: `crash 99` did not happen")
     );
     assert!(with("fault all\nchoice 3 lose").contains("`3 lose` did not happen"));
 
@@ -144,7 +144,7 @@ fn a_replay_says_if_its_run_is_not_the_one_in_the_file() {
     let same = with(&format!("fault all\nfault disconnect 1 # {now}\nfails x"));
     assert!(same.contains("(x) did not recur, although all its events happened"), "{same}");
     let other_server = with(&format!("fault all\nfault disconnect 1 # S9{}", &now[2..]));
-    assert!(other_server.contains("no longer fits"), "{other_server}");
+    assert!(other_server.contains("no longer matches"), "{other_server}");
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn a_replay_may_be_edited_by_hand() {
     );
 
     let error = format!("{clean}\nseed 2").parse::<Replay>().unwrap_err();
-    assert_eq!(error, "line 7 has a second seed, after 0x1f: a file describes one run");
+    assert_eq!(error, "line 7 has a second seed, after 0x1f: a replay file describes only one run");
 }
 
 /// The runs in `tests/replays`, which failed once, must pass.
@@ -207,27 +207,29 @@ choice  17 restart
     assert_eq!(commented.parse(), Ok(replay));
 
     let error = |text: &str| text.parse::<Replay>().unwrap_err();
-    let a_fault = "a fault is `all`, or a verb and a number, such as `crash 17`";
-    let a_message =
-        "a message is `all`, or a link, a kind and a number, such as `S1>S2 request 44`";
-    let a_choice = "a choice is the number of a point and what happens there, such as `17 lose`";
-    let a_line = "a line begins with version, test, seed, fails, fault, command, message or choice";
+    let a_fault = "expected `all`, or a verb and a number, such as `crash 17`";
+    let a_message = "expected `all`, or a link, a kind and a number, such as `S1>S2 request 44`";
+    let a_choice = "expected a choice point's number and its outcome, such as `17 lose`";
+    let a_line = "expected version, test, seed, fails, fault, command, message or choice";
     let wrong = [
         ("fault   crash 17", "fault crash", a_fault),
         ("fault   crash 17", "fault agree 3", a_fault),
-        ("command all", "command", "a command is `all`, or a verb and a number, such as `agree 3`"),
+        ("command all", "command", "expected `all`, or a verb and a number, such as `agree 3`"),
         ("message S1>S2 request 44", "message S1 44", a_message),
         ("choice  17 restart", "choice restart", a_choice),
         ("choice  17 restart", "choice 0 restart", a_choice),
         ("choice  17 restart", "choice 17 restarts", a_choice),
         ("choice  17 restart", "choice 17 restart 3", a_choice),
-        ("seed    0x5eed", "seed zz", "a seed is a number, such as 0x5eed"),
-        ("version 1", "version 4", "this tester reads versions 1 to 3"),
+        ("seed    0x5eed", "seed zz", "expected a number, such as 0x5eed"),
+        ("version 1", "version 4", "this tester supports versions 1 to 3"),
         ("fails", "why", a_line),
     ];
     for (line, instead, accepted) in wrong {
         let message = error(&text.replacen(line, instead, 1));
-        assert!(message.starts_with("line ") && message.ends_with(accepted), "{message}");
+        assert!(
+            message.starts_with("cannot parse line ") && message.ends_with(accepted),
+            "{message}"
+        );
     }
-    assert_eq!(error("version 1\n"), "there is no line that begins with `test`");
+    assert_eq!(error("version 1\n"), "missing `test` line");
 }

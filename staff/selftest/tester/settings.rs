@@ -30,8 +30,8 @@ fn a_seed_is_hexadecimal_or_decimal() {
 
 #[test]
 fn a_wrong_value_is_named() {
-    let seed = "it takes the seed of a run, in hexadecimal (0x5eed) or decimal (24301)";
-    let log = "it takes topics, servers, or both, as in `vote,fault@S1,@S2`; or `all`";
+    let seed = "expected a seed in hexadecimal (0x5eed) or decimal (24301)";
+    let log = "expected topics, servers, or both, as in `vote,fault@S1,@S2`; or `all`";
     let wrong = [
         ("LAB_SEED", "zz", seed),
         ("LAB_SEED", "0x", seed),
@@ -41,26 +41,26 @@ fn a_wrong_value_is_named() {
         ("LAB_LOG", "vote@", log),
         ("LAB_LOG", "vote,,fault", log),
         ("LAB_LOG", "@", log),
-        ("LAB_RUNS", "abc", "it takes a number of seeds, 1 or more"),
-        ("LAB_RUNS", "0", "it takes a number of seeds, 1 or more"),
-        ("LAB_CHECK", "all", "it takes `determinism`"),
-        ("LAB_SUPERVISOR", "3", "it takes `stdin` or `session`"),
-        ("LAB_CLOCK", "wall", "it takes `real` or `virtual`"),
-        ("LAB_BACKEND", "fibers", "it takes `coroutines` or `threads`"),
-        ("LAB_SEARCH", "0", "it takes a number of runs, 1 or more"),
-        ("LAB_DEVIATIONS", "few", "it takes the maximum number of forced choices"),
-        ("LAB_SHRINK", "0", "it takes `yes`, `no`, or a number of seconds"),
-        ("LAB_TRACE", "sometimes", "it takes `failures`, `always` or `never`"),
-        ("LAB_VIEW", "off", "it takes `yes`, `no-log`, `no` or `strict`"),
+        ("LAB_RUNS", "abc", "expected a number of seeds, 1 or more"),
+        ("LAB_RUNS", "0", "expected a number of seeds, 1 or more"),
+        ("LAB_CHECK", "all", "expected `determinism`"),
+        ("LAB_SUPERVISOR", "3", "expected `stdin` or `session`"),
+        ("LAB_CLOCK", "wall", "expected `real` or `virtual`"),
+        ("LAB_BACKEND", "fibers", "expected `coroutines` or `threads`"),
+        ("LAB_SEARCH", "0", "expected a number of runs, 1 or more"),
+        ("LAB_DEVIATIONS", "few", "expected the maximum number of forced choices"),
+        ("LAB_SHRINK", "0", "expected `yes`, `no`, or a number of seconds"),
+        ("LAB_TRACE", "sometimes", "expected `failures`, `always` or `never`"),
+        ("LAB_VIEW", "off", "expected `yes`, `no-log`, `no` or `strict`"),
     ];
     for (variable, value, accepted) in wrong {
         let error = settings(&[(variable, value)]).unwrap_err();
-        assert_eq!(error, format!("{variable}={value} is not understood: {accepted}"));
+        assert_eq!(error, format!("invalid {variable} `{value}`: {accepted}"));
     }
     let error = settings(&[("LAB_SUPERVISOR", "stdin"), ("LAB_REPLAY", "f")]).unwrap_err();
     assert_eq!(
         error,
-        "LAB_REPLAY=f is not understood: with LAB_SUPERVISOR, the supervisor selects the runs"
+        "invalid LAB_REPLAY `f`: with LAB_SUPERVISOR, the supervisor selects the runs"
     );
 }
 
@@ -83,16 +83,17 @@ fn an_unknown_name_is_named() {
     ];
     for (name, meant) in meant {
         let error = settings(&[("LAB_RUNS", "3"), (name, "7")]).unwrap_err();
-        assert_eq!(error, format!("{name}=7 is not understood: did you mean {meant}?"));
+        assert_eq!(error, format!("invalid {name} `7`: unknown variable; did you mean {meant}?"));
     }
     let error = settings(&[("LAB_MACHINES", "7")]).unwrap_err();
     assert_eq!(
         error,
-        "LAB_MACHINES=7 is not understood: the tests read LAB_BACKEND, LAB_CHECK, LAB_CLOCK, \
+        "invalid LAB_MACHINES `7`: unknown variable; unset it, or use one of \
+         LAB_BACKEND, LAB_CHECK, LAB_CLOCK, \
          LAB_CORPUS, LAB_DEVIATIONS, LAB_GUIDE, LAB_HUNT, LAB_LOG, LAB_LOG_FILE, LAB_RECORDS, \
          LAB_REPLAY, LAB_RUNS, LAB_SCHEDULE, LAB_SEARCH, \
-         LAB_SEED, LAB_SHRINK, LAB_SPEC, LAB_STOP, LAB_SUPERVISOR, LAB_TESTS, LAB_TRACE, LAB_VIEW, LAB_WHEN; if it is not meant for them, \
-         unset it"
+         LAB_SEED, LAB_SHRINK, LAB_SPEC, LAB_STOP, LAB_SUPERVISOR, LAB_TESTS, LAB_TRACE, LAB_VIEW, \
+         LAB_WHEN"
     );
     // Variables with another prefix are ignored, and so are empty ones.
     settings(&[("LABEL", "7"), ("SLAB_SEEDS", "7"), ("LAB_SEEDS", "")]).unwrap();
@@ -105,7 +106,7 @@ fn a_variable_that_is_not_understood_fails_a_test() {
         command.args(["raft_3A::initial_election", "--exact", "--nocapture"]);
         let output = run(command.env(name, value));
         let printed = String::from_utf8_lossy(&output.stderr);
-        let said = format!("error: {name}={value} is not understood: ");
+        let said = format!("error: invalid {name} `{value}`: ");
         assert!(printed.starts_with(&said), "{printed}");
     }
 }
@@ -118,7 +119,7 @@ fn the_real_clock_changes_what_makes_sense() {
     let read = settings(&[("LAB_CLOCK", "real"), ("LAB_RUNS", "3")]).unwrap();
     assert_eq!(read.seeds, Seeds::Derived(3));
     let error = settings(&[("LAB_CLOCK", "real"), ("LAB_CHECK", "determinism")]).unwrap_err();
-    assert!(error.ends_with("no two runs on the wall clock are the same"), "{error}");
+    assert!(error.ends_with("runs on the wall clock are never deterministic"), "{error}");
     assert_eq!(settings(&[("LAB_BACKEND", "threads")]).unwrap().backend, Backend::Threads);
 }
 

@@ -55,7 +55,7 @@ const HERE: &str = "staff/selftest/tester/threads.rs:";
 
 #[test]
 fn sleeping_in_std() {
-    let phrases = ["(S9, ", "blocked outside labrt", HERE, "a sleep, lock or channel of std"];
+    let phrases = ["(S9, ", "blocked outside labrt", HERE, "a std sleep, lock or channel"];
     expect_report("a task is stuck", &phrases, || {
         let log = Mutex::new(0);
         while *log.lock() < 1_000_000 {
@@ -97,7 +97,7 @@ fn locking_twice() {
     let phrases = [
         "(S9, ",
         "a lock that it already holds, taken at staff",
-        "never take a lock that you hold",
+        "never take a lock that you already hold",
     ];
     expect_report("deadlock", &phrases, || {
         let state = Mutex::new(());
@@ -143,7 +143,7 @@ fn waiting_without_a_loop() {
         cluster.sleep(Duration::from_millis(1));
     });
     let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(printed.contains(&format!("waited on a condition variable, at {HERE}")), "{printed}");
+    assert!(printed.contains(&format!("waited on a condition variable at {HERE}")), "{printed}");
 }
 
 /// The tasks that hold a lock come first, and the others are only counted.
@@ -182,7 +182,7 @@ fn a_backtrace_shows_lab_code_only() {
     });
     let printed = [output.stdout, output.stderr].concat();
     let printed = String::from_utf8_lossy(&printed);
-    let (_, trace) = printed.split_once("frames of the runtime:\n").expect("a backtrace");
+    let (_, trace) = printed.split_once("(runtime frames omitted):\n").expect("a backtrace");
     let trace: Vec<&str> = trace.lines().take_while(|line| line.starts_with("   ")).collect();
     let [function, place] = trace[..] else { panic!("one frame, not {trace:#?}") };
     assert!(function.ends_with("::lab_code"), "{function}");

@@ -244,7 +244,7 @@ fn a_year_of_two_digits_can_be_at_either_end() {
         assert_eq!(found, Some(time(&format!("{expected}T20:00:00Z"))));
     }
     let error = read(Some(Order::MonthFirst)).unwrap_err().to_string();
-    assert!(error.ends_with("it is no date in the order of --date-order"), "{error}");
+    assert!(error.ends_with("the date does not match --date-order"), "{error}");
 }
 
 #[test]

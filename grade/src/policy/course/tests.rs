@@ -77,7 +77,7 @@ fn a_mistake_is_named() {
         ("weight = 60", "", "set it for all assignments"),
         ("weight = 60", "weight = -1", "must not be negative"),
         ("[term]", late, "[late] sets a single deadline"),
-        ("[4]", "[7]", "[assignments.service]: there is no lab `7`"),
+        ("[4]", "[7]", "[assignments.service]: unknown lab `7`"),
         ("labs = [4]", "", "set `labs` or `parts`"),
         ("'3B'", "'3F'", "unknown part `3F`"),
         ("04:59:00Z", "04:59:00", "needs a time zone"),
